@@ -240,8 +240,12 @@ pub(super) static FLAGS: &[Flag] = &[
     Flag("discovery-fallback", ignored("exit"), ""),
     Flag("discovery-srv", unsupported(""), ""),
     Flag("discovery-srv-name", unsupported(""), ""),
-    Flag("strict-reconfig-check", fixed("true", "membership changes are always checked"), ""),
-    Flag("pre-vote", ignored("true"), ""),
+    Flag(
+        "strict-reconfig-check",
+        field!(strict_reconfig_check),
+        "Refuse membership changes that endanger the quorum.",
+    ),
+    Flag("pre-vote", fixed("true", "every election begins with a pre-vote"), ""),
     Flag(
         "auto-compaction-retention",
         process("0"),
@@ -429,7 +433,7 @@ pub(super) static FLAGS: &[Flag] = &[
         fixed("0", "a starting member does not defragment its database"),
         "",
     ),
-    Flag("max-learners", fixed("1", "a cluster has at most one learner"), ""),
+    Flag("max-learners", field!(max_learners), "Maximum number of learners in the cluster."),
     Flag("downgrade-check-time", ignored("5s"), ""),
     // Others.
     Flag(

@@ -41,6 +41,9 @@ pub struct Config {
     pub initial_cluster_token: String,
     /// `--force-new-cluster`: a member with data removes all other members from its cluster when it starts.
     pub force_new_cluster: bool,
+    /// `--strict-reconfig-check`: whether the leader refuses membership changes that endanger the quorum.
+    pub strict_reconfig_check: bool,
+    pub max_learners: usize,
     /// `--heartbeat-interval`, in milliseconds.
     pub heartbeat_interval_ms: u64,
     /// `--election-timeout`, in milliseconds.
@@ -141,6 +144,8 @@ impl Default for Config {
             initial_cluster_state: ClusterState::New,
             initial_cluster_token: "etcd-cluster".to_owned(),
             force_new_cluster: false,
+            strict_reconfig_check: true,
+            max_learners: 1,
             heartbeat_interval_ms: 100,
             election_timeout_ms: 1000,
             snapshot_count: 10_000,

@@ -1,6 +1,6 @@
 //! How long a leader has been in contact with each member.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use openraft_rt::{AsyncRuntime, Instant};
@@ -17,10 +17,14 @@ const STEADY_AFTER: Duration = Duration::from_secs(5);
 pub(super) struct Contacts<R: Runtime> {
     /// A contact ends when the member is silent for longer than this.
     patience: Duration,
+    /// When this member started. No contact is older than that.
+    started: Moment<R>,
     /// The term in which this leader has collected the contacts below, and the time at which it noticed that term.
     term: Option<(u64, Moment<R>)>,
-    /// The start of each contact; `None` if the contact has existed since the start of the term.
-    since: BTreeMap<u64, Option<Moment<R>>>,
+    /// The start of each contact.
+    since: BTreeMap<u64, Moment<R>>,
+    /// The members that answered the last roll call, and the time of that call.
+    confirmed: BTreeMap<u64, Moment<R>>,
     /// The members that did not answer when they were asked, and the time of that failure. Earlier responses no longer
     /// count.
     missed: BTreeMap<u64, Moment<R>>,
@@ -28,7 +32,14 @@ pub(super) struct Contacts<R: Runtime> {
 
 impl<R: Runtime> Contacts<R> {
     pub(super) fn new(patience: Duration) -> Self {
-        Self { patience, term: None, since: BTreeMap::new(), missed: BTreeMap::new() }
+        Self {
+            patience,
+            started: Instant::now(),
+            term: None,
+            since: BTreeMap::new(),
+            confirmed: BTreeMap::new(),
+            missed: BTreeMap::new(),
+        }
     }
 
     /// Updates the contacts. `answered` contains the time of each member's last response to the leader of `term`.
@@ -42,43 +53,49 @@ impl<R: Runtime> Contacts<R> {
             Some((known, begin)) if known == term => begin,
             _ => {
                 self.since.clear();
+                self.confirmed.clear();
                 self.missed.clear();
                 self.term = Some((term, now));
                 now
             }
         };
-        // A new leader does not know earlier contacts, so a member that answers at once counts as connected since the
-        // start of the term.
+        // A new leader does not know earlier contacts, so a member that answers at once counts as connected since this
+        // member started.
         let is_new = now.saturating_duration_since(begin) < self.patience;
         let counts = |(id, at): &(u64, Moment<R>)| {
             let is_fresh = now.saturating_duration_since(*at) < self.patience;
             is_fresh && self.missed.get(id).is_none_or(|missed| at > missed)
         };
-        let alive: BTreeMap<u64, Moment<R>> = answered.filter(counts).collect();
+        let confirmed = self.confirmed.iter().map(|(id, at)| (*id, *at));
+        let alive: BTreeMap<u64, Moment<R>> = answered.chain(confirmed).filter(counts).collect();
         self.since.retain(|id, _| alive.contains_key(id));
         for id in alive.keys() {
             let was_there = is_new && !self.missed.contains_key(id);
-            self.since.entry(*id).or_insert(if was_there { None } else { Some(now) });
+            self.since.entry(*id).or_insert(if was_there { self.started } else { now });
         }
     }
 
-    /// Members with a recent response.
-    pub(super) fn present(&self) -> Vec<u64> {
-        self.since.keys().copied().collect()
+    /// Whether a member has answered recently, or may not have had time to answer this leader yet.
+    pub(super) fn may_be_present(&self, id: u64) -> bool {
+        let is_new = self.term.is_none_or(|(_, begin)| begin.elapsed() < self.patience);
+        is_new || self.since.contains_key(&id)
     }
 
-    /// Records that a member did not answer when it was asked.
-    pub(super) fn miss(&mut self, id: u64, now: Moment<R>) {
-        self.since.remove(&id);
-        self.missed.insert(id, now);
+    /// Records which of the `asked` members have answered a roll call.
+    pub(super) fn note_roll_call(&mut self, asked: &[u64], present: &BTreeSet<u64>) {
+        let now = Instant::now();
+        self.confirmed = present.iter().map(|id| (*id, now)).collect();
+        for gone in asked.iter().filter(|id| !present.contains(id)) {
+            self.since.remove(gone);
+            self.missed.insert(*gone, now);
+        }
     }
 
     pub(super) fn contact(&self, id: u64) -> Contact {
         match self.since.get(&id) {
             None => Contact::Lost,
-            Some(None) => Contact::Steady,
-            Some(Some(since)) if since.elapsed() >= STEADY_AFTER => Contact::Steady,
-            Some(Some(_)) => Contact::Recent,
+            Some(since) if since.elapsed() >= STEADY_AFTER => Contact::Steady,
+            Some(_) => Contact::Recent,
         }
     }
 }

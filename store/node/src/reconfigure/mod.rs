@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use openraft::ChangeMembers;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
-use openraft_rt::{AsyncRuntime, Instant, WatchReceiver};
+use openraft_rt::WatchReceiver;
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::config::Config;
@@ -33,8 +33,6 @@ use self::contacts::Contacts;
 pub use self::peer::{change_from_peer, change_to_peer, refusal_from_peer, refusal_to_peer};
 pub use self::rules::{Change, Contact, Refusal, Standing, View};
 
-/// Maximum number of learners (etcd's `--max-learners`).
-const LEARNERS_MAX: usize = 1;
 /// Maximum number of changes that wait or are in progress. Further requests are refused.
 const WAITING_MAX: usize = 64;
 /// Interval between checks whether an earlier change is complete.
@@ -61,6 +59,8 @@ pub struct Reconfigurer<R: Runtime> {
     heartbeat: Duration,
     /// How long a new change waits for an earlier change to complete.
     patience: Duration,
+    learners_max: usize,
+    is_strict: bool,
 }
 
 impl<R: Runtime> Clone for Reconfigurer<R> {
@@ -74,6 +74,8 @@ impl<R: Runtime> Clone for Reconfigurer<R> {
             waiting: self.waiting.clone(),
             heartbeat: self.heartbeat,
             patience: self.patience,
+            learners_max: self.learners_max,
+            is_strict: self.is_strict,
         }
     }
 }
@@ -89,6 +91,8 @@ impl<R: Runtime> Reconfigurer<R> {
             waiting: Arc::default(),
             heartbeat: Duration::from_millis(config.heartbeat_interval_ms),
             patience: config.request_timeout(),
+            learners_max: config.max_learners,
+            is_strict: config.strict_reconfig_check,
         }
     }
 
@@ -117,7 +121,7 @@ impl<R: Runtime> Reconfigurer<R> {
         self.applied(confirmed).await?;
         let settled = R::timeout(self.patience, self.settle()).await;
         settled.unwrap_or(Err(LocalError::NoQuorum))?;
-        if change.depends_on_who_is_there() {
+        if self.is_strict && change.depends_on_contacts() {
             self.call_the_roll().await?;
         }
         self.view()?.check(change)?;
@@ -126,15 +130,15 @@ impl<R: Runtime> Reconfigurer<R> {
         Ok(index)
     }
 
-    /// Asks all recently connected members to respond again, and records those that do not.
+    /// Asks all members that may be connected to respond now, and updates their contacts.
     async fn call_the_roll(&self) -> Result<(), LocalError> {
-        let here = self.contacts().present();
-        let present = self.local.present(&here).await?;
-        let now = <R as AsyncRuntime>::Instant::now();
-        let mut contacts = self.contacts();
-        for gone in here.iter().filter(|id| !present.contains(id)) {
-            contacts.miss(*gone, now);
-        }
+        self.note_contacts();
+        let stored = self.raft.server_metrics().borrow_watched().membership_config.clone();
+        let members = stored.nodes().map(|(id, _)| *id);
+        let asked: Vec<u64> = members.filter(|id| self.contacts().may_be_present(*id)).collect();
+        let present = self.local.present(&asked).await?;
+        self.contacts().note_roll_call(&asked, &present);
+        self.note_contacts();
         Ok(())
     }
 
@@ -254,7 +258,8 @@ impl<R: Runtime> Reconfigurer<R> {
                 removed: machine.removed_members().clone(),
                 leader,
                 last,
-                learners_max: LEARNERS_MAX,
+                learners_max: self.learners_max,
+                is_strict: self.is_strict,
             })
         })
     }

@@ -24,7 +24,7 @@ pub enum Change {
 
 impl Change {
     /// Whether the rules for this change consider which voters are connected.
-    pub(super) fn depends_on_who_is_there(&self) -> bool {
+    pub(super) fn depends_on_contacts(&self) -> bool {
         matches!(self, Self::Add { .. } | Self::Remove(_))
     }
 }
@@ -87,6 +87,8 @@ pub struct View {
     /// Index of the leader's last log entry.
     pub last: u64,
     pub learners_max: usize,
+    /// Whether changes that endanger the quorum are refused.
+    pub is_strict: bool,
 }
 
 impl View {
@@ -122,13 +124,13 @@ impl View {
         let (voters, started) = (self.voters().count(), self.started_voters());
         // A single member may always add a second one; otherwise a cluster could not grow.
         let grows_from_one = voters == 1 && started == 1;
-        if !is_learner && !grows_from_one && started < quorum(voters + 1) {
+        if self.is_strict && !is_learner && !grows_from_one && started < quorum(voters + 1) {
             return Err(Refusal::NotEnoughStarted);
         }
         // If a voter is not in steady contact, the others must form a quorum of the new membership by themselves,
         // because the new member may never start.
         let steady = self.steady_voters();
-        if steady < voters && steady < quorum(voters + 1) {
+        if self.is_strict && steady < voters && steady < quorum(voters + 1) {
             return Err(Refusal::Unhealthy);
         }
         if self.removed.contains(&id) {
@@ -151,6 +153,9 @@ impl View {
             return Ok(());
         }
         let others = || self.voters().filter(|voter| voter.id != id);
+        if !self.is_strict && others().next().is_some() {
+            return member.map(drop).ok_or(Refusal::NotFound);
+        }
         if others().filter(|voter| voter.is_started).count() < quorum(others().count()) {
             return Err(Refusal::NotEnoughStarted);
         }
@@ -186,7 +191,7 @@ impl View {
         if member.matched.saturating_mul(10) < self.last.saturating_mul(9) {
             return Err(Refusal::LearnerNotReady);
         }
-        if self.started_voters() + 1 < quorum(self.voters().count() + 1) {
+        if self.is_strict && self.started_voters() + 1 < quorum(self.voters().count() + 1) {
             return Err(Refusal::NotEnoughStarted);
         }
         if !member.is_learner {
@@ -206,7 +211,7 @@ mod tests {
 
     fn view(voters: u64) -> View {
         let members = (1..=voters).map(|id| member(id, false)).collect();
-        View { members, leader: 1, last: 100, learners_max: 1, ..View::default() }
+        View { members, leader: 1, last: 100, learners_max: 1, is_strict: true, ..View::default() }
     }
 
     fn member(id: u64, is_learner: bool) -> Standing {
@@ -278,6 +283,17 @@ mod tests {
         assert_eq!(view.check(&Change::Remove(2)), Err(Refusal::Unhealthy));
         view.members[2].is_started = false;
         assert_eq!(view.check(&Change::Remove(2)), Err(Refusal::NotEnoughStarted));
+    }
+
+    #[test]
+    fn without_the_strict_check_only_impossible_changes_are_refused() {
+        let mut lax = View { is_strict: false, ..view(3) };
+        (lax.members[2].contact, lax.members[2].is_started) = (Contact::Lost, false);
+        assert_eq!(lax.check(&add(false)), Ok(()));
+        assert_eq!(lax.check(&Change::Remove(2)), Ok(()));
+        assert_eq!(lax.check(&Change::Remove(9)), Err(Refusal::NotFound));
+        lax.members.truncate(1);
+        assert_eq!(lax.check(&Change::Remove(1)), Err(Refusal::NotEnoughStarted));
     }
 
     #[test]

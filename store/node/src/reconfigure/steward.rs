@@ -29,7 +29,7 @@ impl<R: Runtime> Reconfigurer<R> {
         }
     }
 
-    fn note_contacts(&self) {
+    pub(super) fn note_contacts(&self) {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let Some(heartbeat) = &metrics.heartbeat else { return };
