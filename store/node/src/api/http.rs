@@ -128,8 +128,8 @@ async fn versions<R: Runtime>(State((replica, _)): Shared<R>, method: Method) ->
         return only_get();
     }
     let (cluster, storage) = match replica.cluster_version() {
-        None => ("not_decided".to_owned(), "unknown"),
-        Some(version) => (format!("{version}.0"), version::STORAGE_VERSION),
+        None => ("not_decided".to_owned(), "unknown".to_owned()),
+        Some(version) => (format!("{version}.0"), version::storage(Some(version))),
     };
     let body = serde_json::json!({
         "etcdserver": version::ETCD_COMPATIBLE_VERSION,

@@ -18,7 +18,6 @@ use futures_util::{Stream, stream};
 use tonic::{Request, Response, Status};
 
 use super::{convert, header, identity, status};
-use crate::etcd_format::STORAGE_VERSION;
 use crate::replica::{MoveError, Replica};
 use crate::runtime::Runtime;
 use crate::storage;
@@ -88,7 +87,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
             errors,
             db_size_in_use: status.db_size_in_use,
             is_learner: status.is_learner,
-            storage_version: version::STORAGE_VERSION.to_owned(),
+            storage_version: version::storage(self.replica.cluster_version()),
             db_size_quota: status.db_size_quota,
             downgrade_info: Some(downgrade_info(self.replica.downgrade_target())),
         }))
@@ -154,7 +153,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
                 header: None,
                 remaining_bytes: piece.remaining,
                 blob: piece.bytes,
-                version: STORAGE_VERSION.to_owned(),
+                version: file.storage_version.clone(),
             });
             Ok(response.map(|response| (response, file)))
         });

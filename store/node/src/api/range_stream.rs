@@ -21,7 +21,7 @@ use crate::runtime::Runtime;
 const FIRST_CHUNK_KEYS: i64 = 10;
 
 /// Checks that need no state. The stream returns keys in ascending order, so requests for another order (E76) or for a
-/// revision filter (E77) are refused. Without a sort order, the sort target is ignored.
+/// revision filter (E77) are refused. A sort target without an order is accepted, as in etcd.
 pub(super) fn check(request: &RangeRequest) -> Result<(), Error> {
     validate::range(request)?;
     let in_key_order = match request.sort_order() {
@@ -80,10 +80,10 @@ struct Whole {
 
 impl<R: Runtime> Reading<R> {
     fn new(replica: Replica<R>, by: Requester, request: RangeRequest, chunk_bytes: usize) -> Self {
-        let mut range = convert::range(request);
-        range.sort_order = detcd_machine::SortOrder::None;
-        range.sort_target = detcd_machine::SortTarget::Key;
-        Self { replica, by, range, chunk_keys: FIRST_CHUNK_KEYS, chunk_bytes, whole: None }
+        // The next chunk starts after the last key, so a result in another order must be one chunk.
+        let is_by_key = request.sort_target() == SortTarget::Key;
+        let chunk_keys = if is_by_key { FIRST_CHUNK_KEYS } else { i32::MAX.into() };
+        Self { replica, by, range: convert::range(request), chunk_keys, chunk_bytes, whole: None }
     }
 
     async fn next(mut self) -> Result<(RangeStreamResponse, Option<Self>), Status> {

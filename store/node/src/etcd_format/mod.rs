@@ -10,9 +10,6 @@ mod membership;
 mod named;
 mod row;
 
-/// The storage version in the files that detcd writes. etcd 3.6 and 3.7 accept it.
-pub const STORAGE_VERSION: &str = "3.6.0";
-
 pub use self::hash::{RowHasher, RowSeen};
 pub use self::import::{ImportError, SnapshotContent};
 pub use self::membership::FileMembership;

@@ -97,7 +97,8 @@ fn meta(machine: &Machine, state: &FileState) -> Entries {
         }
         entries.push((b"scheduledCompactRev".to_vec(), revision));
     }
-    entries.push((b"storageVersion".to_vec(), super::STORAGE_VERSION.as_bytes().to_vec()));
+    let version = crate::version::storage(machine.cluster_version());
+    entries.push((b"storageVersion".to_vec(), version.into_bytes()));
     entries.push((b"term".to_vec(), state.term.to_be_bytes().to_vec()));
     entries
 }

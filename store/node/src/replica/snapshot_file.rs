@@ -35,6 +35,7 @@ pub struct Piece {
 }
 
 pub struct SnapshotFile<R: Runtime> {
+    pub storage_version: String,
     pinned: Pinned<R, Encoded>,
     writer: Writer,
     /// Buckets that follow the rows in the file. They are small enough to be kept in memory.
@@ -157,6 +158,7 @@ impl<R: Runtime> Replica<R> {
         writer.bucket(b"key");
         rows.last = None;
         Ok(SnapshotFile {
+            storage_version: crate::version::storage(machine.cluster_version()),
             remaining: writer.total_bytes(),
             pinned,
             writer,

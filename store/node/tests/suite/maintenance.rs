@@ -252,7 +252,7 @@ async fn a_snapshot_is_a_database_file_with_its_hash_behind_it() {
     let (mut file, mut left) = (Vec::new(), None);
     while let Some(piece) = stream.message().await.unwrap() {
         assert!(piece.blob.len() <= 32 << 10);
-        assert_eq!(piece.version, "3.6.0");
+        assert_eq!(piece.version, "3.7.0");
         if let Some(left) = left.filter(|left| *left > 0) {
             assert_eq!(piece.remaining_bytes + piece.blob.len() as u64, left);
         }
