@@ -145,7 +145,11 @@ pub(super) static FLAGS: &[Flag] = &[
         field!(listen_client_urls),
         "URLs on which the member serves clients.",
     ),
-    Flag("listen-client-http-urls", unsupported(""), ""),
+    Flag(
+        "listen-client-http-urls",
+        field!(listen_client_http_urls),
+        "URLs for HTTP requests. The client URLs then serve only gRPC.",
+    ),
     Flag("max-snapshots", ignored("5"), ""),
     Flag("max-wals", ignored("5"), ""),
     Flag("memory-mlock", fixed("false", "memory is never locked"), ""),

@@ -25,6 +25,8 @@ pub struct Config {
     pub name: String,
     /// `--listen-client-urls`: the member serves clients here.
     pub listen_client_urls: Vec<String>,
+    /// `--listen-client-http-urls`: the member serves HTTP only here, and only gRPC on the client URLs.
+    pub listen_client_http_urls: Vec<String>,
     /// `--advertise-client-urls`: clients connect here.
     pub advertise_client_urls: Vec<String>,
     /// `--listen-metrics-urls`: the member serves only metrics and health checks here.
@@ -137,6 +139,7 @@ impl Default for Config {
             name: "default".to_owned(),
             listen_client_urls: vec!["http://localhost:2379".to_owned()],
             advertise_client_urls: vec!["http://localhost:2379".to_owned()],
+            listen_client_http_urls: Vec::new(),
             listen_metrics_urls: Vec::new(),
             listen_peer_urls: vec!["http://localhost:2380".to_owned()],
             initial_advertise_peer_urls: vec!["http://localhost:2380".to_owned()],
@@ -223,7 +226,7 @@ impl Config {
         if heartbeat == 0 {
             problems.push(format!("--heartbeat-interval must be >0 (set to {heartbeat}ms)"));
         }
-        if election < 5 * heartbeat {
+        if election < heartbeat.saturating_mul(5) {
             problems.push(format!(
                 "--election-timeout[{election}ms] should be at least as 5 times as \
                  --heartbeat-interval[{heartbeat}ms]"
@@ -244,11 +247,14 @@ impl Config {
         for (flag, urls) in [
             ("--listen-client-urls", &self.listen_client_urls),
             ("--advertise-client-urls", &self.advertise_client_urls),
+            ("--listen-client-http-urls", &self.listen_client_http_urls),
             ("--listen-metrics-urls", &self.listen_metrics_urls),
             ("--listen-peer-urls", &self.listen_peer_urls),
             ("--initial-advertise-peer-urls", &self.initial_advertise_peer_urls),
         ] {
-            if urls.is_empty() && flag != "--listen-metrics-urls" {
+            if urls.is_empty()
+                && !matches!(flag, "--listen-metrics-urls" | "--listen-client-http-urls")
+            {
                 problems.push(format!("{flag} must name at least one URL"));
             }
             problems.extend(
@@ -257,6 +263,10 @@ impl Config {
                 }),
             );
         }
+        let shared = self.listen_client_http_urls.iter();
+        problems.extend(shared.filter(|url| self.listen_client_urls.contains(url)).map(|url| {
+            format!("cannot bind both --listen-client-urls and --listen-client-http-urls on {url}")
+        }));
         problems.extend(tls::problems(self));
         if problems.is_empty() { Ok(()) } else { Err(problems) }
     }

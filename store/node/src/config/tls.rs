@@ -83,7 +83,9 @@ fn plain(urls: &[String]) -> impl Iterator<Item = &String> {
 pub(super) fn problems(config: &Config) -> Vec<String> {
     let (client, peer) = (&config.client_tls, &config.peer_tls);
     let mut problems = Vec::new();
-    for url in secure(&config.listen_client_urls).filter(|_| !client.can_listen()) {
+    let for_clients =
+        secure(&config.listen_client_urls).chain(secure(&config.listen_client_http_urls));
+    for url in for_clients.filter(|_| !client.can_listen()) {
         problems.push(format!(
             "TLS key/cert (--cert-file, --key-file) must be provided for client url {url} with HTTPS scheme"
         ));
@@ -129,7 +131,9 @@ impl Config {
 
     /// Also true if only the URLs for metrics and health checks are secure.
     pub(crate) fn serves_clients_over_tls(&self) -> bool {
-        secure(&self.listen_client_urls).chain(secure(&self.listen_metrics_urls)).next().is_some()
+        [&self.listen_client_urls, &self.listen_client_http_urls, &self.listen_metrics_urls]
+            .into_iter()
+            .any(|urls| secure(urls).next().is_some())
     }
 
     /// Whether the member needs the files of `peer_tls`. Other members can have secure URLs even if this one has none.
@@ -149,6 +153,7 @@ impl Config {
         let mut warnings = Vec::new();
         for (prefix, options, urls) in [
             ("--", &self.client_tls, &self.listen_client_urls),
+            ("--", &self.client_tls, &self.listen_client_http_urls),
             ("--peer-", &self.peer_tls, &self.listen_peer_urls),
         ] {
             for url in plain(urls) {

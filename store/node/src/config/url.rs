@@ -2,12 +2,19 @@
 
 use std::fmt;
 
-/// `http://host:port` or `https://host:port`, without a path.
+use crate::runtime::UNIX_PREFIX;
+
+/// `http://host:port` or `unix://path`. The schemes `https` and `unixs` add TLS.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Url {
     is_secure: bool,
-    host: String,
-    port: u16,
+    socket: Socket,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Socket {
+    Tcp { host: String, port: u16 },
+    Unix { path: String },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -15,9 +22,8 @@ pub enum UrlError {
     /// The scheme is unknown or missing.
     #[error("URL scheme must be http, https, unix, or unixs: {0}")]
     Scheme(String),
-    /// etcd supports this scheme, but detcd does not yet.
-    #[error("URL scheme is not supported yet, only http and https are: {0}")]
-    Unsupported(String),
+    #[error("URL lacks the path of the socket: {0}")]
+    SocketPath(String),
     #[error("URL address does not have the form \"host:port\": {0}")]
     Address(String),
     #[error("URL must not contain a path: {0}")]
@@ -32,7 +38,13 @@ impl Url {
         let is_secure = match scheme {
             "http" => false,
             "https" => true,
-            "unix" | "unixs" => return Err(UrlError::Unsupported(text.to_owned())),
+            "unix" | "unixs" if rest.is_empty() => {
+                return Err(UrlError::SocketPath(text.to_owned()));
+            }
+            "unix" | "unixs" => {
+                let socket = Socket::Unix { path: rest.to_owned() };
+                return Ok(Self { is_secure: scheme == "unixs", socket });
+            }
             _ => return Err(UrlError::Scheme(text.to_owned())),
         };
         if rest.contains(['/', '?', '#']) {
@@ -45,17 +57,26 @@ impl Url {
             return Err(bad());
         }
         let port = port.parse().map_err(|_| bad())?;
-        Ok(Self { is_secure, host: host.to_owned(), port })
+        Ok(Self { is_secure, socket: Socket::Tcp { host: host.to_owned(), port } })
     }
 
-    /// Returns `host:port`, as a [`Network`](crate::runtime::Network) expects it.
+    /// The address in the form that a [`Network`](crate::runtime::Network) expects.
     pub fn address(&self) -> String {
-        format!("{}:{}", self.host, self.port)
+        match &self.socket {
+            Socket::Tcp { host, port } => format!("{host}:{port}"),
+            Socket::Unix { path } => format!("{UNIX_PREFIX}{path}"),
+        }
     }
 
-    /// The host without the brackets of an IPv6 address.
+    /// The name that the server's certificate must contain. For a Unix socket, etcd uses the file name up to a colon.
     pub fn host(&self) -> &str {
-        self.host.trim_start_matches('[').trim_end_matches(']')
+        match &self.socket {
+            Socket::Tcp { host, .. } => host.trim_start_matches('[').trim_end_matches(']'),
+            Socket::Unix { path } => {
+                let name = path.rsplit('/').next().unwrap_or(path);
+                name.split(':').next().unwrap_or(name)
+            }
+        }
     }
 
     /// Whether connections use TLS.
@@ -66,8 +87,11 @@ impl Url {
 
 impl fmt::Display for Url {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let scheme = if self.is_secure { "https" } else { "http" };
-        write!(f, "{scheme}://{}:{}", self.host, self.port)
+        let secure = if self.is_secure { "s" } else { "" };
+        match &self.socket {
+            Socket::Tcp { host, port } => write!(f, "http{secure}://{host}:{port}"),
+            Socket::Unix { path } => write!(f, "unix{secure}://{path}"),
+        }
     }
 }
 
@@ -77,10 +101,16 @@ mod tests {
 
     #[test]
     fn urls_round_trip() {
-        for text in ["http://localhost:2379", "https://127.0.0.1:1", "http://[::1]:65535"] {
+        for text in [
+            "http://localhost:2379",
+            "https://127.0.0.1:1",
+            "http://[::1]:65535",
+            "unix:///run/a",
+            "unixs://a:1",
+        ] {
             let url = Url::parse(text).expect("a URL");
             assert_eq!(url.to_string(), text);
-            assert_eq!(url.is_secure(), text.starts_with("https:"));
+            assert_eq!(url.is_secure(), text.contains("s://"));
         }
         assert_eq!(Url::parse("https://[::1]:1").expect("a URL").host(), "::1");
     }
@@ -89,7 +119,7 @@ mod tests {
     fn each_mistake_is_named() {
         assert!(matches!(Url::parse("localhost:2379"), Err(UrlError::Scheme(_))));
         assert!(matches!(Url::parse("ftp://a:1"), Err(UrlError::Scheme(_))));
-        assert!(matches!(Url::parse("unix://a:1"), Err(UrlError::Unsupported(_))));
+        assert!(matches!(Url::parse("unix://"), Err(UrlError::SocketPath(_))));
         assert!(matches!(Url::parse("http://a:1/x"), Err(UrlError::Path(_))));
         for text in ["http://a", "http://:1", "http://a:b", "http://a:70000", "http://::1:2"] {
             assert!(matches!(Url::parse(text), Err(UrlError::Address(_))), "{text}");

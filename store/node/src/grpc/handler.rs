@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hyper::body::Incoming;
+use tonic::Status;
 use tonic::body::Body;
 use tower_service::Service;
 
@@ -50,6 +51,18 @@ impl Handler {
                 calls.answer(request)
             } else {
                 Box::pin(ready(Ok(call::refuse(&request))))
+            }
+        }))
+    }
+
+    /// Refuses gRPC calls, and passes all other requests to this handler.
+    pub(crate) fn without_calls(self) -> Self {
+        Self(Arc::new(move |request| {
+            if call::is_call(&request) {
+                let status = Status::unimplemented("this URL serves only HTTP, not gRPC");
+                Box::pin(ready(Ok(status.into_http())))
+            } else {
+                self.answer(request)
             }
         }))
     }

@@ -83,6 +83,11 @@ impl Server {
         Self { tls: Some(tls), ..self.clone() }
     }
 
+    /// Returns a server with another handler. Both servers share their limits on connections.
+    pub(crate) fn with_handler(&self, handler: Handler) -> Self {
+        Self { handler, ..self.clone() }
+    }
+
     /// Binds `address`, serves it in its own task, and returns the address with its actual port.
     ///
     /// After the stop signal, no new connection is accepted, and each connection ends after its running requests. The

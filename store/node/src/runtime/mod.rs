@@ -15,7 +15,7 @@ use std::time::Duration;
 use openraft_rt::AsyncRuntime;
 
 pub use self::disk::{Disk, File};
-pub use self::network::{ByteStream, Connection, Listener, Network};
+pub use self::network::{ByteStream, Connection, Listener, Network, UNIX_PREFIX};
 pub use self::process::Process;
 
 /// Time, entropy and tasks.

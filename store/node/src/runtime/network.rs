@@ -6,6 +6,9 @@ use std::net::IpAddr;
 use ::tokio::io::{AsyncRead, AsyncWrite};
 use futures_util::future::{BoxFuture, ready};
 
+/// An address is either `host:port`, or this prefix and the path of a Unix socket.
+pub const UNIX_PREFIX: &str = "unix://";
+
 /// An ordered and reliable byte stream in both directions.
 pub trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 
@@ -13,14 +16,12 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> ByteStream for T {}
 
 pub type Connection = Box<dyn ByteStream>;
 
-/// Connects to other machines and accepts connections.
+/// Connects to other machines and accepts connections. [`UNIX_PREFIX`] describes the addresses.
 ///
 /// Fault model: a stream may stall for any time, be reset, or become half-open (one side is gone and the other is not
 /// notified). The received bytes are a prefix of the sent bytes. Different connections are not ordered.
 pub trait Network: Send + Sync + 'static {
-    /// Listens on `address` (`host:port`).
     fn listen<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>>;
-    /// Connects to `address` (`host:port`).
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Connection>>;
     /// Returns the names that the DNS knows for an address.
     fn names_of(&self, address: IpAddr) -> BoxFuture<'_, io::Result<Vec<String>>> {

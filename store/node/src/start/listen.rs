@@ -25,15 +25,13 @@ const PEER_CONNECTIONS_MAX: usize = 128;
 /// Maximum number of connections for metrics and health checks. A few monitoring systems and probes use them.
 const PAGE_CONNECTIONS_MAX: usize = 128;
 
-/// Serves `handler` on all URLs and returns the bound addresses, which contain the real port if a URL has port 0.
+/// Runs the server on all URLs and returns the bound addresses, which contain the real port if a URL has port 0.
 async fn listen<R: Runtime>(
     environment: &Environment,
     urls: &[String],
-    handler: Handler,
-    options: ServerOptions,
+    plain: Server,
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
 ) -> Result<Vec<String>, StartError> {
-    let plain = Server::new(handler, options);
     let secured = tls.map(|tls| plain.secured(tls.clone()));
     let mut addresses = Vec::new();
     for url in urls {
@@ -72,7 +70,7 @@ pub(super) async fn to_peers<R: Runtime>(
         ..ServerOptions::default()
     };
     let urls = &config.listen_peer_urls;
-    listen::<R>(environment, urls, handler, options, (tls, tasks)).await?;
+    listen::<R>(environment, urls, Server::new(handler, options), (tls, tasks)).await?;
     Ok(())
 }
 
@@ -87,7 +85,7 @@ pub(super) async fn to_monitors<R: Runtime>(
     let options =
         ServerOptions { connections_max: PAGE_CONNECTIONS_MAX, ..ServerOptions::default() };
     let (urls, handler) = (&config.listen_metrics_urls, Handler::new(pages.clone()));
-    listen::<R>(environment, urls, handler, options, (tls, tasks)).await?;
+    listen::<R>(environment, urls, Server::new(handler, options), (tls, tasks)).await?;
     Ok(pages)
 }
 
@@ -111,9 +109,15 @@ pub(super) async fn to_clients<R: Runtime>(
         concurrent_streams_max: config.max_concurrent_streams,
         ..keep_alive(config)
     };
-    let urls = &config.listen_client_urls;
     let handler = Handler::new(answers.clone());
-    let addresses = listen::<R>(environment, urls, handler, options, (tls, tasks)).await?;
+    let mut server = Server::new(handler.clone(), options);
+    if !config.listen_client_http_urls.is_empty() {
+        let http = server.with_handler(handler.without_calls());
+        listen::<R>(environment, &config.listen_client_http_urls, http, (tls, tasks)).await?;
+        server = server.with_handler(Handler::of_calls(answers.clone()));
+    }
+    let addresses =
+        listen::<R>(environment, &config.listen_client_urls, server, (tls, tasks)).await?;
     Ok(Clients { answers, addresses, tasks: tasks.clone() })
 }
 

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use super::certificate::Certificate;
-use crate::runtime::Network;
+use crate::runtime::{Network, UNIX_PREFIX};
 
 /// Fails if the certificate has names, but none for the address that the peer connects from. The rules are etcd's: an
 /// IP address must be in the certificate, or else a DNS name must belong to it.
@@ -13,7 +13,7 @@ pub(super) async fn check(
     address: &str,
 ) -> Result<(), String> {
     let (names, addresses) = (&certificate.dns_names, &certificate.ip_addresses);
-    if names.is_empty() && addresses.is_empty() {
+    if (names.is_empty() && addresses.is_empty()) || address.starts_with(UNIX_PREFIX) {
         return Ok(());
     }
     let address: SocketAddr = address.parse().map_err(|_| format!("{address:?} is no address"))?;

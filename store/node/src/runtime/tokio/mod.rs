@@ -12,6 +12,7 @@ mod network;
 mod process;
 mod read_only;
 mod split;
+mod unix_socket;
 
 use std::future::Future;
 use std::io;

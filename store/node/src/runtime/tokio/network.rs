@@ -1,4 +1,4 @@
-//! Implements [`Network`] with TCP.
+//! Implements [`Network`] with TCP. Addresses of Unix sockets go to `unix_socket`.
 
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
@@ -9,8 +9,8 @@ use ::tokio::task::spawn_blocking;
 use futures_util::future::BoxFuture;
 use rustix::net::sockopt;
 
-use super::descriptors;
-use crate::runtime::{Connection, Listener, Network};
+use super::{descriptors, unix_socket};
+use crate::runtime::{Connection, Listener, Network, UNIX_PREFIX};
 
 /// Maximum number of established connections that wait to be accepted. Linux lowers it to `net.core.somaxconn`.
 const BACKLOG: u32 = 4096;
@@ -27,6 +27,9 @@ pub struct TcpNetwork;
 impl Network for TcpNetwork {
     fn listen<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         Box::pin(async move {
+            if let Some(path) = address.strip_prefix(UNIX_PREFIX) {
+                return unix_socket::listen(path).await;
+            }
             let listener = bind(address).await?;
             Ok(Box::new(BoundTcp { listener }) as Box<dyn Listener>)
         })
@@ -34,6 +37,9 @@ impl Network for TcpNetwork {
 
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Connection>> {
         Box::pin(async move {
+            if let Some(path) = address.strip_prefix(UNIX_PREFIX) {
+                return unix_socket::connect(path).await;
+            }
             let stream = TcpStream::connect(address).await?;
             stream.set_nodelay(true)?;
             Ok(Box::new(stream) as Connection)
