@@ -50,6 +50,7 @@ impl Settings {
         let passes = |error: &BootstrapError| match error {
             BootstrapError::Unlike { .. } | BootstrapError::NobodyAnswers(_) => true,
             BootstrapError::Flags(_)
+            | BootstrapError::Discovery(_)
             | BootstrapError::AlreadyBootstrapped { .. }
             | BootstrapError::Removed => false,
         };

@@ -4,7 +4,7 @@ use std::thread::available_parallelism;
 use std::time::Duration;
 
 use detcd_daemon::Member;
-use detcd_node::config::{ClusterState, Config};
+use detcd_node::config::{ClusterState, Config, without_passwords};
 use detcd_node::version;
 
 /// Interval between checks whether there is a leader.
@@ -12,9 +12,8 @@ const LEADER_POLL: Duration = Duration::from_millis(10);
 
 /// Logs the version, the machine and the most important settings.
 pub(crate) fn log_settings(config: &Config, data_dir: &str, has_data: bool) {
-    let arguments: Vec<String> =
-        std::env::args_os().map(|argument| argument.to_string_lossy().into_owned()).collect();
-    tracing::info!(args = ?arguments, "Running: ");
+    let arguments = std::env::args_os().map(|argument| argument.to_string_lossy().into_owned());
+    tracing::info!(args = ?without_passwords(arguments), "Running: ");
     let is_new = config.initial_cluster_state == ClusterState::New;
     tracing::info!(
         "etcd-version" = version::SERVER,

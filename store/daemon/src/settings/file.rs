@@ -15,6 +15,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
     ("peer-transport-security", "allowed-cn", "peer-cert-allowed-cn"),
     ("peer-transport-security", "allowed-hostname", "peer-cert-allowed-hostname"),
     ("peer-transport-security", "*", "peer-*"),
+    ("discovery-config", "username", "discovery-user"),
     ("discovery-config", "*", "discovery-*"),
     ("socket-options", "*", "socket-*"),
 ];
@@ -84,6 +85,10 @@ fn flag_name(keys: &[String]) -> Option<String> {
             };
             let (_, _, flag) = SECTIONS.iter().find(matches)?;
             Some(flag.replace('*', key))
+        }
+        // etcd nests most discovery settings in the subsections `client`, `secure` and `auth`.
+        [section, .., key] if section == "discovery-config" && key != "token" => {
+            flag_name(&[section.clone(), key.clone()])
         }
         _ => None,
     }

@@ -46,13 +46,13 @@ macro_rules! field {
 
 /// Like `field`, for settings where 0 means the default.
 macro_rules! nonzero_field {
-    ($name:ident) => {
+    ($($name:ident).+) => {
         Effect::Config(Field {
-            get: |config| config.$name.to_text(),
+            get: |config| config.$($name).+.to_text(),
             set: |config, text| {
                 let is_zero = value::is_same(text, "0");
-                let default = Config::default().$name;
-                config.$name = if is_zero { default } else { Value::parse(text)? };
+                let default = Config::default().$($name).+;
+                config.$($name).+ = if is_zero { default } else { Value::parse(text)? };
                 Ok(())
             },
         })
@@ -228,19 +228,65 @@ pub(super) static FLAGS: &[Flag] = &[
         field!(advertise_client_urls),
         "Client URLs that the member advertises.",
     ),
-    Flag("discovery-token", unsupported(""), ""),
-    Flag("discovery-endpoints", unsupported(""), ""),
-    Flag("discovery-dial-timeout", ignored("2s"), ""),
-    Flag("discovery-request-timeout", ignored("5s"), ""),
-    Flag("discovery-keepalive-time", ignored("2s"), ""),
-    Flag("discovery-keepalive-timeout", ignored("6s"), ""),
-    Flag("discovery-insecure-transport", ignored("true"), ""),
-    Flag("discovery-insecure-skip-tls-verify", ignored("false"), ""),
-    Flag("discovery-cert", ignored(""), ""),
-    Flag("discovery-key", ignored(""), ""),
-    Flag("discovery-cacert", ignored(""), ""),
-    Flag("discovery-user", ignored(""), ""),
-    Flag("discovery-password", ignored(""), ""),
+    Flag(
+        "discovery-token",
+        field!(discovery.token),
+        "Token of the new cluster in the discovery service.",
+    ),
+    Flag(
+        "discovery-endpoints",
+        field!(discovery.endpoints),
+        "Endpoints of the cluster through which the founding members find each other.",
+    ),
+    Flag(
+        "discovery-dial-timeout",
+        nonzero_field!(discovery.dial_timeout),
+        "Time limit for a connection to the discovery service.",
+    ),
+    Flag(
+        "discovery-request-timeout",
+        nonzero_field!(discovery.request_timeout),
+        "Time limit for a request to the discovery service.",
+    ),
+    Flag(
+        "discovery-keepalive-time",
+        nonzero_field!(discovery.keepalive_time),
+        "Silence of the discovery service before a ping.",
+    ),
+    Flag(
+        "discovery-keepalive-timeout",
+        nonzero_field!(discovery.keepalive_timeout),
+        "Time limit for the answer to that ping.",
+    ),
+    Flag(
+        "discovery-insecure-transport",
+        field!(discovery.insecure_transport),
+        "Use no TLS for discovery endpoints without a scheme.",
+    ),
+    Flag(
+        "discovery-insecure-skip-tls-verify",
+        field!(discovery.insecure_skip_tls_verify),
+        "Accept any certificate of the discovery service.",
+    ),
+    Flag(
+        "discovery-cert",
+        field!(discovery.cert),
+        "Client certificate for the discovery service, in PEM.",
+    ),
+    Flag("discovery-key", field!(discovery.key), "Private key of that certificate, in PEM."),
+    Flag(
+        "discovery-cacert",
+        field!(discovery.cacert),
+        "CA certificates for the discovery service, in PEM.",
+    ),
+    Flag(
+        "discovery-user",
+        field!(discovery.user),
+        "User of the discovery service, as name or name:password.",
+    ),
+    Flag("discovery-password", field!(discovery.password), "Password of that user."),
+    Flag("discovery", unsupported(""), ""),
+    Flag("discovery-proxy", ignored(""), ""),
     Flag("discovery-fallback", ignored("exit"), ""),
     Flag("discovery-srv", unsupported(""), ""),
     Flag("discovery-srv-name", unsupported(""), ""),

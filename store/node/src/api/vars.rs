@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use crate::config::without_passwords;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 
@@ -15,7 +16,7 @@ pub(super) fn json<R: Runtime>(replica: &Replica<R>) -> Value {
         _ => "StateFollower",
     };
     json!({
-        "cmdline": process.command,
+        "cmdline": without_passwords(process.command),
         "file_descriptor_limit": process.open_files_max,
         "raft.status": {
             "id": format!("{id:x}"),

@@ -11,6 +11,7 @@
 //! This module must not know Raft or the storage.
 
 mod ask;
+mod discovery;
 mod found;
 mod join;
 
@@ -21,6 +22,7 @@ use crate::runtime::Runtime;
 use crate::tls::Dialer;
 
 pub use self::ask::describe;
+pub(crate) use self::discovery::discover;
 pub use self::found::confirm_new;
 
 /// Pause between two attempts to ask the other members.
@@ -41,6 +43,8 @@ pub enum BootstrapError {
     /// The flags are inconsistent.
     #[error("{0}")]
     Flags(String),
+    #[error("discovery: {0}")]
+    Discovery(String),
     /// No other member returned a confirmed member list in time (K3).
     #[error("cannot fetch cluster info from peer urls: {0}")]
     NobodyAnswers(String),

@@ -2,6 +2,7 @@
 
 mod auth_token;
 mod cluster;
+mod discovery;
 mod duration;
 mod retention;
 mod sizes;
@@ -12,6 +13,7 @@ use std::time::Duration;
 
 pub use auth_token::{AuthToken, AuthTokenError, JwtOptions};
 pub use cluster::{BootstrapMember, InitialCluster, added_member_id, cluster_id, member_id};
+pub use discovery::{Discovery, SEVERAL_BOOTSTRAP_FLAGS, without_passwords};
 pub use duration::parse as parse_duration;
 pub use retention::Retention;
 pub use sizes::Sizes;
@@ -41,6 +43,7 @@ pub struct Config {
     pub initial_cluster_state: ClusterState,
     /// `--initial-cluster-token`: the ids of the cluster and its members are derived from this text.
     pub initial_cluster_token: String,
+    pub discovery: Discovery,
     /// `--force-new-cluster`: a member with data removes all other members from its cluster when it starts.
     pub force_new_cluster: bool,
     /// `--strict-reconfig-check`: whether the leader refuses membership changes that endanger the quorum.
@@ -146,6 +149,7 @@ impl Default for Config {
             initial_cluster: String::new(),
             initial_cluster_state: ClusterState::New,
             initial_cluster_token: "etcd-cluster".to_owned(),
+            discovery: Discovery::default(),
             force_new_cluster: false,
             strict_reconfig_check: true,
             max_learners: 1,
@@ -267,6 +271,7 @@ impl Config {
         problems.extend(shared.filter(|url| self.listen_client_urls.contains(url)).map(|url| {
             format!("cannot bind both --listen-client-urls and --listen-client-http-urls on {url}")
         }));
+        problems.extend(discovery::problems(self));
         problems.extend(tls::problems(self));
         if problems.is_empty() { Ok(()) } else { Err(problems) }
     }

@@ -154,7 +154,7 @@ async fn bring_up<R: Runtime>(
     let pages = listen::to_monitors(&config, &environment, (&replica, &meters), serving).await?;
     let known = async {
         if is_new && origin.founders.is_none() {
-            resume_founding(&raft, &config, dialer, &origin).await?;
+            resume_founding(&raft, &config, &environment, dialer, &origin).await?;
         }
         let reaching = (peers, dialer.clone());
         follow::spawn(&tasks, &replica, &raft, &environment, reaching, removed.clone());
@@ -193,7 +193,11 @@ async fn identify<R: Runtime>(
         Some(wal::Identity { cluster_id, member_id }) => {
             Ok(Origin { cluster_id, member_id, founders: None })
         }
-        None => Ok(bootstrap::without_data::<R>(config, dialer).await?),
+        None => {
+            let config =
+                bootstrap::discover::<R>(config, &environment.network, &environment.disk).await?;
+            Ok(bootstrap::without_data::<R>(&config, dialer).await?)
+        }
     }
 }
 
@@ -316,12 +320,14 @@ async fn assemble<R: Runtime>(
 async fn resume_founding<R: Runtime>(
     raft: &Raft<R>,
     config: &Config,
+    environment: &Environment,
     dialer: &Dialer,
     origin: &Origin,
 ) -> Result<(), StartError> {
     if config.initial_cluster_state == ClusterState::Existing {
         return Ok(());
     }
+    let config = &bootstrap::discover::<R>(config, &environment.network, &environment.disk).await?;
     let flags = config.cluster().map_err(BootstrapError::Flags)?;
     if (flags.id, flags.local) != (origin.cluster_id, origin.member_id) {
         let text = format!(
