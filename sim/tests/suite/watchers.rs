@@ -86,8 +86,8 @@ fn told(streams: usize, watchers: usize) {
 }
 
 #[test]
-fn thousands_of_watchers_on_one_stream_are_told_everything_in_order() {
-    told(1, 5_000);
+fn a_hundred_thousand_watchers_on_one_stream_receive_every_event_in_order() {
+    told(1, 100_000);
 }
 
 #[test]
