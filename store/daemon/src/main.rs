@@ -6,12 +6,17 @@
 //! The daemon, which runs one member as a process.
 
 mod data_dir;
+mod log_file;
 mod log_format;
+mod log_rotation;
 mod logging;
+mod reload;
 mod self_signed;
 mod settings;
 mod signals;
 mod startup;
+mod traces;
+mod unsynced;
 
 use std::ffi::c_int;
 use std::io::{self, Write as _};
@@ -21,7 +26,7 @@ use std::sync::Arc;
 use detcd_daemon as daemon;
 use detcd_node::config::Config;
 use detcd_node::node::{Ending, Environment};
-use detcd_node::observer::NoObserver;
+use detcd_node::observer::{NoObserver, Observer};
 use detcd_node::runtime::Disk;
 use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime, raise_descriptor_limit};
 use detcd_node::tls::Credentials;
@@ -29,8 +34,11 @@ use detcd_node::version;
 use sd_notify::NotifyState;
 
 use self::data_dir::DataDir;
+use self::logging::Log;
+use self::reload::Reloads;
 use self::settings::{Refusal, Settings, Task};
 use self::signals::{EndSignal, STOP_LIMIT};
+use self::unsynced::Unsynced;
 
 /// After a large read, glibc's allocator would keep most of the memory instead of returning it to the operating system.
 #[global_allocator]
@@ -58,10 +66,9 @@ fn main() -> ExitCode {
             return ExitCode::from(exit_code);
         }
     };
-    if let Err(problem) = settings.logging.start() {
-        complain(&[problem]);
+    let Ok(log) = settings.logging.start().map_err(|problem| complain(&[problem])) else {
         return ExitCode::FAILURE;
-    }
+    };
     for warning in &settings.warnings {
         tracing::warn!("{warning}");
     }
@@ -69,7 +76,7 @@ fn main() -> ExitCode {
     // Saves memory, because a huge page stays in memory as long as any part of it is used. The member also works if
     // this call fails.
     let _ = rustix::thread::disable_transparent_huge_pages(true);
-    match live(*settings) {
+    match live(*settings, log) {
         Ok(Reason::Signal(signal)) => signals::end_by(signal),
         Ok(Reason::Removed) => ExitCode::SUCCESS,
         Err(problem) => {
@@ -103,21 +110,23 @@ fn complain(problems: &[String]) {
     }
 }
 
-fn live(settings: Settings) -> Result<Reason, String> {
+fn live(settings: Settings, log: Log) -> Result<Reason, String> {
     let signal = EndSignal::listen().map_err(|error| format!("cannot handle signals: {error}"))?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(|error| error.to_string())?;
-    let ended = runtime.block_on(run(settings, signal));
+    let ended = runtime.block_on(run(settings, log, signal));
     // Dropping the runtime would wait for its blocking threads, one of which may hang in an fsync.
     runtime.shutdown_background();
     ended
 }
 
-async fn run(settings: Settings, mut signal: EndSignal) -> Result<Reason, String> {
+async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reason, String> {
+    let mut reloads =
+        Reloads::listen(log).map_err(|error| format!("cannot handle signals: {error}"))?;
     let node = tokio::select! {
         biased;
         signal = signal.received() => return Ok(Reason::Signal(signal)),
-        started = start(settings) => started?,
+        started = start(settings.clone()) => started?,
     };
     let Some(node) = node else { return Ok(Reason::Removed) };
     startup::log_readiness(&node);
@@ -129,6 +138,7 @@ async fn run(settings: Settings, mut signal: EndSignal) -> Result<Reason, String
             notify(NotifyState::Stopping);
             Reason::Signal(signal)
         }
+        never = reloads.serve(&node, &settings) => never,
         ending = node.ended() => match ending {
             Ending::Failed(reason) => return Err(format!("the member cannot go on: {reason}")),
             Ending::Removed => {
@@ -164,7 +174,8 @@ async fn check_tls(config: &Config, disk: &Arc<dyn Disk>) -> Result<(), String> 
 
 /// Starts the member; `None` if the cluster has removed it.
 async fn start(settings: Settings) -> Result<Option<daemon::Member>, String> {
-    let Settings { mut config, data_dir, wal_dir, certificate_years, .. } = settings;
+    let Settings { mut config, data_dir, wal_dir, certificate_years, tracing, skips_fsync, .. } =
+        settings;
     let wal = (!wal_dir.is_empty()).then(|| wal_dir.into());
     let place = DataDir { path: data_dir.clone().into(), wal };
     let has_data = place.member().exists();
@@ -177,8 +188,12 @@ async fn start(settings: Settings) -> Result<Option<daemon::Member>, String> {
     check_tls(&config, &disk).await?;
     place.prepare(&disk, config.lease_ttl_min()).await?;
     self_signed::provide(&mut config, data_dir.as_ref(), certificate_years)?;
-    let environment =
-        Environment { network: Arc::new(TcpNetwork), disk, observer: Arc::new(NoObserver) };
+    let disk: Arc<dyn Disk> = if skips_fsync { Arc::new(Unsynced(disk)) } else { disk };
+    let observer: Arc<dyn Observer> = match tracing {
+        Some(tracing) => Arc::new(tracing.start()),
+        None => Arc::new(NoObserver),
+    };
+    let environment = Environment { network: Arc::new(TcpNetwork), disk, observer };
     startup::log_settings(&config, &data_dir, has_data);
     match daemon::start(config, environment).await {
         Ok(node) => Ok(Some(node)),

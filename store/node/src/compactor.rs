@@ -32,7 +32,7 @@ impl<R: Runtime> Compactor<R> {
     /// Compacts until the member stops.
     pub(crate) async fn run(&self, retention: Retention) {
         match retention {
-            Retention::Everything => {}
+            Retention::Everything => std::future::pending().await,
             Retention::Period(period) => self.keep_period(period).await,
             Retention::Revisions(revisions) => loop {
                 R::sleep(BY_REVISION_INTERVAL).await;

@@ -20,6 +20,7 @@ pub mod observer;
 pub mod peer;
 pub mod raft;
 pub mod reconfigure;
+mod reload;
 pub mod replica;
 pub mod restore;
 pub mod runtime;

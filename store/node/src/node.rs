@@ -19,6 +19,7 @@ use crate::wal;
 use crate::watch::Hub;
 use crate::window::Window;
 
+pub use crate::reload::Reloader;
 pub use crate::start::start;
 
 #[derive(Clone)]
@@ -92,6 +93,7 @@ pub struct Node<R: Runtime> {
     pub(crate) tasks: Tasks<R>,
     pub(crate) clients: Clients<R>,
     pub(crate) hub: Hub,
+    pub(crate) reloader: Reloader<R>,
     /// Raised after the cluster has removed the member.
     pub(crate) removed: Stop,
 }
@@ -124,6 +126,10 @@ const TASKS_LIMIT: Duration = Duration::from_secs(1);
 impl<R: Runtime> Node<R> {
     pub fn replica(&self) -> &Replica<R> {
         &self.replica
+    }
+
+    pub fn reloader(&self) -> Reloader<R> {
+        self.reloader.clone()
     }
 
     /// A view of the member's internal state while it runs.

@@ -112,7 +112,15 @@ pub enum Observation {
 /// Receives observations. Called from the member's tasks, so it must not block.
 pub trait Observer: Send + Sync + 'static {
     fn observe(&self, observation: Observation);
+
+    /// Called when a client's gRPC call begins. `None` means that the observer ignores the end of this call.
+    fn begin_call(&self, _path: &str, _headers: &http::HeaderMap) -> Option<EndCall> {
+        None
+    }
 }
+
+/// Receives the status with which a gRPC call ends.
+pub type EndCall = Box<dyn FnOnce(tonic::Code) + Send + Sync>;
 
 #[derive(Debug, Clone, Copy, Default)]
 pub struct NoObserver;

@@ -63,6 +63,15 @@ impl Arguments {
             self.source.problems.push(unknown(name));
             return;
         };
+        if let Some(other) =
+            self.source.values.get(flag.name()).filter(|other| other.origin != origin)
+        {
+            self.source.problems.push(format!(
+                "cannot set {} and {origin} at the same time, please use --{} only",
+                other.origin,
+                flag.name()
+            ));
+        }
         let value = match given {
             Some(value) => value,
             None if flag.is_switch() => "true".to_owned(),

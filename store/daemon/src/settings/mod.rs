@@ -12,12 +12,13 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
 
-use detcd_node::config::{AuthToken, Config, Retention};
+use detcd_node::config::{AuthToken, Config, Retention, Url};
 
 use self::arguments::Arguments;
 use self::table::{Effect, Flag};
 use self::value::Value as _;
 use crate::logging::Logging;
+use crate::traces::{SAMPLING_RATE_MAX, Tracing};
 
 /// etcd's exit codes.
 const BAD_ARGUMENT: u8 = 2;
@@ -31,7 +32,7 @@ pub(crate) enum Task {
     Run(Box<Settings>),
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Settings {
     pub(crate) config: Config,
     pub(crate) data_dir: String,
@@ -39,9 +40,26 @@ pub(crate) struct Settings {
     pub(crate) wal_dir: String,
     /// Validity of the certificates that the process creates, in years.
     pub(crate) certificate_years: u32,
+    pub(crate) skips_fsync: bool,
     pub(crate) logging: Logging,
+    pub(crate) tracing: Option<Tracing>,
     /// Settings without an effect, one line each.
     pub(crate) warnings: Vec<String>,
+    values: Values,
+}
+
+impl Settings {
+    /// The flags that have another value in `new`, but that a reload does not apply.
+    pub(crate) fn needing_restart(&self, new: &Self) -> Vec<&'static str> {
+        let reloaded = self.config.reloaded(&new.config);
+        let needs_restart = |flag: &&Flag| match (flag.effect(), flag.name()) {
+            (_, "log-level" | "auto-compaction-mode" | "auto-compaction-retention") => false,
+            (Effect::Config(field), _) => (field.get)(&reloaded) != (field.get)(&new.config),
+            (Effect::Process { .. }, name) => text(&self.values, name) != text(&new.values, name),
+            _ => false,
+        };
+        table::FLAGS.iter().filter(needs_restart).map(Flag::name).collect()
+    }
 }
 
 /// All problems of the settings.
@@ -127,12 +145,55 @@ fn read_file(path: &str) -> Source {
     }
 }
 
+/// The given value of a flag of the process, or its default.
+fn text<'a>(values: &'a Values, name: &str) -> &'a str {
+    match values.get(name) {
+        Some(given) if !given.value.is_empty() => &given.value,
+        _ => table::find(name).map_or("", Flag::default_text),
+    }
+}
+
 /// Checks all values and returns all problems.
-fn settings(source: Source) -> Result<Settings, Vec<String>> {
+fn settings(mut source: Source) -> Result<Settings, Vec<String>> {
+    let config = member_config(&mut source);
     let Source { values, mut problems, mut warnings } = source;
+    let text = |name| text(&values, name);
+    let certificate_years = certificate_years(text("self-signed-cert-validity"));
+    let certificate_years = certificate_years.map_err(|problem| problems.push(problem));
+    let logging = logging(&values).map_err(|problem| problems.push(problem));
+    let tracing = tracing(&values).map_err(|problem| problems.push(problem));
+    if let Some(logger) = values.get("logger").filter(|given| given.value != "zap") {
+        problems.push(format!("{}: the only value is \"zap\"", logger.origin));
+    }
+    let skips_fsync = text("unsafe-no-fsync") == "true";
+    if skips_fsync {
+        warnings.push("--unsafe-no-fsync is set: a power loss can destroy the data".to_owned());
+    }
+    problems.extend(config.validate().err().into_iter().flatten());
+    let data_dir = match text("data-dir") {
+        "" => format!("{}.etcd", config.name),
+        given => given.to_owned(),
+    };
+    let wal_dir = text("wal-dir").to_owned();
+    match (logging, tracing, certificate_years) {
+        (Ok(logging), Ok(tracing), Ok(certificate_years)) if problems.is_empty() => Ok(Settings {
+            config,
+            data_dir,
+            wal_dir,
+            certificate_years,
+            skips_fsync,
+            logging,
+            tracing,
+            warnings,
+            values,
+        }),
+        _ => Err(problems),
+    }
+}
+
+fn member_config(Source { values, problems, warnings }: &mut Source) -> Config {
     let mut config = Config::default();
-    for (name, given) in &values {
-        let Given { value, origin } = given;
+    for (name, Given { value, origin }) in values.iter() {
         let Some(flag) = table::find(name) else { continue };
         match flag.effect() {
             Effect::Config(field) => {
@@ -153,10 +214,7 @@ fn settings(source: Source) -> Result<Settings, Vec<String>> {
             }
         }
     }
-    let text = |name: &str| match values.get(name) {
-        Some(given) if !given.value.is_empty() => given.value.as_str(),
-        _ => table::find(name).map_or("", Flag::default_text),
-    };
+    let text = |name| text(values, name);
     match AuthToken::parse(text("auth-token"), |path| fs::read(path)) {
         Ok(token) => config.auth_token = token,
         Err(error) => problems.push(error.to_string()),
@@ -165,32 +223,41 @@ fn settings(source: Source) -> Result<Settings, Vec<String>> {
         Ok(retention) => config.auto_compaction = retention,
         Err(problem) => problems.push(format!("--auto-compaction-retention: {problem}")),
     }
-    let certificate_years = certificate_years(text("self-signed-cert-validity"));
-    let certificate_years = certificate_years.map_err(|problem| problems.push(problem));
     warnings.extend(without_effect(&mut config));
-    let logging = Logging::parse(text("log-level"), text("log-format"), text("log-outputs"));
-    let logging = logging.map_err(|problem| problems.push(problem)).ok();
-    if let Some(logger) = values.get("logger").filter(|given| given.value != "zap") {
-        problems.push(format!("{}: the only value is \"zap\"", logger.origin));
-    }
     if values.contains_key("listen-client-urls") && !values.contains_key("advertise-client-urls") {
         let urls = config.advertise_client_urls.join(",");
         warnings.push(format!(
             "--advertise-client-urls is not set, so other members tell clients to use {urls}"
         ));
     }
-    problems.extend(config.validate().err().into_iter().flatten());
-    let data_dir = match text("data-dir") {
-        "" => format!("{}.etcd", config.name),
-        given => given.to_owned(),
-    };
-    let wal_dir = text("wal-dir").to_owned();
-    match (logging, certificate_years) {
-        (Some(logging), Ok(certificate_years)) if problems.is_empty() => {
-            Ok(Settings { config, data_dir, wal_dir, certificate_years, logging, warnings })
-        }
-        _ => Err(problems),
+    config
+}
+
+fn logging(values: &Values) -> Result<Logging, String> {
+    let text = |name| text(values, name);
+    let mut logging = Logging::parse(text("log-level"), text("log-format"), text("log-outputs"))?;
+    if text("enable-log-rotation") == "true" {
+        logging.rotate(text("log-rotation-config-json"))?;
     }
+    Ok(logging)
+}
+
+fn tracing(values: &Values) -> Result<Option<Tracing>, String> {
+    if text(values, "enable-distributed-tracing") != "true" {
+        return Ok(None);
+    }
+    let [address, service_name, instance_id, rate] =
+        ["address", "service-name", "instance-id", "sampling-rate"]
+            .map(|name| text(values, &format!("distributed-tracing-{name}")).to_owned());
+    if Url::parse(&format!("http://{address}")).is_err() {
+        return Err(format!("--distributed-tracing-address: {address:?} is not host:port"));
+    }
+    let Ok(sampling_rate @ 0..=SAMPLING_RATE_MAX) = rate.parse() else {
+        return Err(format!(
+            "--distributed-tracing-sampling-rate: {rate:?} is not a whole number from 0 to {SAMPLING_RATE_MAX}"
+        ));
+    };
+    Ok(Some(Tracing { address, service_name, instance_id, sampling_rate }))
 }
 
 fn certificate_years(text: &str) -> Result<u32, String> {

@@ -306,6 +306,7 @@ pub(super) static FLAGS: &[Flag] = &[
         process("periodic"),
         "Unit of that history: periodic (a time, by default in hours) or revision (a number).",
     ),
+    Flag("enable-v2", fixed("false", "only the v3 API is served"), ""),
     Flag("v2-deprecation", ignored("write-only"), ""),
     // Security.
     Flag(
@@ -443,8 +444,12 @@ pub(super) static FLAGS: &[Flag] = &[
         "Minimum level of log messages: debug, info, warn, error, panic or fatal.",
     ),
     Flag("log-format", process("json"), "Format of log messages: json or console."),
-    Flag("enable-log-rotation", unsupported("false"), ""),
-    Flag("log-rotation-config-json", ignored(""), ""),
+    Flag("enable-log-rotation", process("false"), "Rotate the files in --log-outputs."),
+    Flag(
+        "log-rotation-config-json",
+        process("{}"),
+        "Rotation as JSON: maxsize (MiB, 100 if missing), maxage (days), maxbackups, compress.",
+    ),
     Flag(
         "warning-apply-duration",
         field!(warning_apply_duration),
@@ -455,11 +460,19 @@ pub(super) static FLAGS: &[Flag] = &[
         field!(warning_unary_request_duration),
         "Time after which the log warns of a slow request.",
     ),
-    Flag("enable-distributed-tracing", unsupported("false"), ""),
-    Flag("distributed-tracing-address", ignored("localhost:4317"), ""),
-    Flag("distributed-tracing-service-name", ignored("etcd"), ""),
-    Flag("distributed-tracing-instance-id", ignored(""), ""),
-    Flag("distributed-tracing-sampling-rate", ignored("0"), ""),
+    Flag(
+        "enable-distributed-tracing",
+        process("false"),
+        "Send traces of gRPC calls to an OpenTelemetry collector.",
+    ),
+    Flag("distributed-tracing-address", process("localhost:4317"), "Address of that collector."),
+    Flag("distributed-tracing-service-name", process("etcd"), "Service name in traces."),
+    Flag("distributed-tracing-instance-id", process(""), "Name of this member in traces."),
+    Flag(
+        "distributed-tracing-sampling-rate",
+        process("0"),
+        "Traced calls per million, besides the calls that clients trace.",
+    ),
     // Maintenance.
     Flag(
         "corrupt-check-time",
@@ -471,8 +484,16 @@ pub(super) static FLAGS: &[Flag] = &[
         nonzero_field!(compact_hash_check_time),
         "Interval at which the leader compares compacted data, with the feature CompactHashCheck.",
     ),
-    Flag("compaction-batch-limit", ignored("1000"), ""),
-    Flag("compaction-sleep-interval", ignored("10ms"), ""),
+    Flag(
+        "compaction-batch-limit",
+        field!(sizes.compaction_rows),
+        "Maximum number of revisions that one step of a compaction removes; 0 for 1000.",
+    ),
+    Flag(
+        "compaction-sleep-interval",
+        nonzero_field!(sizes.compaction_pause),
+        "Pause between two steps of a compaction.",
+    ),
     Flag(
         "watch-progress-notify-interval",
         nonzero_field!(watch_progress_notify_interval),
@@ -480,8 +501,8 @@ pub(super) static FLAGS: &[Flag] = &[
     ),
     Flag(
         "bootstrap-defrag-threshold-megabytes",
-        fixed("0", "a starting member does not defragment its database"),
-        "",
+        field!(bootstrap_defrag_threshold_megabytes),
+        "Defragment at startup if this much of the database is unused; 0 for never.",
     ),
     Flag("max-learners", field!(max_learners), "Maximum number of learners in the cluster."),
     Flag("downgrade-check-time", ignored("5s"), ""),
@@ -491,7 +512,11 @@ pub(super) static FLAGS: &[Flag] = &[
         field!(force_new_cluster),
         "Keep the data, but remove all other members from the cluster.",
     ),
-    Flag("unsafe-no-fsync", fixed("false", "writes are always synced"), ""),
+    Flag(
+        "unsafe-no-fsync",
+        process("false"),
+        "Never sync files. A power loss can destroy the data.",
+    ),
     Flag(
         "config-file",
         process(""),

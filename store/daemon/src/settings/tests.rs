@@ -202,8 +202,8 @@ fn zero_and_empty_values_mean_the_default_where_etcd_says_so() {
 fn problems_of_a_configuration_file_name_the_line() {
     let problem = |content: &str| of_file(content).expect_err("it must be refused").remove(0);
     assert_eq!(
-        problem("name: a\ndiscovery-config:\n  token: x\n"),
-        "etcd.yaml:3: discovery-config.token is not supported yet; remove it"
+        problem("name: a\npeer-transport-security:\n  auto-tls: x\n"),
+        "etcd.yaml:3: peer-transport-security.auto-tls: \"x\" is neither true nor false"
     );
     assert_eq!(
         problem("\u{feff}snapshot-count: 1.5"),
@@ -231,4 +231,142 @@ fn every_flag_is_listed_once_and_its_default_is_valid() {
     assert!(help.contains(
         "  --snapshot-count\n        Applied entries between two snapshots. (default 10000)"
     ));
+}
+
+#[test]
+fn flags_reach_their_settings() {
+    let arguments = "--snapshot-catchup-entries=5 --election-timeout=700 --max-txn-ops=19 --max-request-bytes=20 \
+        --max-concurrent-streams=21 --grpc-keepalive-timeout=24s --initial-cluster=a=http://a:1 \
+        --initial-cluster-token=t --bcrypt-cost=5 --auth-token-ttl=87 --compact-hash-check-time=2s \
+        --compaction-batch-limit=106 --compaction-sleep-interval=3s --max-learners=3 \
+        --strict-reconfig-check=false --peer-client-cert-file=c --peer-client-key-file=k \
+        --experimental-initial-corrupt-check --experimental-compact-hash-check-enabled \
+        --self-signed-cert-validity=7";
+    let mut expected = Config {
+        snapshot_catchup_entries: 5,
+        election_timeout_ms: 700,
+        max_txn_ops: 19,
+        max_request_bytes: 20,
+        max_concurrent_streams: 21,
+        grpc_keepalive_timeout: Duration::from_secs(24),
+        initial_cluster: "a=http://a:1".to_owned(),
+        initial_cluster_token: "t".to_owned(),
+        bcrypt_cost: 5,
+        auth_token_ttl: Duration::from_secs(87),
+        compact_hash_check_time: Duration::from_secs(2),
+        max_learners: 3,
+        strict_reconfig_check: false,
+        initial_corrupt_check: true,
+        compact_hash_check: true,
+        ..Config::default()
+    };
+    expected.sizes.compaction_rows = 106;
+    expected.sizes.compaction_pause = Duration::from_secs(3);
+    expected.peer_tls.client_cert_file = "c".to_owned();
+    expected.peer_tls.client_key_file = "k".to_owned();
+    let settings = settings_of(&words(arguments), &[]);
+    assert_eq!((settings.config, settings.certificate_years), (expected, 7));
+}
+
+fn words(text: &str) -> Vec<&str> {
+    text.split_whitespace().collect()
+}
+
+#[test]
+fn former_names_work_but_not_together_with_the_current_ones() {
+    let arguments = "corrupt-check-time=1s compact-hash-check-time=1s compaction-batch-limit=1 \
+        compaction-sleep-interval=1s peer-skip-client-san-verification warning-apply-duration=1s \
+        warning-unary-request-duration=1s bootstrap-defrag-threshold-megabytes=1 downgrade-check-time=1s \
+        memory-mlock snapshot-catchup-entries=1 enable-distributed-tracing distributed-tracing-address=a:1 \
+        distributed-tracing-service-name=a distributed-tracing-instance-id=a distributed-tracing-sampling-rate=1";
+    for argument in words(arguments) {
+        let (current, former) = (format!("--{argument}"), format!("--experimental-{argument}"));
+        let (name, value) = argument.split_once('=').unwrap_or((argument, "true"));
+        assert_eq!(text(&settings_of(&[&former], &[]).values, name), value);
+        let (problems, _) = refused(&[&former, &current], &[]);
+        assert!(problems[0].ends_with(&format!("please use --{name} only")), "{problems:?}");
+    }
+}
+
+#[test]
+fn flags_that_detcd_does_not_need_change_nothing() {
+    let silent = "--initial-election-tick-advance=false --max-snapshots=1 --backend-bbolt-freelist-type=array \
+        --backend-batch-interval=1s --backend-batch-limit=1 --socket-reuse-address --raft-read-timeout=9s \
+        --raft-write-timeout=9s --discovery-fallback=exit --discovery-proxy=a --client-cert-file=c \
+        --client-key-file=k --downgrade-check-time=1s --experimental-txn-mode-write-with-shared-buffer=false \
+        --pre-vote --enable-v2=false --cluster-active-size=1 --cluster-remove-delay=1 --cluster-sync-interval=1 \
+        --config=a --force --max-result-buffer=1 --max-retry-attempts=1 --peer-heartbeat-interval=1 \
+        --peer-election-timeout=1 --retry-interval=1 --snapshot -v -vv";
+    let with_warning = "--memory-mlock --socket-reuse-port --pre-vote=false --enable-v2 --enable-pprof \
+        --experimental-enable-lease-checkpoint --experimental-enable-lease-checkpoint-persist \
+        --experimental-stop-grpc-service-on-defrag";
+    for (arguments, warnings) in [(silent, 0), (with_warning, 1)] {
+        for argument in words(arguments) {
+            let settings = settings_of(&[argument], &[]);
+            assert_eq!(
+                (settings.config, settings.warnings.len()),
+                (Config::default(), warnings),
+                "{argument}"
+            );
+        }
+    }
+}
+
+#[test]
+fn each_bad_setting_gets_one_line() {
+    let discovery = |more| format!("--discovery-token=t --discovery-endpoints=a:1 {more}");
+    let rotation = |json| {
+        format!("--enable-log-rotation --log-outputs=a.log --log-rotation-config-json={json}")
+    };
+    let tracing = |flag| format!("--enable-distributed-tracing --distributed-tracing-{flag}");
+    for (arguments, expected) in [
+        ("--election-timeout=499", "should be at least as 5 times"),
+        ("--election-timeout=50001", "is too long"),
+        ("--heartbeat-interval=18446744073709551615", "should be at least as 5 times"),
+        ("--listen-client-http-urls=http://localhost:2379", "cannot bind both"),
+        ("--log-level=loud", "is not debug, info"),
+        ("--discovery=https://a.example/t", "--discovery is not supported"),
+        ("--discovery-token=t", "both --discovery-token and --discovery-endpoints"),
+        (&discovery("--initial-cluster=a=http://a:1"), "multiple discovery or bootstrap flags"),
+        (&discovery("--discovery-cert=c"), "must be given together"),
+        (&discovery("--discovery-user=u"), "needs --discovery-password"),
+        (&discovery("--discovery-endpoints=a"), "host:port"),
+        ("--enable-log-rotation", "needs the path of a file"),
+        (&rotation("{"), "improperly formatted"),
+        (&rotation(r#"{"maxsize":-1}"#), "maxsize must be a whole number"),
+        (&tracing("address=http://a:1"), "is not host:port"),
+        (&tracing("sampling-rate=1000001"), "from 0 to 1000000"),
+    ] {
+        let (problems, exit_code) = refused(&words(arguments), &[]);
+        assert_eq!((problems.len(), exit_code), (1, 1), "{arguments}: {problems:?}");
+        assert!(problems[0].contains(expected), "{arguments}: {problems:?}");
+    }
+}
+
+#[test]
+fn discovery_is_read_from_etcds_nested_sections() {
+    let file = "discovery-config:\n  token: t\n  client:\n    endpoints: ['a:1', 'b:1']\n    dial-timeout: 1\n    \
+        request-timeout: 2\n    keepalive-time: 3\n    keepalive-timeout: 4\n    \
+        secure: {insecure-transport: false, insecure-skip-tls-verify: true, cert: c, key: k, cacert: a}\n    \
+        auth: {username: u, password: p}\n";
+    let [dial_timeout, request_timeout, keepalive_time, keepalive_timeout] =
+        [1, 2, 3, 4].map(Duration::from_nanos);
+    let [token, cert, key, cacert, user, password] =
+        ["t", "c", "k", "a", "u", "p"].map(str::to_owned);
+    let expected = detcd_node::config::Discovery {
+        endpoints: vec!["a:1".to_owned(), "b:1".to_owned()],
+        token,
+        dial_timeout,
+        request_timeout,
+        keepalive_time,
+        keepalive_timeout,
+        insecure_transport: false,
+        insecure_skip_tls_verify: true,
+        cert,
+        key,
+        cacert,
+        user,
+        password,
+    };
+    assert_eq!(of_file(file).unwrap().config.discovery, expected);
 }

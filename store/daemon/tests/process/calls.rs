@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::{LeaseGrantRequest, PutRequest, RangeRequest};
+use detcd_api::peer::peer_client::PeerClient;
+use detcd_api::peer::{ForwardRequest, VoteRequest};
 use detcd_api::v3lockpb::{LockRequest, UnlockRequest};
 use tonic::{Code, Request};
 
-use super::connections::{connected, member};
+use super::connections::{channel, connected, member};
 use super::daemon::{PATIENCE, Scratch};
 use super::http;
 
@@ -75,4 +77,22 @@ async fn metadata_may_be_large() {
     let mut request = Request::new(PutRequest { key: "k".into(), ..Default::default() });
     request.metadata_mut().insert("token", "t".repeat(1_000_000).parse().unwrap());
     client.kv().put(request).await.unwrap();
+}
+
+#[tokio::test]
+async fn the_peer_port_refuses_members_of_another_cluster() {
+    let scratch = Scratch::new();
+    let member = member(&scratch);
+    member.start();
+    let read = RangeRequest { key: "k".into(), ..Default::default() };
+    let header =
+        connected(&member).await.kv().range(read).await.unwrap().into_inner().header.unwrap();
+    let (cluster_id, recipient) = (!header.cluster_id, header.member_id);
+    let channel = channel(&format!("127.0.0.1:{}", member.peer_port)).await;
+    let mut peer = PeerClient::with_origin(channel, "http://peer".parse().unwrap());
+    let vote = peer.vote(VoteRequest { cluster_id, recipient, ..Default::default() }).await;
+    let write = peer.forward(ForwardRequest { cluster_id, recipient, ..Default::default() }).await;
+    for refusal in [vote.unwrap_err(), write.unwrap_err()] {
+        assert_eq!(refusal.message(), detcd_api::Error::ClusterIDMismatch.message());
+    }
 }

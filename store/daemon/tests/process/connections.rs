@@ -5,7 +5,10 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::{DefragmentRequest, PutRequest, RangeRequest};
+use detcd_api::etcdserverpb::{
+    AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest, DefragmentRequest, PutRequest,
+    RangeRequest,
+};
 use detcd_node::grpc::{self, Channel, KeepAlive};
 use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
 
@@ -19,6 +22,47 @@ pub(super) fn member(scratch: &Scratch) -> Member {
     let mut member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
     member.flags = vec![format!("--initial-cluster=alone={}", member.peer_url())];
     member
+}
+
+/// Starts a cluster of one member with further flags.
+pub(super) fn started(scratch: &Scratch, flags: &[&str]) -> Member {
+    let mut member = member(scratch);
+    member.flags.extend(flags.iter().map(|flag| (*flag).to_owned()));
+    member.start();
+    member
+}
+
+/// Waits until `address` accepts a connection.
+pub(super) async fn channel(address: &str) -> Channel {
+    let connect =
+        async || grpc::connect::<TokioRuntime>(&TcpNetwork, address, KEEP_ALIVE).await.ok();
+    eventually(address, connect).await
+}
+
+/// Waits until the member's log contains `text` at least `times` times.
+pub(super) async fn logged(member: &Member, text: &str, times: usize) {
+    eventually(text, async || (member.log().matches(text).count() >= times).then_some(())).await;
+}
+
+/// Returns the message of an error.
+pub(super) async fn put(client: &Client<Channel>, key: &str, value: &str) -> Result<(), String> {
+    let request = PutRequest {
+        key: key.to_owned().into(),
+        value: value.to_owned().into(),
+        ..Default::default()
+    };
+    client.kv().put(request).await.map(drop).map_err(|status| status.message().to_owned())
+}
+
+/// Enables authentication for the user `root` with the password `secret`.
+pub(super) async fn enable_auth(client: &Client<Channel>) {
+    let (root, password) = (|| "root".to_owned(), "secret".to_owned());
+    let mut auth = client.auth();
+    auth.user_add(AuthUserAddRequest { name: root(), password, ..Default::default() })
+        .await
+        .unwrap();
+    auth.user_grant_role(AuthUserGrantRoleRequest { user: root(), role: root() }).await.unwrap();
+    auth.auth_enable(AuthEnableRequest {}).await.unwrap();
 }
 
 /// Waits until the member serves, and returns the connection.

@@ -14,19 +14,25 @@ mod crash;
 #[expect(unreachable_pub, reason = "shared with a library of another workspace")]
 mod daemon;
 mod data_dir;
+mod defragment;
+mod discovery;
 mod gateway;
 mod http;
+mod listeners;
 #[expect(unreachable_pub, reason = "shared with a library of another workspace")]
 mod load;
 mod monitoring;
 #[expect(dead_code, unreachable_pub, reason = "shared with the tests of the member")]
 #[path = "../../../node/src/tls/tests/pki.rs"]
 mod pki;
+mod reload;
 mod settings;
 mod start;
 mod stop;
 mod tls;
+mod traces;
 mod typed;
+mod web_socket;
 
 /// The daemon that was built with these tests.
 const BINARY: &str = env!("CARGO_BIN_EXE_detcd");

@@ -1,7 +1,7 @@
 //! Tests what monitoring systems and scripts read from running members: metrics, pages and the log.
 
 use super::BINARY;
-use super::connections::{connected, member};
+use super::connections::{connected, member, put};
 use super::daemon::{Cluster, Member, Scratch, eventually};
 use super::http::get;
 use super::load::{self, Client as _};
@@ -99,4 +99,45 @@ async fn a_process_reports_its_resources() {
     for text in [r#""--data-dir""#, r#""file_descriptor_limit":"#, r#""raftState":"StateLeader""#] {
         assert!(vars.contains(text), "{text}: {vars}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_beyond_the_kept_log_receives_a_snapshot_which_both_sides_count() {
+    let mut cluster = Cluster::plan(BINARY.as_ref(), 3);
+    for member in &mut cluster.members {
+        member
+            .flags
+            .extend(["--snapshot-count=5", "--snapshot-catchup-entries=5"].map(str::to_owned));
+        member.start();
+    }
+    let [first, second, lagging] = cluster.members.as_slice() else { panic!("three members") };
+    connected(lagging).await;
+    lagging.kill();
+    let client = connected(first).await;
+    for _ in 0..200 {
+        eventually("a write", async || put(&client, "k", "v").await.ok()).await;
+    }
+    lagging.start();
+    connected(lagging).await;
+    // The sum over all members and labels; `None` if no member has the metric.
+    let sum = |name: &str| {
+        let pages =
+            [first, second, lagging].map(|member| get(member.client_port, "/metrics")).concat();
+        let series =
+            pages.lines().filter(|line| line.starts_with(&format!("etcd_network_{name}{{")));
+        series
+            .map(|line| line.rsplit(' ').next().unwrap().parse::<u64>().unwrap())
+            .reduce(|a, b| a + b)
+    };
+    for verb in ["send", "receive"] {
+        let sum = |name| sum(&format!("snapshot_{verb}_{name}"));
+        let is_counted = || {
+            sum("success") > Some(0)
+                && sum("total_duration_seconds_count") == sum("success")
+                && sum("inflights_total") == Some(0)
+        };
+        eventually(verb, async || is_counted().then_some(())).await;
+        assert!(sum("failures").is_some());
+    }
+    assert!(sum("active_peers") > Some(0) && sum("peer_received_failures_total").is_some());
 }

@@ -1,5 +1,6 @@
 //! Tests TLS with real processes, sockets and files.
 
+use std::cell::Cell;
 use std::fs;
 use std::process::Command;
 use std::sync::Arc;
@@ -7,7 +8,7 @@ use std::sync::Arc;
 use detcd_api::Client;
 use detcd_api::etcdserverpb::{
     AuthEnableRequest, AuthRoleAddRequest, AuthUserAddRequest, AuthUserGrantRoleRequest,
-    PutRequest, RangeRequest,
+    RangeRequest,
 };
 use detcd_node::config::{Config, TlsOptions, Url};
 use detcd_node::grpc::{self, Channel, KeepAlive};
@@ -16,9 +17,11 @@ use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork, TokioRuntime};
 use detcd_node::tls::{Credentials, Dialer};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::BINARY;
 use super::daemon::{Cluster, Member, PATIENCE, Scratch, eventually};
+use super::discovery::discovering;
 use super::pki::{Authority, Issued, expired};
+use super::reload::{REFUSED, RELOADED, configure, reload};
+use super::{BINARY, connections};
 
 const KEEP_ALIVE: KeepAlive =
     KeepAlive { interval: PATIENCE, timeout: PATIENCE, while_idle: false };
@@ -107,8 +110,7 @@ async fn connect(
 }
 
 async fn put(client: &Client<Channel>) -> Result<(), String> {
-    let request = PutRequest { key: "k".into(), value: "v".into(), ..Default::default() };
-    client.kv().put(request).await.map(drop).map_err(|status| status.message().to_owned())
+    connections::put(client, "k", "v").await
 }
 
 fn member(scratch: &Scratch) -> Member {
@@ -275,4 +277,84 @@ async fn a_broken_file_is_found_before_the_takeover_from_etcd() {
     assert_eq!(member.ended().await.code(), Some(1));
     assert!(member.log().contains("server.key: the file is empty"), "{}", member.log());
     assert!(snap.join("db").exists() && log.exists(), "etcd can start again");
+}
+
+#[tokio::test]
+async fn a_reload_under_load_changes_the_rules_and_loses_no_request() {
+    let (pki, scratch) = (Pki::new(), Scratch::new());
+    let settings = |key: &str, allowed: &str| {
+        let [certificate, key, ca] = ["server.crt", key, "ca.crt"].map(|name| pki.path(name));
+        format!(
+            "peer-auto-tls: true\nclient-transport-security:\n  cert-file: {certificate}\n  \
+             key-file: {key}\n  trusted-ca-file: {ca}\n  allowed-cn: [{allowed}]\n"
+        )
+    };
+    let mut member = member(&scratch);
+    member.flags.push(configure(&member, &settings("server.key", "alice")));
+    member.start();
+    let [alice, bob] = ["alice", "bob"].map(|name| pki.ca.issue(name, &[]));
+    let (client, is_done) = (pki.connected(&member, &alice).await, Cell::new(false));
+    let load = async {
+        while !is_done.get() {
+            put(&client).await.unwrap();
+        }
+    };
+    let reloads = async {
+        configure(&member, &settings("missing.key", "bob"));
+        reload(&member, REFUSED).await;
+        pki.connect(&member, &alice).await.unwrap();
+        pki.connect(&member, &bob).await.unwrap_err();
+        pki.write("server", &pki.ca.issue("renewed", &["127.0.0.1"]));
+        configure(&member, &settings("server.key", "bob"));
+        reload(&member, RELOADED).await;
+        pki.connect(&member, &alice).await.unwrap_err();
+        pki.connect(&member, &bob).await.unwrap();
+        is_done.set(true);
+    };
+    tokio::join!(load, reloads);
+}
+
+#[tokio::test]
+async fn discovery_verifies_the_service_and_presents_a_certificate() {
+    let (pki, scratch) = (Pki::new(), Scratch::new());
+    let mut service = member(&scratch);
+    service.flags.extend([pki.flags("--"), pki.flags("--peer-")].concat());
+    service.start();
+    let client = pki.connected(&service, &pki.ca.issue("client", &[])).await;
+    connections::put(&client, "/_etcd/registry/t/_config/size", "2").await.unwrap();
+    let [cert, key, ca] = [("cert", "client.crt"), ("key", "client.key"), ("cacert", "ca.crt")]
+        .map(|(flag, file)| format!("--discovery-{flag}={}", pki.path(file)));
+    let start = |name, flag| discovering(&scratch, name, &service, &[&cert, &key, flag]);
+    let without_ca = start("without-ca", "--discovery-insecure-transport=false");
+    connections::logged(&without_ca, "invalid peer certificate", 1).await;
+    for member in &[start("a", &ca), start("b", "--discovery-insecure-skip-tls-verify")] {
+        connections::connected(member).await;
+    }
+}
+
+#[tokio::test]
+async fn members_form_a_cluster_over_unix_sockets_with_separate_client_certificates() {
+    let pki = Pki::new();
+    let only_for = |usage| {
+        pki.ca
+            .issue_with("member", &["localhost"], |params| params.extended_key_usages = vec![usage])
+    };
+    pki.write("server", &only_for(rcgen::ExtendedKeyUsagePurpose::ServerAuth));
+    pki.write("client", &only_for(rcgen::ExtendedKeyUsagePurpose::ClientAuth));
+    let urls = ["localhost:1", "localhost:2"].map(|name| format!("unixs://{}", pki.path(name)));
+    let mut cluster = Cluster::plan(BINARY.as_ref(), 2);
+    for (member, url) in cluster.members.iter_mut().zip(&urls) {
+        member.flags = pki.flags("--peer-");
+        member.flags.extend([
+            format!("--peer-client-cert-file={}", pki.path("client.crt")),
+            format!("--peer-client-key-file={}", pki.path("client.key")),
+            format!("--listen-peer-urls={url}"),
+            format!("--initial-advertise-peer-urls={url}"),
+            format!("--initial-cluster=infra1={},infra2={}", urls[0], urls[1]),
+        ]);
+        member.start();
+    }
+    for member in &cluster.members {
+        connections::connected(member).await;
+    }
 }

@@ -30,6 +30,14 @@ impl Access {
         Some(super::http::refusal(StatusCode::MISDIRECTED_REQUEST, misdirected(&host)))
     }
 
+    /// Refuses a web page whose origin is not allowed. Web sockets need this check, because browsers ignore CORS headers
+    /// for them.
+    pub(super) fn refuse_origin(&self, request: &HeaderMap) -> Option<Response<Body>> {
+        let is_refused = request.contains_key(header::ORIGIN) && self.cors(request).is_empty();
+        let text = "this origin is not allowed; add it to --cors\n";
+        is_refused.then(|| super::http::refusal(StatusCode::FORBIDDEN, text.to_owned()))
+    }
+
     /// Returns the headers that allow a web page to read the response. If its origin is not allowed, there are none.
     pub(super) fn cors(&self, request: &HeaderMap) -> HeaderMap {
         let origin = request.get(header::ORIGIN);

@@ -18,8 +18,9 @@ use super::calls::Calls;
 use super::monitor::Monitor;
 use super::services::{Answer, Services};
 use super::{guard, http, wording};
-use crate::gateway::Gateway;
+use crate::gateway::{Gateway, web_socket};
 use crate::grpc;
+use crate::observer::Observer;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 
@@ -30,6 +31,7 @@ pub struct Answers<R: Runtime> {
     replica: Replica<R>,
     services: Arc<Services>,
     calls: Arc<Calls>,
+    observer: Arc<dyn Observer>,
     http: Router,
     /// `None` for `--listen-metrics-urls`.
     front: Option<Arc<Front>>,
@@ -53,10 +55,10 @@ impl Front {
 
 impl<R: Runtime> Answers<R> {
     /// Answers only requests for HTTP pages.
-    pub(super) fn new(replica: Replica<R>, monitor: Monitor) -> Self {
+    pub(super) fn new(replica: Replica<R>, monitor: Monitor, observer: Arc<dyn Observer>) -> Self {
         let calls = monitor.calls.clone();
         let http = http::router(replica.clone(), monitor);
-        Self { replica, services: Arc::default(), calls, http, front: None }
+        Self { replica, services: Arc::default(), calls, observer, http, front: None }
     }
 
     pub(super) fn with(self, services: Services, front: Front) -> Self {
@@ -77,7 +79,7 @@ impl<R: Runtime> Answers<R> {
     }
 
     async fn serve(&self, request: Request<Body>, service: &Answer) -> Response<Body> {
-        let Some(call) = Call::<R>::begin(&self.calls, &request) else {
+        let Some(call) = Call::<R>::begin(&self.calls, &*self.observer, &request) else {
             return guard::guard(&self.replica, request, service).await;
         };
         let request = call.receive(request);
@@ -94,11 +96,25 @@ impl<R: Runtime> Answers<R> {
             // Browsers ask with this method whether a page may send a request.
             _ if request.method() == Method::OPTIONS => Response::new(Body::empty()),
             Some(_) if self.names_user(&request) => http::refuse_certificate_user(),
-            Some(gateway) => gateway.answer(request, Local(self)).await,
+            Some(_) if web_socket::is_requested(&request) => {
+                match front.access.refuse_origin(request.headers()) {
+                    Some(refusal) => refusal,
+                    None => self.over_web_socket(request),
+                }
+            }
+            Some(gateway) => {
+                let config = self.replica.config();
+                gateway.answer::<R, _>(request, &config, Local(self)).await
+            }
             None => self.page(request).await,
         };
         response.headers_mut().extend(cors);
         response
+    }
+
+    fn over_web_socket(self, request: Request<Body>) -> Response<Body> {
+        let config = self.replica.config();
+        web_socket::accept(request, &config, Box::new(|request| Box::pin(self.answer(request))))
     }
 
     /// Whether authentication is enabled and the client's certificate names a user. The client then expects to be this

@@ -15,6 +15,7 @@ use tonic::{Code, Status};
 use super::calls::{Calls, Place, place};
 use super::messages::Messages;
 use super::slow;
+use crate::observer::{EndCall, Observer};
 use crate::runtime::Runtime;
 
 /// Larger requests are not kept for the log.
@@ -33,6 +34,7 @@ pub(super) struct Call<R: Runtime> {
     /// Cancelled, until headers or trailers contain another status. In etcd, calls that exceed their deadline count as
     /// cancelled, too.
     code: Code,
+    end: Option<EndCall>,
 }
 
 /// The request so far.
@@ -45,7 +47,11 @@ struct Received {
 
 impl<R: Runtime> Call<R> {
     /// Counts a started call. `None` for unknown methods.
-    pub(super) fn begin(calls: &Arc<Calls>, request: &Request<Body>) -> Option<Self> {
+    pub(super) fn begin(
+        calls: &Arc<Calls>,
+        observer: &dyn Observer,
+        request: &Request<Body>,
+    ) -> Option<Self> {
         let place = place(request.uri().path())?;
         calls.started(place, request.headers());
         Some(Self {
@@ -57,6 +63,7 @@ impl<R: Runtime> Call<R> {
             sent: Messages::default(),
             sent_bytes: 0,
             code: Code::Cancelled,
+            end: observer.begin_call(request.uri().path(), request.headers()),
         })
     }
 
@@ -113,6 +120,9 @@ impl<R: Runtime> Drop for Call<R> {
     fn drop(&mut self) {
         let duration = self.worked.unwrap_or_else(|| self.begin.elapsed());
         self.calls.ended(self.place, self.code, duration);
+        if let Some(end) = self.end.take() {
+            end(self.code);
+        }
         let is_slow = duration > self.calls.patience;
         if self.calls.is_unary(self.place) && (is_slow || tracing::enabled!(tracing::Level::DEBUG))
         {

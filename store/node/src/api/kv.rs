@@ -23,12 +23,15 @@ use crate::runtime::Runtime;
 #[derive(Debug, Clone)]
 pub(super) struct KvService<R: Runtime> {
     replica: Replica<R>,
-    limits: Limits,
 }
 
 impl<R: Runtime> KvService<R> {
-    pub(super) fn new(replica: Replica<R>, limits: Limits) -> Self {
-        Self { replica, limits }
+    pub(super) fn new(replica: Replica<R>) -> Self {
+        Self { replica }
+    }
+
+    fn limits(&self) -> Limits {
+        Limits::of(&self.replica.config())
     }
 
     async fn read_barrier(&self) -> Result<(), Error> {
@@ -119,14 +122,14 @@ impl<R: Runtime> Kv for KvService<R> {
             self.read_barrier().await?;
         }
         let by = identity::requester(&self.replica, &metadata).await?;
-        let chunks = range_stream::chunks(self.replica.clone(), by, request, self.limits);
+        let chunks = range_stream::chunks(self.replica.clone(), by, request, self.limits());
         Ok(Response::new(Box::pin(chunks)))
     }
 
     async fn put(&self, request: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {
         let (metadata, _, request) = request.into_parts();
         validate::put(&request)?;
-        self.limits.check_size(&request)?;
+        self.limits().check_size(&request)?;
         let by = identity::requester(&self.replica, &metadata).await?;
         self.room(quota::put(&request)).await?;
         match self.propose(by, Command::Put(convert::put(request))).await? {
@@ -144,7 +147,7 @@ impl<R: Runtime> Kv for KvService<R> {
     ) -> Result<Response<DeleteRangeResponse>, Status> {
         let (metadata, _, request) = request.into_parts();
         validate::delete_range(&request)?;
-        self.limits.check_size(&request)?;
+        self.limits().check_size(&request)?;
         let by = identity::requester(&self.replica, &metadata).await?;
         match self.propose(by, Command::DeleteRange(convert::delete_range(request))).await? {
             (revision, Outcome::DeleteRange(outcome)) => {
@@ -157,11 +160,11 @@ impl<R: Runtime> Kv for KvService<R> {
 
     async fn txn(&self, request: Request<TxnRequest>) -> Result<Response<TxnResponse>, Status> {
         let (metadata, _, request) = request.into_parts();
-        validate::txn(&request, &self.limits)?;
+        validate::txn(&request, &self.limits())?;
         let path = path(&request);
         let begin = R::Instant::now();
         if path == Path::Propose {
-            self.limits.check_size(&request)?;
+            self.limits().check_size(&request)?;
         }
         if path == Path::Linearizable {
             self.read_barrier().await?;

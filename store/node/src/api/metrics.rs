@@ -8,6 +8,7 @@ use prometheus::{Counter, Gauge, IntCounter, IntGauge, Opts, Registry, TextEncod
 
 use super::convert;
 use super::monitor::Monitor;
+use crate::config::Config;
 use crate::meter::gauges;
 use crate::replica::{MemberStatus, Replica};
 use crate::runtime::{Process, Runtime};
@@ -50,6 +51,7 @@ pub(super) fn text<R: Runtime>(replica: &Replica<R>, monitor: &Monitor) -> Strin
     let status = replica.status();
     cluster(&page, replica, &status);
     peers(&page, replica);
+    features(&page, &replica.config());
     database(&page, replica, &status);
     if let Some(used) = R::process() {
         process(&page, &used);
@@ -98,6 +100,19 @@ fn cluster<R: Runtime>(page: &Page, replica: &Replica<R>, status: &MemberStatus)
         alarms.with_label_values(&[member.as_str(), kind]).set(1);
     }
     page.register(Box::new(alarms));
+}
+
+/// Lists only the feature gates that detcd can switch.
+fn features(page: &Page, config: &Config) {
+    let help = "Whether a feature gate is on.";
+    let enabled = gauges("etcd_server_feature_enabled", help, &["name", "stage"]);
+    for (name, is_on) in [
+        ("CompactHashCheck", config.compact_hash_check),
+        ("InitialCorruptCheck", config.initial_corrupt_check),
+    ] {
+        enabled.with_label_values(&[name, "ALPHA"]).set(is_on.into());
+    }
+    page.register(Box::new(enabled));
 }
 
 fn peers<R: Runtime>(page: &Page, replica: &Replica<R>) {

@@ -34,6 +34,8 @@ mod validate;
 mod vars;
 mod wording;
 
+use std::sync::Arc;
+
 use detcd_api::MESSAGE_BYTES_MAX;
 use detcd_api::etcdserverpb::auth_server::AuthServer;
 use detcd_api::etcdserverpb::cluster_server::ClusterServer;
@@ -61,6 +63,7 @@ use self::services::Services;
 use crate::config::Config;
 use crate::gateway::Gateway;
 use crate::meter::Meter;
+use crate::observer::Observer;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 use crate::tasks::Tasks;
@@ -76,18 +79,19 @@ pub(crate) use self::lease::TTL_MAX as LEASE_TTL_MAX;
 pub(crate) use self::status::auth as auth_error;
 pub use self::validate::Limits;
 
-/// A gRPC message may be this much larger than the largest allowed request (G24).
-const MESSAGE_OVERHEAD_BYTES: usize = 512 * 1024;
-
 /// Returns the handler for `--listen-metrics-urls`, which serves no gRPC calls (H12). `meters` are the
 /// instruments of the log and of watches, to which the replica has no access.
-pub(crate) fn pages<R: Runtime>(replica: Replica<R>, meters: &[&dyn Meter]) -> Answers<R> {
+pub(crate) fn pages<R: Runtime>(
+    replica: Replica<R>,
+    meters: &[&dyn Meter],
+    observer: Arc<dyn Observer>,
+) -> Answers<R> {
     let state = replica.state();
     let known: [&dyn Meter; 4] =
         [state.meter(), state.storage().meter(), replica.meter(), replica.peer_meters()];
     let meters = [meters, &known].concat();
-    let monitor = Monitor::new(Calls::new(replica.config()), &meters);
-    Answers::new(replica, monitor)
+    let monitor = Monitor::new(Calls::new(&replica.config()), &meters);
+    Answers::new(replica, monitor, observer)
 }
 
 /// Returns the handler for the client URLs, which also serves the same `pages`. Lock and election calls run in `tasks`,
@@ -99,19 +103,17 @@ pub fn answers<R: Runtime>(
     config: &Config,
     tasks: &Tasks<R>,
 ) -> Answers<R> {
-    let limits =
-        Limits { max_txn_ops: config.max_txn_ops, max_request_bytes: config.max_request_bytes };
-    let message_bytes_max = limits.max_request_bytes.saturating_add(MESSAGE_OVERHEAD_BYTES);
     macro_rules! sized {
-        ($server:ident, $service:expr) => {
-            $server::new($service)
+        ($server:ident, $service:expr) => {{
+            let server = $server::new($service)
                 .accept_compressed(CompressionEncoding::Gzip)
                 .send_compressed(CompressionEncoding::Gzip)
-                .max_decoding_message_size(message_bytes_max)
-                .max_encoding_message_size(MESSAGE_BYTES_MAX)
-        };
+                .max_encoding_message_size(MESSAGE_BYTES_MAX);
+            let replica = replica.clone();
+            move || server.clone().max_decoding_message_size(replica.config().message_bytes_max())
+        }};
     }
-    let kv = KvService::new(replica.clone(), limits);
+    let kv = KvService::new(replica.clone());
     let lease = LeaseService::new(replica.clone(), tasks.stop().clone());
     let parts = (kv.clone(), lease.clone(), watch.clone());
     let client = concurrency::Client::new(replica.clone(), parts, tasks.clone());
@@ -122,12 +124,12 @@ pub fn answers<R: Runtime>(
         .with(sized!(ClusterServer, ClusterService::new(replica.clone())))
         .with(sized!(MaintenanceServer, MaintenanceService::new(replica.clone())))
         .with(sized!(HealthServer, HealthService))
-        .with(sized!(AuthServer, AuthService::new(replica.clone(), limits)))
+        .with(sized!(AuthServer, AuthService::new(replica.clone())))
         .with(sized!(LockServer, LockService::new(client.clone())))
         .with(sized!(ElectionServer, ElectionService::new(client)));
     let front = Front {
         access: Access::new(&config.cors, &config.host_whitelist),
-        gateway: config.enable_grpc_gateway.then(|| Gateway::new(message_bytes_max)),
+        gateway: config.enable_grpc_gateway.then(Gateway::default),
     };
     pages.with(services, front)
 }

@@ -11,6 +11,7 @@ use detcd_api::etcdserverpb::{
 use prost::Message;
 
 use super::overlap;
+use crate::config::Config;
 
 /// etcd compares its limit with the size of the `InternalRaftRequest` that contains the request. This message adds at
 /// most 15 bytes, besides the length prefix of the request. Adding them here allows values of the same size as in etcd.
@@ -30,11 +31,15 @@ pub struct Limits {
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { max_txn_ops: 128, max_request_bytes: 1_572_864 }
+        Self::of(&Config::default())
     }
 }
 
 impl Limits {
+    pub(super) fn of(config: &Config) -> Self {
+        Self { max_txn_ops: config.max_txn_ops, max_request_bytes: config.max_request_bytes }
+    }
+
     /// Refuses a request that is too large for the log (G24).
     pub(crate) fn check_size(&self, request: &impl Message) -> Result<(), Error> {
         let body = request.encoded_len();

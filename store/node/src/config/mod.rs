@@ -4,6 +4,7 @@ mod auth_token;
 mod cluster;
 mod discovery;
 mod duration;
+mod reloadable;
 mod retention;
 mod sizes;
 mod tls;
@@ -114,13 +115,15 @@ pub struct Config {
     pub compact_hash_check: bool,
     /// `--compact-hash-check-time`: interval of these comparisons.
     pub compact_hash_check_time: Duration,
+    /// A starting member defragments its database if this much of it is unused; 0 for never.
+    pub bootstrap_defrag_threshold_megabytes: u64,
     /// Maximum size of a log segment in bytes; not a flag.
     pub wal_segment_bytes: u64,
     /// Maximum time until an applied change is committed to the database; not a flag.
     pub flush_interval: Duration,
     /// Interval at which the leader saves the remaining time of each lease that lives longer than that; not a flag.
     pub lease_checkpoint_interval: Duration,
-    /// Sizes that matter only for large stores; not flags.
+    /// Sizes that matter only for large stores.
     pub sizes: Sizes,
 }
 
@@ -185,6 +188,7 @@ impl Default for Config {
             corrupt_check_time: Duration::ZERO,
             compact_hash_check: false,
             compact_hash_check_time: Duration::from_secs(60),
+            bootstrap_defrag_threshold_megabytes: 0,
             wal_segment_bytes: 64 << 20,
             flush_interval: Duration::from_secs(1),
             lease_checkpoint_interval: Duration::from_secs(5 * 60),
@@ -197,6 +201,11 @@ impl Config {
     /// Time limit of a client request: etcd's 5 s plus two election timeouts (G18).
     pub fn request_timeout(&self) -> Duration {
         Duration::from_secs(5) + 2 * self.election_timeout()
+    }
+
+    /// Maximum size of a client's gRPC message: the largest allowed request plus etcd's 512 KiB (G24).
+    pub(crate) fn message_bytes_max(&self) -> usize {
+        self.max_request_bytes.saturating_add(512 << 10)
     }
 
     pub fn election_timeout(&self) -> Duration {

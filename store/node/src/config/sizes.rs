@@ -1,6 +1,8 @@
 //! Sizes that matter only for large stores.
 
-/// Sizes of batches and caches. None of them is a flag.
+use std::time::Duration;
+
+/// Sizes of batches and caches.
 ///
 /// The defaults suit stores of any size. Tests and simulations set tiny values, so that a dozen keys are enough to
 /// split a read into chunks, to evict rows from memory, and to need several fsyncs for one copy. The member lets other
@@ -17,6 +19,10 @@ pub struct Sizes {
     pub chunk_rows: usize,
     /// A chunk also ends when its rows reach this size in bytes.
     pub chunk_bytes: usize,
+    /// `--compaction-batch-limit`: maximum number of rows in one step of a compaction. 0 means `chunk_rows`.
+    pub compaction_rows: usize,
+    /// `--compaction-sleep-interval`: pause between two steps, so that a large compaction does not block other work.
+    pub compaction_pause: Duration,
     /// Number of attempts to read the rows of a read-only transaction while other requests write its keys. After the
     /// last attempt, the transaction goes through the log like a write.
     pub txn_attempts: usize,
@@ -42,6 +48,8 @@ impl Default for Sizes {
         Self {
             chunk_rows: 1000,
             chunk_bytes: 1 << 20,
+            compaction_rows: 0,
+            compaction_pause: Duration::from_millis(10),
             txn_attempts: 10,
             unsynced_bytes: 8 << 20,
             row_cache_bytes: 48 << 20,

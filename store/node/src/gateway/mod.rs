@@ -4,12 +4,14 @@
 //! response. So authentication, limits and errors are those of gRPC calls. This module must not know what the methods
 //! do.
 
+mod budget;
 mod codec;
 mod json;
 mod metadata;
 mod methods;
 mod requests;
 mod responses;
+pub(crate) mod web_socket;
 
 use std::sync::Arc;
 
@@ -22,51 +24,66 @@ use tonic::client::{Grpc, GrpcService};
 use tonic::codegen::StdError;
 use tonic::{Extensions, Status};
 
+use self::budget::{Budget, Share};
 use self::codec::Codec;
 use self::methods::Method;
 use self::requests::Values;
+use crate::config::Config;
+use crate::runtime::Runtime;
 
 /// Maximum number of open streams of all clients. Like a stream of a gRPC client, each one needs memory in the member.
 const STREAMS_MAX: usize = 10_000;
 
-/// Clones share the limit for open streams.
+/// Clones share the limits.
 #[derive(Debug, Clone)]
 pub(crate) struct Gateway {
     streams: Arc<Semaphore>,
-    body_bytes_max: usize,
+    bodies: Budget,
+}
+
+impl Default for Gateway {
+    fn default() -> Self {
+        Self { streams: Arc::new(Semaphore::new(STREAMS_MAX)), bodies: Budget::default() }
+    }
+}
+
+/// Base64 needs a third more than the bytes of a message. The rest is for names and whitespace.
+fn body_bytes_max(config: &Config) -> usize {
+    config.message_bytes_max().saturating_mul(2)
 }
 
 impl Gateway {
-    /// Serves requests whose gRPC message has at most `message_bytes_max` bytes.
-    pub(crate) fn new(message_bytes_max: usize) -> Self {
-        // Base64 needs a third more than the bytes themselves. The rest is for names and whitespace.
-        let body_bytes_max = message_bytes_max.saturating_mul(2);
-        Self { streams: Arc::new(Semaphore::new(STREAMS_MAX)), body_bytes_max }
-    }
-
     /// Whether a path belongs to the gateway. `/v3beta` is the prefix of old releases.
     pub(crate) fn serves(path: &str) -> bool {
         path.starts_with("/v3/") || path.starts_with("/v3beta/")
     }
 
     /// Answers a request by calling a method of `member`.
-    pub(crate) async fn answer<C>(&self, request: Request<Body>, member: C) -> Response<Body>
+    pub(crate) async fn answer<R: Runtime, C>(
+        &self,
+        request: Request<Body>,
+        config: &Config,
+        member: C,
+    ) -> Response<Body>
     where
         C: GrpcService<Body, ResponseBody = Body>,
         C::Error: Into<StdError>,
     {
+        let share = self.bodies.share(body_bytes_max(config));
         let answered = match find(&request) {
-            Ok(method) if method.is_stream() => self.open(method, request, member).await,
-            Ok(method) => self.call(method, request, member).await,
+            Ok(method) if method.is_stream() => {
+                self.open::<R, C>(method, request, share, member).await
+            }
+            Ok(method) => Self::call::<R, C>(method, request, share, member).await,
             Err(status) => Err(status),
         };
         answered.unwrap_or_else(|status| responses::refusal(&status))
     }
 
-    async fn call<C>(
-        &self,
+    async fn call<R: Runtime, C>(
         method: &Method,
         request: Request<Body>,
+        share: Share,
         member: C,
     ) -> Result<Response<Body>, Status>
     where
@@ -75,7 +92,7 @@ impl Gateway {
     {
         let (head, body) = request.into_parts();
         let metadata = metadata::of_request(&head.headers)?;
-        let body = requests::whole(body, self.body_bytes_max).await?;
+        let body = requests::whole::<R>(body, share).await?;
         let message = method.read(&body)?;
         let request = tonic::Request::from_parts(metadata, Extensions::default(), message);
         let mut client = client(member).await?;
@@ -84,10 +101,11 @@ impl Gateway {
     }
 
     /// Calls a method whose response is a stream.
-    async fn open<C>(
+    async fn open<R: Runtime, C>(
         &self,
         method: &'static Method,
         request: Request<Body>,
+        share: Share,
         member: C,
     ) -> Result<Response<Body>, Status>
     where
@@ -102,9 +120,9 @@ impl Gateway {
         let (head, body) = request.into_parts();
         let metadata = metadata::of_request(&head.headers)?;
         let messages = if method.takes_stream() {
-            messages(method, Values::new(body, self.body_bytes_max)).await?
+            messages(method, Values::new(body, share)).await?
         } else {
-            let body = requests::whole(body, self.body_bytes_max).await?;
+            let body = requests::whole::<R>(body, share).await?;
             stream::iter([method.read(&body)?]).boxed()
         };
         let request = tonic::Request::from_parts(metadata, Extensions::default(), messages);

@@ -1,28 +1,43 @@
 //! Reads the JSON values in the body of a request.
 
+use std::time::Duration;
+
 use bytes::{Bytes, BytesMut};
-use http_body_util::{BodyExt, LengthLimitError, Limited};
+use http_body_util::BodyExt;
 use tonic::Status;
 use tonic::body::Body;
 
-/// Returns the whole body.
-pub(super) async fn whole(body: Body, bytes_max: usize) -> Result<Bytes, Status> {
-    match Limited::new(body, bytes_max).collect().await {
-        Ok(body) => Ok(body.to_bytes()),
-        Err(error) if error.is::<LengthLimitError>() => Err(too_large(bytes_max)),
-        Err(error) => Err(Status::cancelled(format!("the request is incomplete: {error}"))),
-    }
-}
+use super::budget::Share;
+use crate::runtime::Runtime;
 
-fn too_large(bytes_max: usize) -> Status {
-    let text = format!("the request is larger than the limit of {bytes_max} bytes of JSON");
-    Status::resource_exhausted(text)
+/// Time limit for the arrival of a body that is not a stream.
+const ARRIVAL_LIMIT: Duration = Duration::from_secs(60);
+
+/// Returns the whole body.
+pub(super) async fn whole<R: Runtime>(mut body: Body, mut share: Share) -> Result<Bytes, Status> {
+    let reading = async move {
+        let mut buffer = BytesMut::new();
+        while let Some(frame) = body.frame().await {
+            let incomplete =
+                |error| Status::cancelled(format!("the request is incomplete: {error}"));
+            if let Ok(data) = frame.map_err(incomplete)?.into_data() {
+                share.resize(buffer.len() + data.len())?;
+                buffer.extend_from_slice(&data);
+            }
+        }
+        Ok(buffer.freeze())
+    };
+    R::timeout(ARRIVAL_LIMIT, reading).await.unwrap_or_else(|_| {
+        Err(Status::deadline_exceeded(format!(
+            "the request did not arrive within {ARRIVAL_LIMIT:?}"
+        )))
+    })
 }
 
 /// The JSON values in a body, each of which is returned as soon as it is complete.
 pub(super) struct Values {
     body: Body,
-    bytes_max: usize,
+    share: Share,
     /// The received part after the last returned value.
     buffer: BytesMut,
     object: Object,
@@ -69,8 +84,8 @@ impl Object {
 }
 
 impl Values {
-    pub(super) fn new(body: Body, bytes_max: usize) -> Self {
-        Self { body, bytes_max, buffer: BytesMut::new(), object: Object::default() }
+    pub(super) fn new(body: Body, share: Share) -> Self {
+        Self { body, share, buffer: BytesMut::new(), object: Object::default() }
     }
 
     /// Returns the next value, or `None` after the last one. Also returns text that is no object, because an attempt to
@@ -87,9 +102,7 @@ impl Values {
                     Part::NotObject => return Ok(Some(self.rest())),
                 }
             }
-            if self.buffer.len() > self.bytes_max {
-                return Err(too_large(self.bytes_max));
-            }
+            self.share.resize(self.buffer.len())?;
             let Some(frame) = self.body.frame().await else {
                 let is_blank = self.buffer.trim_ascii().is_empty();
                 return Ok((!is_blank).then(|| self.rest()));
@@ -112,6 +125,7 @@ mod tests {
     use http_body_util::StreamBody;
 
     use super::*;
+    use crate::gateway::budget::Budget;
 
     /// Returns the values of a body that arrives in `pieces`.
     async fn values(pieces: &[&'static str], bytes_max: usize) -> Result<Vec<String>, Status> {
@@ -119,7 +133,7 @@ mod tests {
             Ok::<_, Status>(http_body::Frame::data(Bytes::from_static(piece.as_bytes())))
         });
         let body = Body::new(StreamBody::new(stream::iter(frames.collect::<Vec<_>>())));
-        let mut values = Values::new(body, bytes_max);
+        let mut values = Values::new(body, Budget::default().share(bytes_max));
         let mut found = Vec::new();
         while let Some(value) = values.next().await? {
             found.push(String::from_utf8(value.to_vec()).unwrap().trim().to_owned());

@@ -4,12 +4,13 @@ use std::convert::Infallible;
 use std::future::{Future, pending};
 use std::marker::PhantomData;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use hyper::body::Incoming;
+use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use hyper_util::server::conn::auto;
 use openraft_rt::{AsyncRuntime, Instant};
@@ -36,12 +37,28 @@ pub struct CertificateUser(pub Arc<str>);
 #[derive(Debug, Clone, Copy)]
 pub struct Secured;
 
+/// An extension of HTTP/1 requests that ask for another protocol. The connection's own task runs that protocol, so the
+/// connection still counts towards the server's limit and ends when the server stops.
+#[derive(Clone, Default)]
+pub(crate) struct AfterUpgrade(Arc<Mutex<Option<BoxFuture<'static, ()>>>>);
+
+impl AfterUpgrade {
+    pub(crate) fn run(&self, protocol: BoxFuture<'static, ()>) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(protocol);
+    }
+
+    fn take(&self) -> Option<BoxFuture<'static, ()>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+}
+
 /// Passes the requests of a connection to the handler.
 struct Requests<R> {
     handler: Handler,
     secured: Option<Secured>,
     user: Option<CertificateUser>,
     place: Arc<Place>,
+    after_upgrade: AfterUpgrade,
     runtime: PhantomData<fn() -> R>,
 }
 
@@ -62,6 +79,9 @@ impl<R: Runtime> hyper::service::Service<http::Request<Incoming>> for Requests<R
         } else if call::is_call(&request) {
             deadline::within_deadline::<R, _>(request, |request| self.handler.answer(request))
         } else {
+            if request.extensions().get::<OnUpgrade>().is_some() {
+                request.extensions_mut().insert(self.after_upgrade.clone());
+            }
             self.handler.answer(request)
         }
     }
@@ -134,8 +154,17 @@ pub(super) async fn serve<R: Runtime>(
     let secured = user.as_ref().map(|_| Secured);
     let user = user.filter(|CertificateUser(name)| !name.is_empty());
     let (shared, runtime) = (Arc::clone(&place), PhantomData);
-    let requests = Requests::<R> { handler, secured, user, place: shared, runtime };
-    let mut serving = pin!(builder.serve_connection(TokioIo::new(connection), requests));
+    let after_upgrade = AfterUpgrade::default();
+    let requests = Requests::<R> {
+        handler,
+        secured,
+        user,
+        place: shared,
+        after_upgrade: after_upgrade.clone(),
+        runtime,
+    };
+    let mut serving =
+        pin!(builder.serve_connection_with_upgrades(TokioIo::new(connection), requests));
     let mut stopped = pin!(stop.stopped());
     let mut given_up = pin!(given_up::<R>(&place, &options));
     let mut stopping = false;
@@ -152,6 +181,8 @@ pub(super) async fn serve<R: Runtime>(
     .await;
     if let Err(error) = result {
         tracing::debug!(%error, "connection ended");
+    } else if let Some(protocol) = after_upgrade.take() {
+        R::select2(stop.stopped(), protocol).await;
     }
 }
 

@@ -23,6 +23,7 @@ pub use client::{
     Channel, ChannelError, KeepAlive, RequestError, ResponseBody, connect, connect_over,
     connect_with_window,
 };
+pub(crate) use connection::AfterUpgrade;
 pub use connection::{CertificateUser, Secured};
 pub use deadline::{TIMEOUT, timeout, within_deadline};
 pub use executor::{Executor, Timer};

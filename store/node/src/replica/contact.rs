@@ -17,13 +17,13 @@ impl<R: Runtime> Replica<R> {
     /// Whether the member is leader, or has heard from a leader within an election timeout.
     pub fn has_contact(&self) -> bool {
         let leads = self.leader() == Some(self.inner.member_id);
-        leads || self.inner.presence.silence() < self.inner.config.election_timeout()
+        leads || self.inner.presence.silence() < self.config().election_timeout()
     }
 
     /// The leader. `None` if the leader has been silent for two election timeouts, or if this member is the leader and
     /// has not heard from a quorum for that long.
     pub fn present_leader(&self) -> Option<u64> {
-        let patience = 2 * self.inner.config.election_timeout();
+        let patience = 2 * self.config().election_timeout();
         let leader = self.leader()?;
         let is_present = if leader == self.inner.member_id {
             quorum_silence(&self.inner.raft).is_none_or(|silence| silence < patience)
@@ -45,7 +45,7 @@ impl<R: Runtime> Replica<R> {
                 R::sleep(LOOK_INTERVAL).await;
             }
         };
-        let patience = 2 * self.inner.config.election_timeout();
+        let patience = 2 * self.config().election_timeout();
         R::timeout(patience, waiting).await.map_err(|_elapsed| Unavailable::NoLeader)
     }
 

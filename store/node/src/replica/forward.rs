@@ -178,7 +178,7 @@ impl<R: Runtime> Replica<R> {
 
     /// Waits until no leader has sent anything for an election timeout.
     async fn silence(&self) {
-        let patience: Duration = self.inner.config.election_timeout();
+        let patience: Duration = self.config().election_timeout();
         loop {
             let silence = self.inner.presence.silence();
             if silence >= patience {

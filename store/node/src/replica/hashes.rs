@@ -22,7 +22,7 @@ impl<R: Runtime> Replica<R> {
         let others = self.members().into_iter().filter(|member| member.id != self.inner.member_id);
         let asking = others.map(|member| async move {
             let asking = self.peer_hash(member.id, revision);
-            let limit = self.inner.config.request_timeout();
+            let limit = self.config().request_timeout();
             let answer = R::timeout(limit, asking).await.unwrap_or_else(|_elapsed| {
                 let member = format!("{:x}", member.id);
                 tracing::warn!(member, revision, "no hash to compare: the member took too long");

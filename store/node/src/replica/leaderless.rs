@@ -40,7 +40,7 @@ impl<R: Runtime> Replica<R> {
 
     /// Checks periodically whether there is a leader, and raises the signal if there has been none for too long.
     pub(crate) async fn watch_leadership(&self) {
-        let timeout = self.inner.config.election_timeout();
+        let timeout = self.config().election_timeout();
         let mut led_at = <R as AsyncRuntime>::Instant::now();
         loop {
             R::sleep(timeout / LOOKS).await;

@@ -51,7 +51,7 @@ impl<R: Runtime> Replica<R> {
             }
             Ok(())
         };
-        let limit = self.inner.config.request_timeout();
+        let limit = self.config().request_timeout();
         R::timeout(limit, moved).await.unwrap_or(Err(MoveError::Timeout))
     }
 }

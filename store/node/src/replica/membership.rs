@@ -92,7 +92,7 @@ impl<R: Runtime> Replica<R> {
     }
 
     async fn reconfigure_in_time(&self, change: &Change) -> Result<Vec<Member>, MembershipError> {
-        let limit = self.inner.config.request_timeout();
+        let limit = self.config().request_timeout();
         let index = R::timeout(limit, self.reconfigure_until_done(change)).await;
         let index = index.unwrap_or_else(|_elapsed| Err(self.too_late().into()))?;
         self.bounded(self.applied(index)).await?;
@@ -116,7 +116,7 @@ impl<R: Runtime> Replica<R> {
 
     /// Describes the cluster to a peer or to a joining member.
     pub async fn describe(&self, request: peer::DescribeRequest) -> peer::DescribeReply {
-        let patience = self.inner.config.election_timeout();
+        let patience = self.config().election_timeout();
         let confirmed = request.linearizable
             && self.leader() == Some(self.inner.member_id)
             && R::timeout(patience, self.read_barrier()).await.is_ok_and(|read| read.is_ok());
@@ -156,8 +156,8 @@ impl<R: Runtime> Replica<R> {
     fn attributes(&self) -> MemberAttributes {
         MemberAttributes {
             id: self.inner.member_id,
-            name: self.inner.config.name.clone(),
-            client_urls: self.inner.config.advertise_client_urls.clone(),
+            name: self.config().name.clone(),
+            client_urls: self.config().advertise_client_urls.clone(),
         }
     }
 

@@ -18,6 +18,7 @@ mod meter;
 mod quota;
 mod read;
 mod read_rounds;
+mod settings;
 mod snapshot_file;
 mod versions;
 mod watching;
@@ -45,6 +46,7 @@ use crate::state::State;
 use self::applied_membership::AppliedMembership;
 use self::leaderless::Leaderless;
 use self::meter::ReplicaMeter;
+use self::settings::Settings;
 
 pub use crate::state::{Answer, RangeAnswer};
 pub(crate) use hashes::PeerHash;
@@ -68,7 +70,7 @@ struct Inner<R: Runtime> {
     tokens: Tokens<R>,
     member_id: u64,
     cluster_id: u64,
-    config: Config,
+    settings: Settings,
     reconfigurer: Reconfigurer<R>,
     presence: Presence<R>,
     leaderless: Leaderless,
@@ -165,7 +167,7 @@ impl<R: Runtime> Replica<R> {
             tokens,
             member_id,
             cluster_id,
-            config,
+            settings: Settings::new(config),
             reconfigurer,
             presence: Presence::default(),
             leaderless: Leaderless::default(),
@@ -202,10 +204,6 @@ impl<R: Runtime> Replica<R> {
     /// Measures the time since the leader's last message.
     pub fn presence(&self) -> &Presence<R> {
         &self.inner.presence
-    }
-
-    pub fn config(&self) -> &Config {
-        &self.inner.config
     }
 
     pub fn state(&self) -> &Arc<State<R>> {
@@ -276,7 +274,7 @@ impl<R: Runtime> Replica<R> {
         &self,
         request: impl Future<Output = Result<T, Unavailable>> + Send,
     ) -> Result<T, Unavailable> {
-        let limit: Duration = self.inner.config.request_timeout();
+        let limit: Duration = self.config().request_timeout();
         R::timeout(limit, request).await.unwrap_or_else(|_elapsed| Err(self.too_late()))
     }
 }

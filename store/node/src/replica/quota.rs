@@ -16,7 +16,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 impl<R: Runtime> Replica<R> {
     /// Maximum size of the database in bytes. A negative value means no limit.
     pub(super) fn quota(&self) -> i64 {
-        match self.inner.config.quota_backend_bytes {
+        match self.config().quota_backend_bytes {
             0 => DEFAULT_QUOTA_BYTES,
             quota => quota,
         }
@@ -40,12 +40,13 @@ impl<R: Runtime> Replica<R> {
 
     /// Clears this member's alarm for space when enough space is free again. Runs until the member stops.
     pub(crate) async fn clear_no_space_alarm(&self) {
-        let Ok(quota) = u64::try_from(self.quota()) else { return };
         let alarm = self.no_space_alarm();
         loop {
             R::sleep(CHECK_INTERVAL).await;
+            let quota = u64::try_from(self.quota()).unwrap_or(u64::MAX);
             let used = self.inner.state.storage().used_bytes();
-            if used > quota / 10 * 9 || !self.alarms().contains(&alarm) {
+            let may_clear = self.config().auto_disarm_no_space && used <= quota / 10 * 9;
+            if !may_clear || !self.alarms().contains(&alarm) {
                 continue;
             }
             let deactivate = Command::Alarm(AlarmCommand::Deactivate(alarm));

@@ -73,7 +73,7 @@ impl<R: Runtime> Replica<R> {
         let is_known = self.cluster_version().is_some();
         let sender = self.inner.member_id;
         let request = peer::DescribeRequest { sender, linearizable: false };
-        let patience = self.inner.config.election_timeout();
+        let patience = self.config().election_timeout();
         for member in self.members().into_iter().filter(|member| member.id != sender) {
             let urls = &member.peer_urls;
             let reply = bootstrap::describe::<R>(dialer, urls, &request, patience).await;

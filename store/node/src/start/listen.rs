@@ -81,7 +81,7 @@ pub(super) async fn to_monitors<R: Runtime>(
     (replica, meters): (&Replica<R>, &[&dyn Meter]),
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
 ) -> Result<Answers<R>, StartError> {
-    let pages = api::pages(replica.clone(), meters);
+    let pages = api::pages(replica.clone(), meters, environment.observer.clone());
     let options =
         ServerOptions { connections_max: PAGE_CONNECTIONS_MAX, ..ServerOptions::default() };
     let (urls, handler) = (&config.listen_metrics_urls, Handler::new(pages.clone()));

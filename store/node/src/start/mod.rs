@@ -19,7 +19,7 @@ use crate::bootstrap::{self, BootstrapError, Origin};
 use crate::config::{ClusterState, Config, InitialCluster};
 use crate::lease::{Deadlines, Lessor};
 use crate::meter::Meter;
-use crate::node::{self, Environment, Node, StartError};
+use crate::node::{self, Environment, Node, Reloader, StartError};
 use crate::peer::Served;
 use crate::raft::applier::{Applier, Removal};
 use crate::raft::local::Local;
@@ -168,13 +168,16 @@ async fn bring_up<R: Runtime>(
         Select2::First(known) => known?,
         Select2::Second(reason) => return Err(StartError::Failed(reason)),
     }
+    upkeep::defragment(&replica).await;
     let answering = (pages, &replica);
     let clients = listen::to_clients(&config, &environment, answering, &hub, serving).await?;
     upkeep::start(&tasks, &replica, &raft, lessor, state);
     let (Some(log), Some(storage)) = (begun.log.take(), begun.storage.take()) else {
         unreachable!("a member that was assembled has both");
     };
-    Ok(Node { replica, raft, log, storage, tasks, clients, hub, removed })
+    let (credentials, disk) = (secured.credentials, environment.disk);
+    let reloader = Reloader { replica: replica.clone(), credentials, disk };
+    Ok(Node { replica, raft, log, storage, tasks, clients, hub, reloader, removed })
 }
 
 /// Whether the member has a vote or a log.

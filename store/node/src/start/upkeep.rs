@@ -20,17 +20,36 @@ pub(super) fn start<R: Runtime>(
     state: Arc<State<R>>,
 ) {
     start_checks(tasks, replica);
-    if replica.config().auto_disarm_no_space {
-        let replica = replica.clone();
-        tasks.until_stop(async move { replica.clear_no_space_alarm().await });
-    }
-    let retention = replica.config().auto_compaction;
+    let alarmed = replica.clone();
+    tasks.until_stop(async move { alarmed.clear_no_space_alarm().await });
     let compactor =
         Compactor { raft: raft.clone(), local: lessor.local().clone(), state: state.clone() };
-    tasks.until_stop(async move { compactor.run(retention).await });
+    tasks.until_stop(compact_automatically(compactor, replica.clone()));
     tasks.until_stop(async move { state.compact().await });
     let leader = raft.clone();
     tasks.until_stop(async move { lessor.run(leader).await });
+}
+
+/// Restarts the compactor whenever a reload changes the retention.
+async fn compact_automatically<R: Runtime>(compactor: Compactor<R>, replica: Replica<R>) {
+    loop {
+        let retention = replica.config().auto_compaction;
+        let changed = replica.wait_for_config(|config| config.auto_compaction != retention);
+        R::select2(Box::pin(changed), Box::pin(compactor.run(retention))).await;
+    }
+}
+
+/// Defragments the database if it has at least `--bootstrap-defrag-threshold-megabytes` of unused space.
+pub(super) async fn defragment<R: Runtime>(replica: &Replica<R>) {
+    let threshold = replica.config().bootstrap_defrag_threshold_megabytes;
+    let (size, in_use) = replica.state().storage().size();
+    if threshold == 0 || size.saturating_sub(in_use) >> 20 < threshold {
+        return;
+    }
+    match replica.defragment().await {
+        Ok(()) => tracing::info!(size, in_use, "defragmented the database at startup"),
+        Err(error) => tracing::warn!(%error, "cannot defragment the database at startup"),
+    }
 }
 
 /// Fails if `InitialCorruptCheck` is on and the member's data differs from the data of other members.

@@ -1,12 +1,8 @@
 //! Removes compacted rows in bounded steps between applied entries. Rows that readers still need stay.
 
-use std::time::Duration;
-
 use super::State;
+use crate::config::Sizes;
 use crate::runtime::Runtime;
-
-/// Pause between two steps, so that a large compaction does not block other work.
-const STEP_INTERVAL: Duration = Duration::from_millis(10);
 
 impl<R: Runtime> State<R> {
     /// Executes scheduled compactions until the member stops or its disk fails.
@@ -20,7 +16,7 @@ impl<R: Runtime> State<R> {
                 if !self.compact_step() {
                     break;
                 }
-                R::sleep(STEP_INTERVAL).await;
+                R::sleep(self.sizes().compaction_pause).await;
             }
             self.compaction.notified().await;
         }
@@ -38,7 +34,9 @@ impl<R: Runtime> State<R> {
             return true;
         }
         let pinned = self.oldest_pin();
-        let changes = core.machine.compact_step(self.sizes().chunk_rows, pinned);
+        let Sizes { compaction_rows, chunk_rows, .. } = self.sizes();
+        let rows = if compaction_rows == 0 { chunk_rows } else { compaction_rows };
+        let changes = core.machine.compact_step(rows, pinned);
         if !changes.is_empty() {
             self.meter.compacted(&changes, R::wall_clock());
             self.storage.stage(core.mark.clone(), changes);

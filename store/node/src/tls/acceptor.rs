@@ -19,7 +19,7 @@ const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub struct Acceptor {
     credentials: Credentials,
-    /// Looks up the names of peers. `None` if the addresses of clients are not compared with their certificates.
+    /// Looks up the names of peers. `None` for clients, whose addresses are not compared with their certificates.
     network: Option<Arc<dyn Network>>,
 }
 
@@ -37,8 +37,7 @@ impl Acceptor {
     }
 
     pub fn for_peers(credentials: Credentials, network: Arc<dyn Network>) -> Self {
-        let is_checked = !credentials.options().skip_client_san_verification;
-        Self { credentials, network: Some(network).filter(|_| is_checked) }
+        Self { credentials, network: Some(network) }
     }
 
     /// Performs the handshake with a client at `address`.
@@ -68,10 +67,12 @@ impl Acceptor {
         let own = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
         let own: Option<CertificateDer<'static>> = own.cloned();
         let own = own.as_deref().and_then(Certificate::parse);
-        if let (Some(network), Some(own)) = (&self.network, &own) {
+        if let (Some(network), Some(own)) = (&self.network, &own)
+            && !set.options.skip_client_san_verification
+        {
             origin::check(&**network, own, address).await.map_err(io::Error::other)?;
         }
-        let names_users = self.credentials.options().client_cert_auth;
+        let names_users = set.options.client_cert_auth;
         let user = own.as_ref().filter(|_| names_users).and_then(Certificate::common_name);
         let user = Some(user.unwrap_or_default().to_owned());
         Ok(Accepted { connection: Box::new(stream), user })

@@ -10,7 +10,7 @@ use crate::runtime::{Disk, Runtime};
 /// Clones share the certificates.
 #[derive(Debug, Clone)]
 pub struct Credentials {
-    inner: Arc<Inner>,
+    inner: Arc<Mutex<Arc<Inner>>>,
 }
 
 #[derive(Debug)]
@@ -41,7 +41,8 @@ impl Credentials {
         let dials = *options != config.client_tls || *options == config.peer_tls;
         let (config, options) = (config.clone(), options.clone());
         let (latest, source) = (Mutex::default(), Mutex::default());
-        Self { inner: Arc::new(Inner { disk, config, options, dials, latest, source }) }
+        let inner = Inner { disk, config, options, dials, latest, source };
+        Self { inner: Arc::new(Mutex::new(Arc::new(inner))) }
     }
 
     /// Fails if the certificates cannot be used.
@@ -49,13 +50,14 @@ impl Credentials {
         self.current::<R>().await.map(|_| ())
     }
 
-    pub(super) fn options(&self) -> &TlsOptions {
-        &self.inner.options
+    pub(super) fn replace(&self, new: &Self) {
+        let new = lock(&new.inner).clone();
+        *lock(&self.inner) = new;
     }
 
     /// Reads the files again, and returns the certificates for a handshake. Fails only if the files were never valid.
     pub(super) async fn current<R: Runtime>(&self) -> Result<Arc<Set>, FileError> {
-        let inner = self.inner.clone();
+        let inner = lock(&self.inner).clone();
         R::blocking(move || inner.refresh::<R>()).await
     }
 }

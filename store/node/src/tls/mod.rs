@@ -11,6 +11,7 @@ mod der;
 mod dialer;
 mod file;
 mod identity;
+mod member;
 mod origin;
 mod revocation;
 mod set;
@@ -22,6 +23,7 @@ pub use self::acceptor::{Accepted, Acceptor};
 pub use self::credentials::Credentials;
 pub use self::dialer::Dialer;
 pub use self::file::FileError;
+pub(crate) use self::member::MemberCredentials;
 pub(crate) use self::suites::problems as suite_problems;
 
 #[cfg(test)]

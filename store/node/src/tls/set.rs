@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustls::client::Resumption;
-use rustls::crypto::CryptoProvider;
+use rustls::crypto::{CryptoProvider, GetRandomFailed, SecureRandom};
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::server::{NoClientAuth, NoServerSessionStorage};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -84,22 +84,33 @@ pub(super) struct Set {
     /// `None` without a certificate.
     pub(super) server: Option<Arc<ServerConfig>>,
     pub(super) client: Arc<ClientConfig>,
+    pub(super) options: TlsOptions,
     /// When this set must be built again, because a CA certificate expires or becomes valid.
     pub(super) until: Option<Duration>,
 }
 
-/// The clock of the member for rustls.
-struct Clock<R>(PhantomData<fn() -> R>);
+/// The member's clock and entropy for rustls. Only the keys of a key exchange come from ring's own generator, which
+/// cannot be replaced. Their values do not affect a simulation.
+struct FromRuntime<R>(PhantomData<fn() -> R>);
 
-impl<R> fmt::Debug for Clock<R> {
+impl<R> fmt::Debug for FromRuntime<R> {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("Clock")
+        out.write_str("FromRuntime")
     }
 }
 
-impl<R: Runtime> TimeProvider for Clock<R> {
+impl<R: Runtime> TimeProvider for FromRuntime<R> {
     fn current_time(&self) -> Option<UnixTime> {
         Some(UnixTime::since_unix_epoch(R::wall_clock()))
+    }
+}
+
+impl<R: Runtime> SecureRandom for FromRuntime<R> {
+    fn fill(&self, buffer: &mut [u8]) -> Result<(), GetRandomFailed> {
+        for chunk in buffer.chunks_mut(8) {
+            chunk.copy_from_slice(&R::random_u64().to_le_bytes()[..chunk.len()]);
+        }
+        Ok(())
     }
 }
 
@@ -113,7 +124,9 @@ pub(super) fn build<R: Runtime>(
     options: &TlsOptions,
     files: &Files,
 ) -> Result<Set, FileError> {
-    let (provider, now) = (Arc::new(suites::provider(config)), R::wall_clock());
+    let secure_random = &FromRuntime::<R>(PhantomData);
+    let provider = Arc::new(CryptoProvider { secure_random, ..suites::provider(config) });
+    let now = R::wall_clock();
     let trust = match &files.trusted {
         None => Trust::nobody(),
         Some(file) if options.trusted_ca_file.is_empty() => Trust::read_usable(file, now),
@@ -149,6 +162,7 @@ pub(super) fn build<R: Runtime>(
     Ok(Set {
         server: server.transpose()?.map(Arc::new),
         client: Arc::new(client.map_err(setting)?),
+        options: options.clone(),
         until: trust.until,
     })
 }
@@ -160,7 +174,7 @@ fn server<R: Runtime>(
     verifier: Arc<dyn rustls::server::danger::ClientCertVerifier>,
     own: Arc<CertifiedKey>,
 ) -> Result<ServerConfig, rustls::Error> {
-    let clock = Arc::new(Clock::<R>(PhantomData));
+    let clock = Arc::new(FromRuntime::<R>(PhantomData));
     let mut server = ServerConfig::builder_with_details(provider.clone(), clock)
         .with_protocol_versions(&suites::versions(config))?
         .with_client_cert_verifier(verifier)
@@ -177,7 +191,7 @@ fn client<R: Runtime>(
     verifier: ServerVerifier,
     presented: Option<Arc<CertifiedKey>>,
 ) -> Result<ClientConfig, rustls::Error> {
-    let clock = Arc::new(Clock::<R>(PhantomData));
+    let clock = Arc::new(FromRuntime::<R>(PhantomData));
     let builder = ClientConfig::builder_with_details(provider.clone(), clock)
         .with_protocol_versions(&suites::versions(config))?
         .dangerous()

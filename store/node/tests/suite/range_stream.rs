@@ -52,6 +52,7 @@ async fn the_chunks_together_are_what_a_range_answers() {
     for number in 0..45 {
         put(&client, &format!("k{number:02}"), 3).await;
     }
+    put(&client, "k03", 3).await;
     let key = |key: &str| RangeRequest { key: key.to_owned().into(), ..Default::default() };
     for request in [
         all(),
@@ -65,6 +66,8 @@ async fn the_chunks_together_are_what_a_range_answers() {
         RangeRequest { keys_only: true, serializable: true, ..all() },
         RangeRequest { count_only: true, ..all() },
         RangeRequest { sort_order: 1, ..all() },
+        RangeRequest { sort_target: 3, ..all() },
+        RangeRequest { sort_target: 3, limit: 12, ..all() },
         key("k07"),
         key("none"),
         RangeRequest { range_end: "k20".into(), ..key("k05") },

@@ -120,7 +120,7 @@ impl<R: Runtime> Auth for AuthService<R> {
         request: Request<AuthUserAddRequest>,
     ) -> Result<Response<AuthUserAddResponse>, Status> {
         let (metadata, _, request) = request.into_parts();
-        self.limits.check_size(&request)?;
+        self.limits().check_size(&request)?;
         let no_password = request.options.is_some_and(|options| options.no_password);
         let password = match (no_password, request.hashed_password.as_str()) {
             (true, _) => Bytes::new(),
@@ -139,7 +139,7 @@ impl<R: Runtime> Auth for AuthService<R> {
         request: Request<AuthUserChangePasswordRequest>,
     ) -> Result<Response<AuthUserChangePasswordResponse>, Status> {
         let (metadata, _, request) = request.into_parts();
-        self.limits.check_size(&request)?;
+        self.limits().check_size(&request)?;
         let password = match request.password.is_empty() {
             true => given_hash(&request.hashed_password)?,
             false => self.hash(request.password).await?,
@@ -156,7 +156,7 @@ impl<R: Runtime> Auth for AuthService<R> {
         request: Request<AuthenticateRequest>,
     ) -> Result<Response<AuthenticateResponse>, Status> {
         let request = request.into_inner();
-        self.limits.check_size(&request)?;
+        self.limits().check_size(&request)?;
         self.replica.read_barrier().await.map_err(status::unavailable)?;
         let answered = async {
             loop {

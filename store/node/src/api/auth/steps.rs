@@ -16,12 +16,15 @@ use crate::runtime::Runtime;
 #[derive(Debug, Clone)]
 pub(in crate::api) struct AuthService<R: Runtime> {
     pub(super) replica: Replica<R>,
-    pub(super) limits: Limits,
 }
 
 impl<R: Runtime> AuthService<R> {
-    pub(in crate::api) fn new(replica: Replica<R>, limits: Limits) -> Self {
-        Self { replica, limits }
+    pub(in crate::api) fn new(replica: Replica<R>) -> Self {
+        Self { replica }
+    }
+
+    pub(super) fn limits(&self) -> Limits {
+        Limits::of(&self.replica.config())
     }
 
     async fn by(&self, metadata: &MetadataMap) -> Result<Requester, Error> {
@@ -35,7 +38,7 @@ impl<R: Runtime> AuthService<R> {
         command: impl FnOnce(T) -> Result<AuthCommand, Error>,
     ) -> Result<Option<ResponseHeader>, Status> {
         let (metadata, _, request) = request.into_parts();
-        self.limits.check_size(&request)?;
+        self.limits().check_size(&request)?;
         self.change(&metadata, command(request)?).await
     }
 

@@ -17,6 +17,8 @@ pub(crate) const OPTIONS: Options =
     Options { flush_interval: Duration::from_secs(1_000_000), sizes: SIZES };
 
 pub(crate) const SIZES: Sizes = Sizes {
+    compaction_rows: 0,
+    compaction_pause: Duration::ZERO,
     chunk_rows: 1000,
     chunk_bytes: 1 << 20,
     txn_attempts: 10,

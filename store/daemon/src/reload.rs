@@ -1,0 +1,77 @@
+//! SIGHUP reloads the settings and reopens the log files. SIGUSR1 switches debug logging on and off.
+
+use std::io;
+
+use detcd_daemon::Member;
+use detcd_node::runtime::Runtime as _;
+use detcd_node::runtime::tokio::TokioRuntime;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+use crate::logging::Log;
+use crate::self_signed;
+use crate::settings::{self, Settings, Task};
+
+pub(crate) struct Reloads {
+    hangup: Signal,
+    debug: Signal,
+    log: Log,
+}
+
+impl Reloads {
+    /// From now on, the signals do not end the process. They take effect when [`Self::serve`] runs.
+    pub(crate) fn listen(log: Log) -> io::Result<Self> {
+        Ok(Self {
+            hangup: signal(SignalKind::hangup())?,
+            debug: signal(SignalKind::user_defined1())?,
+            log,
+        })
+    }
+
+    /// `started` contains the settings with which the member started.
+    pub(crate) async fn serve(&mut self, member: &Member, started: &Settings) -> ! {
+        loop {
+            tokio::select! {
+                biased;
+                _ = self.debug.recv() => self.log.toggle_debugging(),
+                _ = self.hangup.recv() => {
+                    self.log.reopen();
+                    if let Err(problems) = self.reload(member, started).await {
+                        tracing::error!(?problems, "cannot reload; the previous settings stay in use");
+                    }
+                }
+            }
+        }
+    }
+
+    async fn reload(&mut self, member: &Member, started: &Settings) -> Result<(), Vec<String>> {
+        let data_dir = started.data_dir.clone();
+        let new = TokioRuntime::blocking(move || read(&data_dir)).await?;
+        // An empty or half-written file would otherwise reset the quota and the TLS settings to their defaults.
+        if (&new.config.name, &new.data_dir) != (&started.config.name, &started.data_dir) {
+            return Err(vec![
+                "the settings describe another member: name or data-dir differs".to_owned(),
+            ]);
+        }
+        member.reloader().reload(&new.config).await?;
+        self.log.set_level(&new.logging);
+        for warning in new.warnings.iter().filter(|warning| !started.warnings.contains(warning)) {
+            tracing::warn!("{warning}");
+        }
+        let flags = started.needing_restart(&new);
+        if !flags.is_empty() {
+            tracing::warn!(?flags, "some changed settings take effect only after a restart");
+        }
+        tracing::info!("reloaded the settings");
+        Ok(())
+    }
+}
+
+fn read(data_dir: &str) -> Result<Box<Settings>, Vec<String>> {
+    let task = settings::read(std::env::args_os(), std::env::vars_os());
+    let Task::Run(mut new) = task.map_err(|refusal| refusal.problems)? else {
+        unreachable!("the same arguments have started the member");
+    };
+    let provided = self_signed::provide(&mut new.config, data_dir.as_ref(), new.certificate_years);
+    provided.map_err(|problem| vec![problem])?;
+    Ok(new)
+}

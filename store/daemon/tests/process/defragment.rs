@@ -1,0 +1,31 @@
+//! Tests `--bootstrap-defrag-threshold-megabytes`.
+
+use detcd_api::etcdserverpb::{CompactionRequest, StatusRequest};
+
+use super::connections::{connected, logged, put, started};
+use super::daemon::Scratch;
+
+#[tokio::test]
+async fn a_starting_member_defragments_above_its_threshold() {
+    let scratch = Scratch::new();
+    let member =
+        started(&scratch, &["--bootstrap-defrag-threshold-megabytes=4", "--unsafe-no-fsync"]);
+    let size = async || {
+        let status = connected(&member).await.maintenance().status(StatusRequest {}).await;
+        status.unwrap().into_inner().db_size
+    };
+    let client = connected(&member).await;
+    for _ in 0..20 {
+        put(&client, "k", &"v".repeat(500_000)).await.unwrap();
+    }
+    // The first compaction only moves the values from memory to the file.
+    for revision in [1, 21] {
+        client.kv().compact(CompactionRequest { revision, physical: true }).await.unwrap();
+    }
+    let before = size().await;
+    assert!(!member.log().contains("defragmented"));
+    member.kill();
+    member.start();
+    logged(&member, "defragmented the database at startup", 1).await;
+    assert!(size().await < before / 2);
+}

@@ -1,0 +1,61 @@
+//! Tests the JSON gateway over web sockets (J15).
+
+use std::io::Read as _;
+use std::net::TcpStream;
+
+use detcd_api::etcdserverpb::AuthenticateRequest;
+use tokio_tungstenite::tungstenite::protocol::{Message, Role, WebSocket};
+
+use super::connections::{connected, enable_auth, started};
+use super::daemon::{Member, Scratch};
+use super::http;
+
+/// Returns the head of the response, and the socket. The key is the example in RFC 6455.
+fn open(member: &Member, path: &str, headers: &str) -> (String, WebSocket<TcpStream>) {
+    let headers = format!(
+        "connection: Upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\n\
+         sec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\n{headers}"
+    );
+    let mut stream = http::send(member.client_port, &format!("GET {path}"), &headers, &[]);
+    let mut head = String::new();
+    while !head.ends_with("\r\n\r\n") {
+        let mut byte = [0];
+        stream.read_exact(&mut byte).unwrap();
+        head.push(byte[0].into());
+    }
+    (head, WebSocket::from_raw_socket(stream, Role::Client, None))
+}
+
+fn ask(socket: &mut WebSocket<TcpStream>, request: &str) -> String {
+    socket.send(Message::text(request)).unwrap();
+    socket.read().unwrap().to_string()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_allowed_page_writes_and_watches_with_its_token() {
+    let scratch = Scratch::new();
+    let member = started(&scratch, &["--bcrypt-cost=4", "--cors=http://a.example"]);
+    let client = connected(&member).await;
+    enable_auth(&client).await;
+    let login = AuthenticateRequest { name: "root".to_owned(), password: "secret".to_owned() };
+    let token = client.auth().authenticate(login).await.unwrap().into_inner().token;
+    let headers =
+        format!("origin: http://a.example\r\nsec-websocket-protocol: Bearer, {token}\r\n");
+
+    let (head, mut watch) = open(&member, "/v3/watch", &headers);
+    for line in ["HTTP/1.1 101", "accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n", "protocol: Bearer\r\n"]
+    {
+        assert!(head.contains(line), "{head}");
+    }
+    assert!(ask(&mut watch, r#"{"create_request":{"key":"aw=="}}"#).contains(r#""created":true"#));
+    let put = r#"{"key":"aw==","value":"dg=="}"#;
+    assert!(ask(&mut open(&member, "/v3/kv/put", "").1, put).contains("user name is empty"));
+    let (_, mut unary) = open(&member, "/v3/kv/put", &headers);
+    assert!(ask(&mut unary, put).contains(r#""revision":"2""#));
+    assert!(unary.read().unwrap().is_close());
+    assert!(watch.read().unwrap().to_string().contains(r#""value":"dg==""#));
+    assert!(ask(&mut watch, r#"{"cancel_request":{}}"#).contains(r#""canceled":true"#));
+
+    let (head, _) = open(&member, "/v3/watch", "origin: http://b.example\r\n");
+    assert!(head.starts_with("HTTP/1.1 403"), "{head}");
+}

@@ -1,0 +1,129 @@
+//! Serves the gateway over a web socket, for browsers (J15).
+//!
+//! The client's messages become the body of an ordinary gateway request. Each line of the response becomes a message.
+
+use axum::http::header::{self, HeaderValue};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Method as Verb, Request, Response, StatusCode};
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use bytes::Bytes;
+use futures_util::future::{BoxFuture, select};
+use futures_util::stream::{SplitSink, SplitStream};
+use futures_util::{SinkExt as _, StreamExt as _};
+use http_body::Frame;
+use http_body_util::{BodyExt as _, StreamBody};
+use hyper::upgrade::Upgraded;
+use hyper_util::rt::TokioIo;
+use sha1::{Digest as _, Sha1};
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
+use tonic::Status;
+use tonic::body::Body;
+
+use super::{body_bytes_max, methods};
+use crate::config::Config;
+use crate::grpc::AfterUpgrade;
+
+/// RFC 6455 appends this text to the client's key.
+const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
+/// The library's default of 128 KiB is too much for thousands of idle watches.
+const READ_BUFFER_BYTES: usize = 4 << 10;
+
+type Socket = WebSocketStream<TokioIo<Upgraded>>;
+/// Answers an ordinary gateway request.
+pub(crate) type Answer =
+    Box<dyn FnOnce(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send>;
+
+pub(crate) fn is_requested(request: &Request<Body>) -> bool {
+    let protocol = request.headers().get(header::UPGRADE).map(HeaderValue::as_bytes);
+    request.method() == Verb::GET
+        && protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case(b"websocket"))
+        && request.headers().contains_key(header::SEC_WEBSOCKET_KEY)
+        && request.extensions().get::<AfterUpgrade>().is_some()
+}
+
+/// Accepts a request for which [`is_requested`] is true.
+pub(crate) fn accept(
+    mut request: Request<Body>,
+    config: &Config,
+    answer: Answer,
+) -> Response<Body> {
+    let upgrade = hyper::upgrade::on(&mut request);
+    let (mut head, _) = request.into_parts();
+    let mut response = switching_protocols(&head.headers);
+    if let Some(token) = token(&head.headers) {
+        head.headers.insert(header::AUTHORIZATION, token);
+        let protocol = HeaderValue::from_static("Bearer");
+        response.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, protocol);
+    }
+    head.method = Verb::POST;
+    let bytes_max = Some(body_bytes_max(config));
+    let limits = WebSocketConfig::default()
+        .read_buffer_size(READ_BUFFER_BYTES)
+        .max_frame_size(bytes_max)
+        .max_message_size(bytes_max);
+    if let Some(after_upgrade) = head.extensions.remove::<AfterUpgrade>() {
+        after_upgrade.run(Box::pin(async move {
+            let Ok(stream) = upgrade.await else { return };
+            let socket = Socket::from_raw_socket(TokioIo::new(stream), Role::Server, Some(limits));
+            serve(socket.await, head, answer).await;
+        }));
+    }
+    response
+}
+
+fn switching_protocols(request: &HeaderMap) -> Response<Body> {
+    let key =
+        Sha1::new().chain_update(&request[header::SEC_WEBSOCKET_KEY]).chain_update(KEY_SUFFIX);
+    Response::builder()
+        .status(StatusCode::SWITCHING_PROTOCOLS)
+        .header(header::CONNECTION, "Upgrade")
+        .header(header::UPGRADE, "websocket")
+        .header(header::SEC_WEBSOCKET_ACCEPT, BASE64_STANDARD.encode(key.finalize()))
+        .body(Body::empty())
+        .expect("the headers are valid")
+}
+
+/// A browser cannot set headers for a web socket, so it sends the subprotocols `Bearer, TOKEN` instead.
+fn token(headers: &HeaderMap) -> Option<HeaderValue> {
+    let protocols = headers.get(header::SEC_WEBSOCKET_PROTOCOL)?.to_str().ok()?;
+    protocols.strip_prefix("Bearer,")?.trim().parse().ok()
+}
+
+/// Runs until the response ends or the client closes the socket.
+async fn serve(socket: Socket, head: Parts, answer: Answer) {
+    let (mut sink, stream) = socket.split();
+    let (sender, messages) = mpsc::channel(1);
+    let takes_stream = methods::find(head.uri.path()).is_some_and(|method| method.takes_stream());
+    let messages = ReceiverStream::new(messages).take(if takes_stream { usize::MAX } else { 1 });
+    let body = StreamBody::new(messages.map(|data| Ok::<_, Status>(Frame::data(data))));
+    let response = answer(Request::from_parts(head, Body::new(body)));
+    let sending = async { send(response.await.into_body(), &mut sink).await };
+    select(Box::pin(sending), Box::pin(receive(stream, sender))).await;
+    // The client may already be gone.
+    let _ = sink.close().await;
+}
+
+async fn receive(mut stream: SplitStream<Socket>, messages: mpsc::Sender<Bytes>) {
+    while let Some(Ok(message)) = stream.next().await {
+        if message.is_text() || message.is_binary() {
+            // A method that takes one request ignores later messages.
+            let _ = messages.send(message.into_data()).await;
+        }
+    }
+}
+
+/// The gateway puts each line into a frame of its own.
+async fn send(mut body: Body, sink: &mut SplitSink<Socket, Message>) {
+    while let Some(Ok(frame)) = body.frame().await {
+        let Ok(line) = frame.into_data() else { continue };
+        let text = String::from_utf8_lossy(line.trim_ascii_end()).into_owned();
+        if sink.send(Message::text(text)).await.is_err() {
+            return;
+        }
+    }
+}

@@ -1,0 +1,28 @@
+//! Changes the settings of a running member.
+
+use std::sync::Arc;
+
+use crate::config::Config;
+use crate::replica::Replica;
+use crate::runtime::{Disk, Runtime};
+use crate::tls::MemberCredentials;
+
+#[derive(Debug, Clone)]
+pub struct Reloader<R: Runtime> {
+    pub(crate) replica: Replica<R>,
+    pub(crate) credentials: MemberCredentials,
+    pub(crate) disk: Arc<dyn Disk>,
+}
+
+impl<R: Runtime> Reloader<R> {
+    /// Applies the values of `new` that [`Config::reloaded`] takes. If a value or a TLS file is invalid, changes
+    /// nothing and returns one line for each problem.
+    pub async fn reload(&self, new: &Config) -> Result<(), Vec<String>> {
+        let config = self.replica.config().reloaded(new);
+        config.validate()?;
+        let credentials = MemberCredentials::load::<R>(&config, &self.disk).await;
+        self.credentials.replace(&credentials.map_err(|error| vec![error.to_string()])?);
+        self.replica.set_config(config);
+        Ok(())
+    }
+}

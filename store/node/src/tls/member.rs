@@ -1,0 +1,37 @@
+//! The certificates for all connections of a member.
+
+use std::sync::Arc;
+
+use super::{Credentials, FileError};
+use crate::config::Config;
+use crate::runtime::{Disk, Runtime};
+
+#[derive(Debug, Clone)]
+pub(crate) struct MemberCredentials {
+    pub(crate) peers: Credentials,
+    pub(crate) clients: Credentials,
+}
+
+impl MemberCredentials {
+    /// Fails if a file that the member needs cannot be used.
+    pub(crate) async fn load<R: Runtime>(
+        config: &Config,
+        disk: &Arc<dyn Disk>,
+    ) -> Result<Self, FileError> {
+        let peers = Credentials::new(disk.clone(), config, &config.peer_tls);
+        if config.uses_peer_tls() {
+            peers.check::<R>().await?;
+        }
+        let clients = Credentials::new(disk.clone(), config, &config.client_tls);
+        if config.serves_clients_over_tls() {
+            clients.check::<R>().await?;
+        }
+        Ok(Self { peers, clients })
+    }
+
+    /// Makes all later handshakes use the settings and files of `new`.
+    pub(crate) fn replace(&self, new: &Self) {
+        self.peers.replace(&new.peers);
+        self.clients.replace(&new.clients);
+    }
+}
