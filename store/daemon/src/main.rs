@@ -15,6 +15,7 @@ mod self_signed;
 mod settings;
 mod signals;
 mod startup;
+mod systemd;
 mod traces;
 mod unsynced;
 
@@ -31,7 +32,6 @@ use detcd_node::runtime::Disk;
 use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime, raise_descriptor_limit};
 use detcd_node::tls::Credentials;
 use detcd_node::version;
-use sd_notify::NotifyState;
 
 use self::data_dir::DataDir;
 use self::logging::Log;
@@ -129,13 +129,12 @@ async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reas
         started = start(settings.clone()) => started?,
     };
     let Some(node) = node else { return Ok(Reason::Removed) };
-    startup::log_readiness(&node);
-    notify(NotifyState::Ready);
+    startup::announce_readiness(&node);
     let reason = tokio::select! {
         biased;
         signal = signal.received() => {
             tracing::info!(signal = signals::name(signal), "received signal; shutting down");
-            notify(NotifyState::Stopping);
+            systemd::notify(systemd::STOPPING);
             Reason::Signal(signal)
         }
         never = reloads.serve(&node, &settings) => never,
@@ -154,13 +153,6 @@ async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reas
         tracing::warn!("stopping took too long; the next start replays the log");
     }
     Ok(reason)
-}
-
-/// Informs systemd, if it started the process as a service of type `notify`.
-fn notify(state: NotifyState<'_>) {
-    if let Err(error) = sd_notify::notify(&[state]) {
-        tracing::warn!(%error, "cannot notify systemd");
-    }
 }
 
 /// Fails if the member could not start with the TLS files that its settings name.

@@ -7,6 +7,8 @@ use detcd_daemon::Member;
 use detcd_node::config::{ClusterState, Config, without_passwords};
 use detcd_node::version;
 
+use crate::systemd;
+
 /// Interval between checks whether there is a leader.
 const LEADER_POLL: Duration = Duration::from_millis(10);
 
@@ -37,7 +39,7 @@ pub(crate) fn log_settings(config: &Config, data_dir: &str, has_data: bool) {
         "initial-cluster" = config.initial_cluster,
         "initial-cluster-state" = if is_new { "new" } else { "existing" },
         "initial-cluster-token" = config.initial_cluster_token,
-        "quota-backend-bytes" = config.quota_backend_bytes,
+        "quota-backend-bytes" = config.quota(),
         "max-request-bytes" = config.max_request_bytes,
         "max-concurrent-streams" = config.max_concurrent_streams,
         "auto-compaction" = ?config.auto_compaction,
@@ -45,8 +47,8 @@ pub(crate) fn log_settings(config: &Config, data_dir: &str, has_data: bool) {
     );
 }
 
-/// Logs that the member serves clients as soon as it knows a leader.
-pub(crate) fn log_readiness(node: &Member) {
+/// Logs the addresses. As soon as the member knows a leader, reports to the log and to systemd that it is ready.
+pub(crate) fn announce_readiness(node: &Member) {
     for address in node.client_addresses() {
         tracing::info!(address, "serving client traffic");
     }
@@ -56,5 +58,6 @@ pub(crate) fn log_readiness(node: &Member) {
             tokio::time::sleep(LEADER_POLL).await;
         }
         tracing::info!("ready to serve client requests");
+        systemd::notify(systemd::READY);
     });
 }

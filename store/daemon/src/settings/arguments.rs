@@ -3,9 +3,10 @@
 
 use std::ffi::OsString;
 
-use detcd_node::config::Config;
+use detcd_node::config::{Config, Url, UrlError};
 
 use super::table::{self, Effect, FLAGS};
+use super::value::Value as _;
 use super::{Source, value};
 
 /// A name that is less similar to an unknown flag than this is no helpful suggestion.
@@ -87,6 +88,8 @@ impl Arguments {
             && let Err(problem) = (field.set)(&mut Config::default(), &value)
         {
             self.source.problems.push(format!("{origin}: {problem}"));
+        } else if let Some(problem) = malformed_url(name, &value) {
+            self.source.problems.push(format!("{origin}: {problem}"));
         } else if !flag.is_switch() || matches!(flag.effect(), Effect::Ignored { .. }) {
             self.source.give(flag, &value, origin);
         } else if let Some(value) = value::switch(&value) {
@@ -95,6 +98,12 @@ impl Arguments {
             self.source.problems.push(format!("{origin}: {value:?} is neither true nor false"));
         }
     }
+}
+
+/// etcd checks URLs while it parses the arguments, so a malformed URL has the exit code of a bad argument.
+fn malformed_url(flag: &str, value: &str) -> Option<UrlError> {
+    let urls = Vec::<String>::parse(value).ok().filter(|_| flag.ends_with("-urls"))?;
+    urls.iter().find_map(|url| Url::parse(url).err())
 }
 
 fn unknown(name: &str) -> String {

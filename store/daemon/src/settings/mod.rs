@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
 
-use detcd_node::config::{AuthToken, Config, Retention, Url};
+use detcd_node::config::{AuthToken, ClusterState, Config, Retention, Url};
 
 use self::arguments::Arguments;
 use self::table::{Effect, Flag};
@@ -224,6 +224,13 @@ fn member_config(Source { values, problems, warnings }: &mut Source) -> Config {
         Err(problem) => problems.push(format!("--auto-compaction-retention: {problem}")),
     }
     warnings.extend(without_effect(&mut config));
+    let founders = config.others().len() + 1;
+    if config.initial_cluster_state == ClusterState::New && founders.is_multiple_of(2) {
+        let odd = founders - 1;
+        warnings.push(format!(
+            "a cluster of {founders} members survives no more failures than a cluster of {odd}"
+        ));
+    }
     if values.contains_key("listen-client-urls") && !values.contains_key("advertise-client-urls") {
         let urls = config.advertise_client_urls.join(",");
         warnings.push(format!(

@@ -1,7 +1,5 @@
 use std::time::Duration;
 
-use detcd_node::config::ClusterState;
-
 use super::*;
 
 fn run(arguments: &[&str], variables: &[(&str, &str)]) -> Result<Task, Refusal> {
@@ -369,4 +367,14 @@ fn discovery_is_read_from_etcds_nested_sections() {
         password,
     };
     assert_eq!(of_file(file).unwrap().config.discovery, expected);
+}
+
+#[test]
+fn an_even_number_of_founders_causes_a_warning() {
+    let settings =
+        settings_of(&["--initial-cluster=default=http://localhost:2380,b=http://b:1"], &[]);
+    assert_eq!(
+        settings.warnings,
+        ["a cluster of 2 members survives no more failures than a cluster of 1"]
+    );
 }

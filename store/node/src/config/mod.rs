@@ -208,6 +208,11 @@ impl Config {
         self.max_request_bytes.saturating_add(512 << 10)
     }
 
+    /// Maximum size of the database in bytes. A negative value means no limit.
+    pub fn quota(&self) -> i64 {
+        if self.quota_backend_bytes == 0 { 2 << 30 } else { self.quota_backend_bytes }
+    }
+
     pub fn election_timeout(&self) -> Duration {
         Duration::from_millis(self.election_timeout_ms)
     }

@@ -250,7 +250,7 @@ impl<R: Runtime> Replica<R> {
             is_learner: self.is_learner(),
             db_size: i64::try_from(db_size).unwrap_or(i64::MAX),
             db_size_in_use: i64::try_from(db_size_in_use).unwrap_or(i64::MAX),
-            db_size_quota: self.quota(),
+            db_size_quota: self.config().quota(),
         }
     }
 

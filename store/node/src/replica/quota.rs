@@ -7,26 +7,15 @@ use detcd_machine::{Alarm, AlarmCommand, AlarmKind, Command, Requester};
 use super::{Replica, Unavailable};
 use crate::runtime::Runtime;
 
-/// etcd's default quota. It applies if the configured quota is 0.
-const DEFAULT_QUOTA_BYTES: i64 = 2 << 30;
-
 /// How often a member checks whether it can clear its alarm for space.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 impl<R: Runtime> Replica<R> {
-    /// Maximum size of the database in bytes. A negative value means no limit.
-    pub(super) fn quota(&self) -> i64 {
-        match self.config().quota_backend_bytes {
-            0 => DEFAULT_QUOTA_BYTES,
-            quota => quota,
-        }
-    }
-
     /// Whether the database has room for `bytes` more bytes. If not, this raises an alarm before it returns (G72).
     ///
     /// The check uses the size of the stored data, not the file size, because the database reuses free pages.
     pub async fn has_room(&self, bytes: u64) -> bool {
-        let Ok(quota) = u64::try_from(self.quota()) else { return true };
+        let Ok(quota) = u64::try_from(self.config().quota()) else { return true };
         if bytes == 0 || self.inner.state.storage().used_bytes().saturating_add(bytes) < quota {
             return true;
         }
@@ -43,7 +32,7 @@ impl<R: Runtime> Replica<R> {
         let alarm = self.no_space_alarm();
         loop {
             R::sleep(CHECK_INTERVAL).await;
-            let quota = u64::try_from(self.quota()).unwrap_or(u64::MAX);
+            let quota = u64::try_from(self.config().quota()).unwrap_or(u64::MAX);
             let used = self.inner.state.storage().used_bytes();
             let may_clear = self.config().auto_disarm_no_space && used <= quota / 10 * 9;
             if !may_clear || !self.alarms().contains(&alarm) {
