@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`load`] | any etcd v3 endpoint under a closed loop: throughput, latency, CPU time of the servers |
 //! | [`side_by_side`] | the same load on detcd and on a real etcd, in turns, in one run |
+//! | [`large_store`] | scan, snapshot, compaction and defragmentation of many keys, beside a real etcd |
 //! | [`watchers`] | how long events take to reach thousands of watchers |
 //! | [`simulator`] | how fast the simulator runs a whole cluster |
 //! | [`judged`] | how fast complete simulated runs are, with clients, watchers and all checkers |
@@ -16,6 +17,7 @@
 
 pub mod checker;
 pub mod judged;
+pub mod large_store;
 pub mod latency;
 pub mod load;
 pub mod process;

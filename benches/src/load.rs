@@ -89,6 +89,8 @@ pub enum Error {
     Channel(#[from] ChannelError),
     #[error("writing the keys that will be read: {0}")]
     Prepare(Box<tonic::Status>),
+    #[error("a request failed: {0}")]
+    Request(Box<tonic::Status>),
     #[error("CPU time of the servers: {0}")]
     Cpu(#[from] io::Error),
     #[error("the servers did not serve within {0:?}")]

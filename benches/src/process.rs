@@ -21,9 +21,9 @@ pub fn cpu_time(pids: &[u32]) -> io::Result<Duration> {
     })
 }
 
-/// This process's peak memory in bytes, if the system reports it.
-pub fn peak_memory() -> Option<u64> {
-    let status = fs::read_to_string("/proc/self/status").ok()?;
+/// A process's peak memory in bytes, if the system reports it.
+pub fn peak_memory(pid: u32) -> Option<u64> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
     let kib: u64 = peak.trim().strip_suffix("kB")?.trim().parse().ok()?;
     Some(kib * 1024)

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use benches::checker::{self, Shape};
 use benches::judged::{self, Judged};
+use benches::large_store;
 use benches::load::{self, End, Load, Work};
 use benches::process::{self, Program};
 use benches::side_by_side::{self, Comparison};
@@ -33,6 +34,8 @@ enum Command {
     Load(LoadFlags),
     /// Runs the same loads on detcd and a real etcd in turns.
     SideBySide(SideBySideFlags),
+    /// Scans, saves, compacts and defragments many keys on detcd and a real etcd in turns.
+    LargeStore(LargeStoreFlags),
     /// Measures how long events take to reach many watchers of a running server.
     Watchers(WatchersFlags),
     /// Measures how fast the simulator runs a cluster.
@@ -114,6 +117,25 @@ struct SideBySideFlags {
 }
 
 #[derive(Args, Debug)]
+struct LargeStoreFlags {
+    /// The detcd binary; use a release build.
+    #[arg(long, default_value = "target/release/detcd")]
+    detcd: PathBuf,
+    /// The etcd binary.
+    #[arg(long)]
+    etcd: PathBuf,
+    /// Number of keys, each with a value of 256 bytes.
+    #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1..=2_500_000))]
+    keys: u32,
+    /// Rounds, each with new servers.
+    #[arg(long, default_value_t = 3)]
+    rounds: usize,
+    /// Folder for the members' data. The disk affects the results.
+    #[arg(long, default_value = "target/benches")]
+    folder: PathBuf,
+}
+
+#[derive(Args, Debug)]
 struct WatchersFlags {
     /// The server as host:port.
     #[arg(long, default_value = "127.0.0.1:2379")]
@@ -187,6 +209,7 @@ fn main() -> ExitCode {
     let result = match Cli::parse().command {
         Command::Load(flags) => in_tokio(load(flags)),
         Command::SideBySide(flags) => in_tokio(side_by_side(flags)),
+        Command::LargeStore(flags) => in_tokio(large_store(flags)),
         Command::Watchers(flags) => in_tokio(watch(flags)),
         Command::Simulator(flags) => {
             let SimulatorFlags { members, rate, puts, seed } = flags;
@@ -258,13 +281,20 @@ async fn side_by_side(flags: SideBySideFlags) -> Result<(), load::Error> {
     side_by_side::run(&comparison, |line| print!("{line}")).await
 }
 
+async fn large_store(flags: LargeStoreFlags) -> Result<(), load::Error> {
+    let programs =
+        [("detcd", flags.detcd), ("etcd", flags.etcd)].map(|(name, path)| Program { name, path });
+    print!("{}", large_store::compare(&programs, flags.keys, flags.rounds, &flags.folder).await?);
+    Ok(())
+}
+
 fn check(flags: &CheckerFlags) {
     for operations in &flags.operations {
         let CheckerFlags { clients, keys, unknown_one_in, .. } = *flags;
         let shape = Shape { operations: *operations, clients, keys, unknown_one_in };
         println!("{}", checker::run(shape, flags.search_max));
     }
-    if let Some(bytes) = process::peak_memory() {
+    if let Some(bytes) = process::peak_memory(std::process::id()) {
         println!("most memory at a time, histories included: {} MiB", bytes >> 20);
     }
 }
