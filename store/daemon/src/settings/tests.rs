@@ -169,6 +169,7 @@ fn a_complete_configuration_file_of_etcd_is_accepted() {
     let expected = Config {
         name: "last".to_owned(),
         quota_backend_bytes: 8 << 30,
+        strict_reconfig_check: false,
         auto_compaction: Retention::Period(Duration::from_secs(3600)),
         cipher_suites: ["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "TLS_AES_128_GCM_SHA256"]
             .map(str::to_owned)
