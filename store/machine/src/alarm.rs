@@ -26,7 +26,7 @@ pub struct Alarm {
     pub member: u64,
 }
 
-/// Activating an active alarm, or deactivating an inactive one, changes nothing.
+/// Raises or clears an alarm. Activating an active alarm, or deactivating an inactive one, changes nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AlarmCommand {
     Activate(Alarm),

@@ -25,27 +25,27 @@ pub enum Command {
     Cluster(ClusterCommand),
 }
 
-/// `range_end` is encoded as in etcd. Empty means one key, a single zero byte means all keys from `key` on, and any
-/// other value is an exclusive end.
+/// A read of one key or a range of keys. `range_end` is encoded as in etcd. Empty means one key, a single zero byte
+/// means all keys from `key` on, and any other value is an exclusive end.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Range {
     pub key: Bytes,
     pub range_end: Bytes,
-    /// 0 or less means no limit.
+    /// The maximum number of keys to return; 0 or less means no limit.
     pub limit: i64,
-    /// 0 or less means the current revision.
+    /// The revision to read at; 0 or less means the current revision.
     pub revision: i64,
     pub sort_order: SortOrder,
     pub sort_target: SortTarget,
     pub keys_only: bool,
     pub count_only: bool,
-    /// Inclusive; 0 means no bound.
+    /// Returns only keys modified at or after this revision; 0 disables the filter.
     pub min_mod_revision: i64,
-    /// Inclusive; 0 means no bound.
+    /// Returns only keys last modified at or before this revision; 0 disables the filter.
     pub max_mod_revision: i64,
-    /// Inclusive; 0 means no bound.
+    /// Returns only keys created at or after this revision; 0 disables the filter.
     pub min_create_revision: i64,
-    /// Inclusive; 0 means no bound.
+    /// Returns only keys created at or before this revision; 0 disables the filter.
     pub max_create_revision: i64,
 }
 
@@ -82,7 +82,7 @@ pub struct Put {
     pub ignore_lease: bool,
 }
 
-/// `range_end` has the same meaning as in [`Range`].
+/// Deletes one key or a range of keys. `range_end` has the same meaning as in [`Range`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DeleteRange {
     pub key: Bytes,
@@ -94,7 +94,7 @@ pub struct DeleteRange {
 /// Executes `success` if all comparisons hold, otherwise `failure`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Txn {
-    /// If this list is empty, `success` is executed.
+    /// The conditions of the transaction. If there are none, `success` is executed.
     pub compare: Vec<Compare>,
     pub success: Vec<TxnOp>,
     pub failure: Vec<TxnOp>,
@@ -113,7 +113,7 @@ impl Txn {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TxnOp {
-    /// Sees earlier writes of the same transaction.
+    /// A read, which sees earlier writes of the same transaction.
     Range(Range),
     Put(Put),
     DeleteRange(DeleteRange),
@@ -123,7 +123,7 @@ pub enum TxnOp {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Compare {
     pub key: Bytes,
-    /// Has the same meaning as in [`Range`]. The comparison must hold for every existing key in the range.
+    /// The end of the key range, encoded as in [`Range`]. The comparison must hold for every existing key in the range.
     pub range_end: Bytes,
     /// The required relation: `Greater` means that the key's field is greater than the target value.
     pub result: CompareResult,

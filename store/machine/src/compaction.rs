@@ -13,9 +13,10 @@ use crate::span::Span;
 pub(crate) struct Compaction {
     /// The oldest readable revision, set by the last compaction command; -1 before the first one.
     promised: i64,
-    /// The last finished pass has removed every row that was superseded at or before this revision.
+    /// The target revision of the last finished pass over the index. All rows superseded at or before it are removed.
     done: i64,
-    /// A pass up to this revision may have begun. Rows that were superseded at or before this revision may be missing.
+    /// The highest target revision of any pass that may have started. Rows superseded at or before it may already be
+    /// removed.
     begun: i64,
     /// The unfinished pass over all keys, if there is one.
     pass: Option<Pass>,
@@ -34,7 +35,8 @@ impl Compaction {
 
     pub(crate) fn restored(promised: i64, done: i64) -> Self {
         assert!(done <= promised, "compacted to {done}, but only {promised} was asked for");
-        // The progress of an unfinished pass is not stored, so a pass up to `promised` may have begun.
+        // The progress of a pass is not stored, so assumes that rows up to the compacted revision may already be
+        // removed.
         Self { promised, done, begun: promised, pass: None }
     }
 
@@ -52,7 +54,8 @@ impl Compaction {
         self.begun
     }
 
-    /// Whether compaction can make no progress while a reader at `oldest_seen` needs its rows.
+    /// Whether compaction must wait, because a reader pinned at revision `oldest_seen` still needs the rows that would
+    /// be removed next.
     fn is_blocked(&self, oldest_seen: i64) -> bool {
         match &self.pass {
             Some(pass) => oldest_seen < pass.bound,

@@ -1,11 +1,10 @@
-//! Hashes of all rows up to a revision, by which members compare their data.
+//! Hashes of all rows up to a revision, which members compare to detect corruption.
 //!
 //! etcd computes a hash during each compaction and keeps it in memory, because the rows are gone when a client later
-//! asks for the hash at that revision. Here, the owner of the rows must likewise compute the hash before it removes the
-//! first row. Pending and computed hashes are stored with the state, so all members give the same answers after a
-//! restart.
+//! asks for the hash at that revision. detcd likewise computes the hash before it removes the first row. Pending and
+//! computed hashes are stored with the state, so all members give the same answers after a restart.
 //!
-//! This module must not know how a row is hashed.
+//! This module only tracks the hashes. The caller computes them, because that requires reading the stored rows.
 
 use std::collections::VecDeque;
 
@@ -86,8 +85,8 @@ impl CompactionHashes {
 }
 
 impl Machine {
-    /// Returns the known hash at `revision`, or the rows from which the caller must compute the hash (G74). 0 means the
-    /// current revision. A negative revision has no rows.
+    /// Returns the known hash at `revision`, or the rows from which the caller must compute the hash (G74). Revision 0
+    /// means the current revision. The hash at a negative revision covers no rows.
     pub fn hash_source(&self, revision: i64) -> Result<HashSource, Rejection> {
         let of_compaction = self.hashes.0.iter().find(|(span, _)| span.revision == revision);
         match of_compaction {
@@ -123,7 +122,7 @@ impl Machine {
         vec![self.hashes.change()]
     }
 
-    /// Whether a reader at revision `at` sees the row of `key` at `revision`.
+    /// Whether the row that was written for `key` at `revision` is the version that a read at revision `at` returns.
     #[must_use]
     pub fn is_seen_at(&self, key: &[u8], revision: Revision, at: i64) -> bool {
         let bound = Revision { main: at, sub: i64::MAX };

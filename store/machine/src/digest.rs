@@ -1,7 +1,7 @@
 //! A rolling digest of all applied commands. Members with the same applied index must have the same digest.
 //!
 //! The digest covers all changes that commands make. It does not depend on when a member removes compacted rows or
-//! flushes its storage. It detects divergence, not forgery.
+//! flushes its storage. It detects accidental divergence and is not a cryptographic hash.
 
 use crate::cluster::Version;
 use crate::command::MemberAttributes;
@@ -121,7 +121,7 @@ impl Digest {
         self.bytes(&target.map_or_else(Default::default, Version::encode));
     }
 
-    /// The length comes first, so that different sequences of fields never produce the same bytes.
+    /// Adds bytes with a length prefix, so that different sequences of fields never produce the same input.
     fn bytes(&mut self, bytes: &[u8]) {
         self.word(bytes.len() as u64);
         let (words, rest) = bytes.as_chunks::<8>();
@@ -133,8 +133,8 @@ impl Digest {
         self.word(u64::from_le_bytes(last));
     }
 
-    /// For a given word, this step maps different states to different states. So a difference cannot disappear when
-    /// equal words follow.
+    /// Mixes a word into the digest. The step is a bijection, so two digests that differ still differ after the same
+    /// word is added to both.
     fn word(&mut self, word: u64) {
         let mixed = (self.0 ^ word).wrapping_mul(MULTIPLIER);
         self.0 = (mixed ^ (mixed >> 32)).wrapping_add(MULTIPLIER);

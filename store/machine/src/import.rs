@@ -22,8 +22,8 @@ pub struct Import {
     pub users: Vec<(String, User)>,
     pub roles: Vec<(String, Role)>,
     pub alarms: Vec<Alarm>,
-    /// The id, the granted seconds and the remaining seconds of each lease. 0 remaining seconds mean the full granted
-    /// time.
+    /// The id, granted TTL and remaining TTL of each lease, with TTLs in seconds. A remaining TTL of 0 means the full
+    /// TTL.
     pub leases: Vec<(i64, i64, i64)>,
     pub members: Vec<MemberAttributes>,
     /// The ids of removed members.

@@ -158,8 +158,8 @@ impl Machine {
         (&mut self.index, &mut self.compaction)
     }
 
-    /// Converts the revision in a read request to the revision at which the data is read (G10). 0 or less means the
-    /// current revision.
+    /// Returns the revision at which a read is served, or an error if it is compacted or in the future (G10). 0 or less
+    /// means the current revision.
     pub(crate) fn readable(&self, revision: i64) -> Result<i64, Rejection> {
         if revision > self.revision {
             return Err(Rejection::FutureRevision);
@@ -182,11 +182,12 @@ impl Machine {
         Ok(())
     }
 
-    /// Finds the key-value that `key` had before the write request at `revision`, and returns its revision. `None` if
-    /// the key did not exist then, or if that key-value is compacted (G46).
+    /// Returns the revision of the previous key-value (`prev_kv`) for the change of `key` at `revision`. `None` if the
+    /// key did not exist before that write request, or if the previous key-value is compacted (G46).
     #[must_use]
     pub fn previous(&self, key: &[u8], revision: Revision) -> Option<Revision> {
-        // Members remove compacted rows at different times, so the replicated compact revision decides, not the index.
+        // Checks the replicated compact revision instead of the index. Members remove compacted rows at different
+        // times, but must all give the same answer.
         if revision.main - 1 < self.compact_revision() {
             return None;
         }

@@ -80,7 +80,7 @@ impl Machine {
     }
 
     /// The rows that a read inside a transaction may need, after earlier operations have put or deleted up to `touched`
-    /// keys. Whatever the order and the filters, each of these keys can move at most one other key into the result. So
+    /// keys. Each such write can bring at most one other key within the limit, regardless of sort order and filters. So
     /// the limit is raised by `touched`.
     fn rows_of_range(&self, range: &Range, touched: i64) -> Vec<Revision> {
         let mut range = range.clone();

@@ -31,7 +31,7 @@ pub enum Outcome {
     SetMember,
     /// The auth revision after the command.
     Auth(u64),
-    /// `None` if the alarm to deactivate was not active.
+    /// The alarm that was activated or deactivated; `None` if the alarm to deactivate was not active.
     Alarm(Option<Alarm>),
     Lease(LeaseOutcome),
     Cluster,
@@ -39,22 +39,22 @@ pub enum Outcome {
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PutOutcome {
-    /// `None` if the key did not exist, or if the request did not ask for the previous key-value.
+    /// The previous key-value. `None` if the key did not exist, or if the request did not set `prev_kv`.
     pub prev_kv: Option<Arc<KeyValue>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DeleteRangeOutcome {
     pub deleted: i64,
-    /// Sorted by key. Empty if the request did not ask for the deleted key-values.
+    /// The deleted key-values, sorted by key. Empty if the request did not set `prev_kv`.
     pub prev_kvs: Vec<Arc<KeyValue>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RangeOutcome {
-    /// Values are empty for a keys-only request.
+    /// The matching key-values. Their values are empty for a keys-only request.
     pub kvs: Vec<Arc<KeyValue>>,
-    /// Whether the limit excluded keys.
+    /// Whether more keys match than the limit allowed to return.
     pub more: bool,
     /// Number of keys in the range at the revision, ignoring limit and filters.
     pub count: i64,
@@ -68,7 +68,7 @@ pub struct TxnOutcome {
     pub responses: Vec<Outcome>,
 }
 
-/// Why a command is refused. Every member refuses the command alike, and the state does not change.
+/// Why a command is refused. Every member refuses the command for the same reason, and the state does not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
     /// `ignore_value` or `ignore_lease` was set for a missing key.
@@ -104,9 +104,10 @@ pub enum Rejection {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
     pub kind: EventKind,
-    /// For a delete, only `key` and `mod_revision` are set.
+    /// The key-value after the change. For a delete, only `key` and `mod_revision` are set.
     pub kv: Arc<KeyValue>,
-    /// The revision of the key-value that the key had before the whole request; `None` if the key did not exist then.
+    /// The revision of the key's previous key-value, from before the request that caused this event; `None` if the key
+    /// did not exist then.
     pub prev: Option<Revision>,
 }
 
@@ -150,7 +151,7 @@ pub enum MetaKey {
     Auth,
     AuthUser(String),
     AuthRole(String),
-    /// Hashes of the rows before the newest compactions.
+    /// The `HashKV` hashes of the most recent compactions.
     CompactionHashes,
     Alarms,
     Lease(i64),

@@ -55,7 +55,7 @@ pub struct Restorer {
 }
 
 impl Restorer {
-    /// Takes the metadata, which must come before the rows.
+    /// Starts a restore from the stored metadata. The rows are added afterwards.
     pub fn new(meta: impl IntoIterator<Item = (MetaKey, Bytes)>) -> Result<Self, RestoreError> {
         let (mut revision, mut promised, mut done) = (REVISION_FIRST, -1, -1);
         let mut digest = Digest::new();

@@ -9,14 +9,14 @@ use bytes::Bytes;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Revision {
     pub main: i64,
-    /// 0 for the first change of a request.
+    /// The position of the change within its request, counted from 0.
     pub sub: i64,
 }
 
 /// Corresponds to `mvccpb.KeyValue`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct KeyValue {
-    /// Never empty.
+    /// The key, which is never empty.
     pub key: Bytes,
     pub value: Bytes,
     /// Revision at which the key was last created.
@@ -24,7 +24,7 @@ pub struct KeyValue {
     pub mod_revision: i64,
     /// Number of puts since the key was created; 1 for the creation itself.
     pub version: i64,
-    /// 0 means no lease.
+    /// The id of the attached lease; 0 means no lease.
     pub lease: i64,
 }
 

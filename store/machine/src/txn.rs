@@ -132,7 +132,8 @@ fn holds(compare: &Compare, index: &Index, rows: &dyn Rows) -> bool {
     found.iter().all(|seen| holds_for(compare, Some(seen), rows))
 }
 
-/// `None` stands for a missing key. Its numeric fields are 0, and a comparison of its value never holds.
+/// Evaluates a comparison for one key. `seen` is `None` for a missing key: its numeric fields count as 0, and a
+/// comparison of its value never holds.
 fn holds_for(compare: &Compare, seen: Option<&Seen>, rows: &dyn Rows) -> bool {
     let number = |field: fn(&Seen) -> i64| seen.map_or(0, field);
     let ordering = match &compare.target {

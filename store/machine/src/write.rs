@@ -109,14 +109,14 @@ impl<'a> Write<'a> {
         Revision { main: self.before + 1, sub }
     }
 
-    /// The revision of the key-value that `key` had before the whole request. All events of the request for this key
-    /// refer to that key-value (G46).
+    /// The revision that `key` had before this request. All of the request's events for this key use it as their
+    /// `prev_kv` (G46).
     fn before_this_write(&self, key: &Bytes, current: &Seen) -> Option<Revision> {
         if current.revision.main <= self.before {
             return Some(current.revision);
         }
-        // The request has already changed the key, so the key's first event refers to that key-value. A linear search
-        // is enough, because few requests change a key twice.
+        // This request has already changed the key, so reuses the previous revision from the key's first event. A
+        // linear search is enough, because few requests change a key twice.
         self.effects.events.iter().find(|event| event.kv.key == *key)?.prev
     }
 
@@ -162,8 +162,8 @@ pub(crate) fn read_range(
     }
 }
 
-/// Returns the key-value at a revision that the index names. Panics if the row is missing, because a member must not
-/// answer from an inconsistent state.
+/// Returns the key-value at a revision that was found in the index. Panics if the row is missing, because a member must
+/// not answer from an inconsistent state.
 pub(crate) fn stored_value(rows: &dyn Rows, revision: Revision) -> Arc<KeyValue> {
     match rows.row(revision) {
         Some(Row::Value(kv)) => {

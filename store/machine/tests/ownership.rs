@@ -11,7 +11,7 @@ use detcd_machine::{
 /// The buffer of a request, which is far larger than the keys and values in it.
 struct Buffer {
     bytes: Bytes,
-    /// Can be upgraded as long as anything refers to the buffer.
+    /// A weak reference, which shows whether anything still keeps the buffer alive.
     owner: Weak<Vec<u8>>,
 }
 

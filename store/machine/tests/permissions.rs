@@ -12,7 +12,7 @@ use detcd_machine::{
 };
 use proptest::prelude::*;
 
-/// Enough keys to tell all ranges of this test apart.
+/// Sample keys, chosen so that any two different ranges of this test differ in at least one of them.
 const KEYS: [&str; 12] =
     ["\0", "a", "a\0", "a\0\0", "b", "b\0", "c", "c\0", "d", "d\0", "e", "e\0"];
 const STARTS: [&str; 5] = ["a", "b", "c", "d", "e"];
@@ -78,8 +78,8 @@ impl Model {
         }
     }
 
-    /// Checks every key in `KEYS`. A range without an end also contains larger keys, which only a permission without an
-    /// end covers.
+    /// Whether the user may access every key of `KEYS` in the range. An open-ended range also needs an open-ended
+    /// permission, because it extends beyond `KEYS`.
     fn permits(&self, kind: PermissionKind, key: &Bytes, range_end: &Bytes) -> bool {
         let permissions: Vec<&Permission> =
             self.given.iter().filter_map(|role| self.roles.get(role)).flatten().collect();

@@ -1,4 +1,4 @@
-//! Tests read-only transactions outside the log. Their result must equal that of `apply`.
+//! Tests read-only transactions that bypass the Raft log. Their result must equal that of `apply`.
 
 use std::collections::BTreeMap;
 

@@ -9,7 +9,7 @@ use crate::outcome::{Change, MetaKey};
 type Done = Result<Vec<Change>, AuthRejection>;
 
 impl Auth {
-    /// Returns the changes to store. The list is empty if the command changed nothing.
+    /// Applies an auth command and returns the changes to store. The list is empty if the command changed nothing.
     pub(crate) fn apply(&mut self, command: &AuthCommand) -> Done {
         match command {
             AuthCommand::Enable => self.enable(),
@@ -38,8 +38,8 @@ impl Auth {
         }
     }
 
-    /// Requires the user `root` with the role `root` (G79). Keeps the auth revision, because no user's permissions
-    /// change.
+    /// Enables authentication. Requires the user `root` with the role `root` (G79). Keeps the auth revision, because no
+    /// user's permissions change.
     fn enable(&mut self) -> Done {
         if self.enabled {
             return Ok(Vec::new());
@@ -60,7 +60,8 @@ impl Auth {
         self.changed(Vec::new())
     }
 
-    /// The password was checked at `auth_revision`. If the auth revision is unchanged, so is the password.
+    /// Confirms a login whose password was verified at `auth_revision`. Fails if the auth revision has changed since,
+    /// because the password may have changed too.
     fn authenticate(&self, user: &str, auth_revision: u64) -> Result<(), AuthRejection> {
         if !self.enabled {
             return Err(AuthRejection::AuthNotEnabled);
@@ -152,7 +153,8 @@ impl Auth {
         Ok(self.changed(changes))
     }
 
-    /// If the role already has a permission on exactly this range, only the kind of that permission changes (G87).
+    /// Grants a permission. If the role already has one on exactly this range, only its kind (read, write or both)
+    /// changes (G87).
     fn role_grant_permission(&mut self, name: &str, permission: &Permission) -> Done {
         if !permission.is_valid() {
             return Err(AuthRejection::InvalidAuthMgmt);
@@ -213,8 +215,8 @@ impl Auth {
         }
     }
 
-    /// Increments the auth revision. Requests for keys that were authenticated at an older auth revision then fail with
-    /// `AuthOldRevision` (G81).
+    /// Increments the auth revision. Key-value requests whose credentials were checked at an older auth revision then
+    /// fail with `AuthOldRevision` (G81).
     fn changed(&mut self, mut changes: Vec<Change>) -> Vec<Change> {
         self.revision += 1;
         changes.push(self.kept());

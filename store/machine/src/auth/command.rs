@@ -46,10 +46,12 @@ pub enum AuthCommand {
     RoleDelete {
         role: String,
     },
-    /// Grants a permission. If the role already has a permission on exactly this range, only its kind changes.
+    /// Grants a permission. If the role already has a permission on exactly this range, only its kind (read, write or
+    /// both) changes.
     RoleGrantPermission {
         role: String,
-        /// `None` if the client's request contained no permission. The command is then refused.
+        /// The permission to grant. `None` if the client's request contained no permission. The command is then
+        /// refused.
         permission: Option<Permission>,
     },
     /// Revokes the permission on exactly this range.

@@ -10,7 +10,8 @@ use crate::machine::Machine;
 type Checked = Result<(), AuthRejection>;
 
 impl Auth {
-    /// `key` and `range_end` must be as the client sent them: an empty `range_end` means one key.
+    /// Checks the permission to read a range. `key` and `range_end` must be as the client sent them: an empty
+    /// `range_end` means one key.
     pub fn check_read(&self, requester: &Requester, key: &Bytes, range_end: &Bytes) -> Checked {
         self.check_keys(requester, |permits| permits.read(key, range_end))
     }
@@ -19,8 +20,8 @@ impl Auth {
         self.check_keys(requester, |permits| permits.write(key, range_end))
     }
 
-    /// While authentication is enabled, only members and users with the role `root` pass this check. Unlike the checks
-    /// of keys, it ignores the auth revision (G85).
+    /// While authentication is enabled, only members and users with the role `root` pass this check. Unlike
+    /// `check_read` and `check_write`, it ignores the auth revision (G85).
     pub fn check_admin(&self, requester: &Requester) -> Checked {
         if !self.enabled {
             return Ok(());
@@ -105,7 +106,8 @@ impl Auth {
 }
 
 impl Machine {
-    /// Checks a command when it is applied, because users and roles may have changed since it was proposed.
+    /// Checks the requester's permission when a command is applied, because users and roles may have changed since it
+    /// was proposed.
     pub(crate) fn check_permitted(&self, requester: &Requester, command: &Command) -> Checked {
         if !self.auth.enabled {
             return Ok(());

@@ -1,8 +1,8 @@
 //! Users, roles and permissions, which are replicated state.
 //!
 //! Every command contains its [`Requester`]. [`Machine::apply`](crate::Machine::apply) checks the requester's
-//! permission, so all members accept or refuse a command alike. This module stores password hashes, but must not handle
-//! passwords or tokens.
+//! permission, so all members make the same decision. This module stores only password hashes. Hashing passwords and
+//! creating tokens need randomness, so both happen outside the state machine.
 
 mod change;
 mod command;
@@ -49,7 +49,7 @@ impl User {
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Role {
-    /// Sorted by key.
+    /// The role's permissions, sorted by key.
     pub permissions: Vec<Permission>,
 }
 
@@ -82,7 +82,7 @@ impl Auth {
         self.enabled
     }
 
-    /// Incremented by every change of users, roles or permissions (G81).
+    /// The auth revision, which every change of users, roles or permissions increments (G81).
     #[must_use]
     pub fn revision(&self) -> u64 {
         self.revision

@@ -24,12 +24,13 @@ impl PermissionKind {
 pub struct Permission {
     pub kind: PermissionKind,
     pub key: Bytes,
-    /// Encoded as in [`Range`](crate::Range): empty means one key, and a single zero byte means no end.
+    /// The end of the key range, encoded as in [`Range`](crate::Range): empty means one key, and a single zero byte
+    /// means no end.
     pub range_end: Bytes,
 }
 
 impl Permission {
-    /// Whether the range can contain any key (G87).
+    /// Whether the key and the range are both non-empty (G87).
     pub(super) fn is_valid(&self) -> bool {
         let Self { key, range_end, .. } = self;
         !key.is_empty() && (range_end.is_empty() || range_end.as_ref() == [0] || key < range_end)

@@ -10,7 +10,7 @@ pub enum Requester {
         /// The auth revision at which the credentials were checked. Permissions may have changed since then.
         auth_revision: u64,
     },
-    /// A member. It sends commands on its own to publish its attributes, to revoke an expired lease, and for automatic
-    /// compaction.
+    /// A cluster member acting on its own behalf: it publishes its attributes, revokes expired leases, and compacts
+    /// automatically.
     Member,
 }

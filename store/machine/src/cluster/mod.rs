@@ -1,5 +1,4 @@
-//! Replicated facts about the cluster: member attributes, removed members, the cluster version, and a downgrade in
-//! progress.
+//! Replicated cluster metadata: member attributes, removed members, the cluster version, and a downgrade in progress.
 
 mod version;
 
@@ -64,7 +63,7 @@ impl Cluster {
         vec![set(MetaKey::Member(member.id), encode_member(member))]
     }
 
-    /// Deletes the attributes of these members and marks the members as removed for good (G65).
+    /// Deletes the attributes of these members and marks the members as permanently removed (G65).
     pub(crate) fn remove(&mut self, ids: &[u64], digest: &mut Digest) -> Vec<Change> {
         let mut changes = Vec::new();
         for id in ids {
@@ -121,8 +120,8 @@ impl Cluster {
         vec![set(MetaKey::Downgrade, target.map_or_else(Bytes::new, Version::encode))]
     }
 
-    /// The `restore_` methods may be called in any order. A member's removal may therefore be restored before its
-    /// attributes.
+    /// Restores a member's attributes, unless its removal was restored first. The `restore_` methods may be called in
+    /// any order.
     pub(crate) fn restore_member(&mut self, member: MemberAttributes) {
         if !self.removed.contains(&member.id) {
             self.members.insert(member.id, member);

@@ -104,7 +104,7 @@ pub(crate) fn decode_digest(bytes: &[u8]) -> Result<u64, DecodeError> {
     Ok(digest)
 }
 
-/// The member's id is in the metadata key.
+/// Encodes a member's attributes without its id, which is part of the metadata key.
 pub(crate) fn encode_member(member: &MemberAttributes) -> Bytes {
     let mut out = Vec::new();
     put_bytes(&mut out, member.name.as_bytes());

@@ -63,7 +63,7 @@ impl<'a> Reader<'a> {
         Ok(u64::from_le_bytes(self.array()?))
     }
 
-    /// Reads a length of 32 bits, and then as many bytes.
+    /// Reads a byte string with a 32-bit length prefix.
     pub(crate) fn bytes(&mut self) -> Result<&'a [u8], DecodeError> {
         let length = self.u32()?;
         self.take(usize::try_from(length).expect("32 bits fit"))
@@ -96,7 +96,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Appends the length as 32 bits, and then the bytes.
+/// Appends a byte string with a 32-bit length prefix.
 pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     let length = u32::try_from(bytes.len()).expect("requests are far smaller than 4 GiB");
     out.extend_from_slice(&length.to_le_bytes());

@@ -17,7 +17,7 @@ const TOMBSTONE: u8 = 2;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RowHeader {
     pub key: Bytes,
-    /// `None` for a tombstone.
+    /// The key-value's metadata; `None` for a tombstone.
     pub value: Option<ValueHeader>,
 }
 
@@ -28,7 +28,7 @@ pub struct ValueHeader {
     pub mod_revision: i64,
     /// Number of puts since the key was created; 1 for the creation itself.
     pub version: i64,
-    /// 0 means no lease.
+    /// The id of the attached lease; 0 means no lease.
     pub lease: i64,
 }
 
@@ -36,7 +36,7 @@ pub struct ValueHeader {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RowRef<'a> {
     pub key: &'a [u8],
-    /// `None` for a tombstone.
+    /// The metadata and the value; `None` for a tombstone.
     pub value: Option<(ValueHeader, &'a [u8])>,
 }
 
@@ -114,7 +114,7 @@ impl Row {
 }
 
 impl RowHeader {
-    /// Decodes the header only; `bytes` may end anywhere in the value.
+    /// Decodes only the header of a row, so the value in `bytes` may be truncated.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let (key, value) = read_header(&mut Reader::new(bytes))?;
         Ok(Self { key: Bytes::copy_from_slice(key), value })
@@ -150,7 +150,7 @@ fn read_header<'a>(
 }
 
 impl Revision {
-    /// Encodes the revision in a form that sorts like revisions.
+    /// Encodes the revision in big-endian, so that byte order equals revision order.
     #[must_use]
     pub fn to_bytes(self) -> [u8; 16] {
         assert!(self.main >= 0, "main revision {} is negative", self.main);

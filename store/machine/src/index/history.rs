@@ -45,7 +45,8 @@ pub(crate) struct Seen {
     pub(crate) revision: Revision,
     pub(crate) create_revision: i64,
     pub(crate) version: i64,
-    /// Known only for the newest revision of a live key. For other revisions, only the row contains the lease.
+    /// The attached lease, which the index keeps only for the newest revision of a live key. If `None`, the lease must
+    /// be read from the row.
     pub(crate) lease: Option<i64>,
 }
 
@@ -103,14 +104,16 @@ impl History {
         Some(last)
     }
 
-    /// For restoring: begins a generation with a put of any version, because compaction may have removed earlier puts.
+    /// Starts a generation during a restore. Its first put may have a version above 1, because compaction may have
+    /// removed earlier puts.
     pub(crate) fn open_at(&mut self, put: Revision, created: i64, version: i64, lease: i64) {
         assert!(self.open.is_none(), "the generation before {put:?} has not ended");
         let generation = Generation { created, dropped: version - 1, puts: Puts::one(put) };
         self.open = Some(Open { generation, lease });
     }
 
-    /// For restoring: records a generation of which compaction has kept only the tombstone.
+    /// Adds a generation that consists only of a tombstone. A restore needs this if compaction has removed the
+    /// generation's puts.
     pub(crate) fn close_at(&mut self, deleted: Revision) {
         assert!(self.open.is_none(), "the generation before {deleted:?} has not ended");
         let generation = Generation { created: 0, dropped: 0, puts: Puts::none() };

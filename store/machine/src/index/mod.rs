@@ -1,6 +1,7 @@
-//! The index, which maps every key to its revisions.
+//! The in-memory index, which maps every key to its revisions.
 //!
-//! This module must not depend on values, commands, or the options of range requests.
+//! The index holds no values; they stay in the stored rows. Commands and range options are implemented on top of it, in
+//! `write` and `reader`.
 
 mod history;
 mod node;
@@ -52,8 +53,8 @@ impl Index {
         self.tree.count_live(span)
     }
 
-    /// Number of live keys in `span` at an older revision. `None` if the index would have to visit the keys to count
-    /// them.
+    /// Number of live keys in `span` at an older revision. `None` if the list of recent changes does not reach back
+    /// that far; the caller must then count by scanning.
     pub(crate) fn count_at(&self, revision: i64, span: &Span) -> Option<i64> {
         let growth = self.recent.growth_since(revision, span)?;
         Some(i64::try_from(self.count(span)).expect("a count fits") - growth)
@@ -86,7 +87,7 @@ impl Index {
         self.newest = revision.main;
     }
 
-    /// For restoring: changes the history of a key, without recording the change as a recent one.
+    /// Changes the history of a key during a restore. Unlike `put`, it does not update the list of recent changes.
     pub(crate) fn restore<R>(&mut self, key: &[u8], change: impl FnOnce(&mut History) -> R) -> R {
         self.tree.update(key, change)
     }

@@ -1,4 +1,4 @@
-//! The nodes of the tree: splitting, merging and counting.
+//! The nodes of the B+ tree: splitting, merging and counting.
 
 use std::ops::ControlFlow;
 
@@ -159,8 +159,8 @@ impl<V: Liveness> Node<V> {
         }
     }
 
-    /// Appends the entries or children of `right`, the next node. `separator` is the key between both nodes in their
-    /// parent.
+    /// Appends the entries or children of `right`, the right sibling. `separator` is the key between both nodes in
+    /// their parent.
     fn append(&mut self, separator: Box<[u8]>, right: Self) {
         match (self, right) {
             (Self::Leaf(left), Self::Leaf(right)) => {
@@ -239,8 +239,8 @@ impl<V: Liveness> Leaf<V> {
 
     fn split(&mut self) -> Split<V> {
         let right = Self::new(self.entries.split_off(self.entries.len() / 2));
-        // Copies the entries into new memory. `shrink_to_fit` is not enough, because allocators do not shrink a block
-        // that is still half full.
+        // Reallocates the left half to release its spare capacity. `shrink_to_fit` is not enough, because allocators do
+        // not shrink a block that is still half full.
         let mut left = Vec::with_capacity(self.entries.len());
         left.append(&mut self.entries);
         self.entries = left;

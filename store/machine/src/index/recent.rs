@@ -11,14 +11,14 @@ const CHANGES_MAX: usize = 4096;
 #[derive(Debug)]
 pub(crate) struct Recent {
     changes: VecDeque<Change>,
-    /// All changes after this revision are remembered.
+    /// The revision after which `changes` is complete.
     floor: i64,
 }
 
 #[derive(Debug)]
 struct Change {
     revision: i64,
-    /// 1 for a creation, -1 for a deletion.
+    /// The change in the number of live keys: 1 for a creation, -1 for a deletion.
     live: i64,
     key: Box<[u8]>,
 }
@@ -45,8 +45,8 @@ impl Recent {
         self.changes.push_back(change);
     }
 
-    /// The change in the number of live keys in `span` since `revision`. `None` if some changes since then are
-    /// forgotten.
+    /// The change in the number of live keys in `span` since `revision`. `None` if some changes since then have been
+    /// evicted.
     pub(crate) fn growth_since(&self, revision: i64, span: &Span) -> Option<i64> {
         if revision < self.floor {
             return None;

@@ -55,7 +55,7 @@ impl<V: Liveness> Tree<V> {
             Some(end) => self.root.live_before(end),
             None => self.root.live(),
         };
-        // The difference would be negative for a span whose start is after its end.
+        // Saturates, because the difference would be negative for an inverted span.
         below_end.saturating_sub(self.root.live_before(span.start()))
     }
 

@@ -11,10 +11,11 @@ pub enum LeaseCommand {
     Checkpoint(Vec<LeaseCheckpoint>),
 }
 
-/// The proposer has already chosen the id, and has raised the TTL to the minimum if it was too short.
+/// A request to create a lease. The proposer has already chosen the id, and has raised the TTL to the minimum if it was
+/// too short.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct LeaseGrant {
-    /// Never 0.
+    /// The lease id. It is never 0, which means "no lease".
     pub id: i64,
     /// Seconds until the lease expires without a renewal.
     pub ttl: i64,

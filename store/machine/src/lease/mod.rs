@@ -2,7 +2,8 @@
 //!
 //! The leader measures the remaining time outside this module, and proposes to [revoke](LeaseCommand::Revoke) a lease
 //! that has expired. The list of a lease's keys is not stored. Each row names its lease, and a restart rebuilds the
-//! lists from the rows. This module must not use clocks or know which member is the leader.
+//! lists from the rows. This module must give the same result on every member, so it depends on neither clocks nor
+//! leadership.
 
 mod apply;
 mod command;

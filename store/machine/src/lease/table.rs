@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Lease {
-    /// Granted seconds.
+    /// The granted TTL in seconds.
     pub ttl: i64,
     /// Remaining seconds at the last checkpoint; 0 means the full TTL.
     pub remaining_ttl: i64,
@@ -23,7 +23,8 @@ impl Lease {
         self.keys.iter()
     }
 
-    /// The seconds that a new leader gives the lease: the remaining time at the last checkpoint, or the full TTL.
+    /// The TTL in seconds with which a new leader restarts the lease's timer: the remaining time at the last
+    /// checkpoint, or the full TTL.
     #[must_use]
     pub fn time_left(&self) -> i64 {
         if self.remaining_ttl > 0 { self.remaining_ttl } else { self.ttl }
@@ -41,7 +42,7 @@ impl LeaseTable {
         self.leases.get(&id)
     }
 
-    /// Sorted by id.
+    /// All leases, sorted by id.
     pub fn iter(&self) -> impl Iterator<Item = (i64, &Lease)> {
         self.leases.iter().map(|(id, lease)| (*id, lease))
     }
@@ -82,12 +83,12 @@ impl LeaseTable {
         }
         if lease != 0 {
             let lease = self.leases.get_mut(&lease).expect("the lease was looked up before");
-            // The key is copied, because it may be part of a large request buffer.
+            // Copies the key, because a slice would keep the whole request buffer in memory.
             lease.keys.insert(Bytes::copy_from_slice(key));
         }
     }
 
-    /// For restoring: attaches a key to the lease that its row names. Returns false if the lease does not exist.
+    /// Attaches a key to its lease during a restore. Returns false if the lease does not exist.
     #[must_use]
     pub(crate) fn restore_key(&mut self, id: i64, key: &[u8]) -> bool {
         match self.leases.get_mut(&id) {

@@ -55,7 +55,7 @@ pub struct RangeReader {
 #[derive(Debug)]
 struct Pick {
     seen: Seen,
-    /// The key, if the index contains everything that the response needs. `None` if the row must be read.
+    /// The key, if a keys-only read can be answered from the index alone. `None` if the row must be read.
     bare_key: Option<Bytes>,
 }
 
@@ -120,7 +120,7 @@ impl RangeReader {
         }
     }
 
-    /// Takes the rows requested by the last step.
+    /// Supplies the rows that the last step requested.
     pub fn accept(&mut self, rows: Vec<Arc<KeyValue>>) {
         assert_eq!(rows.len(), self.awaited.len(), "not the rows that were asked for");
         for (slot, row) in std::mem::take(&mut self.awaited).into_iter().zip(rows) {

@@ -73,8 +73,8 @@ impl Request {
         }
     }
 
-    /// Only a descending sort by key walks backwards. In every other order, keys with equal sort values stay in
-    /// ascending key order.
+    /// The direction in which the index is scanned. Only a descending sort by key walks backwards. In every other
+    /// order, keys with equal sort values stay in ascending key order.
     pub(super) fn direction(&self) -> Direction {
         if self.target == SortTarget::Key && self.is_descending {
             Direction::Descending
@@ -91,7 +91,8 @@ impl Request {
         }
     }
 
-    /// The sort key, if the reader must sort and the index contains the sort key.
+    /// The field to sort by, if the index stores it. `None` when sorting by key, which is the index's own order, or by
+    /// value, which needs the rows.
     pub(super) fn sort_key_in_index(&self) -> Option<SortKey> {
         match self.target {
             SortTarget::Version => Some(SortKey::Version),

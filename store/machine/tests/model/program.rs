@@ -37,8 +37,8 @@ pub(crate) enum Action {
     Restart,
 }
 
-/// Generated revisions near this number stand for revisions near the current revision. Revisions near [`COMPACTED`]
-/// stand for revisions near the compacted revision.
+/// A placeholder for the current revision: `CURRENT + n` is resolved to the current revision plus `n`. [`COMPACTED`]
+/// works the same way for the compacted revision.
 const CURRENT: i64 = 1 << 40;
 const COMPACTED: i64 = 1 << 41;
 
@@ -225,7 +225,8 @@ fn compare() -> impl Strategy<Value = Compare> {
     })
 }
 
-/// Includes transactions that validation refuses, such as two puts of one key. The machine does not rely on validation.
+/// Generates transactions, including those that the API's validation would refuse, such as two puts of one key. The
+/// machine does not rely on validation.
 fn txn() -> impl Strategy<Value = Txn> {
     let leaf = prop_oneof![
         2 => range().prop_map(TxnOp::Range),
@@ -255,7 +256,7 @@ fn txn_of(op: impl Strategy<Value = TxnOp> + Clone) -> impl Strategy<Value = Txn
         .prop_map(|(compare, success, failure)| Txn { compare, success, failure })
 }
 
-/// Few ids, so that the same lease is granted, attached and revoked.
+/// Picks from only a few ids, so that grants, puts and revocations often use the same lease.
 fn lease_id() -> impl Strategy<Value = i64> {
     select(vec![1i64, 2, 7, -1])
 }

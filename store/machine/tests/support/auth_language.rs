@@ -29,7 +29,7 @@ pub(super) fn command(words: &mut Words<'_>) -> AuthCommand {
     }
 }
 
-/// An empty name is written `""`.
+/// Parses a user or role name. An empty name is written `""`.
 fn name(words: &mut Words<'_>) -> String {
     words.next().trim_matches('"').to_owned()
 }

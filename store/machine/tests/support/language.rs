@@ -232,7 +232,7 @@ pub(crate) fn keys(word: &str) -> (Bytes, Bytes) {
     }
 }
 
-/// Computed as in etcd's clients (G9).
+/// The `range_end` for a prefix, computed as in etcd's clients (G9).
 fn prefix_end(prefix: &[u8]) -> Bytes {
     let mut end = prefix.to_vec();
     while let Some(last) = end.pop() {
