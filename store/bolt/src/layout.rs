@@ -1,8 +1,8 @@
-//! The first pass over the content, which assigns the page numbers.
+//! The first of the two passes that write a file. It assigns the page numbers.
 
 use crate::tree::{PageBuilder, Sink, Tree};
 
-/// The pages before the trees: two meta pages and an empty free list.
+/// The number of reserved pages at the start of a file: two meta pages and an empty free list.
 pub(crate) const PAGES_FIRST: u64 = 3;
 
 /// Computes the layout of a file. All buckets and their keys must come in ascending order.

@@ -17,7 +17,7 @@ pub(crate) const FREE_LIST: u16 = 0x10;
 
 /// The flag of a leaf element that holds a bucket.
 pub(crate) const BUCKET: u32 = 0x01;
-/// The size of a bucket's value before its inline page: root (8) and sequence (8).
+/// The size of a bucket header: root page (8) and sequence (8). The page of an inline bucket follows it.
 pub(crate) const BUCKET_BYTES: usize = 16;
 
 pub(crate) const MAGIC: u32 = 0xED0C_DAED;
@@ -31,7 +31,7 @@ pub(crate) struct Header {
     pub(crate) id: u64,
     pub(crate) flags: u16,
     pub(crate) count: u16,
-    /// The number of further pages that the content of this page takes.
+    /// The number of overflow pages that follow this page.
     pub(crate) overflow: u32,
 }
 
@@ -61,7 +61,7 @@ pub(crate) struct Meta {
     /// The root page of the top-level buckets.
     pub(crate) root: u64,
     pub(crate) free_list: u64,
-    /// The first page that was never used.
+    /// The high-water mark: the number of the first page that was never allocated.
     pub(crate) end: u64,
     pub(crate) transaction: u64,
 }
@@ -74,7 +74,7 @@ pub(crate) enum NoMeta {
 }
 
 impl Meta {
-    /// The bytes after the page header.
+    /// Encodes the part of a meta page that follows the page header.
     pub(crate) fn encode(self) -> [u8; META_BYTES] {
         let mut out = [0; META_BYTES];
         out[..4].copy_from_slice(&MAGIC.to_le_bytes());

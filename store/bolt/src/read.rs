@@ -74,8 +74,8 @@ impl<'a> Database<'a> {
         let first = read_meta(source, 0)?;
         let second_at = match &first {
             Ok(meta) => Some(u64::from(meta.page_bytes)),
-            // The second meta page begins where the first page ends, but only the meta pages contain the page size. So
-            // every possible size is tried.
+            // The first meta page is invalid, so the page size, which is the offset of the second meta page, is
+            // unknown. Tries every possible page size.
             Err(_) => (9..=16).map(|bits| 1 << bits).find(|at| {
                 matches!(read_meta(source, *at), Ok(Ok(meta)) if u64::from(meta.page_bytes) == *at)
             }),

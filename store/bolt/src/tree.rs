@@ -11,7 +11,8 @@ use crate::page::{
 
 /// Receives finished pages.
 pub(crate) trait Sink {
-    /// Whether [`take`](Self::take) encodes the page. If not, the page does not keep its keys and values.
+    /// Whether [`take`](Self::take) encodes pages. If false, the page builder does not store keys and values, only
+    /// their lengths.
     const ENCODES: bool;
 
     fn next_page(&self) -> u64;
@@ -19,7 +20,7 @@ pub(crate) trait Sink {
     fn take(&mut self, page: &PageBuilder);
 }
 
-/// An unfinished page.
+/// Collects the elements of a page until the page is full.
 #[derive(Debug)]
 pub(crate) struct PageBuilder {
     is_leaf: bool,
@@ -104,7 +105,7 @@ impl PageBuilder {
     }
 }
 
-/// An unfinished tree: one open page per level, leaves first.
+/// A B+ tree under construction. It holds one partly filled page per level, starting with the leaf level.
 #[derive(Debug)]
 pub(crate) struct Tree {
     levels: Vec<PageBuilder>,

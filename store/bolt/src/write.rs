@@ -1,4 +1,4 @@
-//! The second pass over the content, which produces the file from front to back.
+//! The second of the two passes that write a file. It produces the bytes sequentially.
 
 use bytes::{Bytes, BytesMut};
 

@@ -131,7 +131,7 @@ fn either_meta_page_will_do() {
 fn a_tree_that_goes_round_in_circles_ends() {
     let content = numbered(10_000, b"value");
     let mut file = write(&content);
-    // Every branch page names itself as its children.
+    // Creates cycles: every child pointer of a branch page is set to that page itself.
     for page in 3..file.len() / PAGE_BYTES {
         let at = page * PAGE_BYTES;
         if file[at + 8] == 1 {
