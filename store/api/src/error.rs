@@ -18,7 +18,7 @@ macro_rules! errors {
         }
 
         impl Error {
-            /// All errors, in the order of their rows.
+            /// All errors, in the order of their ids in `reports/contracts/grpc.md`.
             pub const ALL: &[Self] = &[$(Self::$name,)*];
 
             pub fn code(self) -> Code {

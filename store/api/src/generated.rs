@@ -1,5 +1,5 @@
-//! What `tests/generated.rs` makes of the `.proto` files, in a tree of modules that mirrors the
-//! packages, because the generated paths between them are relative.
+//! The code that `tests/generated.rs` generates from the `.proto` files. The modules mirror the protobuf packages,
+//! because the generated code refers to other packages by relative paths.
 
 #![allow(
     missing_docs,

@@ -1,7 +1,7 @@
 //! The etcd v3 API: messages, services, error table, and a client for any gRPC channel.
 //!
 //! The `.proto` files in `proto/` were written for this project. Their names and numbers are etcd's, because they are
-//! the wire contract. This package must not know how requests are executed or transported.
+//! the wire contract. Servers and clients share this package, so it contains no request handling and no transport.
 //!
 //! The generated code is committed, so builds need no code generator. A test fails if the generated code is outdated.
 //! This command updates it: `DETCD_REGENERATE=1 cargo test -p detcd-api --test generated`.

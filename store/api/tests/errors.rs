@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use detcd_api::Error;
 use tonic::{Code, Status};
 
-/// Each line contains the row, the code on the wire and the text. E66 is missing, because it only describes how other
-/// errors are written in a cancel reason. E78 is missing, because its text contains a limit that only the transport
-/// knows.
+/// The expected errors. Each line contains the id, the gRPC code and the text. E66 is missing, because it only
+/// describes how other errors are written in a cancel reason. E78 is missing, because its text contains a limit that
+/// only the transport knows.
 const TABLE: &str = include_str!("errors.txt");
 
 #[test]
