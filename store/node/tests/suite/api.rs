@@ -132,7 +132,7 @@ async fn what_is_not_known_is_unimplemented() {
     }
 }
 
-/// Sends raw bytes and returns the status.
+/// Sends raw bytes as the body of a gRPC request, and returns the gRPC status.
 async fn raw(member: &member::Member, path: &str, body: &'static [u8]) -> tonic::Status {
     let request = Request::post(path).version(Version::HTTP_2);
     let request = request.header("content-type", "application/grpc");

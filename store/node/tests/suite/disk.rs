@@ -10,7 +10,8 @@ use crate::rng::Rng;
 
 const SECTOR: usize = 512;
 
-/// The disk as one run of the machine sees it. After a power loss, all operations on this value and its files fail.
+/// A handle to the disk that is valid until the next power loss. After that, all operations on the handle and its files
+/// fail.
 #[derive(Debug, Clone)]
 pub(crate) struct TestDisk {
     platter: Arc<Platter>,
@@ -147,7 +148,7 @@ impl TestDisk {
         self.state().syncs
     }
 
-    /// Makes all operations fail from this number on, as after a power loss.
+    /// Makes the disk operation with this number and all later ones fail, as after a power loss.
     pub(crate) fn lose_power_at(&self, operation: u64) {
         self.state().lose_power_at = Some(operation);
     }
@@ -179,7 +180,7 @@ impl TestDisk {
         self.platter.released.notify_all();
     }
 
-    /// Loses power and returns the disk with the surviving data.
+    /// Simulates a power loss and returns the disk with the surviving data.
     pub(crate) fn lose_power(&self, rng: &mut Rng) -> Self {
         let mut state = self.state();
         let mut names = state.names_durable.clone();

@@ -93,7 +93,7 @@ async fn a_watch_shows_later_changes_and_takes_later_requests() {
     }
     assert_eq!(post(&member, "/v3/kv/put", None, PUT.to_owned()).await.status, 200);
     let event = &watch.line().await.unwrap()["result"]["events"][0];
-    // A put is the enum's zero value, which is omitted.
+    // The event has no `type`, because `PUT` is the enum's zero value and JSON omits zero values.
     assert_eq!(event.get("type"), None);
     assert_eq!((&event["kv"]["key"], &event["kv"]["value"]), (&"Zm9v".into(), &"YmFy".into()));
 }
@@ -133,7 +133,7 @@ async fn a_snapshot_arrives_in_lines_and_is_complete() {
         remaining = Some(part.get("remaining_bytes").cloned());
     }
     assert_eq!(remaining, Some(None), "nothing remains after the last line");
-    // A bbolt file begins with a page, whose header is followed by this number.
+    // bbolt's magic number follows the header of the first page.
     assert_eq!(file[16..20], 0xED0C_DAED_u32.to_le_bytes());
 }
 

@@ -85,7 +85,7 @@ async fn replay(lines: &str) -> usize {
         let mut response = line["response"].take();
         mask_learner(&mut response);
         mask_file(&mut response);
-        // etcd answered a request with status 401 because its token was wrong.
+        // Where the recording has status 401, the request was sent with an invalid token.
         let wrong = (line["status"] == 401).then_some("wrong.1");
         let caller = Caller { member: &member, token: wrong.or(token.as_deref()) };
         compared += 1;
@@ -196,8 +196,8 @@ fn has_keys(range: &Json) -> bool {
     range.get("kvs").is_some()
 }
 
-/// Compares as many messages of a stream as etcd sent within a second. A keep-alive stream must end after them, because
-/// its client has sent only one request.
+/// Reads as many stream messages as were recorded from etcd (within one second), and compares them. A keep-alive stream
+/// must then end, because its client has sent only one request.
 async fn stream(caller: &Caller<'_>, path: &str, request: &Json, response: &Json) {
     let mut answer = http_json::post(caller.member, path, caller.token, request.to_string()).await;
     for expected in response.as_array().into_iter().flatten() {
@@ -217,8 +217,8 @@ async fn watch(caller: &Caller<'_>, request: &Json, response: &Json) {
     let probe = json!({ "create_request": { "key": "YQ==", "watch_id": 77 } });
     let expected = response.as_array();
     if expected.is_none() {
-        // etcd did not respond, and the recording contains a sentence instead of a list. The gateway waits for the
-        // first message before it responds.
+        // etcd sent no response to this request, so the recording has a note instead of a list. Sends the probe now,
+        // because the gateway sends no response headers until it has a first message.
         requests.send(probe.to_string()).await.unwrap();
     }
     let body = http_json::parts(ReceiverStream::new(received));
@@ -235,7 +235,7 @@ async fn watch(caller: &Caller<'_>, request: &Json, response: &Json) {
     assert_eq!(created["created"], true, "{request}: {created}");
 }
 
-/// Returns the complete request. The recording only describes long requests in words.
+/// Builds the real request for a recorded one. In place of a very long request, the recording has only a description.
 fn spell_out(request: &Json) -> Json {
     let put = |n: usize| json!({ "request_put": { "key": base64(&format!("k{n}")) } });
     match request.as_str() {

@@ -32,12 +32,10 @@ pub(crate) async fn send(member: &Channel, request: Request<Body>) -> Answer {
     Answer { status: head.status, headers: head.headers, body, lines, rest }
 }
 
-/// Requests a page.
 pub(crate) async fn get(member: &Channel, path: &str) -> Answer {
     send(member, Request::get(path).body(Body::empty()).unwrap()).await
 }
 
-/// Sends a POST request.
 pub(crate) async fn post<B>(member: &Channel, path: &str, token: Option<&str>, body: B) -> Answer
 where
     B: http_body::Body<Data = Bytes> + Send + 'static,
@@ -51,13 +49,13 @@ where
     send(member, request.body(Body::new(body)).unwrap()).await
 }
 
-/// A body that arrives in parts.
+/// A streaming request body with one frame for each string.
 pub(crate) fn parts(parts: impl Stream<Item = String> + Send + 'static) -> Body {
     let frames = parts.map(|part| Ok::<_, Status>(Frame::data(Bytes::from(part))));
     Body::new(StreamBody::new(frames))
 }
 
-/// Removes the key `error`, which etcd has omitted since 3.6. It must have the same text as `message` (J17).
+/// Removes the legacy field `error`, which etcd has omitted since 3.6, and asserts that it equals `message` (J17).
 pub(crate) fn without_old_error(mut answer: Json) -> Json {
     if answer.get("code").is_some() {
         let error = answer.as_object_mut().and_then(|answer| answer.remove("error"));

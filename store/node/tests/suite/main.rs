@@ -1,5 +1,5 @@
-//! The integration tests of this package, except those with real processes. They are one program, because linking each
-//! program with the store takes long.
+//! The integration tests of this package, except those with real processes. They share one binary, because linking the
+//! store into each test binary is slow.
 
 #![expect(clippy::unwrap_used, reason = "a failed test panics")]
 

@@ -1,4 +1,4 @@
-//! Tests the requests of operators: alarms, compaction, hashes, defragmentation and snapshots.
+//! Tests maintenance requests: alarms, compaction, hashes, defragmentation and snapshots.
 
 use axum::http::StatusCode;
 use detcd_api::Client;
@@ -111,8 +111,8 @@ async fn a_physical_compaction_answers_when_the_rows_are_gone() {
     assert!(2 * after < before, "{before} bytes became {after}");
 }
 
-/// A read-only transaction goes through the log if writers change its keys during every attempt to read them (G35).
-/// This member makes no attempt, so the transaction goes through the log at once.
+/// A read-only transaction falls back to the Raft log if concurrent writes invalidate all its attempts to read locally
+/// (G35). The test forces this fallback by allowing zero attempts.
 #[tokio::test]
 async fn a_read_transaction_that_writers_overtake_goes_through_the_log() {
     let sizes = Sizes { txn_attempts: 0, ..Sizes::default() };
@@ -198,7 +198,7 @@ async fn a_defragmented_member_needs_less_space_and_goes_on() {
     for n in 0..300 {
         client.kv().put(put(&format!("k{}", n % 3), &[7; 30_000])).await.unwrap();
     }
-    // The member writes all changes to the database file before it sends a snapshot. This test needs only the file.
+    // Requests a snapshot only to make the member flush all changes to the database file.
     drop(client.maintenance().snapshot(SnapshotRequest {}).await.unwrap());
     client.kv().compact(CompactionRequest { revision: 301, physical: true }).await.unwrap();
     let status = async || {

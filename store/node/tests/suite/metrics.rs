@@ -12,7 +12,7 @@ use detcd_node::config::Config;
 use crate::http_json;
 use crate::member::{self, Member};
 
-/// These metrics describe other members, so a cluster of one lacks them.
+/// Prefixes of the metrics about peers, which a single-member cluster does not export.
 const OF_OTHERS: [&str; 3] =
     ["etcd_network_active_peers", "etcd_network_peer_", "etcd_network_snapshot_"];
 
@@ -30,7 +30,7 @@ fn value(page: &str, series: &str) -> f64 {
     found.unwrap_or_else(|| panic!("no {series} in\n{page}")).parse().unwrap()
 }
 
-/// Type, labels and ends of buckets of a metric.
+/// A metric's type, label names, and the upper bounds of its histogram buckets.
 #[derive(Debug, Default)]
 struct Family {
     kind: String,
@@ -38,7 +38,7 @@ struct Family {
     buckets: Vec<f64>,
 }
 
-/// The metrics that have at least one value.
+/// Parses a metrics page, and returns the metrics that have at least one sample.
 fn families(page: &str) -> BTreeMap<String, Family> {
     let mut families = BTreeMap::<String, Family>::new();
     let mut name = "";
@@ -66,7 +66,7 @@ fn families(page: &str) -> BTreeMap<String, Family> {
 }
 
 impl Family {
-    /// In the format of `metrics.txt`.
+    /// Formats the metric as in `metrics.txt`.
     fn text(&self) -> String {
         let labels: Vec<&str> = self.labels.iter().map(String::as_str).collect();
         let labels = if labels.is_empty() { "-".to_owned() } else { labels.join(",") };

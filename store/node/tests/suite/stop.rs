@@ -24,7 +24,7 @@ use crate::disk::TestDisk;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Releases the held syncs when dropped, even if the test fails. Otherwise the test would hang, because the runtime
+/// Unblocks the disk's syncs when dropped, even if the test fails. Otherwise the test would hang, because the runtime
 /// waits for the disk.
 struct Held<'a>(&'a TestDisk);
 

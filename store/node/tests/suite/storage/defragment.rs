@@ -70,7 +70,7 @@ fn unused_space_is_given_back() {
         assert_eq!(disk.bytes("state.redb").len() as u64, after);
         assert_eq!(disk.names(), ["state.redb"]);
         assert_eq!(Model::of(&member.storage).await, model);
-        // After a restart, the new file still has the mark and all data.
+        // After a restart, the new file still has the last applied log position and all data.
         member.storage.stop().await;
         let member = open(&disk).await.unwrap();
         assert_eq!(member.recovered.mark.as_ref(), Some(&history[799].mark));

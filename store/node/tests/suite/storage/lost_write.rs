@@ -46,7 +46,8 @@ fn without_a_page<'a>(before: &'a [u8], after: &'a [u8]) -> impl Iterator<Item =
     })
 }
 
-/// Whether the storage notices the damage in this file. If not, the file must contain a complete state of the history.
+/// Whether the storage detects the damage in this file. If not, asserts that the file holds the exact state after some
+/// step of the history.
 async fn is_noticed(file: &[u8], history: &[Step]) -> bool {
     let disk = TestDisk::new();
     disk.put(FILE, file);
@@ -81,7 +82,7 @@ fn a_page_that_was_not_written_is_noticed_or_harmless() {
     let (mut noticed, mut harmless) = (0, 0);
     for seed in 60..63 {
         let history = history(&mut Rng(seed), 120);
-        // The first two commits replace hardly any older data, so a lost write changes little.
+        // Skips the first two commits. They overwrite hardly any data, so a lost write would change little.
         for (before, after) in commits(&history, 8).iter().skip(2) {
             for file in without_a_page(before, after) {
                 match run(is_noticed(&file, &history)) {

@@ -122,7 +122,7 @@ fn row(rng: &mut Rng, main: i64) -> Row {
 }
 
 /// Generates a history with additional steps that remove an old row, as a compaction does. Such a step has the same
-/// mark as the previous step.
+/// applied log position as the previous step.
 pub(crate) fn history_with_compaction(rng: &mut Rng, steps: usize) -> Vec<Step> {
     let mut history = history(rng, steps);
     for number in (0..history.len()).rev().filter(|number| number % 4 == 3) {
@@ -185,7 +185,8 @@ pub(crate) fn stage(storage: &Storage<TokioRuntime>, steps: &[Step]) {
     }
 }
 
-/// The number of steps of `history` that lead to the state `found` with `mark`.
+/// Returns how many steps of `history` produce the state `found` at the applied position `mark`. Panics if no prefix of
+/// the history does.
 pub(crate) fn steps_to(history: &[Step], mark: Option<&Mark>, found: &Model) -> usize {
     let Some(mark) = mark else {
         assert_eq!(*found, Model::default());

@@ -8,10 +8,10 @@ use crate::disk::TestDisk;
 use crate::rng::Rng;
 use crate::task::run;
 
-/// The progress of a storage until it stopped or failed.
+/// How far a storage got before it stopped or failed.
 #[derive(Debug, Default)]
 struct Reached {
-    /// The highest mark that a flush has acknowledged.
+    /// The highest applied log position that a flush has reported as durable.
     acknowledged: Option<Mark>,
     /// The highest log index that the log reported as durable, or was about to report.
     log_index: u64,
@@ -43,8 +43,8 @@ async fn live(disk: &TestDisk, steps: &[Step], rng: &mut Rng) -> Reached {
     reached
 }
 
-/// Asserts that the state after a restart is complete, which means equal to the state after some step, and not older
-/// than the acknowledged one.
+/// Asserts that the state after a restart equals the state after some step, and is not older than the last successful
+/// flush.
 async fn check(disk: &TestDisk, history: &[Step], reached: &Reached) {
     let member = open(disk).await.unwrap();
     let mark = member.recovered.mark.clone();

@@ -39,7 +39,7 @@ pub(crate) struct Member {
     pub(crate) log: Log,
 }
 
-/// A simulated log, which only tells the storage up to which index it is durable.
+/// A fake write-ahead log, which only reports its durable index to the storage.
 #[derive(Clone)]
 pub(crate) struct Log(Sender);
 

@@ -21,7 +21,7 @@ use crate::task::run;
 
 const LOG: &str = "0000000000000000-0000000000000000.wal";
 
-/// An etcd member's files, and what etcd itself found in them afterwards.
+/// The files of an etcd member, and the state that etcd itself recovered from them.
 struct Files {
     database: &'static [u8],
     log: &'static [u8],
@@ -61,7 +61,8 @@ fn folders(database: &[u8], log: &[u8]) -> Folders {
     Folders { snap: Arc::new(snap), wal: Arc::new(wal) }
 }
 
-/// The files name the address of a learner, which may now belong to another program. So no connection is made.
+/// A network that refuses all outgoing connections. The files contain a learner's address, which may now belong to an
+/// unrelated process.
 struct NoOthers;
 
 impl Network for NoOthers {

@@ -14,7 +14,8 @@ use crate::task::run;
 
 type Files = Vec<(String, Vec<u8>)>;
 
-/// A log of three segments, whose last batch has three frames, and the model after every frame.
+/// Builds a log of three segments whose last batch has three frames. Returns its files and the expected state after
+/// each frame.
 async fn sample() -> (Files, Vec<Model>) {
     let disk = TestDisk::new();
     let (log, recovered) = open(&disk).await.unwrap();
@@ -194,7 +195,7 @@ fn a_segment_under_another_name_is_refused() {
 fn what_is_not_understood_is_left_alone() {
     run(async {
         let (files, _) = sample().await;
-        // Opening a log removes such unfinished files. If the log is refused, the file must stay.
+        // A successful open removes temporary files. A failed open must leave them in place.
         let tmp = "wal-0000000000000009-0000000000000009.log.tmp".to_owned();
 
         let mut newer = files.clone();

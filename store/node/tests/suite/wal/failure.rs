@@ -1,4 +1,4 @@
-//! Tests that the first disk error ends the log, and that a restart reports only data that is durable.
+//! Tests that the first disk error stops the write-ahead log, and that a restart reports only data that is durable.
 
 use detcd_node::wal::{Error, Options};
 

@@ -44,8 +44,8 @@ async fn ask(log: TestLog, request: Request, answer: impl FnOnce(io::Result<()>)
     answer(outcome.map_err(io::Error::other));
 }
 
-/// The valid states after a restart. `states` contains all states that the requests passed through. Only those from
-/// index `acknowledged` on are valid.
+/// The states that a recovery may return. `states` lists every state that the requests passed through, and a recovery
+/// must return one at index `acknowledged` or later.
 struct Promise {
     states: Vec<Model>,
     acknowledged: usize,
@@ -100,9 +100,9 @@ impl Promise {
     }
 }
 
-/// Loses power at disk operation `operation`, and maybe again during the recovery. Checks that acknowledged data has
-/// survived. Then sends more requests, loses power again, and checks the result in the same way, so that data lost
-/// before must not return. Returns whether the first power loss happened.
+/// Injects a power loss at disk operation `operation`, and sometimes another during recovery. Checks that acknowledged
+/// data has survived. Then repeats this with more requests, to check that data lost earlier does not reappear. Returns
+/// whether the first power loss happened.
 async fn live_and_die(seed: u64, operation: u64) -> bool {
     let mut rng = Rng(seed);
     let disk = TestDisk::new();

@@ -1,4 +1,4 @@
-//! Opens logs for the tests, and reads and forges their files according to the documented format.
+//! Test helpers that open logs, and that parse and build segment files according to the documented format.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -152,7 +152,7 @@ pub(crate) fn files(disk: &TestDisk) -> Vec<(String, Vec<u8>)> {
     disk.names().into_iter().map(|name| (name.clone(), disk.bytes(&name))).collect()
 }
 
-/// Makes all syncs wait until this guard is dropped. A failed test also drops it.
+/// Blocks all syncs until this guard is dropped, which also happens if the test panics.
 pub(crate) struct HeldSyncs(TestDisk);
 
 impl HeldSyncs {

@@ -6,7 +6,8 @@ use detcd_api::etcdserverpb::{WatchCreateRequest, WatchResponse};
 
 use super::world::{World, from, key, range, revision, word};
 
-/// `a` is put four times, `a` and `b` in one transaction, then `a` is deleted and put again.
+/// Builds the history of the recording: four puts of `a`, a transaction that puts `a` and `b`, a deletion of `a`, and
+/// another put of `a`.
 fn world() -> World {
     let world = World::new();
     for value in ["0", "1", "2", "3"] {

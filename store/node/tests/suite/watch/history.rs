@@ -15,7 +15,7 @@ pub(crate) type Change<'a> = (&'a str, Option<&'a str>);
 
 pub(crate) struct MemoryHistory {
     state: Mutex<State>,
-    /// A read waits until it gets a permit.
+    /// Lets tests block reads: each read waits for a permit.
     gate: Arc<Semaphore>,
 }
 

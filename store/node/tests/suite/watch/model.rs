@@ -16,7 +16,7 @@ const CLIENTS: usize = 2;
 
 #[derive(Debug, Clone)]
 enum Step {
-    /// Keys by their index in `KEYS`. `true` means a put, and `false` a deletion.
+    /// Applies one write request. Each pair is an index into `KEYS`, and `true` for a put or `false` for a deletion.
     Apply(Vec<(usize, bool)>),
     /// Like [`Step::Apply`], but the changes arrive in a snapshot.
     Snapshot(Vec<(usize, bool)>),
@@ -84,8 +84,8 @@ struct Heard {
     /// The first revision that the watcher must receive.
     from: i64,
     events: Vec<mvccpb::Event>,
-    /// `None` while the watcher is active. 0 means that the client cancelled it. Another number is the compacted
-    /// revision that ended it.
+    /// Why the watcher ended: 0 if the client cancelled it, otherwise the compacted revision that ended it. `None`
+    /// while the watcher is active.
     ended: Option<i64>,
     /// Whether the client has cancelled the watcher after a compaction had ended it, which frees the id.
     freed: bool,
@@ -166,8 +166,8 @@ impl Run {
         }
     }
 
-    /// Applies changes without informing the hub. As in etcd, a request changes each key at most once. Returns `None`
-    /// if nothing changes.
+    /// Applies changes without publishing their events to watchers. As in etcd, a request changes each key at most
+    /// once. Returns `None` if nothing changes.
     fn change(&self, changes: &[(usize, bool)]) -> Option<(i64, Vec<Event>)> {
         let unique: BTreeMap<_, _> = changes.iter().copied().collect();
         let live = self.world.history.live();

@@ -80,7 +80,7 @@ async fn g49_only_watchers_that_asked_for_it_are_told() {
 #[tokio::test]
 async fn g49_stream_ticks_at_its_interval() {
     let mut world = World::new();
-    // This is below the minimum interval, which therefore applies.
+    // An interval of zero is raised to the minimum interval.
     world.options.progress_notify_interval = Duration::ZERO;
     let mut client = world.watch(WatchCreateRequest { progress_notify: true, ..key("a") }).await;
     world.put("b", "1");

@@ -1,4 +1,4 @@
-//! A hub with an in-memory history, and clients of the watch service.
+//! The test fixture for watches: a watch hub with an in-memory history, and clients of the watch service.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -157,7 +157,6 @@ impl Client {
         self.send_request(WatchRequest { request_union: Some(request) });
     }
 
-    /// Sends an empty request.
     pub(crate) fn send_nothing(&self) {
         self.send_request(WatchRequest { request_union: None });
     }
@@ -230,7 +229,7 @@ impl Client {
     }
 }
 
-/// Lets all other tasks run until each of them waits.
+/// Yields until all other tasks are blocked.
 pub(crate) async fn settle() {
     // Tasks wake each other, but the longest chain of such tasks has far fewer than 20 steps.
     for _ in 0..20 {
@@ -238,7 +237,7 @@ pub(crate) async fn settle() {
     }
 }
 
-/// A request for one key.
+/// A watch request for one key.
 pub(crate) fn key(key: &'static str) -> WatchCreateRequest {
     WatchCreateRequest { key: Bytes::from_static(key.as_bytes()), ..Default::default() }
 }
