@@ -40,7 +40,7 @@ pub enum Call {
 pub enum Who {
     /// The user's latest token, if there is one.
     User(String),
-    /// This text, which is not a valid token.
+    /// An invalid token with this literal text.
     Token(String),
 }
 
@@ -153,7 +153,7 @@ async fn disable(client: &Client<Channel>, known: &mut Known) -> Result<(), Stat
             Err(_) => {}
         }
     }
-    Err(Status::permission_denied("no password of the administrator is right"))
+    Err(Status::permission_denied("none of the known root passwords was accepted"))
 }
 
 /// The auth revision, which counts changes of users and roles.

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-/// Paths and values as text.
+/// Maps the path of each field to its value as text.
 pub type Fields = BTreeMap<String, String>;
 
-/// Parses the output of a derived `Debug`, which all generated messages have.
+/// Flattens a message by parsing its derived `Debug` output, which all generated messages have.
 pub fn of(value: &impl Debug) -> Fields {
     let text = format!("{value:?}");
     let mut reader = Reader { rest: &text, fields: Fields::new() };
@@ -95,7 +95,7 @@ fn join(path: &str, name: &str) -> String {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
     pub path: String,
-    /// etcd's value, if it has the field.
+    /// The value in etcd's response; `None` if that response lacks the field.
     pub etcd: Option<String>,
     pub detcd: Option<String>,
 }

@@ -1,4 +1,5 @@
-//! The server state that a session knows, used to resolve symbols.
+//! Tracks a server's revisions, leases and tokens from its responses. They replace the placeholders
+//! (`Symbol`) in generated requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -16,9 +17,9 @@ use crate::watch::Step;
 pub struct Known {
     /// The revision in the latest answer.
     pub revision: i64,
-    /// The latest accepted compaction.
+    /// The revision of the last successful compaction.
     pub compacted: i64,
-    /// All accepted compactions, including those between programs.
+    /// The revisions of all successful compactions, including those between programs.
     pub compactions: BTreeSet<i64>,
     pub compacted_when: Option<Instant>,
     /// The granted leases, the newest last.
@@ -28,12 +29,13 @@ pub struct Known {
     /// The token for the current request.
     pub speaks: Option<String>,
     pub has_users: bool,
-    /// Whether authentication is on. When it is off, old versions still refuse unknown tokens.
+    /// Whether authentication is enabled. If not, no token is sent, because old etcd versions
+    /// refuse unknown tokens even then.
     pub wants_tokens: bool,
 }
 
 impl Known {
-    /// Replaces the symbols in a step of a watch stream by numbers.
+    /// Replaces the placeholders in one step of a watch stream with real revisions and lease ids.
     pub fn resolve_step(&self, step: &mut Step) {
         match step {
             Step::Create(create) => {
@@ -41,9 +43,11 @@ impl Known {
                 self.number(&mut create.start_revision);
                 let start = &mut create.start_revision;
                 match symbol {
-                    // Since 3.6, servers keep a deletion at the compacted revision itself.
+                    // Starts after the compacted revision, because etcd keeps a deletion at exactly
+                    // that revision only since 3.6.
                     Some(Symbol::Current(_)) => *start = (*start).max(self.compacted + 1),
-                    // The versions differ in how they refuse revisions below 1.
+                    // Avoids revisions below 1, because etcd versions differ in how they refuse
+                    // them.
                     Some(_) => *start = (*start).max(1),
                     None => {}
                 }
@@ -78,7 +82,7 @@ impl Known {
         }
     }
 
-    /// Replaces the symbols in a request by numbers.
+    /// Replaces the placeholders in a request with real revisions and lease ids.
     pub fn resolve(&self, request: &mut Request) {
         match request {
             Request::Range(range) => self.range(range),
@@ -91,7 +95,8 @@ impl Known {
             Request::LeaseKeepAlive(renewal) => self.number(&mut renewal.id),
             Request::HashKv(hash) => {
                 self.number(&mut hash.revision);
-                // Only newer versions remember the hashes of recent compactions.
+                // Avoids the revisions of compactions, because only newer etcd versions remember
+                // their hashes.
                 while self.compactions.contains(&hash.revision) {
                     hash.revision -= 1;
                 }
@@ -105,8 +110,8 @@ impl Known {
             | Request::MemberList(_)
             | Request::MoveLeader(_)
             | Request::Status
-            // Resolved at each step, because writes between the steps change the meaning of
-            // symbols.
+            // A watch stream is resolved step by step, because its writes advance the revisions
+            // that the placeholders refer to.
             | Request::Watch(_) => {}
         }
     }

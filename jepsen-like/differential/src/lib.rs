@@ -5,7 +5,8 @@
 //! on a fresh member of each server ([`pair`]). Differences must match one of the [`rules`].
 //! Otherwise, the program is shortened while the servers still answer it differently ([`shrink`]).
 //!
-//! This package must not know how either server works.
+//! Both servers are treated as black boxes, so that only behaviour that clients can observe is
+//! compared.
 
 pub mod auth;
 pub mod channel;

@@ -1,4 +1,5 @@
-//! `differential run` compares generated programs, and `differential replay` repeats one.
+//! The command line: `run` sends generated programs to both servers, and `replay` repeats one
+//! program.
 
 #![expect(clippy::print_stdout, reason = "the program prints its findings")]
 
@@ -27,9 +28,10 @@ struct Cli {
 
 #[derive(Subcommand, Debug)]
 enum Command {
-    /// Runs the programs of a seed until enough of them differ.
+    /// Sends generated programs (lists of requests) to both servers and reports different
+    /// responses.
     Run {
-        /// The seed of all requests.
+        /// Random seed from which the requests are generated.
         #[arg(long, default_value_t = 1)]
         seed: u64,
         /// The kind of requests.
@@ -38,7 +40,7 @@ enum Command {
         /// Stop after this many requests.
         #[arg(long, default_value_t = 2000)]
         requests: u64,
-        /// Stop after this many differing programs.
+        /// Stop after this many programs with an unexplained difference.
         #[arg(long, default_value_t = 1)]
         findings: usize,
     },
@@ -53,7 +55,7 @@ enum Command {
         /// The number of the program.
         #[arg(long)]
         program: u64,
-        /// Send only these requests of the program.
+        /// Send only the requests with these indexes, separated by commas.
         #[arg(long, value_delimiter = ',')]
         keep: Vec<usize>,
     },
@@ -166,7 +168,7 @@ async fn run(
                 show(&shrunk.finding.differences);
             }
             None => {
-                println!("  only after what came before: {}", requests[finding.index]);
+                println!("  differs only after earlier programs: {}", requests[finding.index]);
                 show(&finding.differences);
                 pair = Pair::start(setup).await?;
             }

@@ -13,7 +13,8 @@ pub struct Setup {
     pub folder: PathBuf,
 }
 
-/// Both servers, empty and at the same revision.
+/// An etcd server and a detcd server. Before each program, both are emptied and brought to the same
+/// revision.
 #[derive(Debug)]
 pub struct Pair {
     setup: Setup,
@@ -69,8 +70,8 @@ impl Pair {
         })
     }
 
-    /// Compares the auth revisions. Old versions return them only to root, so this happens after
-    /// the program.
+    /// Compares the auth revisions of both servers. This happens after the program, with
+    /// authentication disabled, because old etcd versions return the auth revision only to root.
     async fn compare_auth_revisions(&mut self, end: usize) -> io::Result<Option<Finding>> {
         let mut revisions = Vec::new();
         for session in [&mut self.etcd, &mut self.detcd] {
@@ -100,7 +101,7 @@ impl Pair {
         }
         let (etcd, detcd) = (self.etcd.auth_revision().await, self.detcd.auth_revision().await);
         if etcd.map_err(io::Error::other)? != detcd.map_err(io::Error::other)? {
-            return Err(io::Error::other("users were changed more often on one side"));
+            return Err(io::Error::other("the auth revisions of the servers differ"));
         }
         let revision = self.etcd.revision().max(self.detcd.revision());
         for session in [&mut self.etcd, &mut self.detcd] {

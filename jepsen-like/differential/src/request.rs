@@ -35,12 +35,12 @@ pub enum Request {
     Auth(Call),
     /// A request with a user's token.
     As(Who, Box<Request>),
-    /// The server restarts with its data.
+    /// Restarts the server, which keeps its data.
     Restart,
 }
 
 impl Request {
-    /// The request without its user.
+    /// The request without the `As` wrapper that names its user.
     pub fn bare(&self) -> &Self {
         match self {
             Self::As(_, request) => request.bare(),
@@ -48,7 +48,7 @@ impl Request {
         }
     }
 
-    /// All reads in the request, at any depth.
+    /// All range requests in this request, including nested ones.
     pub fn ranges(&self) -> Vec<&RangeRequest> {
         match self {
             Self::Range(range) => vec![range],

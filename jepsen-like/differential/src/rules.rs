@@ -37,7 +37,7 @@ impl Exchange<'_> {
 
 pub struct Rule {
     pub id: &'static str,
-    /// The difference, and the version that introduced it.
+    /// Describes the difference and names the etcd version that introduced it.
     pub says: &'static str,
     covers: fn(&Exchange<'_>, &Difference) -> bool,
 }
@@ -45,7 +45,7 @@ pub struct Rule {
 pub const RULES: &[Rule] = &[
     Rule {
         id: "raft-term",
-        says: "terms count elections: etcd counts one more when a cluster begins",
+        says: "the Raft term of a new cluster is one higher in etcd",
         covers: |_, field| field.path.ends_with("header.raft_term"),
     },
     Rule {
@@ -61,7 +61,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         id: "status",
-        says: "versions, sizes and Raft's indexes are each server's own",
+        says: "versions, sizes and Raft indexes are specific to each server",
         covers: |exchange, field| {
             let own = [
                 "db_size",
@@ -79,14 +79,14 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         id: "hash-revision",
-        says: "the answer to HashKV tells its revision only since 3.6",
+        says: "HashKV returns its revision only since 3.6",
         covers: |exchange, field| {
             matches!(exchange.request.bare(), Request::HashKv(_)) && field.path == "hash_revision"
         },
     },
     Rule {
         id: "map-order",
-        says: "a lease's keys, and alarms, come in the order of a hash map, which differs each time",
+        says: "etcd lists alarms and the keys of a lease in random order",
         covers: |exchange, field| {
             let lists = match exchange.request.bare() {
                 Request::LeaseTimeToLive(_) => "keys[",
@@ -100,7 +100,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         id: "refused-watch-id",
-        says: "whom 3.5 does not let watch is told the id that it asked for, since 3.6 it is -1 (G43)",
+        says: "a refused watch returns the requested id in 3.5 and -1 since 3.6 (G43)",
         covers: |exchange, field| {
             let refused = field.path.strip_suffix(".watch_id");
             refused.is_some_and(|refused| {
@@ -114,7 +114,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         id: "refused-watch-reason",
-        says: "3.5 tells of no other reason than a missing permission, 3.6 of the token, too (G43, E66)",
+        says: "3.5 always reports a missing permission; 3.6 also reports an invalid token (G43, E66)",
         covers: |_, field| {
             let of_token = [Error::InvalidAuthToken, Error::AuthOldRevision, Error::UserEmpty];
             let said = field.detcd.as_deref().unwrap_or_default();
@@ -126,7 +126,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         id: "root-role",
-        says: "since 3.6 the role root is told to have what it may do, before only what it was granted",
+        says: "since 3.6 the role root lists all its permissions, before only the granted ones",
         covers: |exchange, field| {
             let of_root = |call: &Call| matches!(call, Call::RoleGet(get) if get.role == ROOT);
             matches!(exchange.request.bare(), Request::Auth(call) if of_root(call))
@@ -143,7 +143,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         id: "sort-ties",
-        says: "what is equal to the sort target has no order of its own in long results (G14)",
+        says: "keys with equal sort targets have no defined order in long results (G14)",
         covers: |exchange, field| {
             let name = field.path.rsplit_once("].").map_or("", |(_, name)| name);
             exchange.sorted_count(&field.path) > 6
@@ -184,7 +184,8 @@ fn sort_field(target: SortTarget) -> &'static str {
     }
 }
 
-/// Whether a transaction was refused because of the state, not because it is invalid.
+/// Whether a valid transaction was refused because of the store's state: a missing key or lease, or
+/// an unreadable revision.
 fn refused_by_the_state(fields: &Fields, answer: &str) -> bool {
     let reasons = [Error::KeyNotFound, Error::LeaseNotFound, Error::FutureRev, Error::Compacted];
     let path = if answer.is_empty() { "text".to_owned() } else { format!("{answer}.text") };

@@ -1,4 +1,4 @@
-//! Sends a request and records what its answer shows about the server.
+//! Sends a request and updates the tracked server state from the response.
 
 use detcd_api::Client;
 use detcd_api::etcdserverpb::{
@@ -15,7 +15,7 @@ use crate::known::Known;
 use crate::request::Request;
 use crate::watch;
 
-/// Sends a request whose symbols are already resolved, and returns the fields of the answer.
+/// Sends a request whose placeholders are already resolved, and returns the fields of the answer.
 pub async fn send(
     client: &Client<Channel>,
     request: Request,

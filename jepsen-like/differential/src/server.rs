@@ -18,7 +18,7 @@ pub struct Server {
     child: Child,
     command: Command,
     folder: PathBuf,
-    /// `host:port`.
+    /// The client address as `host:port`.
     pub address: String,
 }
 
@@ -64,7 +64,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // The process may have ended already.
+        // Errors are ignored, because the process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
         let _ = fs::remove_dir_all(&self.folder);

@@ -21,7 +21,7 @@ use crate::send;
 use crate::server::Server;
 
 const START_PATIENCE: Duration = Duration::from_secs(30);
-/// The timeout of an answer. A missing answer is compared like any other result.
+/// How long to wait for a response. A timeout is compared like any other result.
 const ANSWER_PATIENCE: Duration = Duration::from_secs(20);
 
 /// The longest time until a compaction has removed old rows. etcd commits removals every 100 ms.
@@ -174,7 +174,7 @@ async fn serving(server: &Server) -> io::Result<Client<Channel>> {
         }
     };
     let served = tokio::time::timeout(START_PATIENCE, serving).await;
-    served.map_err(|_| io::Error::other(format!("does not serve:\n{}", server.log())))
+    served.map_err(|_| io::Error::other(format!("the server is not ready:\n{}", server.log())))
 }
 
 fn probe() -> RangeRequest {

@@ -10,7 +10,7 @@ use crate::rules::Hits;
 pub struct Shrunk {
     /// The indexes of the kept requests in the original program.
     pub kept: Vec<usize>,
-    /// The simplified requests.
+    /// The remaining requests after shrinking.
     pub requests: Vec<Request>,
     /// The remaining difference. Its `index` refers to `requests`.
     pub finding: Finding,

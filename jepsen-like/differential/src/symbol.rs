@@ -1,5 +1,6 @@
-//! Numbers that represent server state. They are replaced when a request is sent, so that a program
-//! has the same meaning after any earlier program.
+//! Placeholders for revisions and lease ids, encoded as special numbers. They are replaced with
+//! real values when a request is sent, so a program does not depend on the programs that ran before
+//! it.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Symbol {
@@ -11,9 +12,9 @@ pub enum Symbol {
     Lease(i64),
 }
 
-/// Far from all numbers that programs use directly.
+/// The first number that encodes a placeholder. It is far from all literal numbers in programs.
 const BASE: i64 = 0x5ca1_ab1e_0000_0000;
-/// The size of each symbol's range.
+/// How many numbers are reserved for each kind of placeholder.
 const STEP: i64 = 1 << 20;
 /// The largest offset in either direction.
 const HALF: i64 = STEP / 2;
@@ -29,7 +30,7 @@ impl Symbol {
         BASE + kind * STEP + HALF + delta
     }
 
-    /// `None` if the number is an ordinary one.
+    /// Decodes a placeholder. Returns `None` if `number` is a literal value.
     pub fn of(number: i64) -> Option<Self> {
         let offset = number.checked_sub(BASE).filter(|offset| (0..3 * STEP).contains(offset))?;
         let delta = offset % STEP - HALF;

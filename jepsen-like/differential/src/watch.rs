@@ -26,7 +26,8 @@ use crate::send;
 
 /// The timeout for an expected response.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Silence after which no more events are expected: etcd serves lagging watchers every 100 ms.
+/// After this time without a response, no more events are expected. etcd serves lagging watchers
+/// every 100 ms.
 const SILENCE: Duration = Duration::from_millis(220);
 
 const NOBODY: i64 = 424_242;
@@ -89,8 +90,8 @@ struct Stream {
     responses: Streaming<WatchResponse>,
     told: Told,
     restless: bool,
-    /// The latest start revision of a watcher. While this revision is in the future, only old
-    /// versions report progress.
+    /// The highest start revision of any watcher. No progress is requested while it is in the
+    /// future, because only old etcd versions would respond.
     latest_start: i64,
 }
 
@@ -115,7 +116,8 @@ impl Stream {
         if lives {
             return self.until(|told| !told.live.contains(&watch_id)).await;
         }
-        // If a compaction has ended the watcher, one more response arrives before the next write.
+        // The server still responds if a compaction has ended the watcher. Waits for that response
+        // before the next write.
         self.restless = true;
         self.rest().await
     }
@@ -160,13 +162,14 @@ struct Told {
     created: usize,
     /// The number of progress notifications.
     promised: usize,
-    /// The number of missing expected responses.
+    /// The number of expected responses that timed out.
     silences: usize,
     /// The number of refused watchers.
     refusals: usize,
     live: BTreeSet<i64>,
     fields: Fields,
-    /// The number of responses and events of each watcher.
+    /// For each watch id, the number of control responses (created, cancelled, progress) and the
+    /// number of events.
     counts: BTreeMap<i64, (usize, usize)>,
 }
 

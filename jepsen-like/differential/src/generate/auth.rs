@@ -15,10 +15,11 @@ const PASSWORDS: [&str; 2] = ["one", "two"];
 /// Creates users and roles, and nearly always enables authentication. Then mixes requests by users
 /// with changes to users and roles.
 pub(super) fn program(draw: &mut Draw, length: usize) -> Vec<Request> {
-    // In etcd, permission for a range that ends before it begins depends on the shape of an
-    // internal tree.
+    // Generates no inverted ranges, because etcd's permission check for them depends on the shape
+    // of an internal tree.
     draw.forward = true;
-    // etcd checks permissions in nested transactions only since 3.6.11 (G84).
+    // Generates no nested transactions, because etcd checks their permissions only since 3.6.11
+    // (G84).
     draw.depth_max = 0;
     let leases = [1, 2, 3].map(|id| Request::LeaseGrant(LeaseGrantRequest { ttl: 1000, id }));
     let setup = setup(draw).into_iter().map(Request::Auth);
@@ -82,8 +83,8 @@ fn request(draw: &mut Draw) -> Request {
     }
 }
 
-/// Returns a request about keys, but no compaction. etcd 3.5.1 lets every user compact and manage
-/// leases, but newer versions do not. The store's tests cover these requests with the newer
+/// Returns a key-value request other than a compaction. etcd 3.5.1 lets every user compact and
+/// manage leases, but newer versions do not. The store's tests cover these requests with the newer
 /// answers.
 fn of_user(draw: &mut Draw) -> Request {
     loop {
@@ -140,8 +141,8 @@ fn role_add(role: &str) -> Call {
     Call::RoleAdd(AuthRoleAddRequest { name: role.to_owned() })
 }
 
-/// Grants a permission for a range that ends after it begins. Older versions also accept ranges
-/// that end before they begin.
+/// Grants a permission on a valid range. Inverted ranges are avoided, because only older etcd
+/// versions accept them.
 fn grant(draw: &mut Draw, role: &str) -> Call {
     let (key, range_end) = loop {
         let (key, range_end) = kv::keys(draw);
@@ -154,7 +155,7 @@ fn grant(draw: &mut Draw, role: &str) -> Call {
     Call::RoleGrantPermission(AuthRoleGrantPermissionRequest { name: role.to_owned(), perm })
 }
 
-/// A password that the user may have.
+/// Picks one of the passwords that programs set for this user. It may not be the current password.
 fn password(draw: &mut Draw, name: &str) -> String {
     draw.one(if name == ROOT { &ROOT_PASSWORDS } else { &PASSWORDS }).to_owned()
 }
@@ -166,8 +167,8 @@ fn login(draw: &mut Draw) -> Call {
 }
 
 fn look(draw: &mut Draw) -> Call {
-    // The authentication status is missing here, because newer versions return it to every user.
-    // The auth revision is compared at the end of the program instead.
+    // `AuthStatus` is not generated, because only newer etcd versions allow it for every user. The
+    // auth revision is compared at the end of the program instead.
     match draw.below(4) {
         0 => Call::UserGet(AuthUserGetRequest { name: anyone(draw) }),
         1 => Call::UserList,

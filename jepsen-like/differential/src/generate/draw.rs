@@ -10,12 +10,12 @@ use crate::symbol::Symbol;
 pub(super) struct Draw {
     random: StdRng,
     keys: Vec<Bytes>,
-    /// The only kind of alarm that the program raises. If two kinds are raised, old versions
+    /// The only kind of alarm that the program raises. If two kinds are raised, old etcd versions
     /// enforce only the last one.
     pub(super) alarm: i32,
     /// The maximum nesting depth of transactions.
     pub(super) depth_max: usize,
-    /// Whether every range ends after it begins.
+    /// If true, no inverted ranges are generated: every range ends after its start.
     pub(super) forward: bool,
 }
 
@@ -43,7 +43,7 @@ impl Draw {
         from[self.below(from.len())].clone()
     }
 
-    /// Mostly a key that other requests also use, sometimes an unusual key.
+    /// Picks a key: usually one from the program's shared pool, sometimes an unusual one.
     pub(super) fn key(&mut self) -> Bytes {
         if self.chance(4) {
             return key::strange(self);
@@ -58,8 +58,8 @@ impl Draw {
         if self.forward && ends_early { Bytes::new() } else { end }
     }
 
-    /// Often 0, which means the latest revision. Otherwise mostly a revision near the latest or the
-    /// compacted revision.
+    /// Picks a revision: often 0, which means the latest revision, and otherwise mostly one near
+    /// the latest or the compacted revision.
     pub(super) fn revision(&mut self) -> i64 {
         match self.below(12) {
             0..4 => 0,
@@ -80,7 +80,8 @@ impl Draw {
         }
     }
 
-    /// Mostly 0, which means no lease. Otherwise the id of a lease that may exist.
+    /// Picks a lease id: usually 0, which means no lease, and otherwise the id of a lease that may
+    /// exist.
     pub(super) fn lease(&mut self) -> i64 {
         match self.below(20) {
             0..15 => 0,

@@ -1,12 +1,13 @@
-//! Generates requests about keys, except transactions.
+//! Generates key-value requests other than transactions.
 
 use detcd_api::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest, RangeRequest};
 
 use super::draw::Draw;
 use crate::symbol::Symbol;
 
-/// Uses only valid sort orders and targets. Older versions accept any order, and an unknown target
-/// crashes etcd 3.5.1. The store's tests cover how newer versions refuse invalid values (G7).
+/// Uses only valid sort orders and targets. Older etcd versions accept any order, and an unknown
+/// target crashes etcd 3.5.1. The store's tests cover how newer versions refuse invalid values
+/// (G7).
 pub(super) fn range(draw: &mut Draw) -> RangeRequest {
     let (key, range_end) = keys(draw);
     let mut request = RangeRequest { key, range_end, ..Default::default() };

@@ -19,7 +19,7 @@ pub(super) fn lease(draw: &mut Draw) -> Request {
     }
 }
 
-/// The client chooses the id, because ids chosen by the servers differ.
+/// Generates a grant with an explicit lease id, because the two servers would choose different ids.
 fn grant(draw: &mut Draw) -> LeaseGrantRequest {
     let ttl = draw.one(&[100, 1000, 9_000_000_000, 9_000_000_001, i64::MAX, 0, -1, 1]);
     LeaseGrantRequest { ttl, id: draw.one(&[1, 2, 3, 77, 1000, 1001, -5, i64::MAX, i64::MIN]) }

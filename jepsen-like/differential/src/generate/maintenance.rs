@@ -6,7 +6,7 @@ use crate::request::Request;
 /// The member id, which both servers derive from the same URLs.
 const MEMBER: u64 = 0x8e9e_05c5_2164_694d;
 
-/// Requests that only read, or that a program can undo.
+/// Generates a maintenance request that only reads, or whose effect can be undone.
 pub(super) fn maintenance(draw: &mut Draw) -> Request {
     match draw.below(12) {
         0..4 => Request::HashKv(HashKvRequest { revision: draw.revision() }),

@@ -1,4 +1,4 @@
-//! Generates programs from a seed.
+//! Generates programs (lists of requests) from a seed.
 
 mod auth;
 mod draw;
@@ -17,7 +17,8 @@ use crate::request::Request;
 
 pub const PROGRAM_LENGTH: usize = 40;
 
-/// Programs with a watch stream are shorter, because the stream takes time.
+/// The number of requests before a watch stream. Such programs are shorter than others, because
+/// running the stream is slow.
 const WRITES_BEFORE_WATCH: usize = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -25,13 +26,13 @@ pub enum Area {
     Kv,
     Watch,
     Lease,
-    /// Keys, maintenance and membership.
+    /// Key-value, maintenance and membership requests.
     Maintenance,
-    /// Users and their requests for keys and leases.
+    /// User and role management, and key-value and lease requests sent as those users.
     Auth,
 }
 
-/// The same arguments always give the same program.
+/// Generates the program with this number. The same arguments always give the same program.
 pub fn program(seed: u64, number: u64, area: Area) -> Vec<Request> {
     // Mixes the bits, so that consecutive programs are unrelated.
     let mixed = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15).wrapping_add(number);
@@ -43,7 +44,8 @@ pub fn program(seed: u64, number: u64, area: Area) -> Vec<Request> {
         return requests;
     }
     if area == Area::Maintenance {
-        // Under a NOSPACE alarm, etcd refuses puts in nested transactions only since 3.6.14 (G72).
+        // Generates no nested transactions, because etcd refuses their puts under a NOSPACE alarm
+        // only since 3.6.14 (G72).
         draw.depth_max = 0;
     }
     if area == Area::Auth {

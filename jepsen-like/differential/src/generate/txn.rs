@@ -8,15 +8,15 @@ use super::kv;
 /// The writes that a transaction may contain.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum May {
-    /// A transaction that only reads takes a different path in the server.
+    /// No writes. Read-only transactions take a separate code path in the server.
     Read,
-    /// Puts, some of which keep the old value or lease. In a transaction with a deletion, those
-    /// puts can crash etcd 3.5.1.
+    /// Puts, including those with `ignore_value` or `ignore_lease`, but no deletions. Combining
+    /// both in one transaction can crash etcd 3.5.1.
     Keep,
     Delete,
 }
 
-/// One transaction in 100 has about the maximum number of operations.
+/// Generates a transaction. One in 100 has about the maximum number of operations.
 pub(super) fn txn(draw: &mut Draw) -> TxnRequest {
     let may = draw.one(&[May::Read, May::Keep, May::Delete, May::Delete]);
     let depth = draw.depth_max;

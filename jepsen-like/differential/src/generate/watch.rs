@@ -24,7 +24,7 @@ pub(super) fn session(draw: &mut Draw) -> Vec<Step> {
 fn create(draw: &mut Draw) -> WatchCreateRequest {
     let (key, mut range_end) = kv::keys(draw);
     if draw.forward && *range_end == [0] {
-        // For a range without an end, versions before 3.6.14 check the permission only for the
+        // Avoids open-ended ranges, for which etcd before 3.6.14 checks only the permission on the
         // first key (G44).
         range_end.clear();
     }
