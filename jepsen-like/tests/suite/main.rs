@@ -1,4 +1,4 @@
-//! The integration tests of this package, as one program.
+//! The integration tests of this package, as one binary.
 
 mod checkers;
 mod history_file;

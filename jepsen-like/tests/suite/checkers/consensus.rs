@@ -141,7 +141,7 @@ fn a_term_that_goes_back_is_told() {
 fn a_role_that_is_told_late_is_no_term_that_goes_back() {
     told(&[(1, leads(2)), (1, voted(3, 2)), (1, follows(2)), (1, follows(3))]).is_legal();
     let restart = Fact::Started { term: 2, vote: None, last_log: id(0, 0), applied: 0 };
-    // A role may be reported for a term that is not on the disk yet.
+    // A member may report its role in a term before that term is durable, so it may restart in an older term.
     told(&[(1, follows(3)), (1, restart.clone()), (1, follows(2))]).is_legal();
     breaks(&[(1, restart), (1, follows(1))], "MONOTONIC_TERM", &["from 2 to 1"]);
 }
@@ -199,7 +199,8 @@ fn a_read_by_a_leader_that_was_superseded_is_told() {
     let old = || (1, committed(2, 5));
     let begun = || (1, Fact::ReadBegun);
     told(&[old(), begun(), (1, granted(2, 5))]).is_legal();
-    // The new leader was elected after the round began. A quorum may have confirmed the old leader before the election.
+    // The read is legal: the new leader was elected after the read-index round began, so a quorum may have confirmed
+    // the old leader before the election.
     told(&[old(), begun(), (2, committed(3, 6)), (1, granted(2, 5))]).is_legal();
     breaks(
         &[old(), (2, committed(3, 6)), begun(), (1, granted(2, 5))],
@@ -211,7 +212,8 @@ fn a_read_by_a_leader_that_was_superseded_is_told() {
         "READ_INDEX",
         &["index 5", "index 6 of term 2"],
     );
-    // The rounds that a member begins as leader are independent of the read indexes that it requests as follower.
+    // The read-index rounds that a member begins as leader are independent of the read indexes that it requests as
+    // follower.
     let (asked, answered) =
         ((1, Fact::ReadAsked), |term, index| Fact::ReadAnswered { last: id(term, index) });
     told(&[
@@ -228,7 +230,7 @@ fn a_read_by_a_leader_that_was_superseded_is_told() {
         "READ_INDEX",
         &["leader of term 2", "index 5", "member 2 knew index 6 of term 3"],
     );
-    // The checker forgets the rounds of a member when the member restarts.
+    // The checker forgets the pending read-index rounds of a member when the member restarts.
     let restart = (1, starts(2, 1, true, 0));
     told(&[(2, committed(3, 6)), begun(), restart, (1, granted(2, 5))]).is_legal();
 }
@@ -321,7 +323,7 @@ fn a_state_out_of_order_is_told() {
     );
 }
 
-/// One falsified history for each guarantee that does not concern membership changes.
+/// For each guarantee that does not concern membership changes, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
     let restart = |index| Fact::Started { term: 3, vote: None, last_log: id(3, index), applied: 0 };
     let at_risk = Fact::AtRisk { last: id(2, 5), file: "wal-1".to_owned(), from: 1_536 };

@@ -126,7 +126,7 @@ fn a_candidate_that_never_led_is_noticed() {
     assert_eq!(tale.guarantees(), ["NEVER_LED"]);
 }
 
-/// One falsified history for each guarantee.
+/// For each guarantee, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, History)> {
     let told = |guarantee, tell: &dyn Fn(&mut Tale, [i64; 3])| {
         let (mut tale, revisions) = story();

@@ -119,12 +119,12 @@ fn too_few_of_one_kind_is_inconclusive_and_named() {
     }
 }
 
-/// An acknowledged write that is missing.
+/// A history in which an acknowledged write is lost.
 pub(crate) fn lost() -> Story {
     begin().event(tap(1, 7, 2, 0))
 }
 
-/// One falsified history for each guarantee of convergence.
+/// For each convergence guarantee, a history that violates it.
 pub(crate) fn diverged() -> Vec<(&'static str, Story)> {
     let behind = begin().event(tap(1, 7, 3, 5)).event(tap(2, 6, 3, 4)).wait(30_000_000);
     let behind = behind.ok(get("k"), found(3, vec![kv("k", "2", [3, 2, 2])]));

@@ -1,4 +1,5 @@
-//! Tests that every guarantee is checked: a history with one false statement breaks one guarantee and no other.
+//! Tests that every guarantee is checked: for each one, a history with a single wrong event must violate that guarantee
+//! and no other.
 
 use jepsen_like::checker::linearizability::{EtcdModel, check as search};
 use jepsen_like::checker::{GUARANTEES, Options, Violation, check};
@@ -17,10 +18,10 @@ struct Falsified {
     history: History,
 }
 
-/// Violations of these guarantees also break others. A write that takes effect twice leaves a revision without a
-/// writer. Two terms at one index also contradict the committed log. Two owners of a lock, or a write with an old
-/// token, need a false response. Watches are compared with each other only if the order of all writes is unknown, which
-/// is a violation itself.
+/// Guarantees that cannot be violated without also violating another one. A write that takes effect twice leaves a
+/// revision without a writer. Two terms at one index also contradict the committed log. Two owners of a lock, or a
+/// write with an old token, need a false response. Watches are compared with each other only if the order of all writes
+/// is unknown, which is a violation itself.
 const SEEN_BY_OTHERS: &[&str] =
     &["DUPLICATE_APPLY", "LOG_MATCHING", "EXCLUSIVE", "FENCED", "AGREEMENT"];
 

@@ -1,5 +1,5 @@
-//! Tests the lease checker, which uses true time, on histories of correct and faulty stores (G22, G54 to G61; mutants
-//! L01, L03, L04, L05, L07).
+//! Tests the lease checker on histories of correct and faulty stores (G22, G54 to G61; mutants L01, L03, L04, L05,
+//! L07). The checker uses the times of the history's events, not the members' clocks.
 
 use jepsen_like::checker::{Clocks, Options, Verdict, check};
 use jepsen_like::history::{
@@ -109,14 +109,15 @@ impl Tale {
         }
     }
 
-    /// Removes everything that only members can report.
+    /// Removes the members' internal events (applied entries and lease changes), so that only what clients observe
+    /// remains.
     fn without_taps(mut self) -> Self {
         let is_tap = |event: &Event| matches!(event, Event::Applied(_) | Event::Lease(_));
         self.history.events.retain(|event| !is_tap(event));
         self
     }
 
-    /// Adds a leader from the beginning.
+    /// Makes member 1 the leader from time 0.
     fn led(mut self) -> Self {
         let fact = Fact::Role { role: Role::Leader, term: 1 };
         self.history.push(Event::Observed(Observation { time: 0, member: 1, fact }));
@@ -327,7 +328,7 @@ fn without_taps_a_client_that_stops_waiting_for_a_lock_does_not_end_its_lease() 
     tale.history.push(Event::Invoke { time, op, client: op, member: 1, request });
     let info = Info::from(InfoKind::Timeout);
     tale.history.push(Event::Info { time: 2 * SECOND, op, error: info });
-    // The service wrote the client's key at revision 2.
+    // The lock service wrote the client's key at revision 2.
     tale.seen_deleted(2 * SECOND + 1, &[lock_key(&"l".into(), 7)], 3);
     tale.put(3 * SECOND, "b", 0, 4);
     assert_eq!(tale.without_taps().verdict(), None);
@@ -350,7 +351,8 @@ fn without_taps_the_order_of_events_shows_which_write_deleted_the_keys() {
     tale.history.push(Event::Invoke { time, op, client: op, member: 1, request });
     let error = Info::from(InfoKind::Timeout);
     tale.history.push(Event::Info { time: 4 * SECOND, op, error });
-    // The end of a lease deletes its keys in key order. The transaction would have deleted `b` first.
+    // The order of the events shows that the lease ended, which deletes its keys in key order. The transaction would
+    // have deleted `b` first.
     tale.seen_deleted(6 * SECOND, &["a".into(), "b".into()], 4);
     tale.put(7 * SECOND, "c", 0, 5);
     assert_eq!(tale.without_taps().verdict(), None);
@@ -364,7 +366,7 @@ fn attached() -> Tale {
     tale
 }
 
-/// One falsified history for each guarantee.
+/// For each guarantee, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, History)> {
     let told = |guarantee, tell: &dyn Fn(&mut Tale)| {
         let mut tale = attached();
@@ -406,7 +408,7 @@ pub(crate) fn falsified() -> Vec<(&'static str, History)> {
     ]
 }
 
-/// A lease whose end created a revision although no key was attached to it.
+/// A history in which a lease's expiry creates a revision, although the lease has no keys.
 pub(crate) fn lease_keys() -> History {
     let mut tale = attached();
     tale.put(2 * SECOND, "a", 0, 3);

@@ -80,7 +80,7 @@ fn a_state_before_its_writer_was_called_is_ahead() {
         .breaks(CHECKER, "AHEAD", &["shows revision 2", "at most 1"]);
 }
 
-/// A read that shows more than its member has applied.
+/// A history in which a read returns a revision that its member has not applied yet.
 fn before_it_was_applied() -> Story {
     let tap = |time, index, revision| {
         Event::Applied(Applied { time, member: 1, index, term: 1, revision, digest: 0, op: None })
@@ -107,7 +107,7 @@ fn a_local_read_in_the_past_shows_that_past() {
     begin().ok(request, new()).breaks(CHECKER, "STATE", &["k=1"]);
 }
 
-/// One falsified history for each guarantee.
+/// For each guarantee, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
     vec![
         ("STATE", begin().ok(local_get("k"), found(2, vec![kv("k", "2", [3, 2, 2])]))),

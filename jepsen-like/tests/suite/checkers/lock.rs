@@ -59,12 +59,12 @@ impl Tale {
         op
     }
 
-    /// The client is told that it owns the lock.
+    /// Adds the response that grants the lock, at the current revision.
     fn owns(&mut self, op: OpId, lease: LeaseId) {
         self.owned_at(self.revision, op, lease);
     }
 
-    /// The client is told that it owned the lock at a revision.
+    /// Adds the response that grants the lock, with `revision` in its header.
     fn owned_at(&mut self, revision: i64, op: OpId, lease: LeaseId) {
         let (header, key) = (header(revision), lock_key(&name(), lease));
         self.answer(op, Response::Lock(LockResponse::Lock { header, key }));
@@ -85,7 +85,7 @@ impl Tale {
         self.history.push(Event::Lease(LeaseLine { time, index, revision, lease, change }));
     }
 
-    /// Writes under the lock, with the key's create revision as its token.
+    /// Adds a write that is guarded by the lock. The fencing token is the create revision of the lock's key.
     fn writes(&mut self, lease: LeaseId, token: i64) {
         let value = Blob::from((self.op + 1).to_string().as_str());
         let put = PutRequest { key: "guarded".into(), value, ..PutRequest::default() };
@@ -137,7 +137,7 @@ fn lock_is_lost_with_the_lease_and_nobody_needs_to_give_it_back() {
     assert_eq!(tale.guarantees(), [""; 0]);
 }
 
-/// On a slow link, a response arrives late. The lock was lost with its lease and belongs to another client now.
+/// The response that grants a lock may arrive after the lease has expired and another client has acquired the lock.
 #[test]
 fn an_answer_that_comes_late_tells_of_its_own_revision() {
     let mut tale = Tale::new();
@@ -187,7 +187,7 @@ fn who_gave_up_takes_its_key_away() {
     assert_eq!(tale.guarantees(), [""; 0]);
 }
 
-/// One falsified history for each guarantee.
+/// For each guarantee, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, History)> {
     let mut two_owners = Tale::new();
     let first = two_owners.wants(7);

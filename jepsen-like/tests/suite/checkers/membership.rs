@@ -50,7 +50,7 @@ fn after_three(facts: impl IntoIterator<Item = (MemberId, Fact)>) -> Story {
     told(&all)
 }
 
-/// A joint configuration replaces a member. Each step is committed before the next.
+/// Replaces member 2 with member 4 by joint consensus. Each configuration is committed before the next.
 fn replaced() -> Vec<(MemberId, Fact)> {
     let mut facts = each(&[1, 2, 3, 4], &durable(5));
     let joint = configuration(5, &[&[1, 2, 3], &[1, 3, 4]], &[]);
@@ -229,7 +229,7 @@ fn who_was_removed_stays_removed() {
     after_three(facts).breaks("raft", "NEVER_RETURNS", &["member 2 was removed"]);
 }
 
-/// One falsified history for each guarantee about configurations.
+/// For each guarantee about membership changes, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
     let differs = [
         (1, configuration(4, &[&[1, 2, 3]], &[4])),

@@ -1,5 +1,5 @@
-//! Tests of the checkers: a legal history stays legal under changes that preserve its meaning, and every change that
-//! breaks it is found.
+//! Metamorphic tests of the checkers: a legal history must stay legal after edits that preserve its meaning, and edits
+//! that make it illegal must be detected.
 
 use std::collections::HashSet;
 
@@ -29,7 +29,8 @@ fn shapes() -> impl Strategy<Value = Shape> {
     )
 }
 
-/// Histories in which every change is watched, so that an unknown write cannot explain the damage.
+/// Generates histories in which watches report every change. Otherwise, a write with an unknown outcome could make a
+/// corrupted history look legal.
 fn watched_shapes() -> impl Strategy<Value = Shape> {
     let first = prop_oneof![Just(1), 2..1_000_i64];
     (any::<u64>(), first).prop_map(|(seed, first)| Shape {
@@ -162,8 +163,8 @@ fn made_longer(history: &mut History, by: Micros) {
     }
 }
 
-/// Either of two unknown writes may have created a revision. If the checker considers only the later write, an earlier
-/// compaction of that revision looks impossible.
+/// Either of two writes with unknown outcomes may have created a revision. If the checker considers only the later
+/// write, an earlier compaction of that revision looks impossible.
 #[test]
 fn a_revision_may_be_the_earlier_of_two_unknown_writes() {
     for (watches, taps) in (0..3).flat_map(|watches| [(watches, false), (watches, true)]) {
@@ -341,7 +342,7 @@ proptest! {
     }
 }
 
-/// Damages a history at random.
+/// Makes a random edit to a history.
 fn break_anyhow(history: &mut History, draw: &mut Draw) {
     let count = history.events.len() as u64;
     let (a, b) = (draw.below(count) as usize, draw.below(count) as usize);

@@ -21,7 +21,7 @@ fn tiny() -> impl Strategy<Value = History> {
             ..Shape::small(seed)
         };
         let (mut history, _) = generate(shape);
-        // Refusals are outside the search's model.
+        // Removes refused operations, because the model of the exhaustive search does not support them.
         let refused: Vec<u64> = history
             .events
             .iter()
@@ -35,7 +35,7 @@ fn tiny() -> impl Strategy<Value = History> {
     })
 }
 
-/// Changes one answer, or none.
+/// Randomly alters at most one response in the history.
 fn disturb(history: &mut History, draw: &mut Draw) {
     let mut answers: Vec<&mut Response> = history
         .events

@@ -166,7 +166,8 @@ fn an_unknown_write_cannot_explain_a_revision_seen_before_its_call() {
 
 #[test]
 fn candidates_are_tried_until_the_answers_agree() {
-    // Three unknown writes, two of which took effect. The first choices of the search are wrong.
+    // Three writes have unknown outcomes, and two of them took effect. The search guesses wrong at first and must
+    // backtrack.
     story()
         .unknown(put("a", "1"))
         .unknown(put("b", "2"))
@@ -275,8 +276,8 @@ fn errors_must_have_been_right_at_some_moment() {
 
 #[test]
 fn a_kept_value_has_no_key_after_the_deletion_beside_it() {
-    // A transaction may delete a range and put a key inside this range (swarm seed 6011863). The put then has no value
-    // to keep.
+    // A transaction may delete a range and put a key inside this range (swarm seed 6011863). A put with `ignore_value`
+    // then finds no value to keep.
     let Request::Put(mut keep) = put("k", "") else { unreachable!() };
     keep.ignore_value = true;
     let delete = DeleteRangeRequest {
@@ -361,7 +362,7 @@ fn an_answer_to_an_invalid_request_is_told() {
     story().ok(put("", "1"), done(2)).breaks(CHECKER, "REFUSAL", &["key is not provided"]);
 }
 
-/// One falsified history for each guarantee.
+/// For each guarantee, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
     let begin = || story().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3));
     let one = || vec![kv("k", "1", [2, 2, 1])];

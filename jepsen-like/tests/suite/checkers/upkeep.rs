@@ -1,4 +1,4 @@
-//! Tests the checkers for the requests of operators: hashes, snapshots, alarms and access.
+//! Tests the checkers for hashes, snapshots, alarms and access control.
 
 use jepsen_like::history::{
     AccessLine, AccessRecord, AlarmKind, Event, History, KeyValue, Micros, Refusal, RefusalKind,
@@ -37,12 +37,12 @@ pub(crate) fn hashes() -> Story {
     asked(asked(begin(), hash(6)), hash(7))
 }
 
-/// A snapshot of the newest revision that contains an older state.
+/// A history in which a snapshot claims the newest revision but contains an older state.
 pub(crate) fn snapshots() -> Story {
     snapshot(3, vec![kv("k", "1", [2, 2, 1])])
 }
 
-/// One falsified history for each guarantee of alarms.
+/// For each alarm guarantee, a history that violates it.
 pub(crate) fn alarms() -> Vec<(&'static str, Story)> {
     let active = UpkeepRecord::Alarms { active: vec![AlarmKind::NoSpace] };
     let written = asked(begin(), active).ok(put("k", "3"), done(4));
@@ -52,7 +52,7 @@ pub(crate) fn alarms() -> Vec<(&'static str, Story)> {
     ]
 }
 
-/// One falsified history for each guarantee of access.
+/// For each access control guarantee, a history that violates it.
 pub(crate) fn access() -> Vec<(&'static str, History)> {
     let line = |time: Micros, record| Event::Access(AccessLine { time, record });
     let user = |op| line(0, AccessRecord::As { op, user: 1 });

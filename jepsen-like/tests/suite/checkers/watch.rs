@@ -483,7 +483,7 @@ fn progress_needs_no_event_that_compaction_took() {
     );
 }
 
-/// One falsified history for each guarantee.
+/// For each guarantee, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
     let started_late = || Story::default().ok(put("a", "1"), done(2)).watch_all(1, 0, 2);
     let events = |events| begin().events(1, 5, events);

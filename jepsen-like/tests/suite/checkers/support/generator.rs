@@ -45,7 +45,7 @@ pub struct Shape {
     pub watches: u64,
     pub taps: bool,
     pub compactions: bool,
-    /// The first revision; the key space is empty there.
+    /// The revision at which the history starts, with an empty store.
     pub first: i64,
 }
 
@@ -69,7 +69,7 @@ struct Running {
     op: OpId,
     client: u64,
     request: Request,
-    /// Set when the operation has taken effect.
+    /// The operation's result; `None` until the operation has taken effect.
     answer: Option<Result<Response, RefusalKind>>,
     silent: bool,
 }
@@ -216,7 +216,8 @@ impl Generator {
         }));
     }
 
-    /// Reports some whole revisions or progress to a watch, or breaks and resumes it.
+    /// Advances a watch: delivers the events of some revisions, sends a progress notification, or disconnects and
+    /// resumes the watch.
     fn tell(&mut self, watch: u64) {
         let Some(&told) = self.told.get(&watch) else { return };
         let changes = self.state.changes();
@@ -262,7 +263,7 @@ impl Generator {
             range_end: zero,
             ..RangeRequest::default()
         });
-        // Late enough for all events to have arrived.
+        // The final read comes 20 s later, when all watch events must have arrived.
         let time = self.time + 20_000_000;
         let response = self.state.step(&request).expect("the newest state can be read");
         self.history.push(Event::Invoke { time, op, client: 0, member: 1, request });

@@ -59,7 +59,6 @@ pub fn found(revision: i64, kvs: Vec<KeyValue>) -> Response {
     Response::Range(RangeResponse { header: header(revision), kvs, more: false, count })
 }
 
-/// A key at its mod revision, create revision and version.
 pub fn kv(key: &str, value: &str, [modified, created, version]: [i64; 3]) -> KeyValue {
     KeyValue {
         key: key.into(),
@@ -80,7 +79,7 @@ pub fn delete_event(key: &str, revision: i64) -> KvEvent {
     KvEvent { kind: KvEventKind::Delete, kv, prev_kv: None }
 }
 
-/// A history in the order of time, one microsecond per event.
+/// Builds a history in which consecutive events are one microsecond apart.
 #[derive(Default, Clone)]
 pub struct Story {
     pub history: History,
@@ -138,7 +137,7 @@ impl Story {
         self
     }
 
-    /// Creates a watch of everything.
+    /// Creates a watch on all keys.
     pub fn watch_all(self, watch: u64, start_revision: i64, revision: i64) -> Self {
         let zero = Blob::from(vec![0]);
         self.watch(
@@ -183,7 +182,7 @@ impl Story {
         assert!(found.is_empty(), "{found:#?}");
     }
 
-    /// Asserts that a checker reports this guarantee with these words.
+    /// Asserts that `checker` reports a violation of `guarantee` whose text contains all `words`.
     #[track_caller]
     pub fn breaks(self, checker: &str, guarantee: &str, words: &[&str]) {
         let report = self.check();
