@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Lines with a common scale.
+/// A line chart whose lines share one y-axis.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Chart {
     /// The measured quantity with its unit.
     pub title: String,
-    /// The value that must not be exceeded.
+    /// An upper limit for the values, drawn as a dashed line.
     pub limit: Option<f64>,
     pub lines: Vec<ChartLine>,
 }
@@ -19,6 +19,6 @@ pub struct ChartLine {
     pub points: Vec<(u64, Option<f64>)>,
 }
 
-// The values are measurements and never NaN.
+// `Eq` holds despite the `f64` fields, because measurements are never NaN.
 impl Eq for Chart {}
 impl Eq for ChartLine {}

@@ -2,7 +2,7 @@
 
 use crate::record::{Campaign, Run, Scenario, Verdict};
 
-/// A longer list is not useful to a reader.
+/// The maximum number of failed runs in a report. A longer list would not help the reader.
 const SHOWN_MAX: usize = 300;
 
 /// The selected runs with their scenarios, and the number of omitted runs.

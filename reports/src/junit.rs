@@ -41,14 +41,15 @@ fn suite(out: &mut String, scenario: &Scenario) {
     out.push_str("</testsuite>\n");
 }
 
-/// The cases of the whole campaign: one for each minimum, and one for the verdict.
+/// Writes the test suite for the campaign as a whole: one case for each required minimum, and one for the verdict.
 fn whole(out: &mut String, campaign: &Campaign) {
     let floors = campaign.floors.iter().map(|floor| {
         let missed = format!("{} of at least {}", floor.reached, floor.needed);
         (floor.name.as_str(), (!floor.holds()).then_some(missed))
     });
     let is_inconclusive = campaign.verdict == Verdict::Inconclusive;
-    let words = "too few runs, too many of them inconclusive, or a floor is missed";
+    let words =
+        "too few runs, too many of them inconclusive, or a required minimum was not reached";
     let verdict = is_inconclusive.then(|| format!("{}: {words}", campaign.verdict));
     let cases: Vec<(&str, Option<String>)> = floors.chain([("enough happened", verdict)]).collect();
     let failures = cases.iter().filter(|(_, missed)| missed.is_some()).count();

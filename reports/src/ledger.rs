@@ -1,4 +1,4 @@
-//! Counts what was done to the clusters: faults of disks, links, clocks and processes.
+//! Counts the injected faults of disks, links, clocks and processes.
 
 use std::collections::BTreeMap;
 use std::ops::AddAssign;

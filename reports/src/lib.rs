@@ -5,7 +5,8 @@
 //! a file; [`merge()`] combines the files of several processes. An HTML page is one file without scripts or network
 //! access, for light and dark mode.
 //!
-//! This package must not know stores, simulators and checkers.
+//! This package depends on neither the store nor the simulator or the checkers, so it can report on both simulated and
+//! real clusters.
 
 mod chart;
 mod columns;

@@ -8,13 +8,13 @@ use crate::results::{Origin, Results};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MergeError {
-    #[error("no file of results is named")]
+    #[error("no results file was given")]
     Nothing,
     /// The files belong to different campaigns.
     #[error("{path} has another {what} than {first}: {theirs} instead of {ours}")]
     Mixed {
         path: PathBuf,
-        /// The file whose campaign was taken as the reference.
+        /// The first file, with which all other files are compared.
         first: PathBuf,
         what: &'static str,
         ours: String,
@@ -27,9 +27,10 @@ pub enum MergeError {
     Differs { scenario: String, seed: u64, one: String, other: String, path: PathBuf },
 }
 
-/// Merges the files. The caller adds the verdict, and all minimums except the number of shards.
+/// Merges the results files of several shards. A seed that appears in several files counts once.
 ///
-/// A seed in several files counts once. A missing or unfinished shard appears as a missed minimum.
+/// The campaign gets one required minimum ([`Floor`]): all shards must have finished. The caller adds the other
+/// minimums and the verdict.
 pub fn merge(files: &[(PathBuf, Results)]) -> Result<Campaign, MergeError> {
     let (first, ours) = files.first().ok_or(MergeError::Nothing)?;
     let mut scenarios = Vec::new();
@@ -42,8 +43,7 @@ pub fn merge(files: &[(PathBuf, Results)]) -> Result<Campaign, MergeError> {
         for (name, run) in &results.runs {
             let (_, runs) = runs_of(&mut scenarios, name);
             let before = runs.insert(run.seed, run);
-            // If a seed is there twice, keeps the run whose determinism was checked, because that check may have
-            // failed.
+            // If a seed appears twice, keeps the run whose determinism was checked, because that check may have failed.
             let tells_more = |before: &&Run| run.repeats.is_none() || before.repeats == Some(false);
             if let Some(before) = before.filter(tells_more) {
                 runs.insert(run.seed, before);
@@ -78,7 +78,7 @@ pub fn merge(files: &[(PathBuf, Results)]) -> Result<Campaign, MergeError> {
         }),
         program: ours.origin.program.clone(),
         verdict: Verdict::Inconclusive,
-        // The shards ran in parallel.
+        // The shards ran in parallel, so the slowest one determines the wall time.
         wall_us: files.iter().filter_map(|(_, results)| results.wall_us).max().unwrap_or(0),
         jobs: files.iter().map(|(_, results)| results.origin.jobs).sum(),
         floors: vec![floor],
@@ -86,7 +86,7 @@ pub fn merge(files: &[(PathBuf, Results)]) -> Result<Campaign, MergeError> {
     })
 }
 
-/// Removes the shard's own arguments from the command.
+/// Removes `--shard` and `--report-dir` from a shard's command, so that it runs the whole campaign.
 fn whole(command: &str) -> String {
     let mut words = Vec::new();
     let mut all = command.split(' ');
@@ -104,7 +104,7 @@ fn whole(command: &str) -> String {
     words.join(" ")
 }
 
-/// Trims the story, because files of older versions may contain larger stories.
+/// Copies a run and trims its details to the size limit, which files of older versions may exceed.
 fn trimmed(run: &Run) -> Run {
     let mut run = run.clone();
     if let Some(story) = &mut run.story {
@@ -133,8 +133,8 @@ fn same_campaign(
 ) -> Result<(), MergeError> {
     let (one, other) = (&ours.origin, &theirs.origin);
     let known = |word: &Option<String>| word.clone().unwrap_or_else(|| "none".to_owned());
-    // The program's fingerprint identifies the version. The commit is only a fallback, because the program may have
-    // been built elsewhere.
+    // Compares commits only if the binaries' fingerprints are missing or differ. A commit is less reliable, because the
+    // binary may have been built in another checkout.
     let is_same_program = one.program.is_some() && one.program == other.program;
     let commit_of = |origin: &Origin| origin.commit.clone().filter(|_| !is_same_program);
     for (what, ours, theirs) in [

@@ -48,7 +48,7 @@ fn floors(out: &mut String, campaign: &Campaign) {
         vec![floor.name.clone(), grouped(floor.reached), grouped(floor.needed), mark.to_owned()]
     };
     let rows = campaign.floors.iter().map(row).collect();
-    section(out, "what has to be reached", &["what", "reached", "at least", ""], rows);
+    section(out, "required minimums", &["what", "reached", "at least", ""], rows);
 }
 
 fn scenarios(out: &mut String, campaign: &Campaign) {
@@ -72,7 +72,7 @@ fn coverage(out: &mut String, campaign: &Campaign) {
     let mut rows: Vec<&Coverage> = campaign.coverage.iter().collect();
     rows.sort_by_key(|row| row.runs > 0);
     let rows = rows.into_iter().map(row).collect();
-    section(out, "what was reached", &["", "what", "runs", "times"], rows);
+    section(out, "coverage", &["", "what", "runs", "times"], rows);
 }
 
 fn spared(out: &mut String, campaign: &Campaign) {

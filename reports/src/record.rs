@@ -105,7 +105,7 @@ impl AddAssign for Counts {
     }
 }
 
-/// A minimum that a campaign must reach to count as a pass.
+/// A minimum count, for example of crashes, that a campaign must reach to pass.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Floor {
     pub name: String,
@@ -119,10 +119,11 @@ impl Floor {
     }
 }
 
-/// How often a campaign reached a kind of fault, a rare state, or a fault site of the disk.
+/// How often a campaign covered one item: a kind of fault, a rare state, or a disk call at which faults can be
+/// injected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage {
-    /// `fault`, `rare state` or `site`.
+    /// The category of the item: `fault`, `rare state` or `site` (a disk call).
     pub group: String,
     pub name: String,
     pub runs: u64,
@@ -137,16 +138,16 @@ pub struct Campaign {
     pub command: String,
     /// The commit of the working directory, if known. The program may have been built from another commit.
     pub commit: Option<String>,
-    /// A fingerprint of the program.
+    /// A fingerprint of the binary that ran the campaign.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<String>,
     pub verdict: Verdict,
-    /// Real time in microseconds.
+    /// The wall-clock duration in microseconds.
     pub wall_us: u64,
     /// Number of parallel runs.
     pub jobs: usize,
     pub floors: Vec<Floor>,
-    /// The faults, rare states and fault sites that the campaign can reach, and how often it did.
+    /// How often the campaign covered each kind of fault, rare state and fault injection site.
     #[serde(default)]
     pub coverage: Vec<Coverage>,
     pub scenarios: Vec<Scenario>,
@@ -171,7 +172,7 @@ pub struct Scenario {
     pub name: String,
     /// What the scenario shows, in one sentence.
     pub about: String,
-    /// Sorted by seed.
+    /// The scenario's runs, sorted by seed.
     pub runs: Vec<Run>,
 }
 
@@ -207,7 +208,7 @@ pub struct Run {
     pub counts: Counts,
     /// Simulated time in microseconds. Zero if the run tested real processes.
     pub simulated_us: u64,
-    /// Real time in microseconds, including the checks.
+    /// The wall-clock duration in microseconds, including the checkers.
     pub wall_us: u64,
     /// The hash of all events.
     pub digest: String,
@@ -217,19 +218,19 @@ pub struct Run {
     /// Number of injected faults by kind.
     #[serde(default)]
     pub struck: BTreeMap<String, u64>,
-    /// Number of rare states by kind.
+    /// How often the run reached each rare state.
     #[serde(default)]
     pub reached: BTreeMap<String, u64>,
-    /// How often planned steps did nothing, by kind of step and reason.
+    /// How often planned steps were skipped, by kind of step and reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub spared: BTreeMap<String, BTreeMap<String, u64>>,
     /// Whether a second run with the same seed produced the same events. `None` if there was no second run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeats: Option<bool>,
-    /// What was done to the cluster.
+    /// Totals of the faults that were injected into the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ledger: Option<Ledger>,
-    /// Details, kept only for failed runs.
+    /// The timeline, log and tables for the failure page. Only failed runs have them.
     pub story: Option<Story>,
 }
 
@@ -244,7 +245,7 @@ pub struct Finding {
     pub message: String,
     /// Further lines, such as the evidence.
     pub details: Vec<String>,
-    /// `None` if the finding has no time, or if an old record lacks it.
+    /// When the violation happened. `None` if it has no specific time, or if the record is older than this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<When>,
 }
@@ -256,7 +257,7 @@ impl Finding {
     }
 }
 
-/// The time span of a finding, in microseconds of true simulated time.
+/// The time span of a finding, in microseconds on the simulator's global clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct When {
     /// When the violation began, or when it was noticed if the beginning is unknown.

@@ -25,7 +25,7 @@ pub struct Origin {
     pub command: String,
     /// The commit of the working directory, if known.
     pub commit: Option<String>,
-    /// A fingerprint of the program.
+    /// A fingerprint of the binary that ran the campaign.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<String>,
     pub shard: Shard,
@@ -72,13 +72,13 @@ impl ResultsWriter {
             fs::create_dir_all(folder)?;
         }
         let set_aside = set_aside(path)?;
-        // An earlier process that still runs keeps writing to its own, renamed file.
+        // If an earlier process is still running, it keeps writing to the renamed file and cannot corrupt this one.
         let mut writer = Self { file: fs::File::create(path)?, set_aside };
         writer.line(&Line::Origin(origin.clone()))?;
         Ok(writer)
     }
 
-    /// The new name of an earlier unfinished file.
+    /// The path to which the unfinished file of an earlier process was moved, if there was one.
     pub fn set_aside(&self) -> Option<&Path> {
         self.set_aside.as_deref()
     }
@@ -95,12 +95,12 @@ impl ResultsWriter {
     fn line(&mut self, line: &Line<'_>) -> io::Result<()> {
         let mut text = serde_json::to_vec(line).map_err(io::Error::other)?;
         text.push(b'\n');
-        // Writes the line in one call without buffering, so that it survives the end of this process.
+        // Writes the line in one call without buffering, so that it survives if this process is killed.
         self.file.write_all(&text)
     }
 }
 
-/// Renames a file with runs but without an end, because its results may not have been read yet.
+/// Renames an unfinished results file instead of overwriting it, because its results may not have been read yet.
 fn set_aside(path: &Path) -> io::Result<Option<PathBuf>> {
     if !is_unfinished(path)? {
         return Ok(None);
@@ -111,7 +111,7 @@ fn set_aside(path: &Path) -> io::Result<Option<PathBuf>> {
     Ok(Some(aside))
 }
 
-/// Whether a file contains runs but no end. Also works for files of other versions.
+/// Whether a file contains runs but no `end` line. Also works for files of other versions.
 fn is_unfinished(path: &Path) -> io::Result<bool> {
     let file = match fs::File::open(path) {
         Ok(file) => file,
@@ -134,7 +134,7 @@ pub struct Results {
     pub origin: Origin,
     /// Each run with the name of its scenario, in the order of completion.
     pub runs: Vec<(String, Run)>,
-    /// Real time in microseconds; `None` for an unfinished file.
+    /// The wall-clock duration of the campaign in microseconds; `None` if the file is unfinished.
     pub wall_us: Option<u64>,
 }
 
@@ -145,7 +145,7 @@ pub enum ResultsError {
     #[error("{path}:{line}: {reason}")]
     Line {
         path: PathBuf,
-        /// The first line has number 1.
+        /// The line number, counted from 1.
         line: usize,
         reason: String,
     },

@@ -5,7 +5,8 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// One of `of` equal parts of a campaign. `index` counts from 0. The text form is `index/of`, such as `0/4`.
+/// A part of a campaign that is split into `of` equal parts. `index` counts from 0. The text form is `index/of`, such
+/// as `0/4`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Shard {

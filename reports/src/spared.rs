@@ -1,10 +1,10 @@
-//! Sums up the planned steps of a campaign that did nothing.
+//! Counts the planned steps that a campaign skipped, such as killing a member that was already down.
 
 use std::collections::BTreeMap;
 
 use crate::record::Campaign;
 
-/// Steps of one kind that did nothing for one reason.
+/// How often steps of one kind were skipped for the same reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SparedSteps {
     pub kind: String,
@@ -14,7 +14,7 @@ pub struct SparedSteps {
     pub times: u64,
 }
 
-/// Sorted by kind, then by frequency.
+/// Sums up the skipped steps of all runs, sorted by kind and then by frequency.
 pub fn spared_steps(campaign: &Campaign) -> Vec<SparedSteps> {
     let mut sums: BTreeMap<(&str, String), (u64, u64)> = BTreeMap::new();
     for run in campaign.runs() {

@@ -7,7 +7,7 @@ use crate::chart::Chart;
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Story {
     pub timeline: Timeline,
-    /// The relevant part of the timeline, in microseconds.
+    /// The time span around the finding that the page shows in detail, in microseconds.
     pub focus: Option<(u64, u64)>,
     /// The build profile of the program.
     #[serde(default)]
@@ -15,15 +15,15 @@ pub struct Story {
     /// The events around the finding in a table.
     #[serde(default)]
     pub plot: Plot,
-    /// The members at the time of the finding, if that was before the end.
+    /// The state of the members at the time of the finding, if that was before the end of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members_then: Option<TableAt>,
     pub members: Table,
-    /// The assumptions of the run, their limits, and the faults that strained them.
+    /// A table of the run's assumptions, with the limit of each and the injected faults that affected it.
     #[serde(default)]
     pub ledger: Table,
     pub statistics: Vec<(String, String)>,
-    /// What the timeline omits, as phrases.
+    /// Notes for the reader about what was omitted from the timeline.
     #[serde(default)]
     pub left_out: Vec<String>,
     /// Measurements over time.
@@ -47,12 +47,12 @@ pub struct TableAt {
     pub table: Table,
 }
 
-/// Events in rows sorted by time, with one column for each actor.
+/// A table of events, sorted by time, with one column for each actor, such as a client or a member.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Plot {
     pub actors: Vec<String>,
     pub rows: Vec<PlotRow>,
-    /// The number of omitted events that are as close to the finding as the shown ones.
+    /// The number of events near the finding that the table omits.
     pub left_out: u64,
 }
 
@@ -110,7 +110,7 @@ pub struct Mark {
     pub title: String,
 }
 
-/// The meaning of a colour.
+/// The category of a bar or mark, which determines its colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Tone {
@@ -153,7 +153,7 @@ impl Tone {
             Self::Good => "answered",
             Self::Refused => "refused",
             Self::Unknown => "outcome unknown",
-            Self::Witness => "witness of the finding",
+            Self::Witness => "evidence for the finding",
             Self::Leader => "leader",
             Self::Candidate => "candidate",
             Self::Follower => "follower",

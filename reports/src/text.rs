@@ -39,7 +39,7 @@ pub(crate) fn times(campaign: &Campaign) -> String {
     }
 }
 
-/// Describes the program, if it is known.
+/// Describes the binary by its commit, build profile and fingerprint. `None` if none of them is known.
 pub(crate) fn program(campaign: &Campaign, run: &Run) -> Option<String> {
     let profile = run.story.as_ref().and_then(|story| story.profile.as_ref());
     let words = [

@@ -1,12 +1,13 @@
-//! Trims a story to its size limit, beginning with the parts farthest from the finding.
+//! Trims the details of a failed run to a size limit, beginning with the parts farthest from the finding.
 //!
-//! Shapes that others hide on the page are removed first. Evidence, faults and members are removed last.
+//! Timeline shapes (bars and marks) that other shapes would hide are removed first. Evidence and the shapes of faults
+//! and members are removed last.
 
 use serde::Serialize;
 
 use crate::story::{LaneGroup, Story, Tone};
 
-/// Size limit for all shapes of a timeline, in bytes of JSON. A page has room for about as many.
+/// Size limit for all shapes of a timeline, in bytes of JSON. This is roughly what fits on a page.
 const SHAPES_MAX: usize = 200_000;
 /// Size limit for the script in bytes. The `show` command prints the whole script.
 const SCRIPT_MAX: usize = 60_000;
@@ -14,7 +15,7 @@ const LOG_MAX: usize = 60_000;
 /// Shapes closer than this many microseconds look like one shape on the page.
 const PIXEL_US: u64 = 1_000_000 / 60;
 
-/// The importance of a shape, from most to least.
+/// The priority of a shape when a timeline is trimmed, from highest to lowest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Worth {
     Witness,
@@ -31,12 +32,13 @@ struct Shape {
     distance: u64,
     bytes: usize,
     lane: usize,
-    /// The index among all bars of the lane, followed by all its marks.
+    /// The shape's index in its lane, counting first the bars and then the marks.
     place: usize,
 }
 
 impl Story {
-    /// Removes what does not fit and records this in the story. A second call changes nothing.
+    /// Trims the timeline, log and script to their size limits, and notes the omissions in `left_out`. A second call
+    /// changes nothing.
     pub fn trim(&mut self) {
         self.trim_to(SHAPES_MAX);
     }
@@ -44,11 +46,11 @@ impl Story {
     fn trim_to(&mut self, shapes_max: usize) {
         self.trim_shapes(shapes_max);
         let lines = trim_lines(&mut self.log, LOG_MAX);
-        self.note(lines, "lines before those of the log");
+        self.note(lines, "earlier log lines");
         let end = self.script.floor_char_boundary(SCRIPT_MAX);
         let bytes = self.script.len() - end;
         self.script.truncate(end);
-        self.note(bytes, "bytes at the end of the script, which `show` tells whole");
+        self.note(bytes, "bytes at the end of the script, which `show` prints in full");
     }
 
     fn note(&mut self, count: usize, what: &str) {
@@ -117,16 +119,16 @@ impl Story {
 fn what(cut: &[Shape]) -> String {
     let seen = cut.iter().filter(|shape| shape.worth < Worth::Covered);
     match seen.map(|shape| shape.distance).min() {
-        Some(0) => "much of what clients and watches did, even around the finding".to_owned(),
+        Some(0) => "client and watch events, including some near the finding".to_owned(),
         Some(distance) => format!(
-            "much that is farther than {} s from what is shown around the finding",
+            "events at least {} s outside the window around the finding",
             crate::text::seconds(distance)
         ),
-        None => "shapes that lie under others of their colour".to_owned(),
+        None => "shapes hidden by others of the same colour".to_owned(),
     }
 }
 
-/// Whether an earlier shape of the same colour hides this one. If not, this one may hide later shapes.
+/// Whether an earlier shape of the same colour hides this one. If not, records this shape's end in `drawn`.
 fn covers(drawn: &mut Vec<(Tone, u64)>, tone: Tone, last: u64) -> bool {
     match drawn.iter_mut().find(|(old, _)| *old == tone) {
         Some((_, end)) if last < *end + PIXEL_US => true,
@@ -176,7 +178,7 @@ mod tests {
         Lane { group, name: String::new(), bars, marks }
     }
 
-    /// A minute with an operation every millisecond and a finding in the middle.
+    /// A run of one minute, with an operation every millisecond and a finding in the middle.
     fn story() -> Story {
         let busy = (0..60_000).map(|at| bar(at * 1_000, Tone::Good)).collect();
         let lanes = vec![
@@ -212,7 +214,7 @@ mod tests {
     fn what_is_covered_goes_before_what_is_far() {
         let mut story = story();
         story.trim_to(500_000);
-        // Outside the focus, only one in 17 operations is visible.
+        // Away from the finding, only one in 17 operations is kept, because a pixel covers about 17 ms.
         let far = |bar: &&Bar| bar.from_us < 29 * SECOND;
         let seen = story.timeline.lanes[1].bars.iter().filter(far).count();
         assert!((1_000..2_000).contains(&seen), "{seen}");

@@ -27,7 +27,7 @@ pub fn failure_name(scenario: &str, seed: u64) -> String {
 
 /// Writes all pages to `folder` and creates it if necessary.
 ///
-/// Pages of an earlier campaign are replaced; pages of other runs stay.
+/// Existing files with the same names are overwritten. Other files are kept.
 pub fn write(folder: &Path, campaign: &Campaign) -> io::Result<Written> {
     fs::create_dir_all(folder)?;
     let index = folder.join("index.html");

@@ -5,22 +5,22 @@ use std::borrow::Cow;
 
 /// The maximum size of a page. The limits below add up to less.
 pub(super) const PAGE_MAX: usize = 1_000_000;
-/// Each of the two timelines.
+/// The size limit of each of the two timelines.
 pub(super) const TIMELINE_MAX: usize = 240_000;
-/// The table of events around the finding.
+/// The size limit of the table of events around the finding.
 pub(super) const STORY_MAX: usize = 120_000;
-/// The log of events around the finding.
+/// The size limit of the log excerpt around the finding.
 pub(super) const LOG_MAX: usize = 60_000;
 pub(super) const SCRIPT_MAX: usize = 60_000;
 pub(super) const TABLE_MAX: usize = 30_000;
 pub(super) const FINDINGS_MAX: usize = 80_000;
-/// One sentence or table cell.
+/// The size limit of one sentence or table cell.
 pub(super) const SENTENCE_MAX: usize = 2_000;
-/// The tooltip of a shape.
+/// The size limit of a tooltip in a timeline.
 pub(super) const TITLE_MAX: usize = 400;
 
-/// The parts of a page are the findings, the table of events, two timelines, the log, four tables, the script, and the
-/// text between them.
+/// Checks at compile time that all parts together fit into a page. The parts of a page are the findings, the table of
+/// events, two timelines, the log, four tables, the script, and the text between them.
 const _: () = assert!(
     FINDINGS_MAX + STORY_MAX + 2 * TIMELINE_MAX + LOG_MAX + 4 * TABLE_MAX + SCRIPT_MAX + 40_000
         < PAGE_MAX

@@ -6,7 +6,7 @@ use crate::text::grouped;
 
 const WIDTH: f64 = 1_020.0;
 const HEIGHT: f64 = 150.0;
-/// Width of the scale's labels.
+/// The width of the y-axis labels in pixels.
 const MARGIN: f64 = 90.0;
 const HEAD: f64 = 8.0;
 const FOOT: f64 = 22.0;
@@ -33,7 +33,7 @@ pub(super) fn charts(body: &mut String, charts: &[Chart]) {
 fn draw(body: &mut String, chart: &Chart, end_us: u64) {
     let values = chart.lines.iter().flat_map(|line| &line.points).filter_map(|(_, value)| *value);
     let highest = values.fold(0.0, f64::max);
-    // A limit far above the data would flatten the lines.
+    // Omits the limit if it is far above the data, because scaling the y-axis to it would flatten the lines.
     let limit = chart.limit.filter(|limit| *limit < 3.0 * highest);
     let top = round_up(limit.map_or(highest, |limit| limit.max(highest)));
     let x = |at_us: u64| MARGIN + (WIDTH - MARGIN - 8.0) * at_us as f64 / end_us as f64;
@@ -88,7 +88,8 @@ fn draw(body: &mut String, chart: &Chart, end_us: u64) {
     body.push_str("</svg>\n");
 }
 
-/// Keeps the highest of neighbouring points, so that peaks stay visible.
+/// Downsamples a line to at most `POINTS_MAX` points. Keeps the maximum of each group of points, so that peaks stay
+/// visible.
 fn thinned(points: &[(u64, Option<f64>)]) -> impl Iterator<Item = (u64, Option<f64>)> {
     let size = points.len().div_ceil(POINTS_MAX).max(1);
     points.chunks(size).filter_map(|neighbours| {
@@ -98,7 +99,7 @@ fn thinned(points: &[(u64, Option<f64>)]) -> impl Iterator<Item = (u64, Option<f
     })
 }
 
-/// Rounds up to one significant digit, for the top of a scale.
+/// Rounds up to one significant digit, for the top of the y-axis.
 fn round_up(value: f64) -> f64 {
     if value <= 0.0 {
         return 1.0;

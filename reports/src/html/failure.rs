@@ -96,7 +96,7 @@ fn finding_text(finding: &Finding) -> String {
     out
 }
 
-/// If there is not enough space for all rows, rows with evidence come first.
+/// Writes the table of events that led to the finding. If not all rows fit, rows with evidence have priority.
 fn plot(body: &mut String, plot: &Plot) {
     if plot.rows.is_empty() {
         return;
@@ -156,7 +156,7 @@ fn timelines(body: &mut String, story: &Story) {
         put!(body, "<p class=\"faint\">Left out: {}.</p>\n", Escaped(fit(what, SENTENCE_MAX)));
     }
     body.push_str(&timeline::legend());
-    body.push_str("<p class=\"faint\">Point at a shape for its details.</p>\n");
+    body.push_str("<p class=\"faint\">Hover over a shape for its details.</p>\n");
 }
 
 /// Draws a part of the timeline and returns the number of bytes used.
@@ -176,7 +176,8 @@ fn left_out(body: &mut String, count: usize, what: &str) {
     }
 }
 
-/// The beginning is cut, because the end is closer to the finding.
+/// Writes the log excerpt. If it is too long, the first lines are dropped, because the last lines are closer to the
+/// finding.
 fn log(body: &mut String, story: &Story) {
     if story.log.is_empty() {
         return;
@@ -204,7 +205,11 @@ fn script(body: &mut String, script: &str) {
     put!(body, "<h2>The run as a script</h2>\n<pre>{}</pre>\n", Escaped(&shown));
     // A script that was cut ends with an ellipsis, so this count is three bytes too low.
     let cut = script.len().saturating_sub(shown.len());
-    left_out(body, cut, "bytes of the script; the command above and <code>show</code> have it all");
+    left_out(
+        body,
+        cut,
+        "bytes of the script; the replay command and <code>show</code> use the whole script",
+    );
 }
 
 fn table(body: &mut String, title: &str, table: &Table) {

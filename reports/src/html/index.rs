@@ -9,7 +9,6 @@ use crate::spared::spared_steps;
 use crate::text::{grouped, times};
 use crate::write::failure_name;
 
-/// Returns the page of a campaign, with links to the pages of its failed runs.
 pub fn index_page(campaign: &Campaign) -> String {
     let mut body = String::new();
     head(&mut body, campaign);
@@ -127,12 +126,12 @@ fn row(body: &mut String, scenario: &Scenario) {
     body.push_str("</tr>\n");
 }
 
-/// Items that were never reached come first, because they may need action.
+/// Writes the coverage table. Items that no run reached come first, because they may need action.
 fn coverage(body: &mut String, campaign: &Campaign) {
     if campaign.coverage.is_empty() {
         return;
     }
-    body.push_str("<h2>What was reached</h2>\n<div class=\"scroll\"><table>\n<thead><tr>");
+    body.push_str("<h2>Coverage</h2>\n<div class=\"scroll\"><table>\n<thead><tr>");
     body.push_str("<th></th><th>what</th><th class=\"number\">runs</th>");
     body.push_str("<th class=\"number\">times</th></tr></thead>\n<tbody>\n");
     let mut rows: Vec<&Coverage> = campaign.coverage.iter().collect();
@@ -155,7 +154,7 @@ fn badge_never() -> String {
     "<span class=\"badge inconclusive\">never</span>".to_owned()
 }
 
-/// Planned steps that did nothing.
+/// Writes the table of planned steps that were skipped.
 fn spared(body: &mut String, campaign: &Campaign) {
     let all = spared_steps(campaign);
     if all.is_empty() {
@@ -178,7 +177,7 @@ fn spared(body: &mut String, campaign: &Campaign) {
     body.push_str("</tbody>\n</table></div>\n");
 }
 
-/// The combined ledger of all runs.
+/// Writes the table of injected faults, summed over all runs.
 fn ledger(body: &mut String, campaign: &Campaign) {
     let kept: Vec<&Ledger> = campaign.runs().filter_map(|run| run.ledger.as_ref()).collect();
     if kept.is_empty() {
@@ -188,7 +187,7 @@ fn ledger(body: &mut String, campaign: &Campaign) {
         sum += *ledger;
         sum
     });
-    body.push_str("<h2>What was done to the clusters</h2>\n<div class=\"scroll\"><table>\n<thead>");
+    body.push_str("<h2>Injected faults</h2>\n<div class=\"scroll\"><table>\n<thead>");
     body.push_str("<tr><th>what</th><th class=\"number\">runs</th>");
     body.push_str("<th class=\"number\">times</th></tr></thead>\n<tbody>\n");
     for (kind, count) in &sum.counts {
@@ -215,7 +214,7 @@ fn ledger_row(body: &mut String, kind: &str, runs: usize, value: &str) {
     );
 }
 
-/// If there are too many runs, those with a page of their own come first.
+/// Writes the table of failed runs. If there are too many, runs with their own page have priority.
 fn failures(body: &mut String, campaign: &Campaign) {
     let Failed { shown, left_out } = failed(campaign);
     if shown.is_empty() {
@@ -223,7 +222,7 @@ fn failures(body: &mut String, campaign: &Campaign) {
     }
     body.push_str("<h2>Runs that did not pass</h2>\n<div class=\"scroll\"><table>\n<thead><tr>");
     body.push_str("<th>scenario</th><th class=\"number\">seed</th><th>verdict</th>");
-    body.push_str("<th>what was found</th><th>replay</th></tr></thead>\n<tbody>\n");
+    body.push_str("<th>finding</th><th>replay</th></tr></thead>\n<tbody>\n");
     for (scenario, run) in shown {
         failure(body, scenario, run);
     }

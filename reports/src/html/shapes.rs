@@ -6,7 +6,8 @@ use super::timeline::{Place, View};
 use super::{Escaped, put};
 use crate::story::{Bar, Lane, LaneGroup, Mark, Tone};
 
-/// A shape that ends less than this many pixels after an earlier one cannot be told apart from it.
+/// A shape is drawn only if it extends at least this many pixels beyond the previous one. Otherwise, the two would look
+/// like one.
 const NEAR: f64 = 1.0;
 /// Minimum width of a bar in pixels, so that every bar is visible.
 const BAR_MIN: f64 = 1.2;
@@ -67,8 +68,8 @@ impl Shapes {
         let (mut witnesses, mut others, mut passed, mut dropped) = (0, 0, 0, 0);
         for shape in &self.list {
             let size = shape.svg.len();
-            // The share of bytes written so far never exceeds the share of bytes visited. This spreads the omissions
-            // evenly.
+            // The byte budget for shapes other than evidence grows in proportion to the bytes visited so far. This
+            // spreads the omissions evenly over the lane.
             let (used, limit) = if shape.is_witness {
                 (&mut witnesses, room)
             } else {
@@ -109,8 +110,8 @@ pub(super) fn shown<'a>(lane: &'a Lane, view: &View, end_us: u64) -> Vec<&'a Bar
     lane.bars.iter().filter(is_shown).collect()
 }
 
-/// Faults and findings overlap, so their bars are stacked. Other bars follow each other, or are drawn over earlier
-/// ones on purpose.
+/// Assigns a row to each bar of a lane. Only faults and findings get several rows, because they overlap in time. Other
+/// bars are sequential, or are meant to cover earlier ones.
 pub(super) fn stack(lane: &Lane, view: &View, end_us: u64) -> Stack {
     let bars = shown(lane, view, end_us);
     if !matches!(lane.group, LaneGroup::Finding | LaneGroup::Fault) {
@@ -136,7 +137,7 @@ fn draw_bar(bar: &Bar, (top, height): (f64, f64), view: &View, end_us: u64) -> S
     let (left, right) = extent(bar, view, end_us);
     let (y, width, height) = (top + 2.0, right - left, height - 4.0);
     let class = bar.tone.class();
-    // A bar with an unknown end is drawn open.
+    // A bar with an unknown end is drawn translucent.
     let open =
         if bar.to_us.is_none() { " fill-opacity=\".45\" stroke-dasharray=\"3 2\"" } else { "" };
     put!(

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-/// More rows would make the lane taller than all others together.
+/// The maximum number of rows in a lane. More rows would make the lane taller than all others together.
 const ROWS_MAX: usize = 6;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub(super) struct Stack {
 }
 
 impl Stack {
-    /// All bars in one row.
+    /// Puts all bars into one row.
     pub(super) fn flat(bars: usize) -> Self {
         Self { rows: vec![Some(0); bars], height: 1 }
     }
@@ -42,7 +42,7 @@ impl Stack {
         Self { rows, height: ends.len().max(1) }
     }
 
-    /// The number of bars without a row.
+    /// The number of bars that are not drawn because all rows were taken.
     pub(super) fn without(&self) -> usize {
         self.rows.iter().filter(|row| row.is_none()).count()
     }

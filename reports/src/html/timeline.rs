@@ -12,22 +12,22 @@ const NAMES: f64 = 150.0;
 const LANE: f64 = 20.0;
 const HEAD: f64 = 26.0;
 const GAP: f64 = 10.0;
-/// Width of a time label.
+/// The width of a label on the time axis, in pixels.
 const LABEL: f64 = 56.0;
-/// Height of a row in a lane with stacked bars.
+/// The height in pixels of a row in a lane with stacked bars.
 const ROW: f64 = 17.0;
-/// More lanes are not useful to a reader.
+/// The maximum number of lanes in a timeline. More would not help the reader.
 const LANES_MAX: usize = 100;
-/// Size limit for a lane's name with its element, in bytes.
+/// The size limit in bytes for a lane's name, including its SVG markup.
 const NAME_BYTES_MAX: usize = 200;
 
-/// The drawn part of a timeline and its width.
+/// The time window of a timeline that is drawn, and its width on the page.
 #[derive(Debug, Clone)]
 pub(super) struct View {
     pub(super) window: Range<u64>,
     /// The width of the window in pixels.
     pub(super) width: f64,
-    /// A highlighted part, in microseconds.
+    /// The start and end of a highlighted time span, in microseconds.
     pub(super) tint: Option<(u64, u64)>,
 }
 
@@ -99,7 +99,7 @@ pub(super) fn draw(timeline: &Timeline, view: &View, room: usize) -> Drawing {
     let shapes: Vec<Shapes> =
         placed.clone().map(|(lane, place)| Shapes::of(lane, place, view, end_us)).collect();
     let wanted: Vec<usize> = shapes.iter().map(Shapes::bytes).collect();
-    // The grid is written already, and the size of each name is limited. The shapes share the rest.
+    // Divides the bytes that remain after the grid and the lane names among the lanes.
     let rooms = shares(&wanted, room.saturating_sub(out.len() + lanes.len() * NAME_BYTES_MAX));
     for (((lane, place), shapes), room) in placed.zip(&shapes).zip(rooms) {
         name(out, lane, place);
@@ -111,7 +111,8 @@ pub(super) fn draw(timeline: &Timeline, view: &View, room: usize) -> Drawing {
     drawing
 }
 
-/// Idle clients get no lane. Idle members and faults get one, because their inactivity is relevant.
+/// Whether a lane is drawn. Empty lanes of clients and watches are omitted. Other lanes are always drawn, because it
+/// matters that nothing happened in them.
 fn is_drawn(lane: &Lane, view: &View, end_us: u64) -> bool {
     matches!(lane.group, LaneGroup::Finding | LaneGroup::Fault | LaneGroup::Member)
         || !shapes::shown(lane, view, end_us).is_empty()

@@ -88,7 +88,7 @@ fn a_merged_campaign_names_the_command_of_the_whole() {
 fn shards_make_the_campaign_that_one_process_would_have_made() {
     let folder = folder("shards");
     let (one, two) = (folder.join("one.jsonl"), folder.join("two.jsonl"));
-    // In the order in which the runs ended, not in the order of seeds.
+    // A file lists runs in the order of completion, which may differ from the order of seeds.
     write(&one, &origin(Shard::new(0, 2).unwrap()), &[4, 0, 2], true);
     write(&two, &origin(Shard::new(1, 2).unwrap()), &[1, 3, 5], true);
     let campaign = merge(&read(&[&two, &one])).unwrap();
@@ -166,7 +166,7 @@ fn what_a_killed_process_found_is_set_aside_and_what_ended_is_replaced() {
     let first = folder.join("results-0-of-2.unfinished-1.jsonl");
     assert_eq!(again().set_aside(), Some(first.as_path()));
     assert_eq!(Results::read(&first).unwrap().runs.len(), 2);
-    // No run has ended since then.
+    // The new file contains no runs, so it is overwritten instead of renamed.
     assert_eq!(again().set_aside(), None);
     write(&path, &origin(Shard::WHOLE), &[2], false);
     let second = folder.join("results-0-of-2.unfinished-2.jsonl");

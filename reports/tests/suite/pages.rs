@@ -272,7 +272,7 @@ fn records_survive_json() {
     assert_eq!(serde_json::from_str::<Campaign>(&json).unwrap(), campaign);
 }
 
-/// Simultaneous faults at one place are all visible.
+/// Faults that overlap in one lane are drawn in separate rows, so that all are visible.
 #[test]
 fn faults_that_overlap_lie_under_each_other() {
     let mut campaign = campaign();
@@ -363,7 +363,7 @@ fn a_finding_with_a_time_tells_it() {
     }
     assert!(page.contains(">found</text>") && page.contains("availability: nobody serves"));
     assert!(!failure_text(&campaign, scenario, old).contains("noticed"));
-    // Records of older programs lack this field.
+    // Records from older versions lack the field `when` and must still be readable.
     let json = serde_json::to_string(&old.findings).unwrap();
     assert!(!json.contains("when"), "{json}");
     assert_eq!(serde_json::from_str::<Vec<Finding>>(&json).unwrap(), old.findings);
