@@ -28,14 +28,14 @@ pub struct Shape {
 #[derive(Debug, Clone)]
 pub struct Checked {
     pub shape: Shape,
-    /// Anything but a pass is a bug of the checker, because the history is valid.
+    /// The checker's verdict. The history is valid, so anything but a pass is a bug in the checker.
     pub verdict: Verdict,
     pub unknown: usize,
     /// The time of the checker alone, without generating the history.
     pub wall: Duration,
     /// CPU time of this process, which other programs affect less than wall time. Zero if unknown.
     pub cpu: Duration,
-    /// The search's verdict and time; `None` if it did not run.
+    /// The verdict and duration of the exhaustive search; `None` if the search did not run.
     pub search: Option<(Verdict, Duration)>,
 }
 

@@ -1,4 +1,4 @@
-//! Measures complete runs: a cluster without faults, with clients, watchers and all checkers.
+//! Measures complete simulation runs: a cluster without faults, with clients, watchers and all checkers.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -10,7 +10,8 @@ use crate::process::cpu_time;
 
 /// Approximate requests per simulated second of one client, which waits for each answer.
 const CLIENT_RATE: u64 = 20;
-/// The pause of a client before its next request. The response takes the rest of the 50 ms.
+/// The pause of a client between requests. With the response time, one request takes about 50 ms, which gives
+/// `CLIENT_RATE`.
 const PACE: &str = "45ms";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,9 +26,9 @@ pub struct Judged {
 #[derive(Debug, Clone)]
 pub struct Speed {
     pub judged: Judged,
-    /// A run without faults must pass.
+    /// The verdict of the checkers. It must be a pass, because the run has no faults.
     pub verdict: reports::Verdict,
-    /// Checked operations, including those that the run itself adds at the end.
+    /// The number of checked operations, including those that the harness sends at the end of the run.
     pub operations: u64,
     pub simulated: Duration,
     pub run: Duration,
@@ -57,7 +58,8 @@ impl fmt::Display for Speed {
 }
 
 impl Speed {
-    /// Operations per simulated second of the load. The run simulates more time before and after it.
+    /// Operations per simulated second while the clients were active. The time before and after the load is not
+    /// counted.
     pub fn rate(&self) -> f64 {
         self.operations as f64 / self.judged.seconds as f64
     }
@@ -66,7 +68,8 @@ impl Speed {
 pub fn measure(judged: Judged) -> Speed {
     let Judged { seed, seconds, .. } = judged;
     let calm = plan(judged, seconds);
-    // Warms up data that a campaign also builds only once per process, such as the tables of openraft's histograms.
+    // A warm-up run keeps one-time initialization, such as the tables of openraft's histograms, out of the measurement.
+    // A campaign also pays for it only once per process.
     run::simulate(&plan(judged, 1), seed, &run::Options::default());
     let cpu = || cpu_time(&[std::process::id()]).unwrap_or_default();
     let (begin, cpu_before) = (Instant::now(), cpu());

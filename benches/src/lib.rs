@@ -12,7 +12,7 @@
 //! Do not compare numbers of different runs, because the machine and its other load differ. Compare the ratios within
 //! one run, and prefer CPU time to throughput, because the load generator uses the same cores as the servers.
 //!
-//! This package must not know how a member works. It measures members only as their clients see them.
+//! Servers are measured only through the client API, so the same measurements work for detcd and etcd.
 
 pub mod checker;
 pub mod judged;

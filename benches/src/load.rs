@@ -1,5 +1,5 @@
-//! Loads any etcd v3 endpoint with a closed loop of clients: each client sends its next request after the response to
-//! the last one.
+//! A closed-loop load generator for any etcd v3 endpoint: each client sends its next request after the response to the
+//! last one.
 
 use std::fmt;
 use std::io;
@@ -37,7 +37,7 @@ impl fmt::Display for Work {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum End {
-    /// After this many requests of all clients together.
+    /// The measurement ends after this total number of requests.
     Requests(u64),
     After(Duration),
 }
@@ -91,7 +91,7 @@ pub enum Error {
     Prepare(Box<tonic::Status>),
     #[error("CPU time of the servers: {0}")]
     Cpu(#[from] io::Error),
-    #[error("the servers did not serve within {0:?}")]
+    #[error("the servers were not ready within {0:?}")]
     NotReady(Duration),
 }
 
@@ -139,14 +139,14 @@ impl fmt::Display for Measured {
     }
 }
 
-/// Makes pings rare, because they could disturb the measurement.
+/// A long interval between HTTP/2 keep-alive pings, because pings could disturb the measurement.
 const KEEP_ALIVE: KeepAlive = KeepAlive {
     interval: Duration::from_secs(60),
     timeout: Duration::from_secs(60),
     while_idle: false,
 };
 
-/// The endpoint is `host:port`.
+/// Connects to `endpoint`, given as `host:port`.
 pub async fn connect(endpoint: &str) -> Result<Client<Channel>, ChannelError> {
     let channel = grpc::connect::<TokioRuntime>(&TcpNetwork, endpoint, KEEP_ALIVE).await?;
     Ok(Client::new(channel, Uri::from_static("http://etcd")))

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-/// The unit of `/proc/<pid>/stat`: `USER_HZ`, which is 100 on all common Linux architectures.
+/// The unit of the CPU times in `/proc/<pid>/stat`: `USER_HZ`, which is 100 on all common Linux architectures.
 const TICKS_PER_SECOND: u64 = 100;
 
 /// The processes' total CPU time in user and kernel mode.
@@ -15,7 +15,10 @@ pub fn cpu_time(pids: &[u32]) -> io::Result<Duration> {
     pids.iter().try_fold(Duration::ZERO, |sum, pid| {
         let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
         let ticks = ticks_of(&stat).ok_or_else(|| {
-            io::Error::new(io::ErrorKind::InvalidData, format!("/proc/{pid}/stat has another form"))
+            io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!("/proc/{pid}/stat has an unexpected format"),
+            )
         })?;
         Ok(sum + Duration::from_millis(ticks * 1000 / TICKS_PER_SECOND))
     })
@@ -95,7 +98,7 @@ impl Servers {
 impl Drop for Servers {
     fn drop(&mut self) {
         for child in &mut self.children {
-            // The process may have ended already.
+            // Errors are ignored, because the process may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }

@@ -101,7 +101,7 @@ async fn put_all(simulation: Simulation, connections: &[Client<Channel>]) -> u64
         let connection = &connections[member];
         match pause {
             None => answered += u64::from(put(connection, number).await),
-            // The pause begins with the put, so that the rate stays constant.
+            // The timer starts before the put, so that the put's latency does not lower the rate.
             Some(pause) => {
                 let rest = SimRuntime::sleep(pause);
                 answered += u64::from(put(connection, number).await);

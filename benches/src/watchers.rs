@@ -25,7 +25,7 @@ pub struct Watchers {
     pub streams: usize,
     /// The number of watchers on each stream.
     pub watchers: usize,
-    /// Sequential puts. Each is an event for every watcher.
+    /// The number of puts, which are sent one after another. Each put causes an event for every watcher.
     pub puts: usize,
 }
 
@@ -38,9 +38,9 @@ impl fmt::Display for Watchers {
 
 #[derive(Debug, Clone, Default)]
 pub struct Measured {
-    /// From the first create request to the last confirmation.
+    /// The time from the first create request until the server has confirmed the last watcher.
     pub created_in: Duration,
-    /// From the first put to the last event.
+    /// The time from the first put until the last event has arrived.
     pub told_in: Duration,
     pub events: usize,
     /// For each put and stream, the time until all watchers of the stream have received the event.
@@ -121,7 +121,7 @@ pub async fn run(shape: Watchers, endpoint: &str, pids: &[u32]) -> Result<Measur
 
 struct Open {
     responses: Streaming<WatchResponse>,
-    /// Stays open, because some servers end a stream when its request side closes.
+    /// Keeps the request side of the stream open, because some servers end the stream when that side closes.
     _requests: mpsc::Sender<WatchRequest>,
 }
 

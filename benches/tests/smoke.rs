@@ -67,7 +67,7 @@ fn a_simulated_cluster_answers_all_puts() {
     let simulation = Simulation { seed: 1, members: 3, rate: 20, puts: 20 };
     let speed = simulator::run(simulation);
     assert_eq!(speed.answered, 20);
-    // Twenty writes at twenty per second. Late writes are allowed, early ones are not.
+    // Twenty writes at twenty per second must take at least one second.
     assert!(speed.simulated.as_millis() >= 999, "{:?}", speed.simulated);
     let again = simulator::run(Simulation { rate: 0, ..simulation });
     assert_eq!(again.answered, 20);

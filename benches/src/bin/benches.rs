@@ -15,7 +15,7 @@ use benches::simulator::{self, Simulation};
 use benches::watchers::{self, Watchers};
 use clap::{Args, Parser, Subcommand};
 
-/// The `scenarios` binary uses the same allocator, so the measured speeds match.
+/// The same allocator as in the `scenarios` binary, so that the measured speeds also hold for `cargo sim`.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -29,15 +29,15 @@ struct Cli {
 
 #[derive(Subcommand, Debug)]
 enum Command {
-    /// Loads running servers.
+    /// Sends load to running servers and measures throughput and latency.
     Load(LoadFlags),
-    /// Runs the same loads on detcd and a real etcd in turns.
+    /// Runs the same loads alternately on detcd and on a real etcd.
     SideBySide(SideBySideFlags),
     /// Measures how long events take to reach many watchers of a running server.
     Watchers(WatchersFlags),
     /// Measures how fast the simulator runs a cluster.
     Simulator(SimulatorFlags),
-    /// Measures how fast complete runs are, with clients, watchers and all checkers.
+    /// Measures the speed of complete simulation runs, with clients, watchers and all checkers.
     Judged(JudgedFlags),
     /// Measures the strict serializability checker.
     Checker(CheckerFlags),
@@ -45,7 +45,7 @@ enum Command {
 
 #[derive(Args, Debug)]
 struct EndFlags {
-    /// Requests per measurement; overrides the seconds.
+    /// Requests per measurement; overrides --seconds.
     #[arg(long)]
     requests: Option<u64>,
     /// Seconds per measurement.
@@ -143,7 +143,7 @@ struct SimulatorFlags {
     /// Number of puts.
     #[arg(long, default_value_t = 2_000)]
     puts: u64,
-    /// The seed.
+    /// Random seed of the simulation.
     #[arg(long, default_value_t = 0)]
     seed: u64,
 }
@@ -153,23 +153,23 @@ struct JudgedFlags {
     /// Number of members.
     #[arg(long, default_value_t = 3)]
     members: usize,
-    /// Approximate requests per simulated second; several values run in turns.
+    /// Approximate requests per simulated second; each comma-separated value is measured separately.
     #[arg(long, value_delimiter = ',', default_value = "20,500")]
     rate: Vec<u64>,
     /// Simulated seconds per run.
     #[arg(long, default_value_t = 60)]
     seconds: u64,
-    /// The seed.
+    /// Random seed of the simulation.
     #[arg(long, default_value_t = 0)]
     seed: u64,
 }
 
 #[derive(Args, Debug)]
 struct CheckerFlags {
-    /// Sizes of the histories, separated by commas.
+    /// Number of operations in each history, separated by commas.
     #[arg(long, value_delimiter = ',', default_value = "500,1000,100000,1000000")]
     operations: Vec<u64>,
-    /// Histories up to this size are also checked by search.
+    /// Histories with at most this many operations are also checked by exhaustive search.
     #[arg(long, default_value_t = 1_000)]
     search_max: u64,
     /// Number of concurrent clients.
@@ -265,6 +265,6 @@ fn check(flags: &CheckerFlags) {
         println!("{}", checker::run(shape, flags.search_max));
     }
     if let Some(bytes) = process::peak_memory() {
-        println!("most memory at a time, histories included: {} MiB", bytes >> 20);
+        println!("peak memory, including the histories: {} MiB", bytes >> 20);
     }
 }
