@@ -18,11 +18,11 @@ mod digest;
 mod encoding;
 mod import;
 mod index;
+mod inspect;
 mod lease;
-mod look;
 mod machine;
-mod need;
 mod outcome;
+mod prefetch;
 mod reader;
 mod restore;
 mod row;
@@ -42,8 +42,8 @@ pub use command::{
 pub use compaction_hash::{HashSource, HashSpan, SpanHash};
 pub use encoding::{DecodeError, RowHeader, RowRef, ValueHeader};
 pub use import::Import;
+pub use inspect::LiveKey;
 pub use lease::{Lease, LeaseCheckpoint, LeaseCommand, LeaseGrant, LeaseOutcome, LeaseTable};
-pub use look::LiveKey;
 pub use machine::Machine;
 pub use outcome::{
     Applied, Change, DeleteRangeOutcome, Event, EventKind, MetaKey, Outcome, PutOutcome,

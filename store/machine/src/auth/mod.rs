@@ -6,10 +6,10 @@
 
 mod change;
 mod command;
+mod effective_permissions;
 mod encoding;
-mod guard;
 mod permission;
-mod permits;
+mod permission_checks;
 mod rejection;
 mod requester;
 
@@ -18,10 +18,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 pub use self::command::AuthCommand;
+use self::effective_permissions::Permits;
 pub(crate) use self::encoding::{decode_auth, decode_role, decode_user};
 pub(crate) use self::encoding::{encode_auth, encode_role, encode_user};
 pub use self::permission::{Permission, PermissionKind};
-use self::permits::Permits;
 pub use self::rejection::AuthRejection;
 pub use self::requester::Requester;
 

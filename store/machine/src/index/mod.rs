@@ -6,7 +6,7 @@
 mod history;
 mod node;
 mod puts;
-mod recent;
+mod recent_changes;
 mod tree;
 
 use std::ops::ControlFlow;
@@ -14,7 +14,7 @@ use std::ops::ControlFlow;
 pub(crate) use history::{History, Seen};
 pub(crate) use tree::{Direction, Keys};
 
-use self::recent::Recent;
+use self::recent_changes::Recent;
 use self::tree::{Tree, Visitor};
 use crate::row::Revision;
 use crate::span::Span;

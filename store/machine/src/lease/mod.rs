@@ -8,7 +8,7 @@
 mod apply;
 mod command;
 mod encoding;
-mod guard;
+mod permission_checks;
 mod table;
 
 pub use command::{LeaseCheckpoint, LeaseCommand, LeaseGrant, LeaseOutcome};

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::permits::Permits;
+use super::effective_permissions::Permits;
 use super::{Auth, AuthCommand, AuthRejection, Requester};
 use crate::command::{Command, DeleteRange, Put, Range, Txn, TxnOp};
 use crate::machine::Machine;
