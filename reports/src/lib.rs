@@ -9,19 +9,19 @@
 //! real clusters.
 
 mod chart;
-mod columns;
-mod failed;
+mod failed_runs;
 mod html;
 mod junit;
 mod ledger;
 mod merge;
-mod overview;
 mod record;
 mod results;
 mod shard;
-mod spared;
+mod skipped_steps;
 mod story;
 mod text;
+mod text_index;
+mod text_table;
 mod trim;
 mod write;
 
@@ -30,13 +30,13 @@ pub use self::html::{failure_page, index_page};
 pub use self::junit::junit;
 pub use self::ledger::Ledger;
 pub use self::merge::{MergeError, merge};
-pub use self::overview::index_text;
 pub use self::record::{Campaign, Counts, Coverage, Finding, Floor, Run, Scenario, Verdict, When};
 pub use self::results::{Origin, Results, ResultsError, ResultsWriter};
 pub use self::shard::{Shard, ShardError};
-pub use self::spared::{SparedSteps, spared_steps};
+pub use self::skipped_steps::{SparedSteps, spared_steps};
 pub use self::story::{
     Bar, Lane, LaneGroup, Mark, Plot, PlotRow, Story, Table, TableAt, Timeline, Tone,
 };
 pub use self::text::{failure_text, grouped, seconds};
+pub use self::text_index::index_text;
 pub use self::write::{Written, failure_name, write};

@@ -1,9 +1,9 @@
 //! The text version of a failure page, for terminals.
 
-use crate::columns;
 use crate::html::put;
 use crate::record::{Campaign, Run, Scenario, When};
 use crate::story::{Plot, Story};
+use crate::text_table;
 
 /// Column width of the event table in characters. Three clients, three members and the faults then fit on a wide
 /// terminal.
@@ -108,15 +108,15 @@ fn story_text(out: &mut String, story: &Story) {
     }
     if let Some(then) = &story.members_then {
         put!(out, "\nmembers at {} s, at the time of the finding\n", seconds(then.at_us));
-        columns::aligned(out, &then.table);
+        text_table::aligned(out, &then.table);
     }
     if !story.members.rows.is_empty() {
         out.push_str("\nmembers at the end\n");
-        columns::aligned(out, &story.members);
+        text_table::aligned(out, &story.members);
     }
     if !story.ledger.rows.is_empty() {
         out.push_str("\nassumptions of this run\n");
-        columns::aligned(out, &story.ledger);
+        text_table::aligned(out, &story.ledger);
     }
     if !story.statistics.is_empty() {
         out.push_str("\nstatistics\n");
@@ -140,7 +140,7 @@ fn plot(out: &mut String, plot: &Plot) {
         [mark.to_owned(), seconds(row.at_us)].into_iter().chain(row.cells.iter().cloned()).collect()
     });
     let lines: Vec<Vec<String>> = std::iter::once(head.collect()).chain(rows).collect();
-    columns::wrapped(out, &lines, PLOT_COLUMN_MAX);
+    text_table::wrapped(out, &lines, PLOT_COLUMN_MAX);
     if plot.left_out > 0 {
         put!(out, "  ({} other events near it are left out)\n", plot.left_out);
     }

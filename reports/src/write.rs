@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use crate::html::{failure_page, index_page};
 use crate::junit::junit;
-use crate::overview::index_text;
 use crate::record::Campaign;
 use crate::text::failure_text;
+use crate::text_index::index_text;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Written {

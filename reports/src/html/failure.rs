@@ -1,11 +1,11 @@
 //! The page of a failed run: the finding, the replay command, the timeline and the members' states.
 
-use super::budget::{
+use super::chart::charts;
+use super::index::{badge, verdict_class};
+use super::size_limits::{
     FINDINGS_MAX, LOG_MAX, SCRIPT_MAX, SENTENCE_MAX, STORY_MAX, TABLE_MAX, TIMELINE_MAX, TITLE_MAX,
     fit,
 };
-use super::chart::charts;
-use super::index::{badge, verdict_class};
 use super::timeline::{self, View};
 use super::{Escaped, page, put};
 use crate::record::{Campaign, Finding, Run, Scenario};

@@ -1,11 +1,11 @@
 //! The index page: the results of a whole campaign, with links to the pages of its failed runs.
 
-use super::budget::{SENTENCE_MAX, fit};
+use super::size_limits::{SENTENCE_MAX, fit};
 use super::{Escaped, page, put};
-use crate::failed::{Failed, failed};
+use crate::failed_runs::{Failed, failed};
 use crate::ledger::Ledger;
 use crate::record::{Campaign, Coverage, Run, Scenario, Verdict};
-use crate::spared::spared_steps;
+use crate::skipped_steps::spared_steps;
 use crate::text::{grouped, times};
 use crate::write::failure_name;
 

@@ -1,10 +1,10 @@
 //! HTML pages. Each page is one self-contained file.
 
-mod budget;
 mod chart;
 mod failure;
 mod index;
 mod shapes;
+mod size_limits;
 mod stack;
 mod style;
 mod timeline;

@@ -1,6 +1,6 @@
 //! Draws the bars and marks of one lane as SVG, as many as fit into the available space.
 
-use super::budget::{TITLE_MAX, fit};
+use super::size_limits::{TITLE_MAX, fit};
 use super::stack::Stack;
 use super::timeline::{Place, View};
 use super::{Escaped, put};

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use super::budget::{fit, shares};
 use super::shapes::{self, Shapes};
+use super::size_limits::{fit, shares};
 use super::stack::Stack;
 use super::{Escaped, put};
 use crate::story::{Lane, LaneGroup, Timeline, Tone};

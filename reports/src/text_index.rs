@@ -1,12 +1,12 @@
 //! The index page of a campaign as text, for terminals.
 
-use crate::columns;
-use crate::failed::{Failed, failed};
+use crate::failed_runs::{Failed, failed};
 use crate::html::put;
 use crate::record::{Campaign, Coverage, Scenario};
-use crate::spared::{SparedSteps, spared_steps};
+use crate::skipped_steps::{SparedSteps, spared_steps};
 use crate::story::Table;
 use crate::text::{grouped, times};
+use crate::text_table;
 
 pub fn index_text(campaign: &Campaign) -> String {
     let mut out = String::new();
@@ -39,7 +39,7 @@ fn section(out: &mut String, title: &str, columns: &[&str], rows: Vec<Vec<String
     }
     put!(out, "\n{title}\n");
     let columns = columns.iter().map(|column| (*column).to_owned()).collect();
-    columns::aligned(out, &Table { columns, rows });
+    text_table::aligned(out, &Table { columns, rows });
 }
 
 fn floors(out: &mut String, campaign: &Campaign) {
