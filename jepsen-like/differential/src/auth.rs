@@ -8,7 +8,7 @@ use tonic::{Code, Status};
 
 use crate::channel::Channel;
 use crate::fields::{self, Fields};
-use crate::known::Known;
+use crate::server_state::ServerState;
 
 pub const ROOT: &str = "root";
 /// Passwords that generated programs set for root. `tidy` tries both.
@@ -37,14 +37,14 @@ pub enum Call {
 
 /// The token that a request carries.
 #[derive(Clone, PartialEq, Eq)]
-pub enum Who {
+pub enum Credentials {
     /// The user's latest token, if there is one.
     User(String),
     /// An invalid token with this literal text.
     Token(String),
 }
 
-impl fmt::Debug for Who {
+impl fmt::Debug for Credentials {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::User(name) => write!(out, "user:{name}"),
@@ -54,10 +54,10 @@ impl fmt::Debug for Who {
 }
 
 /// Adds the current user's token to a request, if authentication is on.
-pub fn spoken<T>(message: T, known: &Known) -> tonic::Request<T> {
+pub fn with_token<T>(message: T, known: &ServerState) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
-    let speaks = known.speaks.as_ref().filter(|_| known.wants_tokens);
-    if let Some(token) = speaks.and_then(|token| token.parse().ok()) {
+    let current_token = known.current_token.as_ref().filter(|_| known.auth_enabled);
+    if let Some(token) = current_token.and_then(|token| token.parse().ok()) {
         request.metadata_mut().insert("token", token);
     }
     request
@@ -67,29 +67,29 @@ pub fn spoken<T>(message: T, known: &Known) -> tonic::Request<T> {
 pub async fn send(
     client: &Client<Channel>,
     call: Call,
-    known: &mut Known,
+    known: &mut ServerState,
 ) -> Result<Fields, Status> {
     let mut auth = client.auth();
     macro_rules! ask {
         ($method:ident($request:expr)) => {
-            fields::of(auth.$method(spoken($request, known)).await?.get_ref())
+            fields::of(auth.$method(with_token($request, known)).await?.get_ref())
         };
     }
     Ok(match call {
         Call::Enable => {
             let enabled = ask!(auth_enable(AuthEnableRequest {}));
-            known.wants_tokens = true;
+            known.auth_enabled = true;
             enabled
         }
         Call::Disable => {
             let disabled = ask!(auth_disable(AuthDisableRequest {}));
-            known.wants_tokens = false;
+            known.auth_enabled = false;
             disabled
         }
         Call::Status => ask!(auth_status(AuthStatusRequest {})),
         Call::Authenticate(request) => {
             let name = request.name.clone();
-            let mut answer = auth.authenticate(spoken(request, known)).await?.into_inner();
+            let mut answer = auth.authenticate(with_token(request, known)).await?.into_inner();
             let token = std::mem::take(&mut answer.token);
             answer.token = shape(&token);
             known.tokens.insert(name, token);
@@ -123,7 +123,7 @@ fn shape(token: &str) -> String {
         .join(".")
 }
 
-pub async fn tidy(client: &Client<Channel>, known: &mut Known) -> Result<(), Status> {
+pub async fn tidy(client: &Client<Channel>, known: &mut ServerState) -> Result<(), Status> {
     disable(client, known).await?;
     let mut auth = client.auth();
     for name in auth.user_list(AuthUserListRequest {}).await?.into_inner().users {
@@ -136,16 +136,16 @@ pub async fn tidy(client: &Client<Channel>, known: &mut Known) -> Result<(), Sta
     Ok(())
 }
 
-async fn disable(client: &Client<Channel>, known: &mut Known) -> Result<(), Status> {
+async fn disable(client: &Client<Channel>, known: &mut ServerState) -> Result<(), Status> {
     for password in ROOT_PASSWORDS {
         let request = AuthenticateRequest { name: ROOT.to_owned(), password: password.to_owned() };
         match client.auth().authenticate(request).await {
             Ok(answer) => {
-                known.speaks = Some(answer.into_inner().token);
-                let request = spoken(AuthDisableRequest {}, known);
-                known.speaks = None;
+                known.current_token = Some(answer.into_inner().token);
+                let request = with_token(AuthDisableRequest {}, known);
+                known.current_token = None;
                 client.auth().auth_disable(request).await?;
-                known.wants_tokens = false;
+                known.auth_enabled = false;
                 return Ok(());
             }
             // Authentication is already off.

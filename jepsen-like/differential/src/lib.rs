@@ -2,8 +2,9 @@
 //! compared.
 //!
 //! A [program](generate::program) is a list of requests generated from a seed and a number. It runs
-//! on a fresh member of each server ([`pair`]). Differences must match one of the [`rules`].
-//! Otherwise, the program is shortened while the servers still answer it differently ([`shrink`]).
+//! on a fresh member of each server ([`pair`]). Differences must match one of the
+//! [`known_differences`]. Otherwise, the program is shortened while the servers still answer it
+//! differently ([`shrink`]).
 //!
 //! Both servers are treated as black boxes, so that only behaviour that clients can observe is
 //! compared.
@@ -13,12 +14,12 @@ pub mod channel;
 pub mod fetch;
 pub mod fields;
 pub mod generate;
-pub mod known;
+pub mod known_differences;
 pub mod pair;
 pub mod request;
-pub mod rules;
 pub mod send;
 pub mod server;
+pub mod server_state;
 pub mod session;
 pub mod shrink;
 pub mod symbol;

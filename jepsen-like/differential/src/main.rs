@@ -11,9 +11,9 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use differential::fetch;
 use differential::fields::Difference;
 use differential::generate::{Area, program};
+use differential::known_differences::{Hits, RULES};
 use differential::pair::{Pair, Setup};
 use differential::request::Request;
-use differential::rules::{Hits, RULES};
 use differential::shrink::shrink;
 
 /// Sends the same generated requests to detcd and etcd, and compares the answers.
@@ -95,7 +95,7 @@ async fn main() -> ExitCode {
     let cli = Cli::parse();
     if let Command::Rules = cli.command {
         for rule in RULES {
-            println!("{}: {}", rule.id, rule.says);
+            println!("{}: {}", rule.id, rule.description);
         }
         return ExitCode::SUCCESS;
     }
@@ -148,7 +148,7 @@ async fn run(
         findings += 1;
         println!("program {number} differs at request {}", finding.index);
         if finding.differences.iter().any(|field| field.path == "code") {
-            let [etcd, detcd] = pair.last_words();
+            let [etcd, detcd] = pair.last_log_lines();
             println!("  etcd logged: {etcd:.300}\n  detcd logged: {detcd:.300}");
         }
         show(&finding.differences);

@@ -2,8 +2,8 @@ use std::io;
 use std::path::PathBuf;
 
 use crate::fields::{self, Difference};
+use crate::known_differences::{self, Exchange, Hits};
 use crate::request::Request;
-use crate::rules::{self, Exchange, Hits};
 use crate::session::Session;
 
 #[derive(Debug, Clone)]
@@ -58,7 +58,7 @@ impl Pair {
             let (etcd, detcd) = tokio::join!(self.etcd.ask(request), self.detcd.ask(request));
             let differences = fields::differences(&etcd, &detcd);
             let exchange = Exchange { request, etcd: &etcd, detcd: &detcd };
-            let differences = rules::unexplained(exchange, differences, hits);
+            let differences = known_differences::unexplained(exchange, differences, hits);
             if !differences.is_empty() {
                 self.differed = true;
                 return Ok(Some(Finding { index, differences }));
@@ -116,7 +116,7 @@ impl Pair {
     }
 
     /// The last log line of each server, etcd first.
-    pub fn last_words(&self) -> [String; 2] {
+    pub fn last_log_lines(&self) -> [String; 2] {
         [&self.etcd, &self.detcd].map(|session| {
             let log = session.log();
             let lines: Vec<&str> = log.lines().rev().take(1).collect();

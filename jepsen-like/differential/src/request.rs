@@ -9,7 +9,7 @@ use detcd_api::etcdserverpb::{
     MoveLeaderRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
 };
 
-use crate::auth::{Call, Who};
+use crate::auth::{Call, Credentials};
 use crate::fields;
 use crate::symbol::Symbol;
 use crate::watch::Step;
@@ -34,7 +34,7 @@ pub enum Request {
     Watch(Vec<Step>),
     Auth(Call),
     /// A request with a user's token.
-    As(Who, Box<Request>),
+    As(Credentials, Box<Request>),
     /// Restarts the server, which keeps its data.
     Restart,
 }

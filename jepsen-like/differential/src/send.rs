@@ -11,19 +11,19 @@ use tonic::Status;
 use crate::auth;
 use crate::channel::Channel;
 use crate::fields::{self, Fields};
-use crate::known::Known;
 use crate::request::Request;
+use crate::server_state::ServerState;
 use crate::watch;
 
 /// Sends a request whose placeholders are already resolved, and returns the fields of the answer.
 pub async fn send(
     client: &Client<Channel>,
     request: Request,
-    known: &mut Known,
+    known: &mut ServerState,
 ) -> Result<Fields, Status> {
     macro_rules! ask {
         ($service:ident.$method:ident($request:expr)) => {{
-            let request = auth::spoken($request, known);
+            let request = auth::with_token($request, known);
             let answer = client.$service().$method(request).await?.into_inner();
             learn(known, answer.header.as_ref());
             Ok(fields::of(&answer))
@@ -65,9 +65,9 @@ pub async fn send(
             auth::send(client, call, known).await
         }
         Request::As(who, request) => {
-            known.speaks = known.token_of(&who);
+            known.current_token = known.token_of(&who);
             let answer = Box::pin(send(client, *request, known)).await;
-            known.speaks = None;
+            known.current_token = None;
             answer
         }
         Request::Restart => Err(Status::internal("a session restarts its server itself")),
@@ -78,11 +78,11 @@ pub async fn send(
 async fn keep_alive(
     client: &Client<Channel>,
     request: LeaseKeepAliveRequest,
-    known: &Known,
+    known: &ServerState,
 ) -> Result<Fields, Status> {
     let (requests, receiver) = mpsc::channel(1);
     let _ = requests.send(request).await;
-    let renewals = auth::spoken(ReceiverStream::new(receiver), known);
+    let renewals = auth::with_token(ReceiverStream::new(receiver), known);
     let mut answers = client.lease().lease_keep_alive(renewals).await?.into_inner();
     Ok(fields::of(&answers.message().await?))
 }
@@ -94,6 +94,6 @@ pub fn refusal(status: &Status) -> Fields {
     ])
 }
 
-fn learn(known: &mut Known, header: Option<&ResponseHeader>) {
+fn learn(known: &mut ServerState, header: Option<&ResponseHeader>) {
     known.revision = known.revision.max(header.map_or(0, |header| header.revision));
 }

@@ -15,14 +15,14 @@ use tonic::{Code, Status};
 use crate::auth;
 use crate::channel::{self, Channel};
 use crate::fields::Fields;
-use crate::known::Known;
 use crate::request::Request;
 use crate::send;
 use crate::server::Server;
+use crate::server_state::ServerState;
 
-const START_PATIENCE: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long to wait for a response. A timeout is compared like any other result.
-const ANSWER_PATIENCE: Duration = Duration::from_secs(20);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The longest time until a compaction has removed old rows. etcd commits removals every 100 ms.
 const REMOVED_AFTER: Duration = Duration::from_millis(250);
@@ -31,14 +31,14 @@ const REMOVED_AFTER: Duration = Duration::from_millis(250);
 pub struct Session {
     server: Server,
     client: Client<Channel>,
-    known: Known,
+    known: ServerState,
 }
 
 impl Session {
     pub async fn start(binary: &Path, folder: &Path, flags: &[String]) -> io::Result<Self> {
         let server = Server::start(binary, folder, flags)?;
         let client = serving(&server).await?;
-        let mut session = Self { server, client, known: Known::default() };
+        let mut session = Self { server, client, known: ServerState::default() };
         session.learn().await.map_err(io::Error::other)?;
         Ok(session)
     }
@@ -62,10 +62,10 @@ impl Session {
         let mut request = request.clone();
         self.known.resolve(&mut request);
         let answer = send::send(&self.client, request, &mut self.known);
-        match tokio::time::timeout(ANSWER_PATIENCE, answer).await {
+        match tokio::time::timeout(ANSWER_TIMEOUT, answer).await {
             Ok(Ok(fields)) => fields,
             Ok(Err(status)) => send::refusal(&status),
-            Err(_) => Fields::from([("no answer".to_owned(), format!("{ANSWER_PATIENCE:?}"))]),
+            Err(_) => Fields::from([("no answer".to_owned(), format!("{ANSWER_TIMEOUT:?}"))]),
         }
     }
 
@@ -173,7 +173,7 @@ async fn serving(server: &Server) -> io::Result<Client<Channel>> {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    let served = tokio::time::timeout(START_PATIENCE, serving).await;
+    let served = tokio::time::timeout(START_TIMEOUT, serving).await;
     served.map_err(|_| io::Error::other(format!("the server is not ready:\n{}", server.log())))
 }
 

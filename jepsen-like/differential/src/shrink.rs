@@ -2,9 +2,9 @@
 
 use std::io;
 
+use crate::known_differences::Hits;
 use crate::pair::{Finding, Pair};
 use crate::request::{self, Request};
-use crate::rules::Hits;
 
 #[derive(Debug, Clone)]
 pub struct Shrunk {

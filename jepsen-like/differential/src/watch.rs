@@ -20,17 +20,17 @@ use tonic::{Status, Streaming};
 use crate::auth;
 use crate::channel::Channel;
 use crate::fields::{self, Fields};
-use crate::known::Known;
 use crate::request::Request;
 use crate::send;
+use crate::server_state::ServerState;
 
 /// The timeout for an expected response.
-const PATIENCE: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// After this time without a response, no more events are expected. etcd serves lagging watchers
 /// every 100 ms.
 const SILENCE: Duration = Duration::from_millis(220);
 
-const NOBODY: i64 = 424_242;
+const PROBE_WATCH_ID: i64 = 424_242;
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Step {
@@ -44,22 +44,28 @@ pub enum Step {
 pub async fn run(
     client: &Client<Channel>,
     steps: Vec<Step>,
-    known: &mut Known,
+    known: &mut ServerState,
 ) -> Result<Fields, Status> {
     let (requests, receiver) = mpsc::channel(16);
     // etcd sends the response headers only with the first response. To get a response at once, the
     // client creates a watcher and cancels it.
-    let cancel = WatchCancelRequest { watch_id: NOBODY };
-    let first = WatchCreateRequest { key: "first".into(), watch_id: NOBODY, ..Default::default() };
+    let cancel = WatchCancelRequest { watch_id: PROBE_WATCH_ID };
+    let first =
+        WatchCreateRequest { key: "first".into(), watch_id: PROBE_WATCH_ID, ..Default::default() };
     for request in [RequestUnion::CreateRequest(first), RequestUnion::CancelRequest(cancel)] {
         let request = WatchRequest { request_union: Some(request) };
         requests.send(request).await.map_err(|_| Status::unavailable("the channel is new"))?;
     }
-    let asked = auth::spoken(ReceiverStream::new(receiver), known);
+    let asked = auth::with_token(ReceiverStream::new(receiver), known);
     let responses = client.watch().watch(asked).await?.into_inner();
-    let mut stream =
-        Stream { requests, responses, told: Told::default(), restless: false, latest_start: 0 };
-    stream.until(|told| told.created == 1 && told.live.is_empty()).await?;
+    let mut stream = Stream {
+        requests,
+        responses,
+        received: Received::default(),
+        expects_more: false,
+        latest_start: 0,
+    };
+    stream.until(|received| received.created == 1 && received.live.is_empty()).await?;
     let mut fields = Fields::new();
     for (number, mut step) in steps.into_iter().enumerate() {
         known.resolve_step(&mut step);
@@ -67,7 +73,7 @@ pub async fn run(
             Step::Create(request) => stream.create(request).await?,
             Step::Cancel(watch_id) => stream.cancel(watch_id).await?,
             Step::Write(request) => {
-                stream.rest().await?;
+                stream.drain().await?;
                 let written = Box::pin(send::send(client, *request, known)).await;
                 let written = written.unwrap_or_else(|status| send::refusal(&status));
                 for (path, value) in written {
@@ -76,20 +82,20 @@ pub async fn run(
             }
         }
     }
-    stream.restless = true;
-    stream.rest().await?;
-    if !stream.told.live.is_empty() && stream.latest_start <= known.revision {
+    stream.expects_more = true;
+    stream.drain().await?;
+    if !stream.received.live.is_empty() && stream.latest_start <= known.revision {
         stream.progress().await?;
     }
-    stream.told.into_fields(&mut fields);
+    stream.received.into_fields(&mut fields);
     Ok(fields)
 }
 
 struct Stream {
     requests: mpsc::Sender<WatchRequest>,
     responses: Streaming<WatchResponse>,
-    told: Told,
-    restless: bool,
+    received: Received,
+    expects_more: bool,
     /// The highest start revision of any watcher. No progress is requested while it is in the
     /// future, because only old etcd versions would respond.
     latest_start: i64,
@@ -103,52 +109,52 @@ impl Stream {
 
     async fn create(&mut self, request: WatchCreateRequest) -> Result<(), Status> {
         self.latest_start = self.latest_start.max(request.start_revision);
-        self.restless |= request.start_revision != 0;
-        let before = self.told.created;
+        self.expects_more |= request.start_revision != 0;
+        let before = self.received.created;
         self.ask(RequestUnion::CreateRequest(request)).await?;
-        self.until(|told| told.created > before).await
+        self.until(|received| received.created > before).await
     }
 
     async fn cancel(&mut self, watch_id: i64) -> Result<(), Status> {
-        self.rest().await?;
-        let lives = self.told.live.contains(&watch_id);
+        self.drain().await?;
+        let lives = self.received.live.contains(&watch_id);
         self.ask(RequestUnion::CancelRequest(WatchCancelRequest { watch_id })).await?;
         if lives {
-            return self.until(|told| !told.live.contains(&watch_id)).await;
+            return self.until(|received| !received.live.contains(&watch_id)).await;
         }
         // The server still responds if a compaction has ended the watcher. Waits for that response
         // before the next write.
-        self.restless = true;
-        self.rest().await
+        self.expects_more = true;
+        self.drain().await
     }
 
     async fn progress(&mut self) -> Result<(), Status> {
         self.ask(RequestUnion::ProgressRequest(WatchProgressRequest {})).await?;
-        self.until(|told| told.promised > 0).await
+        self.until(|received| received.progress_notifications > 0).await
     }
 
     /// Reads responses until the condition holds or no response arrives in time.
-    async fn until(&mut self, is_so: impl Fn(&Told) -> bool) -> Result<(), Status> {
-        while !is_so(&self.told) {
-            if !self.read(PATIENCE).await? {
-                self.told.silences += 1;
+    async fn until(&mut self, condition: impl Fn(&Received) -> bool) -> Result<(), Status> {
+        while !condition(&self.received) {
+            if !self.read(RESPONSE_TIMEOUT).await? {
+                self.received.silences += 1;
                 return Ok(());
             }
         }
         Ok(())
     }
 
-    async fn rest(&mut self) -> Result<(), Status> {
-        while std::mem::take(&mut self.restless) {
-            self.restless = self.read(SILENCE).await?;
+    async fn drain(&mut self) -> Result<(), Status> {
+        while std::mem::take(&mut self.expects_more) {
+            self.expects_more = self.read(SILENCE).await?;
         }
         Ok(())
     }
 
-    async fn read(&mut self, patience: Duration) -> Result<bool, Status> {
-        match tokio::time::timeout(patience, self.responses.message()).await {
+    async fn read(&mut self, timeout: Duration) -> Result<bool, Status> {
+        match tokio::time::timeout(timeout, self.responses.message()).await {
             Ok(response) => match response? {
-                Some(response) => self.told.take(response),
+                Some(response) => self.received.take(response),
                 None => return Err(Status::unavailable("the stream ended")),
             },
             Err(_) => return Ok(false),
@@ -158,10 +164,9 @@ impl Stream {
 }
 
 #[derive(Default)]
-struct Told {
+struct Received {
     created: usize,
-    /// The number of progress notifications.
-    promised: usize,
+    progress_notifications: usize,
     /// The number of expected responses that timed out.
     silences: usize,
     /// The number of refused watchers.
@@ -173,7 +178,7 @@ struct Told {
     counts: BTreeMap<i64, (usize, usize)>,
 }
 
-impl Told {
+impl Received {
     fn take(&mut self, mut response: WatchResponse) {
         let id = response.watch_id;
         self.created += usize::from(response.created);
@@ -190,15 +195,15 @@ impl Told {
         if response.canceled {
             self.live.remove(&id);
         }
-        let is_promise = id == -1;
-        self.promised += usize::from(is_promise);
+        let is_progress = id == -1;
+        self.progress_notifications += usize::from(is_progress);
         let (controls, events) = self.counts.entry(id).or_default();
         for event in std::mem::take(&mut response.events) {
             let path = format!("watch[{id}].events[{events}]");
             *events += 1;
             insert(&mut self.fields, &path, fields::of(&event));
         }
-        if response.created || response.canceled || is_promise {
+        if response.created || response.canceled || is_progress {
             let path = format!("watch[{id}].control[{controls}]");
             *controls += 1;
             insert(&mut self.fields, &path, fields::of(&response));

@@ -5,7 +5,7 @@ use detcd_api::etcdserverpb::*;
 
 use super::draw::Draw;
 use super::{about_keys, kv, watch};
-use crate::auth::{Call, ROOT, ROOT_PASSWORDS, Who};
+use crate::auth::{Call, Credentials, ROOT, ROOT_PASSWORDS};
 use crate::request::Request;
 
 const USERS: [&str; 3] = ["alice", "bob", "carol"];
@@ -98,10 +98,12 @@ fn of_user(draw: &mut Draw) -> Request {
 /// Sends the request as root in `percent` percent of cases, otherwise mostly as another user.
 fn by(draw: &mut Draw, percent: usize, request: Request) -> Request {
     let who = match draw.below(40) {
-        _ if draw.chance(percent) => Who::User(ROOT.to_owned()),
+        _ if draw.chance(percent) => Credentials::User(ROOT.to_owned()),
         0 | 1 => return request,
-        2 => Who::Token(draw.one(&["", "x", "abc.1", ".", "a.b.c", "1.1", "abc.99"]).to_owned()),
-        _ => Who::User(user(draw)),
+        2 => Credentials::Token(
+            draw.one(&["", "x", "abc.1", ".", "a.b.c", "1.1", "abc.99"]).to_owned(),
+        ),
+        _ => Credentials::User(user(draw)),
     };
     Request::As(who, Box::new(request))
 }

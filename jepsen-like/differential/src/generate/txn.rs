@@ -7,9 +7,9 @@ use super::kv;
 
 /// The writes that a transaction may contain.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum May {
+enum Writes {
     /// No writes. Read-only transactions take a separate code path in the server.
-    Read,
+    ReadOnly,
     /// Puts, including those with `ignore_value` or `ignore_lease`, but no deletions. Combining
     /// both in one transaction can crash etcd 3.5.1.
     Keep,
@@ -18,21 +18,21 @@ enum May {
 
 /// Generates a transaction. One in 100 has about the maximum number of operations.
 pub(super) fn txn(draw: &mut Draw) -> TxnRequest {
-    let may = draw.one(&[May::Read, May::Keep, May::Delete, May::Delete]);
+    let writes = draw.one(&[Writes::ReadOnly, Writes::Keep, Writes::Delete, Writes::Delete]);
     let depth = draw.depth_max;
-    if draw.chance(1) { large(draw) } else { nested(draw, depth, may) }
+    if draw.chance(1) { large(draw) } else { nested(draw, depth, writes) }
 }
 
 pub(super) fn writing(draw: &mut Draw) -> TxnRequest {
-    let may = draw.one(&[May::Keep, May::Delete]);
+    let writes = draw.one(&[Writes::Keep, Writes::Delete]);
     let depth = draw.depth_max;
-    nested(draw, depth, may)
+    nested(draw, depth, writes)
 }
 
-fn nested(draw: &mut Draw, depth: usize, may: May) -> TxnRequest {
+fn nested(draw: &mut Draw, depth: usize, writes: Writes) -> TxnRequest {
     let lengths = [0, 0, 1, 1, 1, 2, 3, 5];
     let [compares, successes, failures] = [(); 3].map(|()| draw.one(&lengths));
-    let ops = |draw: &mut Draw, count| (0..count).map(|_| op(draw, depth, may)).collect();
+    let ops = |draw: &mut Draw, count| (0..count).map(|_| op(draw, depth, writes)).collect();
     TxnRequest {
         success: ops(draw, successes),
         failure: ops(draw, failures),
@@ -40,23 +40,23 @@ fn nested(draw: &mut Draw, depth: usize, may: May) -> TxnRequest {
     }
 }
 
-fn op(draw: &mut Draw, depth: usize, may: May) -> RequestOp {
-    let request = match (draw.below(100), may) {
+fn op(draw: &mut Draw, depth: usize, writes: Writes) -> RequestOp {
+    let request = match (draw.below(100), writes) {
         (0, _) => None,
-        (1..12, _) if depth > 0 => Some(Op::RequestTxn(nested(draw, depth - 1, may))),
-        (_, May::Read) => Some(Op::RequestRange(kv::range(draw))),
+        (1..12, _) if depth > 0 => Some(Op::RequestTxn(nested(draw, depth - 1, writes))),
+        (_, Writes::ReadOnly) => Some(Op::RequestRange(kv::range(draw))),
         (12..40, _) => Some(Op::RequestRange(kv::range(draw))),
-        (40..70, May::Delete) => Some(Op::RequestDeleteRange(kv::delete_range(draw))),
-        _ => Some(Op::RequestPut(put(draw, may))),
+        (40..70, Writes::Delete) => Some(Op::RequestDeleteRange(kv::delete_range(draw))),
+        _ => Some(Op::RequestPut(put(draw, writes))),
     };
     RequestOp { request }
 }
 
-fn put(draw: &mut Draw, may: May) -> PutRequest {
+fn put(draw: &mut Draw, writes: Writes) -> PutRequest {
     let request = kv::put(draw);
-    match may {
-        May::Keep => request,
-        May::Read | May::Delete => {
+    match writes {
+        Writes::Keep => request,
+        Writes::ReadOnly | Writes::Delete => {
             PutRequest { ignore_value: false, ignore_lease: false, ..request }
         }
     }
@@ -94,8 +94,8 @@ fn large(draw: &mut Draw) -> TxnRequest {
     let mut request = TxnRequest::default();
     match draw.below(4) {
         0 => request.compare = (0..count).map(|_| compare(draw)).collect(),
-        1 => request.success = (0..count).map(|_| op(draw, 0, May::Read)).collect(),
-        2 => request.failure = (0..count).map(|_| op(draw, 0, May::Read)).collect(),
+        1 => request.success = (0..count).map(|_| op(draw, 0, Writes::ReadOnly)).collect(),
+        2 => request.failure = (0..count).map(|_| op(draw, 0, Writes::ReadOnly)).collect(),
         _ => {
             let inner = TxnRequest { success: vec![read(); count], ..Default::default() };
             request.success = vec![RequestOp { request: Some(Op::RequestTxn(inner)) }];

@@ -8,13 +8,13 @@ use detcd_api::etcdserverpb::compare::TargetUnion;
 use detcd_api::etcdserverpb::request_op::Request as Op;
 use detcd_api::etcdserverpb::{Compare, RangeRequest, RequestOp, TxnRequest};
 
-use crate::auth::Who;
+use crate::auth::Credentials;
 use crate::request::Request;
 use crate::symbol::Symbol;
 use crate::watch::Step;
 
 #[derive(Debug, Clone, Default)]
-pub struct Known {
+pub struct ServerState {
     /// The revision in the latest answer.
     pub revision: i64,
     /// The revision of the last successful compaction.
@@ -27,14 +27,14 @@ pub struct Known {
     /// Each user's latest token.
     pub tokens: BTreeMap<String, String>,
     /// The token for the current request.
-    pub speaks: Option<String>,
+    pub current_token: Option<String>,
     pub has_users: bool,
     /// Whether authentication is enabled. If not, no token is sent, because old etcd versions
     /// refuse unknown tokens even then.
-    pub wants_tokens: bool,
+    pub auth_enabled: bool,
 }
 
-impl Known {
+impl ServerState {
     /// Replaces the placeholders in one step of a watch stream with real revisions and lease ids.
     pub fn resolve_step(&self, step: &mut Step) {
         match step {
@@ -63,10 +63,10 @@ impl Known {
         self.compacted_when = Some(Instant::now());
     }
 
-    pub fn token_of(&self, who: &Who) -> Option<String> {
+    pub fn token_of(&self, who: &Credentials) -> Option<String> {
         match who {
-            Who::User(name) => self.tokens.get(name).cloned(),
-            Who::Token(token) => Some(token.clone()),
+            Credentials::User(name) => self.tokens.get(name).cloned(),
+            Credentials::Token(token) => Some(token.clone()),
         }
     }
 

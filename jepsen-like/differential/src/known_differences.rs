@@ -38,19 +38,19 @@ impl Exchange<'_> {
 pub struct Rule {
     pub id: &'static str,
     /// Describes the difference and names the etcd version that introduced it.
-    pub says: &'static str,
+    pub description: &'static str,
     covers: fn(&Exchange<'_>, &Difference) -> bool,
 }
 
 pub const RULES: &[Rule] = &[
     Rule {
         id: "raft-term",
-        says: "the Raft term of a new cluster is one higher in etcd",
+        description: "the Raft term of a new cluster is one higher in etcd",
         covers: |_, field| field.path.ends_with("header.raft_term"),
     },
     Rule {
         id: "txn-check-order",
-        says: "3.5 checks all puts of a transaction before all ranges, 3.6 in their order",
+        description: "3.5 checks all puts of a transaction before all ranges, 3.6 in their order",
         covers: |exchange, field| {
             let (answer, name) = field.path.rsplit_once('.').unwrap_or(("", &field.path));
             ["code", "text"].contains(&name)
@@ -61,7 +61,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         id: "status",
-        says: "versions, sizes and Raft indexes are specific to each server",
+        description: "versions, sizes and Raft indexes are specific to each server",
         covers: |exchange, field| {
             let own = [
                 "db_size",
@@ -79,14 +79,14 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         id: "hash-revision",
-        says: "HashKV returns its revision only since 3.6",
+        description: "HashKV returns its revision only since 3.6",
         covers: |exchange, field| {
             matches!(exchange.request.bare(), Request::HashKv(_)) && field.path == "hash_revision"
         },
     },
     Rule {
         id: "map-order",
-        says: "etcd lists alarms and the keys of a lease in random order",
+        description: "etcd lists alarms and the keys of a lease in random order",
         covers: |exchange, field| {
             let lists = match exchange.request.bare() {
                 Request::LeaseTimeToLive(_) => "keys[",
@@ -100,7 +100,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         id: "refused-watch-id",
-        says: "a refused watch returns the requested id in 3.5 and -1 since 3.6 (G43)",
+        description: "a refused watch returns the requested id in 3.5 and -1 since 3.6 (G43)",
         covers: |exchange, field| {
             let refused = field.path.strip_suffix(".watch_id");
             refused.is_some_and(|refused| {
@@ -114,7 +114,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         id: "refused-watch-reason",
-        says: "3.5 always reports a missing permission; 3.6 also reports an invalid token (G43, E66)",
+        description: "3.5 always reports a missing permission; 3.6 also reports an invalid token (G43, E66)",
         covers: |_, field| {
             let of_token = [Error::InvalidAuthToken, Error::AuthOldRevision, Error::UserEmpty];
             let said = field.detcd.as_deref().unwrap_or_default();
@@ -126,7 +126,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         id: "root-role",
-        says: "since 3.6 the role root lists all its permissions, before only the granted ones",
+        description: "since 3.6 the role root lists all its permissions, before only the granted ones",
         covers: |exchange, field| {
             let of_root = |call: &Call| matches!(call, Call::RoleGet(get) if get.role == ROOT);
             matches!(exchange.request.bare(), Request::Auth(call) if of_root(call))
@@ -143,7 +143,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         id: "sort-ties",
-        says: "keys with equal sort targets have no defined order in long results (G14)",
+        description: "keys with equal sort targets have no defined order in long results (G14)",
         covers: |exchange, field| {
             let name = field.path.rsplit_once("].").map_or("", |(_, name)| name);
             exchange.sorted_count(&field.path) > 6
