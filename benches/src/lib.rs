@@ -6,7 +6,7 @@
 //! | [`side_by_side`] | the same load on detcd and on a real etcd, in turns, in one run |
 //! | [`watchers`] | how long events take to reach thousands of watchers |
 //! | [`simulator`] | how fast the simulator runs a whole cluster |
-//! | [`judged`] | how fast complete simulated runs are, with clients, watchers and all checkers |
+//! | [`checked_run`] | how fast complete simulated runs are, with clients, watchers and all checkers |
 //! | [`checker`] | how long the strict serializability checker takes |
 //!
 //! Do not compare numbers of different runs, because the machine and its other load differ. Compare the ratios within
@@ -14,8 +14,8 @@
 //!
 //! Servers are measured only through the client API, so the same measurements work for detcd and etcd.
 
+pub mod checked_run;
 pub mod checker;
-pub mod judged;
 pub mod latency;
 pub mod load;
 pub mod process;

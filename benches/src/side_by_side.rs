@@ -69,8 +69,8 @@ impl fmt::Display for Line {
     }
 }
 
-/// Starts the clusters, measures each load on all of them, and passes each result to `tell` immediately.
-pub async fn run(comparison: &Comparison, mut tell: impl FnMut(&Line)) -> Result<(), Error> {
+/// Starts the clusters, measures each load on all of them, and passes each result to `report` immediately.
+pub async fn run(comparison: &Comparison, mut report: impl FnMut(&Line)) -> Result<(), Error> {
     let mut clusters = Vec::new();
     for program in &comparison.programs {
         let servers = Servers::start(program, comparison.members, &comparison.folder)?;
@@ -88,7 +88,7 @@ pub async fn run(comparison: &Comparison, mut tell: impl FnMut(&Line)) -> Result
                 results[at].1.merge(measured);
             }
         }
-        tell(&Line { load: load.clone(), members: comparison.members, results });
+        report(&Line { load: load.clone(), members: comparison.members, results });
     }
     Ok(())
 }

@@ -41,7 +41,7 @@ pub struct Measured {
     /// The time from the first create request until the server has confirmed the last watcher.
     pub created_in: Duration,
     /// The time from the first put until the last event has arrived.
-    pub told_in: Duration,
+    pub delivered_in: Duration,
     pub events: usize,
     /// For each put and stream, the time until all watchers of the stream have received the event.
     pub latencies: Latencies,
@@ -51,7 +51,7 @@ pub struct Measured {
 
 impl fmt::Display for Measured {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let seconds = self.told_in.as_secs_f64().max(1e-9);
+        let seconds = self.delivered_in.as_secs_f64().max(1e-9);
         write!(
             out,
             "created in {:.2} s; {:.0} events/s p50 {} p99 {} cpu {:.3} s per 1,000,000 ({} events in \
@@ -62,7 +62,7 @@ impl fmt::Display for Measured {
             Millis(self.latencies.percentile(99)),
             self.cpu.as_secs_f64() * 1e6 / (self.events as f64).max(1.0),
             self.events,
-            self.told_in.as_secs_f64()
+            self.delivered_in.as_secs_f64()
         )
     }
 }
@@ -114,7 +114,7 @@ pub async fn run(shape: Watchers, endpoint: &str, pids: &[u32]) -> Result<Measur
     while let Some(ended) = listening.join_next().await {
         ended.expect("a listener never panics").map_err(lost)?;
     }
-    measured.told_in = sent.elapsed();
+    measured.delivered_in = sent.elapsed();
     measured.cpu = cpu_time(pids)?.saturating_sub(cpu_before);
     Ok(measured)
 }

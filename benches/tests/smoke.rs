@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use benches::checked_run::{self, Judged};
 use benches::checker::{self, Shape};
-use benches::judged::{self, Judged};
 use benches::load::{self, End, Error, Load, Work};
 use benches::simulator::{self, Simulation};
 use benches::watchers::{self, Watchers};
@@ -76,7 +76,7 @@ fn a_simulated_cluster_answers_all_puts() {
 
 #[test]
 fn a_calm_run_passes_and_has_the_rate_that_was_asked_for() {
-    let speed = judged::measure(Judged { seed: 1, members: 3, rate: 60, seconds: 10 });
+    let speed = checked_run::measure(Judged { seed: 1, members: 3, rate: 60, seconds: 10 });
     assert_eq!(speed.verdict, reports::Verdict::Pass);
     assert!((40.0..80.0).contains(&speed.rate()), "{speed}");
 }

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use benches::checked_run::{self, Judged};
 use benches::checker::{self, Shape};
-use benches::judged::{self, Judged};
 use benches::load::{self, End, Load, Work};
 use benches::process::{self, Program};
 use benches::side_by_side::{self, Comparison};
@@ -195,7 +195,7 @@ fn main() -> ExitCode {
         }
         Command::Judged(JudgedFlags { members, rate, seconds, seed }) => {
             for rate in rate {
-                println!("{}", judged::measure(Judged { seed, members, rate, seconds }));
+                println!("{}", checked_run::measure(Judged { seed, members, rate, seconds }));
             }
             Ok(())
         }
