@@ -407,3 +407,33 @@ fn of_very_many_failures_those_with_a_page_are_listed() {
     assert!(page.contains("Left out: further runs that did not pass (694)"));
     assert!(page.len() < 200_000, "{} bytes", page.len());
 }
+
+#[test]
+fn a_failure_page_states_the_broken_rule_and_folds_later_findings() {
+    let mut campaign = campaign();
+    let render = |campaign: &Campaign| {
+        let scenario = &campaign.scenarios[0];
+        failure_page(campaign, scenario, &scenario.runs[1])
+    };
+    assert!(!render(&campaign).contains("<details"), "a single finding is not folded");
+
+    let findings = &mut campaign.scenarios[0].runs[1].findings;
+    findings[0].rule = "Reads are <never> stale.".into();
+    findings.push(Finding::new("watch", "an event is missing".into()));
+    findings.push(Finding::new("convergence", "the digests differ".into()));
+    let page = render(&campaign);
+    assert_balanced(&page);
+
+    let (before, rest) = page.split_once("<details>").expect("later findings are folded");
+    let (folded, after) = rest.split_once("</details>").expect("the folded part ends");
+    let rule = "<b>strict serializability</b>. Broken rule: Reads are &lt;never&gt; stale.</p>";
+    assert!(before.contains(rule), "{before}");
+    assert!(before.contains("get(k3) returned revision 167"), "{before}");
+    assert!(folded.starts_with("<summary>2 later findings"), "{folded}");
+    for message in ["an event is missing", "the digests differ"] {
+        assert!(folded.contains(message), "{message:?} is missing in\n{folded}");
+        assert_eq!(page.matches(message).count(), 1, "{message:?} also appears unfolded");
+    }
+    assert!(!folded.contains("Broken rule"), "these findings have no rule");
+    assert!(after.contains("cargo sim -- run stale-read --seed 1"), "the replay stays visible");
+}
