@@ -7,16 +7,16 @@
 //! | [`large_store`] | scan, snapshot, compaction and defragmentation of many keys, beside a real etcd |
 //! | [`watchers`] | how long events take to reach thousands of watchers |
 //! | [`simulator`] | how fast the simulator runs a whole cluster |
-//! | [`judged`] | how fast complete simulated runs are, with clients, watchers and all checkers |
+//! | [`checked_run`] | how fast complete simulated runs are, with clients, watchers and all checkers |
 //! | [`checker`] | how long the strict serializability checker takes |
 //!
 //! Do not compare numbers of different runs, because the machine and its other load differ. Compare the ratios within
 //! one run, and prefer CPU time to throughput, because the load generator uses the same cores as the servers.
 //!
-//! This package must not know how a member works. It measures members only as their clients see them.
+//! Servers are measured only through the client API, so the same measurements work for detcd and etcd.
 
+pub mod checked_run;
 pub mod checker;
-pub mod judged;
 pub mod large_store;
 pub mod latency;
 pub mod load;

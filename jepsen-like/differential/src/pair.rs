@@ -2,8 +2,8 @@ use std::io;
 use std::path::PathBuf;
 
 use crate::fields::{self, Difference};
+use crate::known_differences::{self, Exchange, Hits};
 use crate::request::Request;
-use crate::rules::{self, Exchange, Hits};
 use crate::session::Session;
 
 #[derive(Debug, Clone)]
@@ -13,7 +13,8 @@ pub struct Setup {
     pub folder: PathBuf,
 }
 
-/// Both servers, empty and at the same revision.
+/// An etcd server and a detcd server. Before each program, both are emptied and brought to the same
+/// revision.
 #[derive(Debug)]
 pub struct Pair {
     setup: Setup,
@@ -57,7 +58,7 @@ impl Pair {
             let (etcd, detcd) = tokio::join!(self.etcd.ask(request), self.detcd.ask(request));
             let differences = fields::differences(&etcd, &detcd);
             let exchange = Exchange { request, etcd: &etcd, detcd: &detcd };
-            let differences = rules::unexplained(exchange, differences, hits);
+            let differences = known_differences::unexplained(exchange, differences, hits);
             if !differences.is_empty() {
                 self.differed = true;
                 return Ok(Some(Finding { index, differences }));
@@ -69,8 +70,8 @@ impl Pair {
         })
     }
 
-    /// Compares the auth revisions. Old versions return them only to root, so this happens after
-    /// the program.
+    /// Compares the auth revisions of both servers. This happens after the program, with
+    /// authentication disabled, because old etcd versions return the auth revision only to root.
     async fn compare_auth_revisions(&mut self, end: usize) -> io::Result<Option<Finding>> {
         let mut revisions = Vec::new();
         for session in [&mut self.etcd, &mut self.detcd] {
@@ -100,7 +101,7 @@ impl Pair {
         }
         let (etcd, detcd) = (self.etcd.auth_revision().await, self.detcd.auth_revision().await);
         if etcd.map_err(io::Error::other)? != detcd.map_err(io::Error::other)? {
-            return Err(io::Error::other("users were changed more often on one side"));
+            return Err(io::Error::other("the auth revisions of the servers differ"));
         }
         let revision = self.etcd.revision().max(self.detcd.revision());
         for session in [&mut self.etcd, &mut self.detcd] {
@@ -115,7 +116,7 @@ impl Pair {
     }
 
     /// The last log line of each server, etcd first.
-    pub fn last_words(&self) -> [String; 2] {
+    pub fn last_log_lines(&self) -> [String; 2] {
         [&self.etcd, &self.detcd].map(|session| {
             let log = session.log();
             let lines: Vec<&str> = log.lines().rev().take(1).collect();

@@ -2,15 +2,15 @@
 
 use std::io;
 
+use crate::known_differences::Hits;
 use crate::pair::{Finding, Pair};
 use crate::request::{self, Request};
-use crate::rules::Hits;
 
 #[derive(Debug, Clone)]
 pub struct Shrunk {
     /// The indexes of the kept requests in the original program.
     pub kept: Vec<usize>,
-    /// The simplified requests.
+    /// The remaining requests after shrinking.
     pub requests: Vec<Request>,
     /// The remaining difference. Its `index` refers to `requests`.
     pub finding: Finding,

@@ -272,7 +272,7 @@ fn records_survive_json() {
     assert_eq!(serde_json::from_str::<Campaign>(&json).unwrap(), campaign);
 }
 
-/// Simultaneous faults at one place are all visible.
+/// Faults that overlap in one lane are drawn in separate rows, so that all are visible.
 #[test]
 fn faults_that_overlap_lie_under_each_other() {
     let mut campaign = campaign();
@@ -363,7 +363,7 @@ fn a_finding_with_a_time_tells_it() {
     }
     assert!(page.contains(">found</text>") && page.contains("availability: nobody serves"));
     assert!(!failure_text(&campaign, scenario, old).contains("noticed"));
-    // Records of older programs lack this field.
+    // Records from older versions lack the field `when` and must still be readable.
     let json = serde_json::to_string(&old.findings).unwrap();
     assert!(!json.contains("when"), "{json}");
     assert_eq!(serde_json::from_str::<Vec<Finding>>(&json).unwrap(), old.findings);
@@ -406,4 +406,34 @@ fn of_very_many_failures_those_with_a_page_are_listed() {
     assert!(page.contains("stale-read-1.html") && page.contains("stale-read-1000.html"));
     assert!(page.contains("Left out: further runs that did not pass (694)"));
     assert!(page.len() < 200_000, "{} bytes", page.len());
+}
+
+#[test]
+fn a_failure_page_states_the_broken_rule_and_folds_later_findings() {
+    let mut campaign = campaign();
+    let render = |campaign: &Campaign| {
+        let scenario = &campaign.scenarios[0];
+        failure_page(campaign, scenario, &scenario.runs[1])
+    };
+    assert!(!render(&campaign).contains("<details"), "a single finding is not folded");
+
+    let findings = &mut campaign.scenarios[0].runs[1].findings;
+    findings[0].rule = "Reads are <never> stale.".into();
+    findings.push(Finding::new("watch", "an event is missing".into()));
+    findings.push(Finding::new("convergence", "the digests differ".into()));
+    let page = render(&campaign);
+    assert_balanced(&page);
+
+    let (before, rest) = page.split_once("<details>").expect("later findings are folded");
+    let (folded, after) = rest.split_once("</details>").expect("the folded part ends");
+    let rule = "<b>strict serializability</b>. Broken rule: Reads are &lt;never&gt; stale.</p>";
+    assert!(before.contains(rule), "{before}");
+    assert!(before.contains("get(k3) returned revision 167"), "{before}");
+    assert!(folded.starts_with("<summary>2 later findings"), "{folded}");
+    for message in ["an event is missing", "the digests differ"] {
+        assert!(folded.contains(message), "{message:?} is missing in\n{folded}");
+        assert_eq!(page.matches(message).count(), 1, "{message:?} also appears unfolded");
+    }
+    assert!(!folded.contains("Broken rule"), "these findings have no rule");
+    assert!(after.contains("cargo sim -- run stale-read --seed 1"), "the replay stays visible");
 }

@@ -1,15 +1,15 @@
 //! Users, roles and permissions, which are replicated state.
 //!
 //! Every command contains its [`Requester`]. [`Machine::apply`](crate::Machine::apply) checks the requester's
-//! permission, so all members accept or refuse a command alike. This module stores password hashes, but must not handle
-//! passwords or tokens.
+//! permission, so all members make the same decision. This module stores only password hashes. Hashing passwords and
+//! creating tokens need randomness, so both happen outside the state machine.
 
 mod change;
 mod command;
+mod effective_permissions;
 mod encoding;
-mod guard;
 mod permission;
-mod permits;
+mod permission_checks;
 mod rejection;
 mod requester;
 
@@ -18,10 +18,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 pub use self::command::AuthCommand;
+use self::effective_permissions::Permits;
 pub(crate) use self::encoding::{decode_auth, decode_role, decode_user};
 pub(crate) use self::encoding::{encode_auth, encode_role, encode_user};
 pub use self::permission::{Permission, PermissionKind};
-use self::permits::Permits;
 pub use self::rejection::AuthRejection;
 pub use self::requester::Requester;
 
@@ -49,7 +49,7 @@ impl User {
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Role {
-    /// Sorted by key.
+    /// The role's permissions, sorted by key.
     pub permissions: Vec<Permission>,
 }
 
@@ -82,7 +82,7 @@ impl Auth {
         self.enabled
     }
 
-    /// Incremented by every change of users, roles or permissions (G81).
+    /// The auth revision, which every change of users, roles or permissions increments (G81).
     #[must_use]
     pub fn revision(&self) -> u64 {
         self.revision

@@ -4,6 +4,8 @@
 //! The create revision and the version of a put are derived from its generation, not stored for each put. This also
 //! works after compaction has dropped the first revisions of the generation.
 
+mod tombstone_retention;
+
 use thin_vec::ThinVec;
 
 use super::puts::Puts;
@@ -45,7 +47,8 @@ pub(crate) struct Seen {
     pub(crate) revision: Revision,
     pub(crate) create_revision: i64,
     pub(crate) version: i64,
-    /// Known only for the newest revision of a live key. For other revisions, only the row contains the lease.
+    /// The attached lease, which the index keeps only for the newest revision of a live key. If `None`, the lease must
+    /// be read from the row.
     pub(crate) lease: Option<i64>,
 }
 
@@ -103,14 +106,16 @@ impl History {
         Some(last)
     }
 
-    /// For restoring: begins a generation with a put of any version, because compaction may have removed earlier puts.
+    /// Starts a generation during a restore. Its first put may have a version above 1, because compaction may have
+    /// removed earlier puts.
     pub(crate) fn open_at(&mut self, put: Revision, created: i64, version: i64, lease: i64) {
         assert!(self.open.is_none(), "the generation before {put:?} has not ended");
         let generation = Generation { created, dropped: version - 1, puts: Puts::one(put) };
         self.open = Some(Open { generation, lease });
     }
 
-    /// For restoring: records a generation of which compaction has kept only the tombstone.
+    /// Adds a generation that consists only of a tombstone. A restore needs this if compaction has removed the
+    /// generation's puts.
     pub(crate) fn close_at(&mut self, deleted: Revision) {
         assert!(self.open.is_none(), "the generation before {deleted:?} has not ended");
         let generation = Generation { created: 0, dropped: 0, puts: Puts::none() };
@@ -126,54 +131,6 @@ impl History {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.closed.is_empty() && self.open.is_none()
-    }
-
-    /// Whether [`compact`](Self::compact) would remove anything.
-    pub(crate) fn is_compactable(&self, bound: i64) -> bool {
-        let oldest = match (self.closed.first(), &self.open) {
-            (Some(closed), _) if closed.deleted.main < bound => return true,
-            (Some(closed), _) if closed.deleted.main == bound => {
-                return closed.generation.puts.len() > 0;
-            }
-            (Some(closed), _) => &closed.generation,
-            (None, Some(open)) => &open.generation,
-            (None, None) => return false,
-        };
-        oldest.superseded(bound) > 0
-    }
-
-    /// Drops at most `max` revisions that no reader at or after `bound` can see, oldest first, and adds them to
-    /// `removed`. Keeps a tombstone exactly at `bound`, so that a watch from `bound` still gets the deletion (G36, etcd
-    /// #18089, #19179). Returns true if nothing is left to drop.
-    pub(crate) fn compact(&mut self, bound: i64, max: usize, removed: &mut Vec<Revision>) -> bool {
-        let full = removed.len() + max;
-        while let Some(oldest) = self.closed.first_mut() {
-            let deleted = oldest.deleted;
-            let superseded = if deleted.main <= bound {
-                oldest.generation.puts.len()
-            } else {
-                oldest.generation.superseded(bound)
-            };
-            if !oldest.generation.drop_front(superseded, full, removed) {
-                return false;
-            }
-            if deleted.main >= bound {
-                // Later generations began at or after `bound`, so their revisions are kept.
-                return true;
-            }
-            if removed.len() == full {
-                return false;
-            }
-            removed.push(deleted);
-            self.closed.remove(0);
-        }
-        match &mut self.open {
-            Some(open) => {
-                let superseded = open.generation.superseded(bound);
-                open.generation.drop_front(superseded, full, removed)
-            }
-            None => true,
-        }
     }
 }
 
@@ -198,20 +155,6 @@ impl Generation {
     /// Position of the newest put at or before `bound`.
     fn newest_at(&self, bound: Revision) -> Option<usize> {
         self.puts.as_slice().partition_point(|put| *put <= bound).checked_sub(1)
-    }
-
-    /// Number of puts that a newer put at or before `bound` has replaced.
-    fn superseded(&self, bound: i64) -> usize {
-        self.puts.as_slice().partition_point(|put| put.main <= bound).saturating_sub(1)
-    }
-
-    /// Drops `count` puts, or fewer if `removed` reaches the length `full`. Returns whether it dropped all of them.
-    fn drop_front(&mut self, count: usize, full: usize, removed: &mut Vec<Revision>) -> bool {
-        let dropped = count.min(full - removed.len());
-        removed.extend_from_slice(&self.puts.as_slice()[..dropped]);
-        self.puts.drop_front(dropped);
-        self.dropped += i64::try_from(dropped).expect("a count fits");
-        dropped == count
     }
 }
 

@@ -1,12 +1,12 @@
 //! The index page of a campaign as text, for terminals.
 
-use crate::columns;
-use crate::failed::{Failed, failed};
+use crate::failed_runs::{Failed, failed};
 use crate::html::put;
 use crate::record::{Campaign, Coverage, Scenario};
-use crate::spared::{SparedSteps, spared_steps};
+use crate::skipped_steps::{SparedSteps, spared_steps};
 use crate::story::Table;
 use crate::text::{grouped, times};
+use crate::text_table;
 
 pub fn index_text(campaign: &Campaign) -> String {
     let mut out = String::new();
@@ -39,7 +39,7 @@ fn section(out: &mut String, title: &str, columns: &[&str], rows: Vec<Vec<String
     }
     put!(out, "\n{title}\n");
     let columns = columns.iter().map(|column| (*column).to_owned()).collect();
-    columns::aligned(out, &Table { columns, rows });
+    text_table::aligned(out, &Table { columns, rows });
 }
 
 fn floors(out: &mut String, campaign: &Campaign) {
@@ -48,7 +48,7 @@ fn floors(out: &mut String, campaign: &Campaign) {
         vec![floor.name.clone(), grouped(floor.reached), grouped(floor.needed), mark.to_owned()]
     };
     let rows = campaign.floors.iter().map(row).collect();
-    section(out, "what has to be reached", &["what", "reached", "at least", ""], rows);
+    section(out, "required minimums", &["what", "reached", "at least", ""], rows);
 }
 
 fn scenarios(out: &mut String, campaign: &Campaign) {
@@ -72,7 +72,7 @@ fn coverage(out: &mut String, campaign: &Campaign) {
     let mut rows: Vec<&Coverage> = campaign.coverage.iter().collect();
     rows.sort_by_key(|row| row.runs > 0);
     let rows = rows.into_iter().map(row).collect();
-    section(out, "what was reached", &["", "what", "runs", "times"], rows);
+    section(out, "coverage", &["", "what", "runs", "times"], rows);
 }
 
 fn spared(out: &mut String, campaign: &Campaign) {
