@@ -1,4 +1,4 @@
-//! The clock of one machine as a function of true simulated time.
+//! The clock of one machine as a function of true time, which is the simulator's global time without drift or offset.
 //!
 //! Fault model: the monotonic clock starts at any value and may run fast or slow. The wall clock has any offset and
 //! may be stepped. Checkers use true time.
@@ -6,8 +6,6 @@
 //! A running timer ignores changes of the clock rate until it fires. If the clock has become faster, the timer fires
 //! late. If the clock has become slower, the deadline is not reached yet, and the timer is armed again. So timers may
 //! be late, but never early.
-//!
-//! This module must not know which machine a clock belongs to.
 
 use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::sync::{Mutex, PoisonError};
@@ -113,13 +111,14 @@ impl State {
     }
 }
 
-/// Computes `(nanos * times + rest) / per` without the full product, which would overflow after about three hours.
+/// Computes `(nanos * times + rest) / per` in parts, because `nanos * times` would overflow after about three simulated
+/// hours.
 fn scaled(nanos: u64, times: u64, per: u64, rest: u64) -> u64 {
     (nanos / per).saturating_mul(times).saturating_add((nanos % per * times + rest) / per)
 }
 
 impl Clock {
-    /// A clock that now reads `uptime`, with a wall clock that reads `wall`.
+    /// Creates a clock whose monotonic time starts at `uptime` and whose wall time starts at `wall`.
     pub(crate) fn new(uptime: Duration, wall: Duration) -> Self {
         let anchor_local = nanos(uptime);
         let wall_offset = i128::from(nanos(wall)) - i128::from(anchor_local);

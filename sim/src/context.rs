@@ -1,4 +1,4 @@
-//! The ambient state of a run: one run per thread, and one [`Node`] per madsim node.
+//! The thread-local state of a run: one run per thread, and one [`Node`] per madsim node.
 //!
 //! The functions of the runtime trait have no `self`, so code must find its machine through the current task. Only this
 //! module does so.
@@ -22,12 +22,13 @@ use crate::memory::{Account, Meter};
 use crate::random::{Draw, Key, Stream, Streams};
 use crate::runtime::{Panic, message};
 
-/// Every run begins on 2026-01-01.
+/// The wall clock time at which every run begins: 2026-01-01, as Unix time.
 const EPOCH: Duration = Duration::from_secs(1_767_225_600);
 
 const SPAWNS_PER_SWEEP: u64 = 8192;
 
-/// Returns the message of the last caught panic. `None` means that the message in the panic's payload is used instead.
+/// A function that returns the message of the last caught panic. If it returns `None`, the message in the panic's
+/// payload is used instead.
 pub(crate) type PanicTeller = fn() -> Option<String>;
 
 thread_local! {
@@ -38,19 +39,19 @@ struct Run {
     streams: Streams,
     time: OnceCell<TimeHandle>,
     nodes: RefCell<BTreeMap<NodeId, Arc<Node>>>,
-    /// The nodes that are machines. The main future of the run has a node that is not a machine.
+    /// The madsim nodes that represent machines. The node of the run's main future is not among them.
     machines: RefCell<BTreeSet<NodeId>>,
     /// Tasks that belong to no machine. They are aborted at the end of the run.
     loose: RefCell<Vec<AbortHandle>>,
     /// Functions that end the processes of machines at the end of the run.
     endings: RefCell<Vec<Box<dyn FnOnce()>>>,
-    /// Set if a panic on a machine is kept instead of ending the run.
+    /// The function that describes a caught panic. If it is `None`, panics are not caught and abort the run.
     panic_teller: Cell<Option<PanicTeller>>,
-    /// The first kept panic.
+    /// The first panic that was caught on a machine.
     panic: RefCell<Option<Panic>>,
     /// The task that waits for a panic.
     panic_waker: RefCell<Option<Waker>>,
-    /// Set if the memory of machines is measured.
+    /// The guard that keeps allocation tracking enabled. Empty if the run does not measure memory.
     meter: OnceCell<Meter>,
 }
 
@@ -62,11 +63,11 @@ pub(crate) struct Node {
     entropy_count: AtomicU64,
     blocking_count: AtomicU64,
     spawn_count: AtomicU64,
-    /// Number of ended processes of this machine.
+    /// How many processes of this machine have ended so far.
     pub(crate) ended_count: AtomicU64,
     /// The duration of the last blocking work of each kind, as an estimate for the next.
     blocking_nanos: Mutex<BTreeMap<TypeId, u64>>,
-    /// Set if the memory of this machine is measured.
+    /// The counter of this machine's allocated memory. `None` if memory is not measured.
     pub(crate) account: Option<Account>,
 }
 
@@ -107,7 +108,8 @@ impl Node {
         self.lock_blocking().insert(kind, nanos);
     }
 
-    /// Resets the estimates for a new process, because the disk may be healthy again.
+    /// Resets the estimated durations of blocking work when a new process starts, because the disk may be healthy
+    /// again.
     pub(crate) fn forget_blocking(&self) {
         self.lock_blocking().clear();
     }
@@ -191,7 +193,7 @@ pub(crate) fn register(id: NodeId, name: &str) -> Arc<Node> {
     introduce(id, name, run.meter.get().map(|_| Account::open()))
 }
 
-/// Measures the memory of machines that are added later.
+/// Enables memory measurement for all machines that are added after this call.
 pub(crate) fn measure_memory() {
     current().meter.get_or_init(Meter::new);
 }
@@ -221,12 +223,12 @@ pub(crate) fn adopt(task: AbortHandle) {
     }
 }
 
-/// Keeps panics of machines instead of ending the run.
+/// Makes the run catch panics on machines from now on, instead of aborting.
 pub(crate) fn keep_panics(teller: PanicTeller) {
     current().panic_teller.set(Some(teller));
 }
 
-/// Returns the first kept panic, or registers the task to be woken by it.
+/// Returns the first caught panic. If there is none yet, the task is woken when one occurs.
 pub(crate) fn poll_panic(task: &mut Context<'_>) -> Poll<Panic> {
     let run = current();
     match &*run.panic.borrow() {
@@ -238,8 +240,8 @@ pub(crate) fn poll_panic(task: &mut Context<'_>) -> Poll<Panic> {
     }
 }
 
-/// Keeps the first panic on a machine for [`poll_panic`]. Other panics are resumed, and so are all panics if none are
-/// to be kept.
+/// Stores the first panic on a machine for [`poll_panic`]. Resumes unwinding instead if the panic happened outside a
+/// machine, or if catching is not enabled.
 pub(crate) fn keep_panic(payload: Box<dyn Any + Send>) {
     let run = current();
     let id = madsim::plugin::node();

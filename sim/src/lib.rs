@@ -11,7 +11,7 @@
 //! | [`network`] | byte streams over slow, cut or clogged links | `Arc<dyn Network>` |
 //! | [`process`] | machines that start, fail, pause and lose power | nothing; it runs the member |
 //!
-//! This crate must not know the content of keys, log entries and messages.
+//! Disks and the network treat keys, log entries and messages as opaque bytes.
 
 #[cfg(not(any(madsim, doc, doctest)))]
 compile_error!(

@@ -1,6 +1,6 @@
 //! Log lines with simulated time and the number of the last event.
 //!
-//! Two runs with the same seed print the same lines. This module must not know which code writes the lines.
+//! Two runs with the same seed print the same lines.
 
 use std::fmt;
 use std::io;

@@ -12,8 +12,8 @@ use tracking_allocator::{
     AllocationGroupId, AllocationGroupToken, AllocationRegistry, AllocationTracker,
 };
 
-/// The number of counters. Each account uses the counter with its own number modulo this value. So fewer accounts than
-/// this may be open at the same time.
+/// The size of the table of allocation counters. An account uses the counter at its ID modulo this size, so fewer
+/// accounts than this may be open at the same time.
 const COUNTERS: usize = 1 << 12;
 
 static LIVE: [AtomicI64; COUNTERS] = [const { AtomicI64::new(0) }; COUNTERS];
@@ -52,7 +52,7 @@ impl AllocationTracker for Tracker {
     }
 }
 
-/// Allocations are tracked while any meter exists.
+/// A guard that enables allocation tracking. Tracking stays on while any such guard exists.
 #[derive(Debug)]
 pub(crate) struct Meter;
 
@@ -79,7 +79,7 @@ impl Drop for Meter {
     }
 }
 
-/// The account of one machine; clones share it.
+/// Counts the memory that one machine has allocated; clones share the count.
 #[derive(Clone)]
 pub(crate) struct Account {
     id: AllocationGroupId,
@@ -100,14 +100,14 @@ impl Account {
         Self { id, token: Arc::new(Mutex::new(token)) }
     }
 
-    /// Charges allocations of `work` to this account.
+    /// Runs `work` and counts its allocations for this machine.
     pub(crate) fn charge<T>(&self, work: impl FnOnce() -> T) -> T {
         match self.token.try_lock() {
             Ok(mut token) => {
                 let _entered = token.enter();
                 work()
             }
-            // The lock is taken because this work is part of other work that is already charged.
+            // This call is nested in another call of `charge`, which holds the lock and already counts the allocations.
             Err(_) => work(),
         }
     }
@@ -118,8 +118,8 @@ impl Account {
     }
 }
 
-/// Does not charge allocations of `work` to any machine. This is for state of the simulator that changes while a
-/// machine's task is polled, such as the content of its disk. `work` must not poll tasks or free memory of a machine.
+/// Runs `work` without counting its allocations for any machine. This is for state of the simulator that changes while
+/// a machine's task is polled, such as the content of its disk. `work` must not poll tasks or free memory of a machine.
 pub(crate) fn uncharged<T>(work: impl FnOnce() -> T) -> T {
     AllocationRegistry::untracked(work)
 }

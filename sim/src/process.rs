@@ -14,8 +14,6 @@
 //! The executor drops the tasks of a killed process some time later, and their destructors may still use the disk.
 //! Therefore the disk first invalidates all handles of the old process. They fail from then on, even if a new process
 //! is already starting.
-//!
-//! This module must not know what the program of a process does.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -93,8 +91,8 @@ impl World {
         Host { machine }
     }
 
-    /// Measures the memory of machines that are added later. The program's global allocator must be
-    /// [`tracking_allocator::Allocator`].
+    /// Enables memory measurement for all machines that are added after this call. The program's global allocator must
+    /// be [`tracking_allocator::Allocator`].
     pub fn measure_memory(&self) {
         context::measure_memory();
     }
@@ -116,14 +114,14 @@ impl World {
         Duration::from_nanos(context::true_nanos())
     }
 
-    /// Keeps panics on machines instead of ending the run. The panicked task stops, and tasks that wait for it keep
-    /// waiting. `teller` is called on the panicking thread and may return a better message, for example with the source
-    /// location.
+    /// Makes the run catch panics on machines from now on, instead of aborting. [`Self::first_panic`] returns the first
+    /// one. The panicked task stops, and tasks that wait for it keep waiting. `teller` is called on the panicking
+    /// thread and may return a better message, for example with the source location.
     pub fn keep_panics(&self, teller: fn() -> Option<String>) {
         context::keep_panics(teller);
     }
 
-    /// Waits for the first kept panic. Only one task may wait.
+    /// Waits for the first panic that is caught on a machine (see [`Self::keep_panics`]). Only one task may wait.
     pub async fn first_panic(&self) -> Panic {
         poll_fn(context::poll_panic).await
     }
@@ -140,14 +138,14 @@ fn switch_off(machine: &Weak<Machine>) {
     }
 }
 
-/// What a starting process gets from its machine.
+/// The disk and network handles that a process gets when it starts.
 #[derive(Debug, Clone)]
 pub struct Surroundings {
     pub disk: Mount,
     pub network: HostNetwork,
 }
 
-/// A machine; clones share it.
+/// A handle to a simulated machine. Clones refer to the same machine.
 #[derive(Debug, Clone)]
 pub struct Host {
     machine: Arc<Machine>,
@@ -251,7 +249,8 @@ impl Host {
         node.expect("a node lives as long as the executor").spawn(future)
     }
 
-    /// Bytes that the machine's processes have allocated and not freed. `None` if the world does not measure memory.
+    /// Bytes that the machine's processes have allocated and not freed. `None` unless [`World::measure_memory`] enabled
+    /// the measurement.
     pub fn live_bytes(&self) -> Option<u64> {
         // The executor keeps the memory of a finished task until it removes the task.
         context::forget_tasks();

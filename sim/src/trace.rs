@@ -3,8 +3,6 @@
 //! Every event is hashed with its simulated time. Every poll of a task advances the time, so a different order of polls
 //! changes the hash of the next event. The log can also keep all events or the latest ones.
 //! [`Recording::first_difference`] then returns the first event that differs between two runs.
-//!
-//! This module must not know what an event means.
 
 use std::collections::VecDeque;
 use std::fmt::{self, Write};
@@ -49,7 +47,7 @@ pub enum Value<'a> {
     /// A counter, size, identity or time in nanoseconds.
     Number(u64),
     Text(&'a str),
-    /// Content, of which only the hash is kept.
+    /// Binary data. The trace keeps only its hash.
     Bytes(&'a [u8]),
 }
 
@@ -77,7 +75,7 @@ impl<'a> From<&'a str> for Value<'a> {
     }
 }
 
-/// The values by which two runs are compared.
+/// A summary of a run's events. Runs with the same events have equal digests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Digest {
     /// The hash of all events in order.

@@ -3,7 +3,7 @@
 //! tokio spreads the receivers of a watch channel over several wait lists at random. The seed of that choice comes from
 //! a process-wide counter, so two runs with the same seed would wake receivers in different orders.
 //!
-//! This module must not know the simulated runtime.
+//! The channel works with any executor.
 
 use std::collections::BTreeMap;
 use std::fmt;

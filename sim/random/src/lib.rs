@@ -5,7 +5,7 @@
 //! other events, and a seed often reproduces a failure even after a code change. Shrinking a failed run depends on
 //! this.
 //!
-//! This crate must not know where the numbers are used, and must not use any source of randomness besides the seed.
+//! The seed must remain this crate's only source of randomness, or runs would not be reproducible.
 
 use std::convert::Infallible;
 use std::ops::Range;

@@ -18,7 +18,7 @@ use super::Cluster;
 use crate::disk::SimDisk;
 use crate::runtime::SimRuntime;
 
-/// Log and state on a disk.
+/// The Raft log and the applied state that recovery finds on a disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Content {
     pub term: Option<u64>,
@@ -46,9 +46,9 @@ pub struct LogEntry {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileSize {
     pub name: String,
-    /// The size as processes see it; `None` if they do not see the name.
+    /// The size that a running process sees. `None` if the file does not currently exist.
     pub current: Option<usize>,
-    /// The size that certainly survives a power loss; `None` if the name may be lost.
+    /// The size that certainly survives a power loss; `None` if the file's directory entry is not durable.
     pub durable: Option<usize>,
     /// Sectors written since the last sync.
     pub pending_sectors: usize,
@@ -63,7 +63,7 @@ pub enum View {
     Durable,
 }
 
-/// [`Content::log`] contains at most this many entries, the last ones of the log.
+/// How many of the log's last entries [`Content::log`] contains at most.
 const ENTRIES_MAX: u64 = 12;
 /// Maximum length of the description of an entry, in characters.
 const LETTERS_MAX: usize = 160;
@@ -87,7 +87,7 @@ impl Cluster {
         DiskCopy { files }
     }
 
-    /// The content that a starting process would find, or the reason why it would not start.
+    /// Runs recovery on a copy of a disk. Returns the recovered content, or the error that would prevent a start.
     pub async fn read_copy(&self, copy: &DiskCopy) -> Result<Content, String> {
         let disk = SimDisk::new("copy", self.world.streams(), self.world.trace().clone());
         let disk: Arc<dyn Disk> = Arc::new(disk.mount());

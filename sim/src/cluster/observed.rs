@@ -1,4 +1,4 @@
-//! Collects the observations of all members, in the order of true time.
+//! Collects the events that members report (observations), in chronological order.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -14,14 +14,14 @@ use crate::trace::Value;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
-    /// True time since the start of the run.
+    /// The simulated time since the start of the run.
     pub time: Duration,
-    /// Members are numbered from 1.
+    /// The number of the reporting member, counted from 1.
     pub member: usize,
     /// The number of starts of the member so far, including the current one.
     pub incarnation: u64,
     pub observation: Observation,
-    /// Set if the disk contradicted the observation at that moment.
+    /// How the state of the disk contradicted the observation, if it did.
     pub witness: Option<Witness>,
 }
 
@@ -31,7 +31,7 @@ pub enum Witness {
     /// A power loss could remove data that the member reports as durable.
     AtRisk {
         file: String,
-        /// The first byte at risk; 0 if the file name itself is at risk.
+        /// The offset of the first byte that could be lost. 0 if the file's directory entry is not durable.
         from: u64,
     },
     /// The member starts on a damaged or replaced disk.
@@ -116,7 +116,7 @@ impl Observed {
     pub(super) fn started(&self, member: usize) {
         let status = &mut self.inner().statuses[member - 1];
         status.starts += 1;
-        // A member that lost power did not report the end of its leadership.
+        // Clears the flag here, because a member that lost power could not report the end of its leadership.
         status.is_leader = false;
     }
 
@@ -203,7 +203,8 @@ impl Observed {
             Observation::Durable { index, .. } => {
                 trace.event("durable", &[("member", member), ("index", (*index).into())]);
             }
-            // These observations are frequent, and the other events are enough to detect a difference between two runs.
+            // These observations are not traced. They are frequent, and the other events are enough to detect a
+            // difference between two runs.
             Observation::Appended { .. }
             | Observation::Committed { .. }
             | Observation::ReadBegun
@@ -271,7 +272,7 @@ fn update(status: &mut Status, observation: &Observation) {
     }
 }
 
-/// Returns a witness if the disk contradicts the observation.
+/// Compares an observation with the state of the disk, and returns the contradiction, if any.
 fn look(disk: &SimDisk, has_lost_disk: bool, observation: &Observation) -> Option<Witness> {
     match observation {
         Observation::Started { .. } if has_lost_disk || disk.is_damaged() => Some(Witness::Damaged),
@@ -303,7 +304,8 @@ struct Ear {
 
 impl Observer for Ear {
     fn observe(&self, mut observation: Observation) {
-        // Records live until the end of the run and must not keep the member's buffers in memory.
+        // Copies the bytes, because a record lives until the end of the run and would otherwise keep the member's
+        // buffer allocated.
         let own = |bytes: &Bytes| uncharged(|| Bytes::copy_from_slice(bytes));
         if let Observation::Applied { command, .. } = &mut observation {
             *command = own(command);

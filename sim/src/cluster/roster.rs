@@ -16,7 +16,7 @@ pub(super) struct Roster {
 #[derive(Debug)]
 struct Seat {
     host: Host,
-    /// `None` until the cluster has added the member.
+    /// The member ID. `None` until the cluster has added the member.
     id: Option<u64>,
     is_gone: bool,
 }
@@ -49,7 +49,7 @@ impl Roster {
         self.look(member, |seat| seat.is_gone).unwrap_or(false)
     }
 
-    /// Returns `None` if the member was removed.
+    /// The member's machine. `None` if the member was removed.
     pub(super) fn host(&self, member: usize) -> Option<Host> {
         self.look(member, |seat| (!seat.is_gone).then(|| seat.host.clone())).flatten()
     }

@@ -8,7 +8,7 @@ pub enum Call {
     /// Opens an existing file.
     Open,
     Create,
-    /// Renames a file. The call counts for the old name.
+    /// Renames a file. Faults and counters use the file's old name.
     Rename,
     Remove,
     List,

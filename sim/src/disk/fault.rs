@@ -11,13 +11,13 @@ use crate::disk::site::files_like;
 pub enum Times {
     #[default]
     Never,
-    /// The next N times that it can happen.
+    /// The fault happens in the next N matching calls.
     Next(u32),
     Always,
 }
 
 impl Times {
-    /// Returns whether the fault happens now. If so, this counts as one of its times.
+    /// Returns whether the fault happens now. If so, decrements the remaining count.
     pub(super) fn strike(&mut self) -> bool {
         match self {
             Self::Never | Self::Next(0) => false,
@@ -37,8 +37,8 @@ pub struct Aim {
     pub files: Files,
 }
 
-/// The files that a fault can hit. Their kind, as defined by [`super::files_like`], begins with this text. An empty
-/// text means all files and the directory.
+/// Selects the files that a fault affects, by a prefix of their name pattern (see [`super::files_like`]). An empty
+/// prefix selects all files and the directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Files(String);
 
@@ -52,7 +52,7 @@ impl Files {
     }
 }
 
-/// A number stands for any number, as in the kinds of files: `wal-1` means `wal-*`.
+/// Converts a file name prefix. Numbers become wildcards, so `wal-1` means `wal-*`.
 impl From<&str> for Files {
     fn from(start: &str) -> Self {
         Self(files_like(start))
@@ -60,23 +60,23 @@ impl From<&str> for Files {
 }
 
 impl Aim {
-    /// The fault happens once, at the next call for files whose kind begins with `files`.
+    /// The fault happens once, at the next call for files whose name pattern begins with `files`.
     pub fn next(files: &str) -> Self {
         Self { times: Times::Next(1), files: files.into() }
     }
 
-    /// The fault happens at every call for files whose kind begins with `files`.
+    /// The fault happens at every call for files whose name pattern begins with `files`.
     pub fn always(files: &str) -> Self {
         Self { times: Times::Always, files: files.into() }
     }
 
-    /// Returns whether the fault happens in this call, which concerns a file of this kind.
+    /// Returns whether the fault happens in the current call. `kind` is the name pattern of the call's file.
     pub(super) fn strike(&mut self, kind: &str) -> bool {
         self.files.contain(kind) && self.times.strike()
     }
 }
 
-/// Extra time of a sync. Other operations of the disk must wait meanwhile, unless only some files stall.
+/// A delay that is added to syncs. If it applies to all files, it also blocks the disk's other operations.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Stall {
     pub time: Duration,
@@ -101,7 +101,7 @@ pub struct Faults {
     /// Syncs that report success without making anything durable.
     pub sync_lies: Aim,
     pub sync_stalls: Stall,
-    /// Writes that land in another place of the same file.
+    /// Writes that go to a wrong offset in their file.
     pub write_misdirected: Aim,
     /// Capacity of the disk. Writes beyond it fail. `None` means no limit.
     pub capacity_bytes: Option<u64>,

@@ -32,7 +32,7 @@ struct LengthChange {
 enum Cause {
     /// A write beyond the end. A power loss may keep any part of the growth.
     Write,
-    /// An explicit length. It survives a power loss completely or not at all.
+    /// A call of `set_len`. The new length survives a power loss completely or not at all.
     SetLen,
 }
 
@@ -41,13 +41,14 @@ enum Cause {
 struct Pending {
     /// The durable content, padded with zeros.
     durable: Box<[u8; SECTOR]>,
-    /// A sync failed after this sector was written. Later syncs do not make it durable unless it is written again.
+    /// Whether a sync failed after this sector was written. If so, later syncs do not make the sector durable unless it
+    /// is written again.
     abandoned: bool,
 }
 
 /// Decides which changes survive a power loss.
 pub(super) struct Survival<D> {
-    /// The probability that a pending sector survives.
+    /// The probability that an unsynced sector survives, in parts per million.
     pub(super) per_million: u32,
     /// Makes a random decision about a sector or the length.
     pub(super) draw: D,
@@ -108,7 +109,7 @@ impl Image {
     fn resize(&mut self, len: usize, cause: Cause) {
         let from = self.current.len();
         match self.lengths.last_mut() {
-            // Several appends count as one growth.
+            // Consecutive appends are merged into one length change.
             Some(last) if last.cause == Cause::Write && cause == Cause::Write => last.to = len,
             _ => self.lengths.push(LengthChange { from, to: len, cause }),
         }
@@ -136,14 +137,14 @@ impl Image {
         self.lengths.clear();
     }
 
-    /// After a failed sync, pending data never becomes durable unless it is written again.
+    /// Records a failed sync. The unsynced sectors never become durable unless they are written again.
     pub(super) fn abandon(&mut self) {
         for pending in self.pending.values_mut() {
             pending.abandoned = true;
         }
     }
 
-    /// The content after a power loss in which no pending data survives.
+    /// The content after a power loss in which no unsynced data survives.
     pub(super) fn durable(&self) -> Vec<u8> {
         let mut bytes = self.current.clone();
         bytes.resize(self.durable_len, 0);
@@ -153,8 +154,7 @@ impl Image {
         bytes
     }
 
-    /// Returns the offset of the first byte that a power loss could change or remove, if it is among the first `bytes`
-    /// bytes.
+    /// Returns the lowest offset below `bytes` at which a power loss could change or remove data.
     pub(super) fn at_risk(&self, bytes: usize) -> Option<usize> {
         let bytes = bytes.min(self.current.len());
         let differs = |(sector, pending): (&usize, &Pending)| {
@@ -172,7 +172,7 @@ impl Image {
         pending.into_iter().chain((shortest < bytes).then_some(shortest)).min()
     }
 
-    /// Applies a power loss. Nothing is pending afterwards.
+    /// Applies a power loss. All data that survives is durable afterwards.
     pub(super) fn crash(&mut self, mut survival: Survival<impl FnMut(Decision) -> Draw>) {
         let len = self.surviving_len(&mut survival.draw);
         self.current.resize(self.durable_len.max(self.current.len()), 0);
@@ -293,8 +293,8 @@ mod tests {
         (image, current, durable)
     }
 
-    /// The lengths that a power loss may leave: the last synced length, each explicit length since then, and any length
-    /// during the growth by a write.
+    /// The file lengths that are valid after a power loss: the last synced length, each length set since then, and any
+    /// length that a partial append gives.
     fn legal_lengths(steps: &[Step]) -> Vec<std::ops::RangeInclusive<usize>> {
         let (mut len, mut legal) = (0, vec![0..=0]);
         for step in steps {

@@ -17,9 +17,9 @@ pub struct Astray {
     pub meant: u64,
     /// The actual offset.
     pub landed: u64,
-    /// Whether the data is missing at the intended place. It is not if that place already contained the same data.
+    /// Whether the data is missing at the intended offset. False if the same bytes were already there.
     pub is_missing: bool,
-    /// Whether data after the intended place was written and synced later.
+    /// Whether data beyond the intended offset was later written and synced.
     pub is_followed: bool,
 }
 
@@ -30,7 +30,7 @@ pub(super) struct Stray {
     meant: u64,
     landed: u64,
     is_missing: bool,
-    /// Data after the intended place was written since the last sync.
+    /// Whether data beyond the intended offset was written since the last sync.
     has_pending: bool,
     is_followed: bool,
 }
@@ -44,7 +44,8 @@ impl State {
         self.strays.push(Stray { file, meant, landed, is_missing, has_pending, is_followed });
     }
 
-    /// Records a correct write, because it may follow the intended place of an earlier misdirected write.
+    /// Records a normal write. If it lies beyond the intended offset of a misdirected write, it can reveal the gap once
+    /// it is synced.
     pub(super) fn wrote_behind(&mut self, file: FileId, offset: u64) {
         for stray in self.strays.iter_mut().filter(|it| it.file == file && it.meant < offset) {
             stray.has_pending = true;
@@ -65,7 +66,7 @@ impl State {
         }
     }
 
-    /// Records a power loss, after which no written data waits for a sync.
+    /// Records a power loss, which leaves no unsynced writes.
     pub(super) fn forget_unsynced(&mut self) {
         self.strays.iter_mut().for_each(|stray| stray.has_pending = false);
     }

@@ -13,7 +13,7 @@
 //!   the wrong place of its file. The disk records misdirected writes.
 //! - The disk counts its calls by kind of call and kind of file, and the injected faults by [`Site`].
 //!
-//! This module must not know the content of the files.
+//! The disk treats the content of files as opaque bytes.
 
 mod call;
 mod device;
@@ -35,5 +35,5 @@ pub use self::site::{Site, Strike, files_like};
 pub use self::state::Counters;
 pub use self::timing::Timing;
 
-/// A sector survives a power loss completely or not at all.
+/// The size of a sector, which is the unit that survives a power loss completely or not at all.
 pub const SECTOR_BYTES: u64 = 512;

@@ -19,7 +19,7 @@ pub enum Strike {
     NoSpace,
     /// The data is unreadable.
     Unreadable,
-    /// The write lands in another place of the file.
+    /// The write goes to a wrong offset in the file.
     Astray,
     Stall,
 }
@@ -70,7 +70,8 @@ impl fmt::Display for Site {
     }
 }
 
-/// The kind of a file: its name with a star for each part that begins with a digit. `-` and `.` separate parts.
+/// Returns the name pattern, or kind, of a file: `wal-1-2.log` becomes `wal-*-*.log`. The name is split at `-` and `.`,
+/// and each part that begins with a digit becomes `*`.
 pub fn files_like(name: &str) -> String {
     let parts = name.split_inclusive(['-', '.']).map(|part| {
         let is_numbered = part.starts_with(|first: char| first.is_ascii_digit());
@@ -95,7 +96,7 @@ pub(super) struct Place {
 /// Counts the calls and the injected faults of one disk.
 #[derive(Debug)]
 pub(super) struct Sites {
-    /// The first entry is for calls that concern the directory.
+    /// The file name patterns, indexed by `Kind`. The first entry stands for the directory.
     kinds: Vec<String>,
     called: BTreeMap<Place, u64>,
     struck: BTreeMap<(Strike, Place), u64>,
@@ -138,7 +139,7 @@ impl Sites {
         self.called.iter().map(named).collect()
     }
 
-    /// Number of injected faults by site.
+    /// The number of injected faults for each combination of fault, call and kind of file.
     pub(super) fn all_struck(&self) -> BTreeMap<Site, u64> {
         let named = |((strike, place), times): (&(Strike, Place), &u64)| {
             let files = self.files(place.kind).to_owned();

@@ -45,7 +45,7 @@ pub(super) enum Status {
     Open,
     /// The process or the operating system has closed this end. It answers incoming data with a reset.
     Closed,
-    /// The host of this end has vanished. Nothing answers until the host is up again.
+    /// The host of this end went down without closing the connection. Nothing answers until the host is up again.
     Vanished,
 }
 
@@ -60,7 +60,8 @@ pub(super) struct Pipe {
     pub(super) outstanding: usize,
     /// The part of `outstanding` that was read, but whose acknowledgement could not be sent.
     pub(super) unacknowledged: usize,
-    /// A device between the hosts has dropped the connection's state; all further data is lost.
+    /// Whether all further data is silently lost, as if a firewall between the hosts had dropped the connection's
+    /// state.
     pub(super) is_silent: bool,
     pub(super) end: Option<Arrival>,
     pub(super) reader: Option<Waker>,
@@ -79,7 +80,7 @@ pub(super) struct Segment {
 /// When a segment arrives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Arrival {
-    /// Not before the link is healed and the receiving host is up.
+    /// The segment is held back until the link is healed and the receiving host is up.
     Held,
     At(u64),
 }
@@ -103,8 +104,8 @@ impl Connection {
         (self.ends[from as usize].host, self.ends[from.other() as usize].host)
     }
 
-    /// Records that the host of an end has vanished. Data that this end has not read is held until the host is up
-    /// again.
+    /// Records that the host of an end went down without closing the connection. Data that this end has not read is
+    /// held until the host is up again.
     pub(super) fn vanish(&mut self, side: Side) {
         if self.end(side).status != Status::Open {
             return;
@@ -131,7 +132,7 @@ impl Connection {
 }
 
 impl Pipe {
-    /// Whether a cut link or a vanished host holds data back.
+    /// Whether data is held back because the link is cut or the receiving host is down.
     pub(super) fn is_held(&self) -> bool {
         self.end == Some(Arrival::Held)
             || self.segments.back().is_some_and(|segment| segment.arrival == Arrival::Held)

@@ -26,7 +26,7 @@ impl Endpoint {
     }
 }
 
-/// Waits until a time, reusing a running timer for the same time.
+/// Waits until the time `until`. Reuses `timer` if it is already set for that time.
 fn wait(timer: &mut Option<(u64, Sleep)>, until: u64, task: &mut Context<'_>) -> Poll<()> {
     let (_, sleep) = match timer {
         Some(running) if running.0 == until => running,
@@ -132,7 +132,8 @@ impl AsyncWrite for Endpoint {
 
 impl Drop for Endpoint {
     fn drop(&mut self) {
-        // This has no effect after the process was killed, because its ends are already closed or vanished.
+        // This has no effect after the process was killed, because the kill has already ended its side of each
+        // connection.
         self.network.update(|state, wakers| state.close(self.id, self.side, wakers));
     }
 }

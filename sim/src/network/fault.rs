@@ -64,8 +64,8 @@ impl State {
             if self.connections[&id].route(side) == (from, to) {
                 self.retransmit(id, side, wakers);
                 self.acknowledge(id, side.other(), wakers);
-                // If this end is closed, it must answer the peer's data with a reset, which could not pass the cut link
-                // before.
+                // A closed end answers the peer's data with a reset. The reset is sent now, because the cut link
+                // blocked it before.
                 self.refuse(id, side, self.now, wakers);
             }
         }
@@ -79,7 +79,7 @@ impl State {
         }
     }
 
-    /// Sends the data of one end again that a cut link or a vanished host has held back.
+    /// Retransmits the data from `side` that was held back while the link was cut or the receiving host was down.
     fn retransmit(&mut self, id: u64, side: Side, wakers: &mut Wakers) {
         let connection = self.connections.get_mut(&id).expect("it was just listed");
         let (from, to) = connection.route(side);
@@ -153,8 +153,8 @@ impl State {
         }
     }
 
-    /// Makes all connections lose further data in this direction. Returns the number of those that both ends still
-    /// consider open.
+    /// Makes existing connections silently drop all further data from `from` to `to`. Returns how many of them are now
+    /// half-open.
     pub(super) fn silence(&mut self, from: HostId, to: HostId) -> usize {
         let mut silenced = 0;
         for connection in self.connections.values_mut() {

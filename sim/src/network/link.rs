@@ -75,8 +75,8 @@ impl Link {
         (departure + nanos(delay)).max(self.clogged_until)
     }
 
-    /// Changes the link. If its bandwidth grows, the queued data arrives earlier, and the new latest arrival time is
-    /// returned.
+    /// Sets the link's options. If the bandwidth grows, queued data arrives earlier; the result is then the time by
+    /// which all of it arrives.
     pub(super) fn change(&mut self, options: LinkOptions, now: u64) -> Option<u64> {
         let before = std::mem::replace(&mut self.options, options).bandwidth?;
         let is_wider = self.options.bandwidth.is_none_or(|bandwidth| bandwidth > before);

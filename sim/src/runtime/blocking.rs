@@ -20,11 +20,11 @@ thread_local! {
     static TIME: Cell<Option<BlockingTime>> = const { Cell::new(None) };
 }
 
-/// The longest sleep before the work, in nanoseconds. This sleep is estimated from earlier work of the same kind.
-/// Longer times come from a stalled disk and may not repeat.
+/// The upper limit for the sleep before blocking work, in nanoseconds. The sleep is estimated from earlier work of the
+/// same kind. A higher estimate would come from a disk stall, which may be over.
 const AHEAD_MAX: u64 = 1_000_000_000;
 
-/// The period that the running blocking work takes, in true nanoseconds.
+/// The start and end of the current blocking work, in nanoseconds of simulated time.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct BlockingTime {
     /// When the I/O began. This is in the past if the task slept before the work.
@@ -33,7 +33,8 @@ pub(crate) struct BlockingTime {
     pub(crate) done: u64,
 }
 
-/// Lets a device add the cost of I/O to the running blocking work. Does nothing outside blocking work.
+/// Lets the simulated disk extend the current blocking work by the duration of its I/O. Does nothing outside blocking
+/// work.
 pub(crate) fn in_blocking_time(account: impl FnOnce(&mut BlockingTime)) {
     TIME.with(|cell| {
         if let Some(mut time) = cell.get() {

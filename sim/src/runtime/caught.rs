@@ -1,8 +1,9 @@
 //! Catches panics of tasks on simulated machines.
 //!
-//! The executor ends the whole run at the first panic, before the run can report anything. If the world keeps panics
-//! ([`crate::World::keep_panics`]), the run receives the first panic and decides when to end. Until then, the panicked
-//! task stops, and tasks that wait for it keep waiting. Other effects of the panic are not simulated.
+//! The executor ends the whole run at the first panic, before the run can report anything. After a call of
+//! [`crate::World::keep_panics`], panics are caught instead. The run's main task receives the first one and decides
+//! when to end the run. Until then, the panicked task stops, and tasks that wait for it keep waiting. Other effects of
+//! the panic are not simulated.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -22,7 +23,7 @@ pub struct Panic {
     pub message: String,
 }
 
-/// A task that stops after a panic, if panics are kept.
+/// Wraps a task to catch its panic, if [`crate::World::keep_panics`] was called. The task then stays pending forever.
 ///
 /// The future is boxed, so that the executor's code is compiled once instead of for each type of future.
 pub(crate) struct Caught<T> {
@@ -32,7 +33,7 @@ pub(crate) struct Caught<T> {
 }
 
 impl<T> Caught<T> {
-    /// `account` counts the memory that the task allocates. `None` means that memory is not measured.
+    /// Wraps `future`. `account` counts the memory that the task allocates. `None` means that memory is not measured.
     pub(crate) fn new(
         future: impl Future<Output = T> + Send + 'static,
         account: Option<Account>,

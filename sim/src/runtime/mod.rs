@@ -5,8 +5,6 @@
 //!
 //! Fault model: tasks run in random order and may be delayed at every await. Each machine has its own clock. Blocking
 //! work takes effect at the start, in the middle or at the end of the time that it needs.
-//!
-//! This module must not know what the tasks do.
 
 mod blocking;
 mod caught;
@@ -97,7 +95,8 @@ impl AsyncRuntime for SimRuntime {
         Self
     }
 
-    /// Only for test suites that start their runtime themselves. All other code uses [`run`].
+    /// Runs a future in a simulation with seed 0, for test suites that start their own runtime. All other code uses
+    /// [`run`].
     fn block_on<F, T>(&mut self, future: F) -> T
     where
         F: Future<Output = T>,
@@ -133,7 +132,7 @@ impl detcd_node::runtime::Runtime for SimRuntime {
     }
 }
 
-/// The entropy of the calling task's machine.
+/// The seeded random generator of the calling task's machine.
 #[derive(Debug)]
 pub struct Entropy {
     node: Arc<Node>,

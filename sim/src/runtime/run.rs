@@ -8,13 +8,13 @@ use super::caught::message;
 use crate::context;
 use crate::random::Streams;
 
-/// Enough for a debug build of a whole member.
+/// The stack size of a run's thread. It is enough for a debug build of a whole member.
 const STACK_BYTES: usize = 8 << 20;
 
 /// Runs a simulation from a seed to its end.
 ///
-/// Each run has a new thread, because std draws the random keys of hash maps once per thread. A panic is passed on with
-/// the seed in its message, except for panics on machines that the world keeps ([`crate::World::keep_panics`]).
+/// Each run has a new thread, because std draws the random keys of hash maps once per thread. A panic propagates to the
+/// caller with the seed in its message, unless it is caught (see [`crate::World::keep_panics`]).
 pub fn run<T, F>(seed: u64, world: impl FnOnce() -> F + Send + 'static) -> T
 where
     T: Send + 'static,

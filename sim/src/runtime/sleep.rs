@@ -19,7 +19,7 @@ use crate::context::{self, Node};
 /// The shortest sleep, which is the granularity of tokio's timers.
 const GRAIN: Duration = Duration::from_millis(1);
 
-/// Waits until a deadline by the clock of a machine or by true time.
+/// A future that waits for a deadline, either on a machine's clock or on the simulator's global clock.
 #[derive(Debug)]
 #[must_use = "futures do nothing unless polled"]
 pub struct Sleep {
@@ -60,7 +60,8 @@ impl Sleep {
         Self { deadline: Deadline::Local(context::node(), deadline), alarm: None }
     }
 
-    /// Sleeps until a true time, exact to the nanosecond. Only the simulator itself uses this.
+    /// Sleeps until a time on the simulator's global clock, exact to the nanosecond. Only the simulator itself uses
+    /// this.
     pub(crate) fn until_true(nanos: u64) -> Self {
         Self { deadline: Deadline::True(nanos), alarm: None }
     }
@@ -94,7 +95,8 @@ impl Drop for Sleep {
     }
 }
 
-/// Calls a waker at a true time, or at once if that time has passed. The call cannot be cancelled.
+/// Calls a waker at a time on the simulator's global clock, or at once if that time has passed. The call cannot be
+/// cancelled.
 pub(crate) fn wake_at(nanos: u64, waker: Waker) {
     if nanos <= context::true_nanos() {
         waker.wake();
@@ -103,12 +105,12 @@ pub(crate) fn wake_at(nanos: u64, waker: Waker) {
     }
 }
 
-/// Sets a madsim timer for a future true time.
+/// Sets a madsim timer that fires `alarm` at the simulated time `at`, which must be in the future.
 fn arm(alarm: &Arc<Alarm>, at: u64) {
     let time = TimeHandle::current();
     let ahead = Duration::from_nanos(at.saturating_sub(context::true_nanos()));
     let mut timer = pin!(time.sleep(Duration::ZERO));
-    // madsim extends a new sleep to at least a millisecond, but uses the deadline of a reset as it is.
+    // Resetting the timer gives an exact deadline. madsim would round a new sleep up to a millisecond.
     timer.as_mut().reset(time.now_instant() + ahead);
     let waker = Waker::from(Arc::clone(alarm));
     let polled = timer.poll(&mut Context::from_waker(&waker));
@@ -166,7 +168,7 @@ impl fmt::Display for Elapsed {
 impl std::error::Error for Elapsed {}
 
 pin_project! {
-    /// A future with a time limit. The future is polled first, so its completion wins.
+    /// A future with a timeout. If the future is ready when the timeout expires, its result is returned.
     #[derive(Debug)]
     #[must_use = "futures do nothing unless polled"]
     pub struct Timeout<F> {

@@ -122,7 +122,7 @@ fn a_disk_whose_syncs_lie_is_seen_through() {
     }
 }
 
-/// The reports that the disk of their member contradicts.
+/// Returns each case in which a member's disk contradicted the member's report.
 fn witnesses(cluster: &Cluster) -> Vec<(usize, Witness)> {
     let records = cluster.observed().records_from(0).into_iter();
     records.filter_map(|record| Some((record.member, record.witness?))).collect()

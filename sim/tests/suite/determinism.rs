@@ -18,7 +18,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 type R = SimRuntime;
 
-/// The variable that makes a child process run the given seed and print the digest.
+/// The environment variable that makes a child process run the given seed and print the digest.
 const CHILD_SEED: &str = "SIM_DETERMINISM_CHILD_SEED";
 
 const MILLISECOND: Duration = Duration::from_millis(1);

@@ -25,11 +25,11 @@ use tonic::{Request, Response, Status, Streaming};
 type R = SimRuntime;
 
 const SECOND: Duration = Duration::from_secs(1);
-/// The server serves for this time and then shuts down its connections gracefully.
+/// How long the server runs before it shuts down its connections gracefully.
 const SERVED: Duration = Duration::from_secs(100);
 const KEEP_ALIVE: KeepAlive = KeepAlive { interval: SECOND, timeout: SECOND, while_idle: true };
 
-/// Answers each put with the number of puts so far as the revision.
+/// A KV service that counts puts and returns the count as the revision.
 #[derive(Default)]
 struct Counter(AtomicI64);
 
@@ -138,7 +138,7 @@ fn world(trace: &Trace) -> (World, Host, Host) {
     (world, server, client)
 }
 
-/// Concurrent puts, some of them larger than any flow-control window.
+/// Sends concurrent puts, some larger than any flow-control window, and returns the run's digest.
 fn puts(seed: u64) -> Digest {
     run(seed, || async {
         let trace = Trace::default();

@@ -63,7 +63,8 @@ fn assert_no_leader(status: &Status) {
     assert_eq!(status.message(), "etcdserver: no leader");
 }
 
-/// A cluster of three members that cannot reach each other, a client that reaches them all, and the former leader.
+/// Starts three members and cuts all links between them. Returns the cluster, a client that still reaches all members,
+/// and the former leader.
 async fn torn_apart(seed: u64) -> (Cluster, ClientHost, usize) {
     let world = World::new(Trace::default(), NetworkOptions::default());
     let cluster = Cluster::boot(&world, &ClusterConfig::default());
@@ -228,7 +229,7 @@ fn who_hears_nothing_from_a_leader_or_a_quorum_reports_no_leader() {
                 assert_eq!(status(&inside, member).await, (id, vec![]), "member {member}");
             }
             members.partition(&[vec![1], vec![2], vec![3]]);
-            // Two election timeouts and some time for messages in transit.
+            // Waits for two election timeouts and some time for messages in transit.
             R::sleep(Duration::from_millis(2_500)).await;
             for member in 1..=3 {
                 let expected = (0, vec![Error::NoLeader.message().to_owned()]);

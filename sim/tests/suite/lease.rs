@@ -70,8 +70,8 @@ impl Asker {
         .await;
     }
 
-    /// Renews a lease. Returns when the request was sent, because the full TTL begins no earlier. `None` means that the
-    /// lease does not exist.
+    /// Renews a lease. Returns the time at which the request was sent, because the full TTL begins no earlier. `None`
+    /// means that the lease does not exist.
     async fn renew(&self, id: i64) -> Option<SimInstant> {
         self.until_answered(|client| async move {
             let called = SimInstant::now();
@@ -97,8 +97,8 @@ impl Asker {
         .await
     }
 
-    /// Waits until no key is attached to a lease. Returns when the last read that found a key began, and when the first
-    /// read without a key ended.
+    /// Waits until no key is attached to a lease. Returns two times that enclose the expiry: the start of the last read
+    /// that found a key, and the end of the first read that found none.
     async fn gone(&self) -> (SimInstant, SimInstant) {
         let mut there = SimInstant::now();
         loop {

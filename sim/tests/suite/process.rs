@@ -56,8 +56,8 @@ fn the_destructors_of_a_killed_process_reach_neither_disk_nor_network() {
     }
 }
 
-/// A run in which blocking work on a machine panics several times. Returns the first kept panic, and the result of
-/// later work on that machine.
+/// Runs blocking work that panics several times on one machine. Returns the first caught panic, and the result of later
+/// work on that machine.
 fn panicking(is_kept: bool) -> std::thread::Result<(Option<Panic>, usize)> {
     catch_unwind(move || {
         run(3, move || async move {

@@ -64,7 +64,7 @@ struct Ledger {
 }
 
 impl Ledger {
-    /// Commits random changes to the state after commit `from`, until a power loss or for 59 commits.
+    /// Commits random changes, starting from the state after commit `from`. Stops at a power loss or after 59 commits.
     fn work(&mut self, database: &Database, from: u64) -> Result<(), redb::Error> {
         let mut state = self.states[&from].clone();
         for commit in from + 1..from + 60 {
@@ -127,7 +127,7 @@ fn contents(database: &Database) -> Result<(u64, State), redb::Error> {
     Ok((commit, state))
 }
 
-/// Several runs of a database, each ended by a power loss during an operation.
+/// Opens a database several times, and each time cuts the power during a disk operation.
 fn lives(seed: u64, lies: Aim) -> Result<(), String> {
     let streams = Streams::new(seed);
     let disk = SimDisk::new("redb", streams, Trace::default());
@@ -168,7 +168,7 @@ fn redb_recovers_a_committed_state_from_any_crash() {
 
 #[test]
 fn a_disk_that_lies_about_syncs_is_found_out() {
-    // A panic of redb counts too, because it shows the damage.
+    // A panic in redb also counts as detecting the damage.
     let caught: BTreeSet<u64> = (0..20)
         .filter(|seed| {
             let lived = panic::catch_unwind(|| lives(*seed, Aim::always("")));

@@ -1,4 +1,4 @@
-//! Builds and reads single HTTP/2 frames, for tests with clients that no HTTP/2 library can imitate.
+//! Builds and reads single HTTP/2 frames, so that tests can send traffic that no HTTP/2 library would produce.
 
 #![allow(dead_code, reason = "no test program uses everything")]
 
