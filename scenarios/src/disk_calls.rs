@@ -1,11 +1,11 @@
 //! Lists all places where members call their disks, by kind of call and kind of file.
 //!
-//! This module must not know which faults happen there.
+//! Other modules choose the faults to inject into these calls.
 
 use sim::disk::Call;
 
-/// A new database file beside the current one. It contains the first database, a defragmented copy, or a received
-/// snapshot.
+/// The name pattern of a database file that is still being written: the initial database, a defragmented copy, or a
+/// received snapshot.
 pub(crate) const IN_THE_MAKING: &str = "state.redb.new-*";
 
 /// The disk calls of members by kind of file. Calls that concern the directory have no file. A test in
@@ -30,7 +30,7 @@ const CALLED: [(&str, &[Call]); 5] = [
     ("state.redb", &[Call::Open, Call::Length, Call::Resize, Call::Read, Call::Write, Call::Sync]),
 ];
 
-/// Each call with its kind of file.
+/// Returns every pair of a disk call and a file name pattern.
 pub(crate) fn places() -> impl Iterator<Item = (Call, &'static str)> {
     CALLED.iter().flat_map(|(files, calls)| calls.iter().map(move |call| (*call, *files)))
 }

@@ -23,7 +23,7 @@ pub enum Counter {
     ExpiredLeases,
     /// Acquired locks.
     Locks,
-    /// Responses to the requests of operators.
+    /// Responses to maintenance requests, such as defragmentation.
     Upkeep,
     /// Writes refused because the quota was exceeded.
     NoSpace,
@@ -82,8 +82,8 @@ impl Counter {
             Self::ExpiredLeases => "expired leases",
             Self::Locks => "locks that were taken",
             Self::Upkeep => "answers to operators",
-            Self::NoSpace => "writes refused for want of space",
-            Self::Stops => "members that stopped for a reason",
+            Self::NoSpace => "writes refused for lack of space",
+            Self::Stops => "members stopped by disk faults",
             Self::Compactions => "automatic compactions",
         }
     }

@@ -3,8 +3,7 @@
 //! A [`plan`] describes a cluster, a workload and a schedule of [steps](step), such as faults. It is parsed from a
 //! script (`scripts/*.txt`; see [`script`]) or drawn from a seed (see [`swarm`]).
 //!
-//! This package must not know how a member works inside, or which histories are correct. The checkers decide the
-//! latter.
+//! The members come from `store/`, and the checkers in `jepsen-like` decide whether a history is correct.
 
 pub mod campaign;
 pub mod cli;

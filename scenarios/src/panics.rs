@@ -12,7 +12,7 @@ thread_local! {
 
 static INSTALLED: Once = Once::new();
 
-/// The name that findings show as their checker if a member panicked.
+/// The checker name in the finding for a member's panic.
 pub const MEMBER_PANIC: &str = "member panic";
 
 /// Paths of the members' code: the store, and openraft as a published package or as a mutant's copy.
@@ -24,14 +24,14 @@ const HARNESS: [&str; 5] = ["sim/", "scenarios/", "jepsen-like/", "reports/", "/
 const ABORTING: [&str; 2] =
     ["panic in a destructor during cleanup", "panic in a function that cannot unwind"];
 
-/// Stores the first panic of the threads that entered the slot. Clones share the content.
+/// Stores the first panic of all threads that called [`Slot::enter`]. Clones share the content.
 #[derive(Debug, Clone, Default)]
 pub struct Slot {
-    told: Arc<Mutex<Told>>,
+    captured: Arc<Mutex<Captured>>,
 }
 
 #[derive(Debug, Default)]
-struct Told {
+struct Captured {
     /// The message and location of the first panic.
     first: Option<String>,
     judged: Option<Judged>,
@@ -42,7 +42,7 @@ struct Told {
 pub struct Judged {
     /// Whether the panic is a finding and not an error of the harness.
     pub is_finding: bool,
-    /// The member or task, the time, the message and the location.
+    /// The description: which member or task panicked and when, with the panic's message and source location.
     pub message: String,
 }
 
@@ -72,7 +72,7 @@ impl Slot {
         self.lock().first.clone()
     }
 
-    /// The classification of the panic that ended the run, even if the run could not return.
+    /// The classification of the panic that ended the run. It is available even if the run returned no result.
     pub fn judged(&self) -> Option<Judged> {
         self.lock().judged.clone()
     }
@@ -87,8 +87,8 @@ impl Slot {
         self
     }
 
-    fn lock(&self) -> MutexGuard<'_, Told> {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Captured> {
+        self.captured.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn keep(&self, info: &PanicHookInfo<'_>) {
@@ -97,20 +97,21 @@ impl Slot {
             .downcast_ref::<&str>()
             .map(|text| (*text).to_owned())
             .or_else(|| payload.downcast_ref::<String>().cloned())
-            .unwrap_or_else(|| "a panic without words".to_owned());
+            .unwrap_or_else(|| "a panic without a message".to_owned());
         let place = info.location().map_or(String::new(), |place| format!(" ({place})"));
         if ABORTING.iter().any(|words| said == *words) {
             // The process is about to end, so nothing can read the slot later.
-            let before = self.told.try_lock().ok().and_then(|told| told.first.clone());
+            let before = self.captured.try_lock().ok().and_then(|captured| captured.first.clone());
             let mut all: Vec<String> = before.into_iter().chain(last()).collect();
             all.dedup();
             eprintln!("a panic that cannot be caught ends the process: {}", all.join("; then "));
             return;
         }
         LAST.with_borrow_mut(|last| *last = Some(format!("{said}{place}")));
-        // This thread may hold the lock, so it must not wait. The slot then keeps its first panic.
-        if let Ok(mut told) = self.told.try_lock() {
-            told.first.get_or_insert(format!("{said}{place}"));
+        // Waiting for the lock could deadlock, because this thread may hold it. If the lock is taken, this panic is not
+        // stored.
+        if let Ok(mut captured) = self.captured.try_lock() {
+            captured.first.get_or_insert(format!("{said}{place}"));
         }
     }
 }

@@ -8,7 +8,8 @@ use detcd_node::config::Config;
 /// The default segment size in a run: small, so that a run has several segments.
 const SEGMENT_BYTES: u64 = 64 << 10;
 
-/// `None` means the member's default, except for `segment_bytes`.
+/// Overrides for a member's size limits. A field that is `None` keeps the member's default, except that `segment_bytes`
+/// defaults to `SEGMENT_BYTES`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Sizes {
     /// The number of keys or rows that a member processes before it lets other tasks run.
@@ -30,7 +31,7 @@ impl Sizes {
         let sizes = &mut config.sizes;
         if let Some(rows) = self.chunk_rows {
             sizes.chunk_rows = rows;
-            // A commit per change would take most of the run's time.
+            // Commits several changes at once, because one commit per change would take most of the run's time.
             sizes.flush_changes = 5 * rows;
         }
         if let Some(bytes) = self.cache_bytes {

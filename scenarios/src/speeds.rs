@@ -1,4 +1,4 @@
-//! The speeds of machines and links, from the creation of a cluster to the last check.
+//! Defines the speeds of machines and links, which apply during the whole run.
 //!
 //! Slow machines and links are not faults. A healthy cluster must serve despite them, and the time limits of the checks
 //! take them into account.
@@ -11,7 +11,7 @@ use sim::disk::Timing;
 use sim::network::LinkOptions;
 use sim::{ClusterConfig, Hardware};
 
-/// `None` means the speed of good machines in one data centre.
+/// The speeds of disks and links. A field that is `None` means the speed of good machines in one data centre.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Speeds {
     /// The round-trip time between members and to clients.
@@ -73,7 +73,7 @@ impl Speeds {
     }
 }
 
-/// Bytes that may be ahead of a request in the queue: other requests or entries for a follower.
+/// The assumed number of bytes that are queued on a link ahead of a request, such as other requests or log entries.
 const REQUEST_BYTES: u64 = 64 << 10;
 
 /// Converts an inclusive range for the simulator, whose ranges exclude their ends.

@@ -3,7 +3,7 @@
 //! Each seed disables a random subset of the fault kinds, because some bugs appear only if one kind of fault happens
 //! without the others. Sizes, timings and the workload are random too.
 //!
-//! This module must not know how a plan is executed.
+//! This technique is known as swarm testing. The `run` module executes the plans.
 
 mod damage;
 mod disk_calls;
@@ -33,10 +33,11 @@ use crate::step::StepKind;
 pub const NAME: &str = "swarm";
 pub const ABOUT: &str = "Everything from the seed: members, faults, timings and workload.";
 
-/// The plans of this many seeds contain all kinds of faults.
+/// The number of seeds that `kinds` samples. Their plans together contain every kind of fault.
 const KINDS_SEEDS: u64 = 400;
 
-/// The possible maximum errors of wall clocks, from clocks with a time service to clocks that were not set for years.
+/// The choices for the maximum wall clock error. They range from synchronised clocks to clocks that were not set for
+/// years.
 const CLOCK_OFFSETS: [Duration; 4] = [
     Duration::from_millis(100),
     Duration::from_secs(5),
@@ -80,14 +81,14 @@ pub fn plan(seed: u64) -> Plan {
     Plan { name, about: ABOUT.to_owned(), cluster, workload, duration, steps, floors }
 }
 
-/// The kinds of steps that plans may contain and campaigns count.
+/// Returns the kinds of steps that occur in random plans, except those that campaigns do not count.
 pub fn kinds() -> BTreeSet<StepKind> {
     let steps = (0..KINDS_SEEDS).flat_map(|seed| plan(seed).steps);
     steps.filter(|step| step.action.is_class()).map(|step| step.action.kind()).collect()
 }
 
-/// The maximum error of the wall clocks. It is 0 in three of four seeds. With users, it is always 0, because members
-/// with different clocks must refuse each other's signed tokens.
+/// Draws the maximum error of the wall clocks, which is 0 for three out of four seeds. With authentication, it is
+/// always 0, because members with different clocks must refuse each other's signed tokens.
 fn clock_offsets(dice: &mut Dice, users: u64) -> Duration {
     let offset = *dice.pick(&CLOCK_OFFSETS);
     if users == 0 && dice.below(4) == 0 { offset } else { Duration::ZERO }
@@ -130,25 +131,29 @@ fn workload(dice: &mut Dice) -> Workload {
     }
 }
 
-/// The number of users. One of eight seeds has users, and therefore uses authentication.
+/// Draws the number of users. One seed in eight has users, which enables authentication.
 fn users(dice: &mut Dice) -> u64 {
     if dice.below(8) == 0 { dice.between(1..=4) } else { 0 }
 }
 
-/// The number of watchers that stop reading for long periods. One of four seeds has them.
+/// Draws the number of watchers that stop reading for long periods. One seed in four has such watchers.
 fn slow_watchers(dice: &mut Dice) -> usize {
     if dice.below(4) == 0 { dice.between(1..=2) as usize } else { 0 }
 }
 
-/// The numbers of clients with leases (in one of three seeds) and with locks (in one of five). Both are 0 if there are
-/// users: permissions change during the run, and the log does not show whether a revocation was permitted.
+/// Draws how many clients hold leases and how many take locks. One seed in three has lease holders, and one in five has
+/// lock clients.
+///
+/// Runs with authentication have neither: permissions change during the run, and the log does not show whether a lease
+/// revocation was permitted.
 fn leases(dice: &mut Dice, users: u64) -> (usize, usize) {
     let holders = if dice.below(3) == 0 { dice.between(1..=4) as usize } else { 0 };
     let lockers = if dice.below(5) == 0 { dice.between(2..=4) as usize } else { 0 };
     if users > 0 { (0, 0) } else { (holders, lockers) }
 }
 
-/// The number of candidates for elections, in one of five seeds. It is 0 if there are users, as with locks.
+/// Draws how many clients campaign through the election API. One seed in five has such clients. Runs with
+/// authentication have none, for the reason given at `leases`.
 fn electors(dice: &mut Dice, users: u64) -> usize {
     let electors = if dice.below(5) == 0 { dice.between(2..=4) as usize } else { 0 };
     if users > 0 { 0 } else { electors }

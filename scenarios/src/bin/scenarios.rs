@@ -4,7 +4,7 @@ use mimalloc::MiMalloc;
 use tracking_allocator::Allocator;
 
 /// A simulated cluster makes thousands of allocations per request on one thread, which mimalloc handles best. The
-/// wrapper attributes allocations to members for runs that check memory.
+/// `Allocator` wrapper counts each member's allocations in runs that check memory use.
 #[global_allocator]
 static ALLOCATOR: Allocator<MiMalloc> = Allocator::from_allocator(MiMalloc);
 

@@ -9,10 +9,10 @@ use crate::run::{RARE_STATES, sites};
 use crate::step::StepKind;
 use crate::swarm;
 
-/// A swarm with at least this many runs must execute every kind of step.
+/// A campaign with at least this many random (swarm) runs must execute every kind of step.
 const RUNS_MIN: usize = 200;
 
-/// How often the campaign reached each kind of step in these subjects, and each rare state. Faults in disk calls are
+/// Counts how often the campaign executed each kind of step and reached each rare state. Faults in disk calls are
 /// listed only if the swarm ran, because a script reaches only the faults that it names.
 pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Coverage> {
     let faults = kinds(subjects).into_iter().map(|kind| ("fault", kind.name().to_owned()));
@@ -34,8 +34,8 @@ pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Coverage> {
         .collect()
 }
 
-/// The floor that requires the swarm to execute every kind of step, if the swarm has enough runs. `None` without a
-/// swarm.
+/// Returns the requirement that the swarm executes every kind of step. It applies only to `RUNS_MIN` or more runs.
+/// `None` if the campaign does not include the swarm.
 pub(super) fn floor(subjects: &[&Subject], campaign: &Campaign) -> Option<Floor> {
     let place = subjects.iter().position(is_swarm)?;
     let runs = &campaign.scenarios.get(place)?.runs;

@@ -26,7 +26,7 @@ pub(super) fn confirm(subject: &Subject, run: &mut Run) {
     run.repeats = Some(is_same);
 }
 
-/// A floor (minimum count): all repeated runs must have the same events as before. `None` if no run was repeated.
+/// Returns the requirement that every repeated run produces the same events again. `None` if no run was repeated.
 pub(super) fn floor(campaign: &Campaign) -> Option<Floor> {
     let answers: Vec<bool> = campaign.runs().filter_map(|run| run.repeats).collect();
     let name = "run twice, the same".to_owned();
@@ -50,12 +50,12 @@ fn digest(subject: &Subject, seed: u64) -> String {
 
 fn differs(subject: &Subject, run: &Run, again: &str) -> Finding {
     let (seed, name, first) = (run.seed, subject.name(), &run.digest);
-    // The addition would overflow for the last possible seed.
+    // A plain addition would overflow for the seed `u64::MAX`.
     let end = seed.saturating_add(1);
     Finding::new(
         "determinism",
         format!(
-            "{name} seed {seed} gave the events {first}, and run again {again}: the seed does not decide the run; \
+            "{name} seed {seed} is not deterministic: the first run gave {first}, and the second gave {again}; \
              `{} -- determinism --seeds {seed}..{end} {name}` shows the first event that differs",
             invocation()
         ),

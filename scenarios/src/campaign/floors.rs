@@ -44,7 +44,7 @@ pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Floor> {
     counted.collect()
 }
 
-/// The floor that requires a run of every script, because the results of a shard may be missing. `None` if the campaign
+/// Returns the requirement that every script has run, which detects missing results of a shard. `None` if the campaign
 /// has fewer than two scripts.
 pub(super) fn scripts(subjects: &[&Subject], campaign: &Campaign) -> Option<Floor> {
     let all = subjects.iter().zip(&campaign.scenarios);

@@ -56,7 +56,7 @@ impl Gathered {
         self.progress.time_left = self.end.map(|end| end.saturating_duration_since(Instant::now()));
         self.progress.failed += u64::from(run.verdict != Verdict::Pass);
         self.progress.simulated_us += run.simulated_us;
-        // Stories are large, so only the first runs to finish keep their stories.
+        // A story (the timeline and tables of a run's page) is large, so only the first runs to finish keep theirs.
         if run.story.is_some() && !self.stories.admits(task.batch) {
             run.story = None;
         }
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
     use crate::campaign::{Batch, Details, Subject};
 
-    /// The seeds of the runs that keep their stories.
+    /// A listener that collects the seeds of the runs that have a story.
     #[derive(Default)]
     struct Listening(Vec<u64>);
 

@@ -69,7 +69,7 @@ pub(super) fn ledger(plan: &Plan, ran: &Ran) -> Ledger {
     Ledger { counts: happened(&counts), limits: happened(&[(DRIFT_PPM, u64::from(drift))]) }
 }
 
-/// Drops the counters that are zero, to save space: a campaign keeps the ledgers of all its runs.
+/// Drops the counters that are zero, to save space: a campaign keeps these counters for every run.
 fn happened(numbers: &[(&str, u64)]) -> BTreeMap<String, u64> {
     let there = numbers.iter().filter(|(_, number)| *number > 0);
     there.map(|(name, number)| ((*name).to_owned(), *number)).collect()

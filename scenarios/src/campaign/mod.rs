@@ -1,6 +1,6 @@
 //! Executes many runs in parallel and judges them together.
 //!
-//! This module must not know about command lines and terminals.
+//! The `cli` module handles the command line and the terminal.
 
 mod base_seed;
 mod coverage;
@@ -54,9 +54,9 @@ pub struct Settings {
     pub stops_at_first: bool,
     /// Whether one run in twenty is repeated to check determinism.
     pub reruns: bool,
-    /// Once set, no further run starts.
+    /// The flag that stops the campaign. Once it is set, no further run starts.
     pub stop: Arc<AtomicBool>,
-    /// What to do with a run that does not end. `None` means that nothing checks for such runs.
+    /// The time limit and the handler for stuck runs. `None` disables the watchdog.
     pub patience: Option<Patience>,
     pub details: Details,
 }
@@ -64,11 +64,11 @@ pub struct Settings {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Progress {
     pub done: u64,
-    /// The total number of runs; `None` if a time limit decides.
+    /// The total number of runs. `None` if the number depends on a time limit.
     pub all: Option<u64>,
-    /// The time until the time limit. `None` if there is no limit.
+    /// The remaining real time. `None` if the campaign has no time limit.
     pub time_left: Option<Duration>,
-    /// Runs that did not pass.
+    /// The number of runs that did not pass.
     pub failed: u64,
     /// The simulated microseconds of all finished runs.
     pub simulated_us: u64,
@@ -146,7 +146,7 @@ pub fn run(settings: &Settings, listener: &mut impl Listener) -> Campaign {
     campaign
 }
 
-/// The floor that a campaign misses if it was stopped before its minimum number of runs. Otherwise `None`.
+/// If the campaign was stopped before its minimum number of runs, returns this unmet requirement.
 fn stopped(settings: &Settings, campaign: &Campaign) -> Option<Floor> {
     let name = "runs that were asked for".to_owned();
     let reached = campaign.runs().count() as u64;
@@ -160,14 +160,14 @@ pub fn is_whole(settings: &Settings, campaign: &Campaign) -> bool {
     stopped(settings, campaign).is_none()
 }
 
-/// Adds the coverage, floors and verdict to a campaign that was merged from shards.
+/// Adds the coverage, minimum counts (floors) and verdict to a campaign that was merged from shards.
 pub fn judge_merged(campaign: &mut Campaign, subjects: &[&Subject]) {
     campaign.floors.extend(determinism::floor(campaign));
     judge(campaign, subjects, false);
 }
 
-/// Adds the floors, the coverage and the verdict to a whole campaign of these subjects. If the campaign is only a
-/// sample, it need not contain all scripts.
+/// Adds the minimum counts (floors), the coverage and the verdict to a complete campaign. With `is_sample`, the
+/// campaign may pass without having run every script.
 fn judge(campaign: &mut Campaign, subjects: &[&Subject], is_sample: bool) {
     campaign.floors.extend(floors::scripts(subjects, campaign).filter(|_| !is_sample));
     campaign.floors.extend(floors::of(subjects, campaign));
@@ -176,7 +176,7 @@ fn judge(campaign: &mut Campaign, subjects: &[&Subject], is_sample: bool) {
     campaign.verdict = verdict(campaign);
 }
 
-/// The worst verdict of any run, if it is worse than inconclusive.
+/// Returns `Violation` or, failing that, `HarnessError` if any run has this verdict.
 fn failure(campaign: &Campaign) -> Option<Verdict> {
     [Verdict::Violation, Verdict::HarnessError]
         .into_iter()

@@ -23,7 +23,7 @@ use crate::step::StepKind;
 pub struct Details {
     /// The log filter during the run, in the syntax of `RUST_LOG`.
     pub log: Option<String>,
-    /// Whether passing runs keep their stories too.
+    /// Whether passing runs also keep their stories (the timeline, tables and log for a report page).
     pub keeps_passes: bool,
     /// The folder for the histories of runs that did not pass. `None` means that no history is saved.
     pub histories: Option<PathBuf>,
@@ -101,7 +101,7 @@ fn record(plan: &Plan, seed: u64, ran: Ran, judged: run::Judged, details: &Detai
     }
 }
 
-/// Reports use the names of steps, so that they stay readable if a step is renamed or removed.
+/// Replaces each step kind by its name, so that saved reports stay readable if a kind is renamed or removed.
 fn named<T>(by_kind: BTreeMap<StepKind, T>) -> BTreeMap<String, T> {
     by_kind.into_iter().map(|(kind, value)| (kind.name().to_owned(), value)).collect()
 }
@@ -114,11 +114,11 @@ fn write_history(folder: &Path, name: &str, seed: u64, history: &History) -> std
     writer.finish().map(drop)
 }
 
-/// The result of a run that ended with a panic. Usually, the harness panicked. A member's panic is a finding of a run
-/// that ends normally, but the cleanup of such a run may panic again.
+/// Builds the result of a run that a panic aborted. Usually, the harness panicked, because a run catches the panics of
+/// members. But the cleanup after a member's panic may panic again.
 fn panicked(plan: &Plan, seed: u64, slot: &Slot) -> Run {
     let Judged { is_finding, message } = slot.judged().unwrap_or_else(|| {
-        let message = slot.first().unwrap_or_else(|| "a panic that nobody saw".to_owned());
+        let message = slot.first().unwrap_or_else(|| "an unrecorded panic".to_owned());
         Judged { is_finding: is_of_member(&message), message }
     });
     let (verdict, checker) = if is_finding {

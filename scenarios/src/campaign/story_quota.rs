@@ -1,5 +1,5 @@
-//! Limits how many runs of a campaign keep their stories. Stories are large, and if the store is broken, every run has
-//! one.
+//! Limits how many runs of a campaign keep their stories (the timeline, tables and log for a report page). Stories are
+//! large, and if the store is broken, every run has one.
 
 /// The maximum number of stories per scenario. Failures of one scenario look alike, so a few are enough.
 const OF_ONE_MAX: usize = 5;

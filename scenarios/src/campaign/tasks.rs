@@ -1,4 +1,4 @@
-//! Lists the runs of a campaign in the order in which they start, and ends the list when the time is over.
+//! Lists the runs of a campaign in the order in which they start, and ends the list at the time limit.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,10 +18,10 @@ pub struct Batch {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Until {
-    /// No run starts if it would end after this time, assuming that it takes as long as the longest run so far. `None`
-    /// means that runs start until the campaign is stopped.
+    /// The deadline. A run starts only if it can end by then, assuming that it takes as long as the longest run so far.
+    /// `None` means that runs start until the campaign is stopped.
     pub end: Option<Instant>,
-    /// This many seeds are run even after the time limit.
+    /// The minimum number of seeds. They run even after the deadline.
     pub at_least: u64,
 }
 
@@ -43,13 +43,13 @@ impl Batch {
         Self { subject, seeds, until: None }
     }
 
-    /// Whether a time limit may leave no time for a script.
+    /// Whether this batch is a script that may be skipped when the time is up.
     pub(super) fn may_omit_a_script(&self) -> bool {
         let is_script = matches!(self.subject, Subject::Script(_));
         is_script && self.until.is_some_and(|until| until.at_least == 0)
     }
 
-    /// The minimum number of seeds of all shards together.
+    /// The minimum number of seeds to run, summed over all shards.
     fn least(&self) -> u64 {
         let all = self.seeds.end - self.seeds.start;
         self.until.map_or(all, |until| until.at_least.min(all))
@@ -89,7 +89,7 @@ pub(super) fn tasks(
     })
 }
 
-/// The number of runs; `None` if a time limit decides.
+/// The number of runs of one shard. `None` if the number depends on a time limit.
 pub(super) fn count(batches: &[Batch], shard: Shard) -> Option<u64> {
     batches.iter().all(|batch| batch.until.is_none()).then(|| least(batches, shard))
 }

@@ -2,8 +2,6 @@
 //!
 //! A member that loops without yielding stops simulated time, and with it every deadline of the run. A thread cannot
 //! be ended from outside, so the watchdog names the run and ends the process. Earlier results are already saved.
-//!
-//! This module must not know what happens in a run.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -39,7 +37,7 @@ pub(super) struct Watchdog {
     shared: Arc<Shared>,
 }
 
-/// The watchdog watches a run until the run's leash is dropped.
+/// A guard for one run. The watchdog monitors the run until the guard is dropped.
 #[derive(Debug)]
 pub(super) struct Leash {
     shared: Arc<Shared>,

@@ -138,8 +138,8 @@ pub(super) fn report(
     let Watching { screen, mut results, trouble } = watching;
     drop(screen);
     trouble.map_or(Ok(()), Err).map_err(unwritten)?;
-    // A results file without an end belongs to an unfinished campaign. The next campaign renames such a file instead of
-    // replacing it.
+    // A results file without an end record belongs to an unfinished campaign. The next campaign renames such a file
+    // instead of replacing it.
     if campaign::is_whole(&settings, &campaign) {
         results.end(campaign.wall_us).map_err(unwritten)?;
     }
@@ -185,7 +185,7 @@ pub(super) fn conclude(
     Ok(campaign.verdict)
 }
 
-/// Saves each result at once, and passes all events to the screen.
+/// A listener that saves each result at once and forwards all events to the screen.
 struct Watching {
     screen: Screen,
     results: ResultsWriter,

@@ -59,8 +59,8 @@ pub(super) fn determinism(
     Ok(if differing == 0 { Verdict::Pass } else { Verdict::Violation })
 }
 
-/// The event hashes of all repetitions of each run. Each repetition is a separate task, so that different runs precede
-/// the repetitions on their threads. Earlier runs must not influence later runs.
+/// Repeats each run and returns the event hash of every repetition. Each repetition is a separate task, so it follows a
+/// different run on its thread. This reveals state that leaks from one run to the next.
 fn digests(
     common: &Common,
     runs: &[(&Subject, u64)],

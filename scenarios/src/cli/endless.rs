@@ -10,7 +10,7 @@ use super::campaigns::{batches, commit, report};
 use super::screen::{Screen, say};
 use crate::campaign::{self, Batch, Subject, Until};
 
-/// More seeds than any campaign can run.
+/// The length of the seed range of a time-limited campaign: more seeds than it can ever run.
 const ENDLESS: u64 = 1 << 40;
 
 /// The duration of `cargo sim` without a command: a minute, minus the time for the report.
@@ -34,8 +34,8 @@ pub(super) fn quick(common: &Common) -> Result<Verdict, Trouble> {
     Ok(verdict)
 }
 
-/// Runs every scripted scenario with one seed, then at least `at_least` seeds of the swarm, and more until the time is
-/// over.
+/// Runs every scripted scenario with one seed. Then runs random scenarios until the time limit, but at least `at_least`
+/// of them.
 pub(super) fn check(
     common: &Common,
     budget: Duration,
@@ -52,7 +52,7 @@ pub(super) fn check(
     report(common, batches(common, "check", all), Screen::new())
 }
 
-/// Runs swarm seeds until the time is over. `None` means until the command is stopped.
+/// Runs random scenarios for `time`, or until the command is stopped if `time` is `None`.
 pub(super) fn soak(
     common: &Common,
     time: Option<Duration>,

@@ -14,7 +14,7 @@ use crate::campaign::find;
 use crate::panics::Slot;
 use crate::run::checker_options;
 
-/// The number of operations and times shown for a violation.
+/// The number of operations and timestamps shown for a violation.
 const WITNESSES_MAX: usize = 12;
 
 /// Runs all checkers on a history. `of` is the run that produced the history. `None` means that the file name
@@ -80,7 +80,7 @@ fn options(path: &Path, of: Option<&RunName>) -> Result<Options, Trouble> {
     Ok(checker_options(&subject.plan(seed)))
 }
 
-/// The run that writes a file with this name: `swarm-7.jsonl` belongs to swarm:7.
+/// Derives the run from the name of a history file: `swarm-7.jsonl` belongs to swarm:7.
 fn by_file_name(path: &Path) -> Option<RunName> {
     let (scenario, seed) = path.file_stem()?.to_str()?.rsplit_once('-')?;
     Some(RunName { scenario: scenario.to_owned(), seed: seed.parse().ok()? })

@@ -41,9 +41,9 @@ pub(crate) enum Trouble {
     #[error("{}:{line}:{column}: not an event of a history: {reason}", path.display())]
     History {
         path: PathBuf,
-        /// Counted from 1.
+        /// The line number, counted from 1.
         line: usize,
-        /// Counted in bytes.
+        /// The position in the line, in bytes.
         column: usize,
         reason: String,
     },
@@ -67,8 +67,8 @@ pub fn main() -> ExitCode {
     ExitCode::from(verdict.exit_code())
 }
 
-/// Prints clap's message if the command line contains no command to execute. Help and version texts are not errors.
-/// Everything else prints one line and returns the exit code for a failed harness.
+/// Prints clap's message and returns the exit code. Help and version texts count as success. A usage error prints one
+/// line and has the exit code of a harness error.
 fn usage(error: &clap::Error) -> ExitCode {
     if !error.use_stderr() {
         say(error.to_string().trim_end());
@@ -83,8 +83,8 @@ fn usage(error: &clap::Error) -> ExitCode {
 fn perform(arguments: Arguments) -> Result<Verdict, Trouble> {
     let Arguments { command, common } = arguments;
     match command {
-        // Without a command, `cargo sim` runs as many scenarios as a minute allows. The split into shards must not
-        // depend on the speed of a machine.
+        // Without a command, `cargo sim` usually runs for a minute. Shards run a fixed set of seeds instead, because
+        // their work must not depend on the speed of a machine.
         None if common.shard != Shard::WHOLE => campaigns::scripted(&common, None, false, &[]),
         None => endless::quick(&common),
         Some(Command::List) => describe::list(),

@@ -141,7 +141,7 @@ fn told(kills: &[Kill]) -> String {
     )
 }
 
-/// The result is inconclusive if there is no patch.
+/// Returns a pass if all patches are good. Without any patch, the verdict is inconclusive.
 fn verdict(all: usize, good: usize) -> Verdict {
     match all {
         0 => Verdict::Inconclusive,

@@ -9,11 +9,11 @@ use sha2::{Digest, Sha256};
 
 /// On Linux, this path names the running file even if another file replaced it.
 const RUNNING: &str = "/proc/self/exe";
-/// Enough hexadecimal digits to distinguish programs.
+/// The length of the fingerprint in hexadecimal digits, which is enough to distinguish builds.
 const DIGITS: usize = 16;
 const CHUNK: usize = 1 << 20;
 
-/// The start of the program's hash; `None` if its file is unreadable.
+/// The first digits of the hash of the running executable. `None` if the file is unreadable.
 pub(super) fn fingerprint() -> Option<String> {
     let running = File::open(RUNNING).or_else(|_| File::open(env::current_exe()?));
     hash(running.ok()?).ok()

@@ -116,7 +116,7 @@ fn scenario_line(scenario: &Scenario) -> String {
 pub(super) enum Times {
     /// The time from the start to the end of the campaign.
     Campaign,
-    /// The total time of all runs. If the process was killed, the end of the campaign is unknown.
+    /// The sum of the times of all runs. It replaces the campaign's time, which is unknown if the process was killed.
     Runs,
 }
 
@@ -147,10 +147,10 @@ pub(super) fn summary(campaign: &Campaign, times: Times) {
     spared_line(campaign).iter().for_each(|line| say(line));
 }
 
-/// The maximum number of scenarios without a run that are listed.
+/// The maximum number of skipped scenarios that the summary names.
 const SKIPPED_MAX: usize = 8;
 
-/// Lists the scenarios without a run. `None` if there are none.
+/// Lists the scenarios that were not run. `None` if all were run.
 fn skipped_line(campaign: &Campaign) -> Option<String> {
     let skipped = campaign.scenarios.iter().filter(|scenario| scenario.runs.is_empty());
     let names: Vec<&str> = skipped.map(|scenario| scenario.name.as_str()).collect();
@@ -160,7 +160,7 @@ fn skipped_line(campaign: &Campaign) -> Option<String> {
     (!names.is_empty()).then(|| format!("  {} scenarios were not run: {shown}{more}", names.len()))
 }
 
-/// The number of steps without effect and the most frequent reason. The page lists all reasons.
+/// Describes how many steps had no effect, and the most frequent reason. The report page lists all reasons.
 fn spared_line(campaign: &Campaign) -> Option<String> {
     let all = spared_steps(campaign);
     let most = all.iter().max_by_key(|steps| steps.times)?;

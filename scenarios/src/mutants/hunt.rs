@@ -1,4 +1,5 @@
-//! Runs seeds until the checkers find a mutant, and checks that the unpatched tree passes the same seeds.
+//! Runs seeds until the checkers find a mutant (a planted bug), and checks that the unpatched tree passes the same
+//! seeds.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -22,16 +23,16 @@ pub struct Kill {
     pub seed: u64,
     /// The checker that found the mutant.
     pub checker: String,
-    /// The simulated time of these seeds, in microseconds.
+    /// The simulated time of the runs counted in `seeds`, in microseconds.
     pub simulated_us: u64,
-    /// The real time of these seeds, in microseconds, without the build.
+    /// The real time of the runs counted in `seeds`, in microseconds, without the build.
     pub wall_us: u64,
 }
 
 /// Seeds that the unpatched tree passed. Mutants of one scenario use the same seeds, so these results are reused.
 #[derive(Debug, Clone, Default)]
 pub struct Passed {
-    /// The end of the passed range for each scenario and first seed.
+    /// Maps a scenario and a first seed to the end of the seed range that passed.
     ends: BTreeMap<(String, u64), u64>,
 }
 
@@ -58,7 +59,7 @@ impl Workshop {
             let end = first + (spent.seeds + BATCH).min(seeds);
             let campaign = self.batch(&program, mutant, from, end)?;
             for run in campaign.runs() {
-                // Parallel runs may end after the first finding. They do not count.
+                // Runs after the first failing seed are not counted, although they may have finished in parallel.
                 spent.simulated_us += run.simulated_us;
                 spent.wall_us += run.wall_us;
                 spent.seeds += 1;
@@ -98,7 +99,7 @@ impl Workshop {
     fn batch(&self, program: &Path, mutant: &Mutant, from: u64, to: u64) -> Result<Campaign> {
         let folder = self.target.join("report");
         let records = folder.join("campaign.json");
-        // Earlier histories are useless and may be large.
+        // Deletes the histories of earlier batches, which are not needed and may be large.
         drop(fs::remove_dir_all(&folder));
         let seeds = format!("{from}..{to}");
         let folder = folder.to_string_lossy().into_owned();

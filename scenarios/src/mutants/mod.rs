@@ -31,7 +31,7 @@ pub use self::scoreboard::{Row, Scoreboard, median};
 pub use self::together::Misfit;
 use crate::campaign;
 
-/// The distance between the first seeds of a mutant's campaigns.
+/// The campaigns for one mutant start this many seeds apart.
 const CAMPAIGN_SEEDS: u64 = 1 << 20;
 
 #[derive(Debug, thiserror::Error)]
@@ -82,14 +82,14 @@ pub struct Workshop {
     tree: PathBuf,
     copy: PathBuf,
     target: PathBuf,
-    /// The workshop is locked as long as this file is open.
+    /// The lock file, which keeps other processes from using the copy while it is open.
     _lock: fs::File,
 }
 
 type Result<T> = std::result::Result<T, MutantError>;
 
 impl Workshop {
-    /// Opens the workshop of this workspace, which only one process can use at a time.
+    /// Locks the workspace's copy for mutants. Fails if another process is using the copy.
     pub fn open() -> Result<Self> {
         let tree = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let tree = fs::canonicalize(&tree).map_err(|source| file(&tree, source))?;
@@ -118,7 +118,7 @@ impl Workshop {
             }
         }
         mutants.sort_by(|one, other| one.name.cmp(&other.name));
-        // The prefix is enough: `r01` for `r01-leader-acknowledges-before-sync`.
+        // A name may be shortened to its prefix: `r01` selects `r01-leader-acknowledges-before-sync`.
         let is = |mutant: &Mutant, name: &String| {
             mutant.name == *name || mutant.name.split('-').next() == Some(name)
         };
@@ -206,7 +206,7 @@ impl Workshop {
             .args(arguments)
             .current_dir(folder)
             .env("CARGO_TARGET_DIR", &self.target)
-            // Otherwise, `git apply` would use a repository above the copy.
+            // Keeps `git apply` from using a repository in a parent folder of the copy.
             .env("GIT_CEILING_DIRECTORIES", env::temp_dir())
             .output()
             .map_err(|source| MutantError::Program { program: program.to_owned(), source })

@@ -27,18 +27,18 @@ pub struct Row {
     pub seeds_max: u64,
     /// The commit of the tree, if known.
     pub commit: Option<String>,
-    /// Why not every campaign found the mutant. `None` if every campaign did.
+    /// The reason why the test of the mutant failed. `None` if every campaign found the mutant.
     pub trouble: Option<String>,
     /// Whether the campaigns gave a result. False if the patch did not apply or compile, or if the unpatched tree
     /// failed.
     pub is_tried: bool,
     /// The checkers that found the mutant.
     pub found_by: Vec<String>,
-    /// The number of seeds in each successful campaign.
+    /// How many seeds each campaign needed to find the mutant.
     pub seeds: Vec<u64>,
-    /// Simulated microseconds of these seeds.
+    /// The simulated time of the runs counted in `seeds`, in microseconds.
     pub simulated_us: u64,
-    /// The time to run these seeds, in microseconds, without the build.
+    /// The real time of the runs counted in `seeds`, in microseconds, without the build.
     pub wall_us: u64,
 }
 
@@ -100,8 +100,7 @@ pub struct Scoreboard {
     rows: Vec<Row>,
     /// Whether existing results are reused.
     resumes: bool,
-    /// Whether the file ends with an incomplete line of an interrupted process. If so, that line is ended before the
-    /// next one.
+    /// Whether an interrupted process left an incomplete last line. If so, the next row is written after a line break.
     is_torn: bool,
 }
 
@@ -189,7 +188,7 @@ impl Scoreboard {
     }
 }
 
-/// For an even count, the higher of the two middle values. `None` if there are no numbers.
+/// Returns the median, which for an even count is the higher of the two middle values. `None` if there are no numbers.
 pub fn median(mut numbers: Vec<u64>) -> Option<u64> {
     numbers.sort_unstable();
     numbers.get(numbers.len() / 2).copied()

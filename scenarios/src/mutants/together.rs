@@ -28,7 +28,7 @@ trait Bench<P> {
     fn clear(&mut self, patches: &[P]) -> Result<()>;
     /// Adds a patch, or returns why it does not apply.
     fn put(&mut self, patch: P) -> Result<Option<String>>;
-    /// Returns why the patched tree does not compile.
+    /// Compiles the patched tree and returns the error, if any.
     fn check(&mut self) -> Result<Option<String>>;
 }
 
@@ -83,7 +83,7 @@ fn misfits<P: Copy>(patches: &[P], bench: &mut impl Bench<P>) -> Result<Vec<(P, 
 mod tests {
     use super::*;
 
-    /// The patched place, and whether the patch compiles.
+    /// A fake patch: the number of the place that it changes, and whether it compiles.
     type Patch = (u32, bool);
 
     /// A simulated tree. Place 0 does not exist, and every other place can be patched only once.

@@ -11,9 +11,9 @@ use super::{MutantError, Result, file};
 
 /// The folder of openraft's source, in the copied tree and in the paths of patches. Also the name of the package.
 pub(super) const FOLDER: &str = "openraft";
-/// The lines that the manifest of the copied tree gets, so that Cargo uses the copy.
+/// The lines to append to the copied tree's `Cargo.toml`, so that Cargo uses the copy of openraft.
 const PATCH: &str = "\n[patch.crates-io]\nopenraft = { path = \"openraft\" }\n";
-/// Separates the copy from the workspace above it.
+/// The lines that make the copy of openraft a workspace of its own, separate from the enclosing one.
 const OWN_WORKSPACE: &str = "\n[workspace]\n";
 
 /// Whether a patch changes openraft's source. A patch cannot change both openraft and the tree.
@@ -48,7 +48,7 @@ pub(super) fn copy(source: &Path, root: &Path) -> Result<()> {
     copy_folder(&source.join("src"), &target.join("src"))?;
     let manifest = source.join("Cargo.toml");
     let text = fs::read_to_string(&manifest).map_err(|error| file(&manifest, error))?;
-    // The manifest's tests and benchmarks name files that are not copied.
+    // Removes tests and benchmarks from the manifest, because their files are not copied.
     let tests = text.find("\n[[test]]").unwrap_or(text.len());
     let (built, rest) = text.split_at(tests);
     let dependencies = rest.find("\n[dependencies").map_or("", |at| &rest[at..]);
@@ -62,7 +62,7 @@ fn source_line(source: &Path) -> String {
     format!("# {}\n", source.display())
 }
 
-/// Makes the workspace at `root` use the copy.
+/// Makes the workspace at `root` use the copy of openraft.
 pub(super) fn take(root: &Path) -> Result<()> {
     let manifest = root.join("Cargo.toml");
     let text = fs::read_to_string(&manifest).map_err(|error| file(&manifest, error))?;

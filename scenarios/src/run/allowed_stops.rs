@@ -1,6 +1,7 @@
-//! Records when a member may stop by itself, for example because its disk fails.
+//! Records when a member is allowed to stop by itself, for example because its disk fails.
 //!
-//! The caller decides what excuses a stop, so this module must not know about disks and their faults.
+//! The code that injects such a fault adds a permission to stop (an `Excuse`). A stop without permission is a
+//! violation.
 
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use std::time::Duration;
 struct Excuse {
     member: usize,
     from: Duration,
-    /// `None` means that the excuse has no end, but covers only one stop.
+    /// When the permission to stop expires. With `None`, it never expires, but allows only one stop.
     until: Option<Duration>,
 }
 
@@ -16,12 +17,13 @@ struct Excuse {
 pub(super) struct AllowedStops(Vec<Excuse>);
 
 impl AllowedStops {
-    /// Excuses stops of a member from one time until another. If `until` is `None`, excuses one stop at any later time.
+    /// Allows a member to stop between `from` and `until`. If `until` is `None`, allows one stop at any time after
+    /// `from`.
     pub(super) fn add(&mut self, member: usize, from: Duration, until: Option<Duration>) {
         self.0.push(Excuse { member, from, until });
     }
 
-    /// Removes an excuse whose cause did not occur.
+    /// Removes the permission to stop that began at `from`, because its fault did not occur.
     pub(super) fn withdraw(&mut self, member: usize, from: Duration) {
         let same = |excuse: &Excuse| (excuse.member, excuse.from) == (member, from);
         if let Some(place) = self.0.iter().rposition(same) {
@@ -29,7 +31,7 @@ impl AllowedStops {
         }
     }
 
-    /// Ends an excuse at `until`, if it has not been used up.
+    /// Makes the permission that began at `from` expire at `until`, unless a stop has already consumed it.
     pub(super) fn limit(&mut self, member: usize, from: Duration, until: Duration) {
         let same = |excuse: &&mut Excuse| (excuse.member, excuse.from) == (member, from);
         if let Some(excuse) = self.0.iter_mut().rev().find(same) {
@@ -37,8 +39,8 @@ impl AllowedStops {
         }
     }
 
-    /// Whether a member is excused for a stop at this time. An excuse for one stop is used up only if no excuse with an
-    /// end covers the stop: a member with a full disk and a failing read may stop twice.
+    /// Returns whether the member was allowed to stop at `at`. A single-use permission is consumed only if no
+    /// time-limited permission applies, because a member with a full disk and a failing read may stop twice.
     pub(super) fn take(&mut self, member: usize, at: Duration) -> bool {
         let begun = |excuse: &Excuse| excuse.member == member && excuse.from <= at;
         let lasts = |excuse: &Excuse| excuse.until.is_some_and(|until| at <= until);

@@ -2,8 +2,8 @@
 //!
 //! Members report their applied commands, and a command contains the client's request, so most revisions have only one
 //! possible operation. Equal commands, such as two deletions of one key, have equal effects. Their responses decide
-//! which operation created which revision. The remaining operations are assigned in the order of their calls. Every
-//! other assignment that fits the times can be turned into this one by exchanging equal operations.
+//! which operation created which revision. The remaining operations are assigned in the order of their calls. This
+//! choice is safe: any other assignment that fits the timestamps differs only by swapping equal operations.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -49,7 +49,7 @@ impl Alike {
         }
     }
 
-    /// Returns the operation that created `revision`, which members first reported at `told`.
+    /// Returns the operation that created `revision`, which members first reported at the time `told`.
     fn take(&mut self, revision: i64, told: Micros) -> Option<OpId> {
         if let Some(op) = self.answered.get(&revision) {
             return Some(*op);
@@ -57,7 +57,8 @@ impl Alike {
         if self.unknown.last().is_some_and(|(call, _)| *call <= told) {
             return self.unknown.pop().map(|(_, op)| op);
         }
-        // The remaining operations were refused or have responses with other revisions. The checker must report that.
+        // No operation can have created this revision: the others were refused or reported other revisions. Returning
+        // one of them makes the checker report the contradiction.
         self.refused.first().or_else(|| self.answered.values().next()).copied()
     }
 }
@@ -74,7 +75,7 @@ pub(super) fn attribute(records: &[Record], events: &mut Vec<Event>) {
     }
 }
 
-/// The operations by log index.
+/// Maps each log index to the client operation that created the entry.
 fn ops(records: &[Record], history: &History) -> HashMap<u64, OpId> {
     let mut alike = by_command(history);
     let mut ops = HashMap::new();

@@ -1,4 +1,4 @@
-//! Sets initial errors of wall clocks.
+//! Gives each member's wall clock a random offset at the start of a run.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Executes the second phase of a run. A random core of members that has a quorum is healed, and must serve. The other
-//! members stay unreachable, at least in one direction.
+//! Executes the second phase of a run. Only a random quorum of members, called the core, is healed, and it must serve
+//! requests. The other members stay unreachable, at least in one direction.
 //!
 //! TigerBeetle's simulator does the same (docs/internals/vopr.md). Healing everything would hide bugs that keep a
 //! partly healed cluster from making progress.
@@ -30,8 +30,8 @@ enum Outside {
 
 const OUTSIDE: [Outside; 4] = [Outside::Down, Outside::Cut, Outside::Deaf, Outside::Mute];
 
-/// Selects a random number of members that are a quorum of every reported membership. Returns `None` if there is no
-/// such set.
+/// Selects a random set of members that is a quorum in every reported membership. Returns `None` if there is no such
+/// set.
 fn choose(
     told: &[ReportedMembership],
     serving: &[usize],
@@ -103,15 +103,17 @@ impl Members {
 }
 
 impl Liveness {
-    /// Checks that the core serves through each of its members, and that these members agree.
+    /// Checks that each member of the core serves requests, and that these members reach the same state.
     pub(super) async fn core(&mut self, core: &BTreeSet<usize>) -> Option<()> {
         let deadline = self.ask();
         let back = self.core_is_back(core, deadline).await;
         if back.is_none() {
             let message = match self.members.could_recover(core) {
-                Ok(why) => format!("the core {core:?} should have come back: {why}"),
+                Ok(why) => format!("the healed quorum {core:?} should have recovered: {why}"),
                 Err(why) => {
-                    format!("the core {core:?} did not come back, and may be unable to: {why}")
+                    format!(
+                        "the healed quorum {core:?} did not recover, and may be unable to: {why}"
+                    )
                 }
             };
             self.findings.add_since(self.asked_from, "liveness: core", message);

@@ -1,8 +1,12 @@
 //! Corrupts stored data: the steps `flip-bit`, `break-sector` and `stray-write`.
 //!
-//! A member that detects damage must stop or refuse to start. From the damage on, it counts as lost, whether it has
-//! noticed or not. To keep acknowledged data on a quorum, damage hits only as many members as the cluster can lose
-//! (TigerBeetle's fault atlas, for a log that is not repaired from other members).
+//! These steps change data that is already durable; `stray-write` copies one stored sector over another. In contrast,
+//! [`super::misdirected_writes`] redirects a member's next write, so the new data is also missing at its intended
+//! offset.
+//!
+//! A member that detects damage must stop or refuse to start. The run treats a damaged member as lost, even before the
+//! member notices. It damages only as many members as the cluster can lose, so a quorum keeps all acknowledged data.
+//! This is the rule of TigerBeetle's fault atlas, adapted to a log that is not repaired from other members.
 
 use super::fault_log::Place;
 use super::members::Members;
@@ -48,7 +52,7 @@ impl Members {
                 let sector = dice.index(sectors);
                 (sector * SECTOR_BYTES, disk.break_sector(name, sector as u64))
             }
-            // This fault overwrites existing data. Misdirected writes are a separate fault.
+            // Copies one durable sector over another sector with different content.
             Damage::StrayWrite => {
                 let content = disk.durable_bytes(name).unwrap_or_default();
                 let to = dice.index(sectors);

@@ -16,27 +16,27 @@ use super::fault_log::{FaultId, Outage, Place};
 use super::members::Members;
 use crate::step::MachineFaultKind;
 
-/// The interval between checks for the call.
+/// The interval between checks whether the disk call has happened.
 const POLL: Duration = Duration::from_millis(10);
 
-/// A member may still stop this long after a failed call. The disk reports the error late, and a paused member notices
-/// the error only when it continues.
+/// How long after a failed disk call a member is still allowed to stop. The disk reports the error late, and a paused
+/// member notices the error only when it continues.
 const NOTICE: Duration = Duration::from_secs(10);
 
-/// A fault that waits for a call.
+/// A pending fault, which the member's next matching disk call triggers.
 #[derive(Debug, Clone)]
 pub(super) struct Armed {
     fault: FaultId,
     member: usize,
     effect: Effect,
     call: Call,
-    /// Only files whose kinds start with this text are affected. Empty means all files.
+    /// The name prefix of the affected files, with `*` for numbers. Empty means all files.
     files: String,
     /// When the fault was registered.
     at: Duration,
 }
 
-/// What happens at the call.
+/// What happens when the disk call triggers the fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effect {
     /// The call fails, and the member may stop.
@@ -68,7 +68,7 @@ enum Standing {
     Waits,
     /// The call has happened.
     Struck,
-    /// The disk was replaced together with its waiting faults.
+    /// The disk was replaced, which discarded its pending faults.
     Gone,
 }
 
@@ -130,7 +130,7 @@ impl Members {
         standing
     }
 
-    /// Records for each waiting fault whether its call happened.
+    /// Ends all pending faults, and records for each whether a disk call triggered it.
     pub(super) fn disarm(&self) {
         let waiting = std::mem::take(&mut *self.armed.lock());
         waiting.iter().for_each(|armed| self.settle(armed));
@@ -157,8 +157,7 @@ impl Members {
         }
     }
 
-    /// Records a power loss during `call`. Several waiting faults may notice the same power loss, which is recorded
-    /// once.
+    /// Records a power loss during `call`. Each power loss is recorded once, even if several pending faults report it.
     pub(super) fn tell_power_loss(&self, member: usize, call: String) {
         let losses = || self.host(member).disk().counters().crashes;
         if self.lock().losses_told.get(&member) == Some(&losses()) {
@@ -166,7 +165,7 @@ impl Members {
         }
         let outage = Outage::PowerLossInCall { call };
         if self.is_up(member) {
-            // The member has been restarted since.
+            // The member has already been restarted after the power loss.
             self.lock().crashes += 1;
             self.log.note(&format!("{member}: {outage}"));
         } else {

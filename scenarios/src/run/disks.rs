@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::shared::Shared;
 
-/// Clones share the records.
+/// The records of lost and damaged disks. Clones share them.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Disks(Shared<Records>);
 
@@ -47,12 +47,12 @@ impl Disks {
         self.0.lock().misdirected.remove(&member);
     }
 
-    /// Records that this incarnation of a member must detect a gap in its log.
+    /// Records that the member's start number `incarnation` must fail, because the log has a gap.
     pub(super) fn must_refuse(&self, member: usize, incarnation: u64) {
         self.0.lock().must_refuse.insert((member, incarnation));
     }
 
-    /// The members and incarnations that must detect a gap in their logs.
+    /// The starts that must fail because of a gap in the log, as pairs of member and start number.
     pub(super) fn all_that_must_refuse(&self) -> BTreeSet<(usize, u64)> {
         self.0.lock().must_refuse.clone()
     }

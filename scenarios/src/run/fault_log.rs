@@ -46,19 +46,19 @@ impl Display for Outage {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FaultRecord {
     pub from: Duration,
-    /// `None` while the fault is active.
+    /// When the fault ended. `None` while it is active.
     pub to: Option<Duration>,
     pub place: Place,
-    /// `None` if the fault affects links, or if only `text` names the member.
+    /// The affected member. `None` if the fault affects links, or if only `text` names the member.
     pub member: Option<usize>,
-    /// `None` if the fault did not stop a process.
+    /// How the fault stopped the member's process. `None` if it stopped no process.
     pub outage: Option<Outage>,
-    /// The description for readers.
+    /// The description that reports and logs show.
     pub text: String,
 }
 
 impl FaultRecord {
-    /// The member whose process ended. A paused process did not end.
+    /// The member whose process this fault terminated, if any. A pause does not count.
     pub fn ended(&self) -> Option<usize> {
         self.member.filter(|_| self.outage.as_ref().is_some_and(|outage| *outage != Outage::Paused))
     }
@@ -88,9 +88,9 @@ pub(super) enum Slot {
 enum Hold {
     /// The fault ends when its target is repaired, for example when a member restarts.
     Place,
-    /// The fault ends by itself, or when all curable faults are cured.
+    /// The fault ends by itself, or when `Members::cure` repairs all disks, clocks and links.
     Cure(Option<Slot>),
-    /// The fault ends only by itself.
+    /// The fault ends only by itself. Healing the cluster does not end it.
     Itself,
 }
 
@@ -112,7 +112,7 @@ impl Chronicle {
         self.add(fault, Hold::Place)
     }
 
-    /// Adds a fault that ends by itself or when all faults are cured.
+    /// Adds a fault that ends by itself or when the cluster is healed.
     fn begin_curable(&mut self, fault: FaultRecord, slot: Option<Slot>) -> FaultId {
         if slot.is_some() {
             let same = |hold: &Hold| *hold == Hold::Cure(slot);
@@ -121,7 +121,7 @@ impl Chronicle {
         self.add(fault, Hold::Cure(slot))
     }
 
-    /// Adds a fault that ends only by itself.
+    /// Adds a fault that healing the cluster does not end.
     fn begin_incurable(&mut self, fault: FaultRecord) -> FaultId {
         self.add(fault, Hold::Itself)
     }
@@ -142,7 +142,7 @@ impl Chronicle {
         self.end_those(now, |other, _| other == id);
     }
 
-    /// Ends the faults that last until their target is repaired.
+    /// Ends the active faults of a target that has been repaired.
     fn end_place(&mut self, place: Place, member: Option<usize>, now: Duration) {
         let here: Vec<FaultId> = self
             .open
@@ -206,7 +206,7 @@ impl FaultLog {
         self.chronicle.lock().begin(fault);
     }
 
-    /// Records a fault that ends by itself or when all faults are cured.
+    /// Records a fault that ends by itself or when the cluster is healed.
     pub(super) fn begin_curable(
         &self,
         place: Place,
@@ -218,13 +218,13 @@ impl FaultLog {
         self.chronicle.lock().begin_curable(fault, slot)
     }
 
-    /// Records a fault that ends only by itself.
+    /// Records a fault that healing the cluster does not end.
     pub(super) fn begin_incurable(&self, place: Place, text: String) -> FaultId {
         let fault = self.fault(place, None, text);
         self.chronicle.lock().begin_incurable(fault)
     }
 
-    /// Records a momentary fault.
+    /// Records a fault without a duration, which ends as soon as it begins.
     pub(super) fn blink(&self, place: Place, text: String) {
         let fault = self.fault(place, None, text);
         let now = fault.from;
@@ -259,7 +259,7 @@ impl FaultLog {
         self.chronicle.lock().end_curable(now);
     }
 
-    /// Records the repair of a target, which ends the faults that lasted until then.
+    /// Records that a target was repaired, which ends its active faults.
     pub(super) fn end_place(&self, place: Place, member: Option<usize>) {
         let now = self.world.true_time();
         self.chronicle.lock().end_place(place, member, now);

@@ -1,7 +1,7 @@
 //! Counts the members' disk calls, and the faults injected into them, by kind of call and kind of file.
 //!
-//! Campaigns report these faults like rare states. If a kind of call never has a fault, the store's reaction to such a
-//! fault is untested.
+//! Campaigns report the counts as coverage. If a kind of call never has a fault, the store's reaction to such a fault
+//! is untested.
 
 use std::collections::BTreeMap;
 

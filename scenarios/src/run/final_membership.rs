@@ -1,5 +1,5 @@
-//! Checks the membership after everything is healed: orders are executed, removed members end, and all members agree
-//! on the membership.
+//! Checks the membership after everything is healed: pending changes complete, removed members exit, and all members
+//! agree on the membership.
 
 use std::time::Duration;
 
@@ -11,8 +11,8 @@ use super::liveness::Liveness;
 const POLL: Duration = Duration::from_millis(100);
 
 impl Liveness {
-    /// Waits for all orders and for the end of removed members. Returns the deadline for the following checks,
-    /// extended by the time spent waiting for the operator.
+    /// Waits until the current membership change is complete and removed members have exited. Returns the deadline for
+    /// the following checks, extended by the time spent waiting for the operator.
     pub(super) async fn membership(&mut self, mut deadline: Duration) -> Option<Duration> {
         self.changes.drop_orders();
         while !self.changes.is_idle() {
@@ -22,7 +22,7 @@ impl Liveness {
                 self.world.until(until).await;
             }
             if self.world.true_time() >= deadline {
-                let what = "the change of the membership that was under way is not done".to_owned();
+                let what = "a membership change is still in progress".to_owned();
                 return self.missed("liveness: membership", what);
             }
             SimRuntime::sleep(POLL).await;
@@ -34,7 +34,7 @@ impl Liveness {
                 break listed;
             }
             if self.world.true_time() >= deadline {
-                let what = "nobody lists the members".to_owned();
+                let what = "the request to list the members fails".to_owned();
                 return self.missed("liveness: membership", what);
             }
             SimRuntime::sleep(POLL).await;

@@ -1,4 +1,4 @@
-//! Collects the findings of the run itself, for example that something did not happen in time.
+//! Collects the problems that the run detects without a history checker, such as a missed deadline.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -8,7 +8,12 @@ use sim::World;
 
 use super::judge::micros;
 
-/// Findings with their true times. Clones share the list.
+/// Formats a time or duration as report pages do, such as `1.250 s`.
+pub(super) fn seconds(time: Duration) -> String {
+    format!("{} s", reports::seconds(micros(time)))
+}
+
+/// The findings of a run, with their simulated times. Clones share the list.
 #[derive(Debug, Clone)]
 pub(super) struct Findings {
     world: World,

@@ -1,4 +1,4 @@
-//! Checks that the use of memory and disks stays level while the same keys are overwritten.
+//! Checks that memory and disk usage do not grow while the same keys are overwritten.
 //!
 //! The members overwrite a few keys, compact their history, and are measured. Then they do the same once more. Anything
 //! that is larger the second time grows with every write and would fill a machine in weeks, although no response shows
@@ -18,19 +18,21 @@ use crate::plan::ClusterPlan;
 const CHECKER: &str = "growth";
 const KEYS: u64 = 20;
 const VALUE_BYTES: usize = 256;
-/// The time limit of a request. With tiny chunks, a physical compaction takes one commit for every few rows.
+/// The time limit of a request. It is long because a physical compaction commits every few rows if `chunk-rows` is
+/// small.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Enough time for a snapshot, the following purge of the log, and the database commit.
+/// The wait after a compaction. It is long enough for a snapshot, the purge of the log, and the database commit.
 const REST: Duration = Duration::from_secs(3);
 
-/// The maximum memory of one write, in the history and again in the log: the value and its index.
+/// The bytes of memory that one write may use for its value and index entry. It may use them twice: in the history and
+/// in the log.
 const MEMORY_PER_WRITE: u64 = 4 * VALUE_BYTES as u64;
-/// The permitted difference of memory between two idle moments, because buffers and tables grow in steps.
+/// How many bytes of memory growth are tolerated between two idle moments. Buffers and tables grow in steps.
 const MEMORY_SLACK: u64 = 256 << 10;
-/// The permitted difference of disk space: a log segment and a growth step of the database.
+/// How many bytes of disk growth are tolerated: one log segment and one growth step of the database.
 const DISK_SLACK: u64 = 1 << 20;
 
-/// The resources of a member at a moment.
+/// The memory and disk usage of a member, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Weight {
     memory: u64,
@@ -38,7 +40,8 @@ struct Weight {
 }
 
 impl Liveness {
-    /// Overwrites the same keys `writes` times, twice, and compares the resources afterwards.
+    /// Overwrites the same keys in rounds of `writes` writes, and checks that the last round does not increase memory
+    /// or disk usage.
     pub(super) async fn stay_level(&mut self, plan: &ClusterPlan) {
         let writes = plan.overwrites;
         // The maximum length of the log. After a snapshot, a quarter of `snapshot_count` entries stays, and a snapshot
@@ -46,9 +49,9 @@ impl Liveness {
         let logged = writes.min(2 * plan.snapshot_count + plan.snapshot_count / 2);
         let begin = self.world.true_time();
         for _ in 0..2 {
-            // These first passes fill caches of limited size.
+            // These warm-up rounds fill the bounded caches.
             if !self.overwrite(writes).await || !self.rest().await {
-                self.findings.add_since(begin, CHECKER, "a healed cluster takes no writes".into());
+                self.findings.add_since(begin, CHECKER, "writes fail in the healed cluster".into());
                 return;
             }
         }
@@ -58,7 +61,7 @@ impl Liveness {
         let is_done = is_done && self.rest().await;
         let after = self.weigh();
         if !is_done {
-            self.findings.add_since(begin, CHECKER, "a healed cluster takes no writes".into());
+            self.findings.add_since(begin, CHECKER, "writes fail in the healed cluster".into());
             return;
         }
         for (member, before) in &before {
@@ -133,6 +136,6 @@ fn excesses(writes: u64, logged: u64, before: Weight, full: Weight, after: Weigh
     compare(&writing, before.memory, full.memory, allowed);
     let kept = format!("{writes} overwrites of {KEYS} keys and a compaction");
     compare(&format!("{kept}: memory"), before.memory, after.memory, log + MEMORY_SLACK);
-    compare(&format!("{kept}: the disk"), before.disk, after.disk, DISK_SLACK);
+    compare(&format!("{kept}: disk usage"), before.disk, after.disk, DISK_SLACK);
     found
 }

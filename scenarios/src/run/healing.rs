@@ -7,7 +7,7 @@ use super::links::Link;
 use super::members::Members;
 
 impl Members {
-    /// Restores the passage of messages on all links between members, and between members and clients.
+    /// Reconnects all cut links between members, and between members and clients.
     pub(super) fn heal_links(&self) {
         self.cluster.heal_all();
         self.log.end_place(Place::Network, None);
@@ -44,10 +44,11 @@ impl Members {
         self.log.end_curable();
     }
 
-    /// Resets half-open connections between a member and its clients. Members must detect half-open connections to each
-    /// other themselves. A client that only listens relies on its operating system. So does a member, which probes idle
-    /// clients only every two hours. Operating systems give up after a quarter of an hour (Linux, tcp(7),
-    /// `tcp_retries2`), which is longer than a run.
+    /// Resets half-open connections between a member and its clients, as their operating systems eventually would.
+    /// Linux gives up after a quarter of an hour (tcp(7), `tcp_retries2`), which is longer than a run. Nothing else
+    /// would close them: a client may only listen, and a member probes idle clients only every two hours.
+    ///
+    /// Half-open connections between members stay, because members must detect them on their own.
     fn give_up_silent_clients(&self, member: usize) {
         for (one, other) in self.machines(Link::to_clients(member)) {
             self.network().reset_half_open(one, other);

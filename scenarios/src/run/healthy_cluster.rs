@@ -11,24 +11,24 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::Record;
 
-use super::findings::Findings;
+use super::findings::{Findings, seconds};
 use super::liveness::Liveness;
 use super::members::Members;
 use super::steps::{SERVING_PATIENCE, serving_put};
 use crate::plan::{ClusterPlan, Plan};
 use crate::step::Action;
 
-/// The settling time, in election timeouts.
+/// How long the cluster may take to agree on a stable leader, in election timeouts.
 const SETTLING: u32 = 5;
-/// The idle time and the following busy time, in election timeouts.
+/// The length of the idle period, and of the period with writes after it, in election timeouts.
 const CALM: u32 = 5;
-/// A few entries fill a segment of this size.
+/// Log segments up to this size count as small: a few entries fill them.
 const SMALL_SEGMENT_BYTES: u64 = 8 << 10;
 /// The pause between two writes.
 const PACE: Duration = Duration::from_millis(100);
 
-/// How long further elections may follow the first election or the last fault, because several members may be
-/// candidates.
+/// How long elections may continue after the first election or the last fault. Competing candidates may need several
+/// rounds.
 pub(super) fn settling_time(cluster: &ClusterPlan) -> Duration {
     (cluster.election_timeout + cluster.speeds.slack()) * SETTLING
 }
@@ -43,16 +43,16 @@ impl Members {
     pub(super) fn check_leaders(&self, from: Duration, findings: &Findings) {
         for (at, member, term) in elected_after(&self.records(), from) {
             let message = format!(
-                "member {member} became leader in term {term}, although nothing had been wrong with the cluster \
-                 for {:.3} s: a healthy cluster keeps its leader",
-                at.saturating_sub(from).as_secs_f64()
+                "member {member} became leader in term {term}, although the cluster had been free of faults \
+                 for {}: a healthy cluster must keep its leader",
+                seconds(at.saturating_sub(from))
             );
             findings.add_at(at, "liveness: leader is kept", message);
         }
     }
 }
 
-/// The time, member and term of the first report of each leader in a new term after `from`.
+/// Returns the time, winner and term of each election after `from`.
 fn elected_after(records: &[Record], from: Duration) -> Vec<(Duration, usize, u64)> {
     let mut known = BTreeSet::new();
     let mut elected = Vec::new();
@@ -95,9 +95,9 @@ impl Liveness {
                 let asked_at = self.world.true_time();
                 if self.session.call(member, put, patience).await.is_none() {
                     let message = format!(
-                        "member {member} did not acknowledge a write in time, although nothing had been wrong with \
-                         the cluster for {:.3} s",
-                        asked_at.saturating_sub(from).as_secs_f64()
+                        "member {member} did not acknowledge a write in time, although the cluster had been \
+                         free of faults for {}",
+                        seconds(asked_at.saturating_sub(from))
                     );
                     self.findings.add_since(asked_at, "liveness: healthy cluster serves", message);
                     return;

@@ -21,7 +21,7 @@ use crate::plan::Plan;
 /// The state of a run at one moment.
 #[derive(Debug, Clone)]
 pub struct Inspection {
-    /// The true simulated time: the requested moment, or the end of a shorter run.
+    /// The simulated time of the inspection: the requested time, or the end of the run if that is earlier.
     pub at: Duration,
     /// The panic of a member that ended the run.
     pub panic: Option<String>,
@@ -50,13 +50,13 @@ pub struct Member {
     pub durable: Result<Content, String>,
 }
 
-/// The number of events kept.
+/// How many of the latest events an inspection shows.
 const EVENTS_MAX: usize = 20;
 /// The number of keys listed per member.
 const KEYS_MAX: usize = 12;
 
 /// Runs a plan up to the time `at`, and inspects the member `only`, or all members if `only` is `None`. If a member
-/// panics, the run ends earlier, and the slot contains the panic.
+/// panics, the run ends earlier, and `slot` contains the panic.
 ///
 /// # Panics
 ///

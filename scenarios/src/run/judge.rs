@@ -1,4 +1,4 @@
-//! Judges a run by its own findings, the checkers, and the minimum counts.
+//! Decides the verdict of a run from the problems found during the run, the history checkers, and the minimum counts.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,13 +20,13 @@ pub struct Judged {
     pub findings: Vec<Finding>,
     /// Operations that are evidence of a violation.
     pub witnesses: Vec<OpId>,
-    /// Other times that are evidence of a violation.
+    /// The timestamps of other events that are evidence of a violation.
     pub times: Vec<Micros>,
-    /// Operations and watch events that were checked.
+    /// The number of operations and watch events that were checked.
     pub checked: u64,
     /// How often each kind of fault had an effect and each rare state was reached.
     pub reached: Reached,
-    /// Names and values for a report.
+    /// Statistics for the run's report page, as pairs of name and value.
     pub statistics: Vec<(String, String)>,
 }
 
@@ -44,8 +44,9 @@ pub fn judge(plan: &Plan, ran: &Ran) -> Judged {
     } else {
         findings.extend(report.violations().map(|it| finding(it, &ran.history)));
     }
-    // The same code has already found this violation during the run, so a difference is a bug of the harness. Each
-    // checker reports its first finding, and simultaneous violations may be reported in another order.
+    // If a violation ended the run, the final check must find it too, or the harness has a bug. Only the checkers'
+    // names are compared, because each checker reports only its first violation, and simultaneous violations may change
+    // order.
     let is_shown =
         |stopped: &Violation| report.violations().any(|found| found.checker == stopped.checker);
     assert!(
@@ -53,7 +54,7 @@ pub fn judge(plan: &Plan, ran: &Ran) -> Judged {
         "the run was ended by {:?}, which its history does not show",
         ran.stopped
     );
-    // Later findings often follow from the first.
+    // The earliest finding comes first, because it often causes the later ones.
     findings.sort_by_key(|finding| finding.when.map_or(Micros::MAX, |when| when.noticed_us));
     let mut verdict = if findings.is_empty() { Verdict::Pass } else { Verdict::Violation };
     if verdict == Verdict::Pass {
@@ -71,7 +72,7 @@ pub fn judge(plan: &Plan, ran: &Ran) -> Judged {
     }
 }
 
-/// The options for the checkers that follow from the plan.
+/// Derives the checkers' options, such as clock tolerances, from the plan.
 pub fn options(plan: &Plan) -> checker::Options {
     let clocks = Clocks {
         fast_ppm: plan.fastest_drift_ppm(),
@@ -130,7 +131,7 @@ fn is_random(plan: &Plan) -> bool {
     plan.name == swarm::NAME
 }
 
-/// The kinds of faults that had no effect although the plan expects one.
+/// Describes each kind of fault that should have affected a member but did not.
 fn idle<'a>(plan: &'a Plan, ran: &'a Ran) -> impl Iterator<Item = String> + 'a {
     let hurting = plan.steps.iter().map(|step| &step.action).filter(|action| action.hurts());
     let kinds: BTreeSet<StepKind> = hurting.map(Action::kind).collect();
@@ -143,8 +144,8 @@ fn idle<'a>(plan: &'a Plan, ran: &'a Ran) -> impl Iterator<Item = String> + 'a {
         }
         let reasons = reasons.into_iter().flatten().map(|(reason, _)| reason.as_str());
         let reasons: Vec<&str> = reasons.collect();
-        let why = if reasons.is_empty() { "nobody knows why" } else { &reasons.join("; ") };
-        Some(format!("too little happened: `{kind}` hit nobody: {why}"))
+        let why = if reasons.is_empty() { "reason unknown" } else { &reasons.join("; ") };
+        Some(format!("too little happened: `{kind}` had no effect: {why}"))
     })
 }
 

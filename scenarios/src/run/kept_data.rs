@@ -12,18 +12,18 @@ use sim::SimRuntime;
 use super::liveness::Liveness;
 use crate::plan::{ClusterPlan, Plan};
 
-/// The log may keep this many more entries, because snapshots are slightly late and purges follow snapshots.
+/// The number of extra log entries that are tolerated, because snapshots are slightly late and purges follow snapshots.
 const LOG_SLACK: u64 = 500;
-/// How long an excess may last. A leader keeps entries for an unreachable member until the current attempt to send them
-/// times out, and then purges them. An attempt and the pause before it are shorter than this.
+/// How long a member may keep too much data. A leader keeps entries for an unreachable member until the current attempt
+/// to send them times out, and then purges them. An attempt and the pause before it are shorter than this.
 const PATIENCE: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
-/// How much data may wait for the client of one stream: the queue's limit and one revision. The client may have
-/// disappeared without closing its connection.
+/// The maximum number of queued bytes per watch stream: the queue's limit plus one revision. A queue may stay full if
+/// its client disappeared without closing the connection.
 const QUEUED_BYTES_MAX: usize = (1 << 20) + (512 << 10);
 
 impl Liveness {
-    /// Checks all serving members until none has an excess, and reports the excesses that remain after `PATIENCE`.
+    /// Waits until no serving member keeps too much data. Reports the members that still do after `PATIENCE`.
     pub(super) async fn bounded(&self, plan: &Plan) {
         let begin = self.world.true_time();
         loop {
@@ -65,15 +65,15 @@ fn excesses(view: &View, plan: &ClusterPlan, leases_are_over: bool) -> Vec<Strin
     }
     // Raft requests each purge only once, so the log never catches up after a missed purge.
     if let Some(of_raft) = view.raft.purged.filter(|of_raft| purged < *of_raft) {
-        excesses.push(format!("its log is purged up to {purged}, Raft's mark is {of_raft}"));
+        excesses.push(format!("its log is purged up to {purged}, but Raft requested {of_raft}"));
     }
     // Streams without watchers count too: a compaction may have cancelled the watchers before the client left.
     let (bytes, streams) = (view.queued_bytes, view.watch_streams);
     if bytes > QUEUED_BYTES_MAX * streams {
-        excesses.push(format!("{bytes} bytes wait for {streams} streams of watchers"));
+        excesses.push(format!("{bytes} bytes are queued for {streams} watch streams"));
     }
     if leases_are_over && view.leases > 0 {
-        excesses.push(format!("{} leases are left that should have ended", view.leases));
+        excesses.push(format!("{} leases should have expired but still exist", view.leases));
     }
     excesses
 }

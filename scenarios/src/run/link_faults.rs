@@ -86,8 +86,8 @@ impl Steps {
         self.members.log.begin(Place::Network, None, text);
     }
 
-    /// Cuts every link except those between neighbours. In a cluster of three, all members are neighbours, so one link
-    /// is cut.
+    /// Arranges the members in a ring and cuts all links between non-neighbours. A ring of three has no such link, so
+    /// one link between neighbours is cut instead.
     fn ring(&self) {
         let all: Vec<usize> = self.members.all().collect();
         let count = all.len();
@@ -101,7 +101,7 @@ impl Steps {
         self.members.log.begin(Place::Network, None, "partition ring".to_owned());
     }
 
-    /// A random group of `size` members that contains the selected member, and the group of all other members.
+    /// Splits the members into two groups. The first has `size` members: the one that `who` selects, and random others.
     async fn two_groups(&self, who: &Who, size: usize, dice: &mut Dice) -> Vec<BTreeSet<usize>> {
         let chosen = self.members.resolve(who, dice).await.first().copied();
         let mut rest: Vec<usize> = self.members.all().collect();

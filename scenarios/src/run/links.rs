@@ -15,7 +15,7 @@ use crate::step::{Degradation, LinkEnd, Who};
 /// The links between two members, or between a member and all clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Link {
-    /// A member, or 0 for the clients.
+    /// One end of the link: a member's number, or 0 for the clients.
     one: usize,
     other: usize,
 }

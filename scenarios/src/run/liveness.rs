@@ -8,7 +8,7 @@ use jepsen_like::history::{Blob, LeaseRequest, LeaseResponse, RangeRequest, Requ
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
 
-use super::findings::Findings;
+use super::findings::{Findings, seconds};
 use super::members::Members;
 use super::membership_changes::Changes;
 use super::steps::serving_put;
@@ -16,24 +16,25 @@ use crate::plan::Plan;
 use crate::workload::{Operator, Progress, Session, StopSign};
 
 const POLL: Duration = Duration::from_millis(50);
-/// The store expires leases twice a second.
+/// The interval between checks for remaining leases. The store expires leases twice a second.
 const LEASE_POLL: Duration = Duration::from_millis(250);
-/// The interval between writes that let watches progress. Some watches start fifty revisions in the future.
+/// The interval between writes that advance the revision. They are needed because some watches start fifty revisions in
+/// the future.
 const WRITE_INTERVAL: Duration = Duration::from_millis(200);
-/// The time limit of one attempt.
+/// The timeout of one request.
 const ATTEMPT: Duration = Duration::from_secs(2);
 
 pub(super) struct Liveness {
     pub(super) world: World,
     pub(super) members: Members,
-    /// The membership changes, and the operator if there are any.
+    /// The queue of membership changes. `operator` is set only if the plan has such changes.
     pub(super) changes: Changes,
     pub(super) operator: Option<Operator>,
     pub(super) session: Session,
     pub(super) findings: Findings,
     /// The members that must run and serve.
     pub(super) healed: Vec<usize>,
-    /// The time from which on the cluster must serve.
+    /// When the cluster was healed. The time limit counts from here.
     pub(super) asked_from: Duration,
     /// The time limit for all checks.
     pub(super) limit: Duration,
@@ -59,7 +60,7 @@ impl Liveness {
         hurry.raise();
         self.watches(progress, deadline).await;
         self.final_reads().await;
-        // Members with damaged disks need not serve, but they must follow while they run.
+        // Members with damaged disks need not serve, but they must replicate the log while they run.
         let running = || self.members.all().filter(|member| self.members.is_up(*member)).collect();
         if self.converge(running, deadline).await.is_some() {
             self.bounded(plan).await;
@@ -70,7 +71,7 @@ impl Liveness {
         }
     }
 
-    /// Requires the cluster to serve from now on, and returns the deadline of the checks.
+    /// Starts the time limit for the recovery, and returns its deadline.
     pub(super) fn ask(&mut self) -> Duration {
         self.asked_from = self.world.true_time();
         self.asked_from + self.limit
@@ -85,11 +86,11 @@ impl Liveness {
             self.restart();
             SimRuntime::sleep(POLL).await;
         }
-        self.missed("liveness: leader", format!("none of the members {among:?} leads"))
+        self.missed("liveness: leader", format!("none of the members {among:?} is leader"))
     }
 
     /// Starts stopped members that must run. A member with a failed disk may stop even after everything was healed.
-    /// `Run::finish` checks whether the member had an excuse.
+    /// `Run::finish` checks whether the stop was allowed.
     pub(super) fn restart(&self) {
         for member in
             self.healed.iter().filter(|member| !self.members.status(**member).is_removed())
@@ -123,16 +124,16 @@ impl Liveness {
 
     /// Waits until all leases expire, because no client renews them.
     async fn leases_end(&mut self, deadline: Duration) -> Option<()> {
-        let mut left = "nobody answered".to_owned();
+        let mut left = "no member answered".to_owned();
         while self.world.true_time() < deadline {
             let member = self.members.leader().unwrap_or(1);
             let request = Request::Lease(LeaseRequest::List);
             match self.session.call(member, request, ATTEMPT).await {
                 Some(Response::Lease(LeaseResponse::List { leases, .. })) => {
                     let Some(first) = leases.first() else { return Some(()) };
-                    left = format!("{} leases are left, the first of them {first}", leases.len());
+                    left = format!("{} leases have not expired, including {first}", leases.len());
                 }
-                _ => left = "nobody lists the leases".to_owned(),
+                _ => left = "the request to list the leases fails".to_owned(),
             }
             SimRuntime::sleep(LEASE_POLL).await;
         }
@@ -162,7 +163,7 @@ impl Liveness {
                     .iter()
                     .zip(&members)
                     .map(|((applied, digest), member)| {
-                        format!("member {member} at index {applied} with state {digest:016x}")
+                        format!("member {member} is at index {applied} with state {digest:016x}")
                     })
                     .collect();
                 return self.missed("liveness: convergence", words.join(", "));
@@ -220,11 +221,10 @@ impl Liveness {
     pub(super) fn missed<T>(&self, name: &str, what: String) -> Option<T> {
         let healed = self.healed.iter().copied().collect();
         let shown = match self.members.could_recover(&healed) {
-            Ok(why) => format!("it could be done: {why}"),
-            Err(why) => format!("it may be impossible: {why}"),
+            Ok(why) => format!("recovery was possible: {why}"),
+            Err(why) => format!("recovery may have been impossible: {why}"),
         };
-        let message =
-            format!("{what}, {:?} after what is asked has been healed; {shown}", self.limit);
+        let message = format!("{} after healing, {what}; {shown}", seconds(self.limit));
         self.findings.add_since(self.asked_from, name, message);
         None
     }

@@ -15,9 +15,9 @@ use super::steps::Steps;
 use crate::dice::Dice;
 use crate::step::{MachineFault, Who};
 
-/// The recorded reason for not damaging a disk that the next membership may need.
+/// The reason to report when a disk fault is skipped because the next membership may need that disk.
 const CHANGING: &str = "the membership is being changed";
-/// A member may still stop because of a full disk this long after the disk has space again.
+/// How long a member is still allowed to stop after its full disk has free space again.
 const NOTICE: Duration = Duration::from_secs(2);
 
 impl Steps {
@@ -25,7 +25,7 @@ impl Steps {
     pub(super) async fn hit_machines(&self, who: &Who, fault: &MachineFault, dice: &mut Dice) {
         let members = &self.members;
         if destroys_data(fault) && !self.changes.is_idle() {
-            // The next membership may need a member that the current membership can spare.
+            // The quorum of the next membership may depend on this disk, even if the current quorum does not.
             members.steps.spares(CHANGING.to_owned());
             return;
         }

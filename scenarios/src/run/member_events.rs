@@ -12,7 +12,7 @@ use super::fault_log::FaultRecord;
 use crate::workload::{automatic_compaction, lease_change};
 use sim::cluster::{Record, Witness};
 
-/// Returns all events sorted by time. Simultaneous reports of members come before those of clients.
+/// Returns all events sorted by time. At equal times, events of members come before events of clients.
 pub(super) fn merge(
     names: &dyn Fn(u64) -> Option<usize>,
     records: &[Record],
@@ -32,7 +32,7 @@ pub(super) fn merge(
     events
 }
 
-/// Returns the end of a member's process, if the fault ended a process.
+/// Returns a `Stopped` event if the fault terminated a member's process.
 pub(super) fn stop(fault: &FaultRecord) -> Option<Event> {
     let member = fault.ended()? as MemberId;
     Some(Event::Observed(observation::Observation {
@@ -42,7 +42,8 @@ pub(super) fn stop(fault: &FaultRecord) -> Option<Event> {
     }))
 }
 
-/// Converts a member's report. Facts that the simulated disk shows come first.
+/// Converts a member's report to events and appends them. If the simulated disk contradicts the report, that event
+/// comes first.
 pub(super) fn tell(record: &Record, names: &dyn Fn(u64) -> Option<usize>, events: &mut Vec<Event>) {
     let (time, member) = (micros(record.time), record.member as MemberId);
     let facts = witnessed(record).into_iter().chain(facts(record, names).into_iter().flatten());
@@ -51,7 +52,8 @@ pub(super) fn tell(record: &Record, names: &dyn Fn(u64) -> Option<usize>, events
     events.extend(state(record));
 }
 
-/// Facts that only the simulated disk knows.
+/// Returns the problem that the simulated disk had at the time of a report: damage, or unsynced data that was reported
+/// as durable.
 fn witnessed(record: &Record) -> Option<Fact> {
     match (record.witness.as_ref()?, &record.observation) {
         (Witness::Damaged, _) => Some(Fact::Damaged),
@@ -73,7 +75,8 @@ fn facts(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> [Option<Fact>
     }
 }
 
-/// A member that never ran has no number and keeps its ID.
+/// Translates a member ID to the member's number. Returns the ID itself for a member that never ran and so has no
+/// number.
 fn name(id: u64, names: &dyn Fn(u64) -> Option<usize>) -> MemberId {
     names(id).map_or(id, |number| number as MemberId)
 }
@@ -128,8 +131,8 @@ fn membership(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> Option<F
     Some(Fact::Membership { index: *index, voters, learners })
 }
 
-/// Changes of a member's log and state. The entry that founds the cluster has index 0, which checkers do not treat as
-/// an entry.
+/// Converts a report about a member's log or state. The entry that founds the cluster has index 0, which checkers do
+/// not treat as an entry.
 fn log(record: &Record) -> Option<Fact> {
     Some(match record.observation {
         Observation::Committed { index: 0, .. }
@@ -180,7 +183,8 @@ fn leases(records: &[Record]) -> Vec<Event> {
     lines.into_values().flatten().map(Event::Lease).collect()
 }
 
-/// An automatic compaction. Those by clients are operations of the history.
+/// Returns an event if the record applies an automatic compaction. Compactions by clients are already in the history as
+/// operations.
 fn compaction(record: &Record) -> Option<Event> {
     let Observation::Applied { revision: newest, command, .. } = &record.observation else {
         return None;
@@ -191,7 +195,8 @@ fn compaction(record: &Record) -> Option<Event> {
     Some(Event::CompactedAt { time, member, revision })
 }
 
-/// The member's new state. A restored or installed snapshot counts as all entries up to its last entry.
+/// Returns an `Applied` event with the member's new state. Restoring or installing a snapshot counts as applying all
+/// entries that it covers.
 fn state(record: &Record) -> Option<Event> {
     let (Observation::Applied { index, term, revision, digest, .. }
     | Observation::Restored { index, term, revision, digest }

@@ -1,8 +1,8 @@
 //! Executes the membership changes of a run one after another, in the role of an operator.
 //!
-//! The operator retries an order until it is executed or finally refused. A refusal is not final while, for example,
-//! members are missing or not in sync. After an unknown outcome, a linearizable list of the members shows whether the
-//! change happened. This list must contain every acknowledged change.
+//! The operator retries each requested change (an order) until it succeeds or is refused permanently. A refusal is
+//! temporary while, for example, members are missing or not in sync. After an unknown outcome, a linearizable list of
+//! the members shows whether the change happened. This list must contain every acknowledged change.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,7 +15,7 @@ use sim::cluster::Newcomer;
 use sim::random::Stream;
 use sim::{SimRuntime, World};
 
-use super::findings::Findings;
+use super::findings::{Findings, seconds};
 use super::members::Members;
 use crate::dice::Dice;
 use crate::workload::{Ask, Asked, Operator, StopSign};
@@ -25,14 +25,14 @@ const RETRY: Duration = Duration::from_millis(300);
 /// The time after which a request with an unknown outcome can no longer take effect. A member tries for five seconds
 /// and two election timeouts of at most two seconds each. Before that, the request may wait equally long for its turn.
 const OPEN_FOR: Duration = Duration::from_secs(18);
-/// The interval between checks for new orders.
+/// The interval between checks for newly queued changes.
 const TICK: Duration = Duration::from_millis(50);
 /// How long clients still send requests to a removed member, which must start to refuse these requests.
 const FAREWELL: Duration = Duration::from_secs(3);
 /// The maximum number of attempts to move the leadership. The target may be down.
 const MOVES_MAX: u32 = 3;
 
-/// An order for the operator.
+/// A membership change that the simulated operator must make.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Order {
     Add {
@@ -64,13 +64,14 @@ struct Inner {
     is_busy: bool,
     /// Until this time, the operator waits because an earlier request may still take effect.
     waits_until: Option<Duration>,
-    /// No more orders will follow.
+    /// Whether the queue is closed, so that no more changes will be requested.
     is_over: bool,
-    /// Whether each member is a learner, by ID, after all acknowledged changes. `None` before the first change.
+    /// The expected membership after all acknowledged changes: maps each member ID to whether it is a learner. `None`
+    /// before the first change.
     expected: Option<BTreeMap<u64, bool>>,
 }
 
-/// The queue of orders, which all clones share.
+/// The queue of requested membership changes. Clones share it.
 #[derive(Debug, Clone)]
 pub(super) struct Changes {
     world: World,
@@ -88,7 +89,7 @@ impl Changes {
         self.lock().orders.push_back(order);
     }
 
-    /// Removes all orders that have not started, and expects no more orders.
+    /// Discards the changes that have not started, and closes the queue.
     pub(super) fn drop_orders(&self) {
         let mut inner = self.lock();
         let orders = std::mem::take(&mut inner.orders);
@@ -97,8 +98,8 @@ impl Changes {
         orders.iter().for_each(|order| self.members.dropped(order));
     }
 
-    /// Whether a refused change can never succeed. Either the member to promote is broken, or another member must be
-    /// replaced or promoted first, and no such order will follow.
+    /// Whether retrying a refused change is useless. This is so if the learner to promote is down with a bad disk, or
+    /// if the change depends on a replacement or promotion that will not be requested.
     fn is_hopeless(&self, ask: &Ask, error: Error) -> bool {
         let members = &self.members;
         let is_broken = |member| {
@@ -125,13 +126,13 @@ impl Changes {
         }
     }
 
-    /// Whether all orders are complete.
+    /// Whether no membership change is queued or in progress.
     pub(super) fn is_idle(&self) -> bool {
         let inner = self.lock();
         inner.orders.is_empty() && !inner.is_busy
     }
 
-    /// The end of the operator's current wait.
+    /// Until when the operator waits for a request with an unknown outcome, if it is waiting.
     pub(super) fn waits_until(&self) -> Option<Duration> {
         self.lock().waits_until
     }
@@ -142,12 +143,17 @@ impl Changes {
         self.lock().waits_until = None;
     }
 
-    /// Compares the list with the acknowledged changes and returns the difference.
+    /// Compares a member list with the expected membership. Returns a description if they differ.
     pub(super) fn differs(&self, members: &[Member]) -> Option<String> {
         let expected = self.lock().expected.clone()?;
         let listed = by_id(members);
-        (listed != expected)
-            .then(|| format!("the list {} is not {}", self.words(&listed), self.words(&expected)))
+        (listed != expected).then(|| {
+            format!(
+                "the member list is {}, expected {}",
+                self.words(&listed),
+                self.words(&expected)
+            )
+        })
     }
 
     fn words(&self, members: &BTreeMap<u64, bool>) -> String {
@@ -162,7 +168,7 @@ impl Changes {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Executes orders until `stop` is raised.
+    /// Executes the queued changes until `stop` is set.
     pub(super) async fn run(self, operator: Operator, stop: StopSign) {
         let source = self.world.streams().source(Stream::Workload, "operator");
         let mut working = Working { changes: self, operator, dice: Dice::new(source), stop };
@@ -233,9 +239,9 @@ impl Working {
         Some(End::Done)
     }
 
-    /// The new member is added only after the removal of the old one is certain. Both have the same address, so the
-    /// cluster would otherwise send the old member's entries to the new one, which would start with an empty disk
-    /// under the old ID.
+    /// Replaces a member. The new member is added only after the removal of the old one is certain. Both have the same
+    /// address, so the cluster would otherwise send the old member's entries to the new one, which would start with an
+    /// empty disk under the old ID.
     async fn replace(
         &mut self,
         member: usize,
@@ -280,7 +286,7 @@ impl Working {
         Some(End::Done)
     }
 
-    /// Only the leader accepts the request. After a success, the target must have become leader.
+    /// Asks the leader to transfer leadership to `member`. If the request succeeds, checks that `member` became leader.
     async fn move_leader(&mut self, member: usize) -> Option<End> {
         let Some(id) = self.changes.members.id(member) else { return Some(End::Refused) };
         for _ in 0..MOVES_MAX {
@@ -293,8 +299,9 @@ impl Working {
                 Asked::Done(_) => {
                     if !self.changes.members.has_led(member, asked_at) && leader != member {
                         let text = format!(
-                            "leadership was said to be handed over from {leader} to {member} at \
-                             {asked_at:?}, which has not led since"
+                            "member {leader} acknowledged a leadership transfer requested at {}, \
+                             but member {member} did not become leader",
+                            seconds(asked_at)
                         );
                         self.changes.findings.add("move-leader", text);
                     }
@@ -309,7 +316,7 @@ impl Working {
         None
     }
 
-    /// Repeats the request until the change is certain or finally refused. Returns the members or the refusal.
+    /// Retries the request until the change is confirmed or permanently refused. Returns the member list or the error.
     async fn until_certain(
         &mut self,
         ask: &Ask,
@@ -353,7 +360,7 @@ impl Working {
                 return Some(Ok(members));
             }
             if is_acknowledged {
-                let text = format!("{ask:?} was acknowledged, and a later list does not show it");
+                let text = format!("{ask:?} was acknowledged, but a later member list lacks it");
                 self.changes.findings.add("membership", text);
                 return None;
             }
@@ -395,7 +402,7 @@ fn passes(error: Error) -> bool {
     )
 }
 
-/// The refusal that a change must get if the cluster has these members.
+/// Returns the expected error if the request promotes a member that is not in `members`.
 fn asked_for_nothing(ask: &Ask, members: &[Member]) -> Option<Error> {
     match ask {
         Ask::Promote(id) if members.iter().all(|member| member.id != *id) => {

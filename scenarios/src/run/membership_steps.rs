@@ -1,4 +1,4 @@
-//! Turns the steps of a plan into orders for the operator.
+//! Turns the membership steps of a plan into queued changes, which the simulated operator executes.
 
 use super::members::Members;
 use super::membership_changes::Order;
@@ -7,7 +7,7 @@ use crate::dice::Dice;
 use crate::step::{MembershipChange, MembershipChangeKind};
 
 impl Steps {
-    /// Gives the orders for a step. The operator executes them while the steps continue.
+    /// Queues the membership changes of a step. The operator executes them in the background.
     pub(super) async fn membership(&mut self, change: &MembershipChange, dice: &mut Dice) {
         match change {
             MembershipChange::Add => self.add(false),
@@ -58,12 +58,12 @@ impl Steps {
 }
 
 impl Members {
-    /// Whether the member has a successor, or will have one.
+    /// Whether the member has been replaced, or its replacement is pending.
     fn has_successor(&self, member: usize) -> bool {
         self.lock().successors.values().any(|replaced| *replaced == member)
     }
 
-    /// Cancels the replacement by this newcomer. The old member may be removed or replaced later.
+    /// Cancels the replacement of a member by `newcomer`. A later step may still remove or replace the old member.
     pub(super) fn keep(&self, newcomer: usize) {
         self.lock().successors.remove(&newcomer);
     }

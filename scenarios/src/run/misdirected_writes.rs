@@ -1,4 +1,6 @@
-//! Injects misdirected writes: the data goes to a wrong offset, is missing where it belongs, and replaces other data.
+//! Implements the step `misdirect-write`: a member's next write goes to a wrong offset. The data is missing at the
+//! intended offset and overwrites other data. In contrast, the step `stray-write` in [`super::damage`] only overwrites
+//! a stored sector and does not affect the member's own writes.
 //!
 //! The member continues with its state in memory and counts as lost, as after other damage (see [`super::damage`]):
 //! the cluster must not depend on data that the member acknowledged but does not have. When a member reads such a
@@ -18,6 +20,7 @@ use sim::disk::{Aim, Astray};
 
 use super::damage::LOG;
 use super::fault_log::{FaultId, Place};
+use super::findings::seconds;
 use super::members::Members;
 use crate::step::MachineFaultKind;
 
@@ -45,7 +48,7 @@ enum Shown {
 }
 
 impl Members {
-    /// Misdirects the member's next write to a file whose kind starts with `files`. Empty means any file.
+    /// Misdirects the member's next write to a file whose name pattern starts with `files`. Empty means any file.
     pub(super) fn misdirect_write(&self, member: usize, files: &str) {
         if self.aimed.lock().iter().any(|aimed| aimed.member == member) {
             self.steps.spares(format!("the next write of {member} goes astray already"));
@@ -68,7 +71,8 @@ impl Members {
         self.aimed.lock().push(Aimed { member, at, fault, before });
     }
 
-    /// Records for each registered fault whether a write happened. Without a write, the member is intact.
+    /// Ends all pending misdirections, and records for each whether a write triggered it. If none did, the fault caused
+    /// no damage.
     pub(super) fn settle_writes(&self) {
         let aimed = std::mem::take(&mut *self.aimed.lock());
         for Aimed { member, at, fault, before } in aimed {
@@ -87,7 +91,7 @@ impl Members {
         }
     }
 
-    /// Whether the member would return with less data than it acknowledged, and could not detect this.
+    /// Whether the member would restart with less data than it acknowledged, and could not detect this.
     pub(super) fn hides_loss(&self, member: usize) -> bool {
         self.shown(member) == Shown::Nothing
     }
@@ -98,7 +102,7 @@ impl Members {
         self.log.note(&format!("{member} stays down: the last write to its log went astray"));
     }
 
-    /// Call this after a restart. A member whose log has a gap must not start to serve.
+    /// If the member's log has a detectable gap, records that its current start must fail. Call this after a restart.
     pub(super) fn expect_refusal(&self, member: usize) {
         if self.shown(member) == Shown::Hole {
             let incarnation = self.status(member).starts;
@@ -106,7 +110,7 @@ impl Members {
         }
     }
 
-    /// Members that served despite a gap in their logs.
+    /// Returns the time and a message for each member that started despite a gap in its log.
     pub(super) fn undetected(&self) -> Vec<(Duration, String)> {
         came_up(&self.disks.all_that_must_refuse(), &self.records())
     }
@@ -122,7 +126,7 @@ impl Members {
     }
 }
 
-/// The members of `must_refuse` that reported a start in that incarnation, with the time.
+/// Returns the time and a message for each start that succeeded although `must_refuse` lists it.
 fn came_up(must_refuse: &BTreeSet<(usize, u64)>, records: &[Record]) -> Vec<(Duration, String)> {
     let must_not = |record: &&Record| {
         matches!(record.observation, Observation::Started { .. })
@@ -130,17 +134,19 @@ fn came_up(must_refuse: &BTreeSet<(usize, u64)>, records: &[Record]) -> Vec<(Dur
     };
     let told = |record: &Record| {
         let message = format!(
-            "member {} came up at {:?}, although a write to its log had gone astray and what is durable behind it \
-             shows that it is missing",
-            record.member, record.time
+            "member {} started at {}, although a misdirected write left a gap in its log and later durable data \
+             makes the gap detectable",
+            record.member,
+            seconds(record.time)
         );
         (record.time, message)
     };
     records.iter().filter(must_not).map(told).collect()
 }
 
-/// Determines what a member can learn from its log. A later log file proves a loss, because each file records where its
-/// predecessor ends. Only files with durable names count, because others may not exist after a power loss.
+/// Determines whether a member can detect the misdirected writes in its log. A later log file proves a loss, because
+/// each file records where its predecessor ends. Only files with durable names count, because others may not exist
+/// after a power loss.
 fn judge(astray: &[Astray], durable_names: &[String]) -> Shown {
     let is_proven = |stray: &Astray, file: &str| {
         let is_later = |name: &&String| name.starts_with(LOG) && name.as_str() > file;
@@ -203,7 +209,7 @@ mod tests {
         let found = came_up(&BTreeSet::from([(2, 1)]), &records);
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].0, Duration::from_secs(3));
-        assert!(found[0].1.starts_with("member 2 came up at 3s, "), "{found:?}");
+        assert!(found[0].1.starts_with("member 2 started at 3.000 s, "), "{found:?}");
         assert!(came_up(&BTreeSet::new(), &records).is_empty());
     }
 

@@ -38,10 +38,10 @@ pub(super) struct Monitor {
     clients: usize,
     waiting: Vec<Event>,
     options: checker::Options,
-    /// The number of events at the next check of the whole history.
+    /// The whole history is checked again when it has this many events.
     due: usize,
     is_healed: bool,
-    /// The time of the second check, which must confirm a violation.
+    /// When to check again to confirm a suspected violation. `None` if there is no suspicion.
     confirmed_at: Option<Duration>,
 }
 
@@ -68,7 +68,7 @@ impl Monitor {
         }
     }
 
-    /// Waits for a violation, and then for its consequences.
+    /// Waits for a violation and returns it after `AFTERMATH`, so that the history shows its consequences.
     pub(super) async fn watch(mut self) -> Violation {
         loop {
             SimRuntime::sleep(POLL).await;
@@ -96,7 +96,7 @@ impl Monitor {
         let faults = self.members.log.from(self.faults);
         self.faults += faults.len();
         self.waiting.extend(faults.iter().filter_map(member_events::stop));
-        // The log contains a new member before the member gets its number, so this module uses IDs instead.
+        // Replaces member numbers by IDs, because a new member appears in the log before its number is known.
         for event in &mut self.waiting[fresh..] {
             let member = match event {
                 Event::Observed(seen) => &mut seen.member,

@@ -1,10 +1,11 @@
 //! Classifies panics: a panic of a member is a finding, and a panic of the harness makes the run useless.
 //!
-//! The location of a panic shows whose code panicked. In a library that the harness and members both use, the machine
-//! decides. A panic in the product's code is a finding even on a client's machine.
+//! The location of a panic shows whose code panicked. A panic in a shared library counts as a member's panic if it
+//! happens on a member's machine. A panic in the product's code is a finding even on a client's machine.
 
 use sim::Panic;
 
+use super::findings::seconds;
 use super::members::Members;
 use crate::panics::{Judged, is_of_harness, is_of_member};
 
@@ -15,7 +16,7 @@ pub(super) fn judge(panic: &Panic, members: &Members) -> Judged {
     let who = member.map_or(machine.clone(), |member| format!("member {member}"));
     Judged {
         is_finding: is_of_member(message) || (member.is_some() && !is_of_harness(message)),
-        message: format!("{who} panicked at {at:?}: {message}"),
+        message: format!("{who} panicked at {}: {message}", seconds(*at)),
     }
 }
 

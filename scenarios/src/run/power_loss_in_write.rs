@@ -13,16 +13,16 @@ use sim::SimRuntime;
 use super::members::Members;
 use crate::dice::Dice;
 
-/// The number of disk operations until the power loss. A batch of the log takes two, a database commit a few more, and
-/// a new log segment or a snapshot many.
+/// The range for the number of disk operations before the power loss. A log batch takes two operations, a database
+/// commit a few more, and a new log segment or a snapshot many.
 const OPERATION: RangeInclusive<u64> = 1..=16;
-/// A member that does too few disk operations loses power after this time.
+/// How long to wait for the chosen disk operation. After this time, the member loses power anyway.
 const PATIENCE: Duration = Duration::from_millis(300);
 const POLL: Duration = Duration::from_millis(1);
 
 impl Members {
-    /// Lets a running member lose power during one of its next disk operations. Returns the member and the number of
-    /// its earlier power losses.
+    /// Schedules a power loss for a running member during one of its next disk operations. Returns the member and the
+    /// number of its earlier power losses.
     pub(super) fn arm_power_loss(&self, member: usize, dice: &mut Dice) -> Option<(usize, u64)> {
         if !self.is_up(member) {
             return None;
@@ -32,7 +32,7 @@ impl Members {
         Some((member, before))
     }
 
-    /// Waits until the armed members have lost power.
+    /// Waits until the scheduled power losses of these members have happened.
     pub(super) async fn await_power_losses(&self, mut waiting: Vec<(usize, u64)>) {
         let polls = PATIENCE.as_millis() / POLL.as_millis();
         for _ in 0..polls {

@@ -10,7 +10,7 @@ use super::members::Members;
 #[derive(Debug)]
 pub(super) struct ReportedMembership {
     pub(super) index: u64,
-    /// One set of voters, or two sets during a joint change. Each set needs a majority.
+    /// One set of voters, or two sets during joint consensus. Each set needs a majority.
     pub(super) voters: Vec<BTreeSet<usize>>,
     learners: BTreeSet<usize>,
 }
@@ -50,7 +50,8 @@ impl Members {
         told.into_iter().flat_map(may_be_in_force).collect()
     }
 
-    /// Translates IDs to member numbers. If an ID is unknown, there are no voters, so nothing is a quorum.
+    /// Translates IDs to member numbers. If an ID is unknown, the result has no voters, so no set of members counts as
+    /// its quorum.
     fn named(&self, index: u64, voters: &[Vec<u64>], learners: &[u64]) -> ReportedMembership {
         let set = |ids: &[u64]| ids.iter().map(|id| self.number(*id)).collect();
         let all = (voters.iter().map(|ids| set(ids)).collect(), set(learners));

@@ -122,13 +122,13 @@ struct Looking {
     terms: BTreeMap<u64, Term>,
     /// Members that believe they are the leader.
     leading: BTreeSet<usize>,
-    /// The last elected leader, and the incarnation of its process.
+    /// The last elected leader, and how often its process had been started by then.
     last_leader: Option<(usize, u64)>,
     /// When leaders were elected, in chronological order.
     elections: Vec<Duration>,
     durable: BTreeMap<usize, u64>,
     began: BTreeSet<usize>,
-    /// Members that last reported a joint membership, with the leader at the time of the first such report.
+    /// The members that are in joint consensus, each with the leader at the time when the member first reported this.
     joint: BTreeMap<usize, Option<usize>>,
     places: BTreeMap<WatchId, MemberId>,
 }

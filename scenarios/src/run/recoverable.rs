@@ -1,5 +1,6 @@
-//! Checks whether a group of members that failed to serve was able to serve. This requires that the members are a
-//! quorum, run on working disks and can reach each other, and that one of them has all committed entries.
+//! After a liveness failure, checks whether the members had everything that they needed to recover. Recovery requires
+//! that the members are a quorum, run on working disks and can reach each other, and that one of them has all committed
+//! entries.
 //!
 //! The harness itself must repair disks and links. If it did not, the run says nothing about the store, and the check
 //! panics. TigerBeetle's simulator makes the same checks before it reports a stuck run (docs/internals/vopr.md).
@@ -22,10 +23,10 @@ impl Members {
     pub(super) fn could_recover(&self, core: &BTreeSet<usize>) -> Result<String, String> {
         let told = self.reported_memberships();
         if let Some(other) = told.iter().find(|told| !told.is_held_by(core)) {
-            return Err(format!("{core:?} are no quorum of {:?}", other.voters));
+            return Err(format!("members {core:?} are not a quorum of {:?}", other.voters));
         }
         if let Some(down) = core.iter().find(|member| !self.is_up(**member)) {
-            return Err(format!("member {down} does not run"));
+            return Err(format!("member {down} is not running"));
         }
         let left = self.left_broken(core);
         assert!(left.is_none(), "{core:?} were not healed: {}", left.unwrap_or_default());
@@ -42,15 +43,17 @@ impl Members {
             .map(|(status, member)| (status.durable.max(status.applied), member, status.term))
             .collect();
         let Some((end, holder, _)) = ends.iter().max().filter(|(end, ..)| *end >= committed) else {
-            return Err(format!("index {committed} is committed, and nobody of {core:?} has it"));
+            return Err(format!(
+                "index {committed} is committed, but none of the members {core:?} has it"
+            ));
         };
         let words: Vec<String> = ends
             .iter()
             .map(|(end, member, term)| format!("{member} (term {term}, log to {end})"))
             .collect();
         Ok(format!(
-            "all of them run on disks that work, reach each other and are a quorum, and member {holder} has \
-             everything to index {end}, where {committed} is the last that is committed: {}",
+            "the healed members run on working disks, reach each other and form a quorum; member {holder} has \
+             all entries up to index {end}, and the commit index is {committed}; members: {}",
             words.join(", ")
         ))
     }
@@ -64,12 +67,12 @@ impl Members {
             self.host(**member).disk().faults() != Faults::default()
         });
         if let Some(member) = ill {
-            return Some(format!("the disk of {member} is not well"));
+            return Some(format!("the disk of member {member} still has a fault"));
         }
         let pairs = core.iter().flat_map(|from| core.iter().map(move |to| (*from, *to)));
         pairs
             .filter(|(from, to)| from != to)
             .find(|(from, to)| !self.network().passes(self.host(*from).id(), self.host(*to).id()))
-            .map(|(from, to)| format!("nothing passes from {from} to {to}"))
+            .map(|(from, to)| format!("member {from} cannot reach member {to}"))
     }
 }

@@ -1,8 +1,8 @@
 //! Draws the time and the targets of each step.
 //!
-//! Both depend on the text of the step and on how often the same step occurs earlier in the plan, but not on its
-//! position. Adding or removing a step therefore does not change the decisions for other steps, so a failing schedule
-//! can be reduced by hand.
+//! The random draws are keyed by the step's text and by the number of identical steps before it, not by its position.
+//! Adding or removing a step therefore does not change the decisions for other steps, so a failing schedule can be
+//! reduced by hand.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::step::Step;
 pub(super) struct Moment<'a> {
     pub(super) at: Duration,
     pub(super) step: &'a Step,
-    /// The source of all other random decisions.
+    /// The random generator for the step's other choices, such as its targets.
     pub(super) dice: Dice,
 }
 

@@ -1,4 +1,4 @@
-//! Selects the members that a step means.
+//! Resolves the target of a step, such as `leader` or `any`, to member numbers.
 
 use std::time::Duration;
 

@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Clones share the data.
+/// A value behind a mutex. Clones share the value.
 #[derive(Debug, Default)]
 pub(super) struct Shared<T>(Arc<Mutex<T>>);
 
 impl<T> Shared<T> {
-    /// The lock must be released before the next call of this method, because a run has only one thread.
+    /// Locks the value. Locking it again before the guard is dropped deadlocks, because a run has only one thread.
     pub(super) fn lock(&self) -> MutexGuard<'_, T> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

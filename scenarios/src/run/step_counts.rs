@@ -27,7 +27,7 @@ struct Counts {
 }
 
 impl StepCounts {
-    /// Omitted steps are noted in `log`.
+    /// Creates empty counts. Each omitted step will be logged to `log`.
     pub(super) fn new(log: FaultLog) -> Self {
         Self { log, counts: Shared::default() }
     }
@@ -59,7 +59,7 @@ impl StepCounts {
         self.counts.lock().reason = Some(reason);
     }
 
-    /// Call this before each step. It clears the reason that the previous step recorded.
+    /// Clears the reason for omitting the previous step. Call this before each step.
     pub(super) fn begin_step(&self) {
         self.counts.lock().reason = None;
     }

@@ -9,7 +9,8 @@ use crate::span::Span;
 /// until the end.
 pub(super) const SPAN_MAX: Duration = Duration::from_secs(3_600);
 
-/// The minimum time between two changes of a repeated fault. With 0, the fault would never end.
+/// The minimum time between two changes of a repeated fault. With an interval of 0, simulated time would not advance,
+/// and the fault would never end.
 const TURN_MIN: Duration = Duration::from_millis(1);
 
 /// A syntax error in a script.
@@ -89,7 +90,7 @@ impl<'a> Cursor<'a> {
         u32::try_from(count).or_else(|_| self.error(format!("{count} is too much")))
     }
 
-    /// A number from `-limit` to `limit`.
+    /// Reads a number from `-limit` to `limit`.
     pub(crate) fn signed(&mut self, limit: u64) -> Result<i64, ParseError> {
         let word = self.word("a number")?;
         match word.parse::<i64>() {
@@ -108,7 +109,7 @@ impl<'a> Cursor<'a> {
         self.span(Duration::ZERO)
     }
 
-    /// A duration of at least `least`.
+    /// Reads a duration of at least `least`.
     pub(crate) fn span(&mut self, least: Duration) -> Result<Duration, ParseError> {
         let word = self.word("a duration")?;
         let duration = self.as_duration(word)?;
@@ -118,19 +119,19 @@ impl<'a> Cursor<'a> {
         Ok(duration)
     }
 
-    /// How long something lasts, such as `for 2s`.
+    /// Reads a duration in the form `for 2s`.
     pub(crate) fn lasting(&mut self) -> Result<Duration, ParseError> {
         self.expect("for")?;
         self.duration()
     }
 
-    /// An interval, such as `every 300ms`.
+    /// Reads an interval, such as `every 300ms`.
     pub(crate) fn every(&mut self) -> Result<Duration, ParseError> {
         self.expect("every")?;
         self.span(TURN_MIN)
     }
 
-    /// A time such as `2s`, or a range such as `2s..3s`.
+    /// Reads a time such as `2s`, or a range such as `2s..3s`.
     pub(crate) fn moment(&mut self) -> Result<RangeInclusive<Duration>, ParseError> {
         let word = self.word("a time")?;
         let Some((from, to)) = word.split_once("..") else {

@@ -8,10 +8,10 @@ use super::parse::{Parsed, Parser};
 use crate::sizes::Sizes;
 use crate::span::Span;
 
-/// The log's own limit for the size of a segment.
+/// The largest segment size that the write-ahead log accepts.
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 const CACHE_BYTES_MAX: u64 = 1 << 30;
-/// More frequent checkpoints would fill most of the log.
+/// The shortest interval between lease checkpoints. More frequent checkpoints would fill most of the log.
 const CHECKPOINT_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 impl Parser {

@@ -11,9 +11,10 @@ use super::settings::MEMBERS_MAX;
 use crate::span::Span;
 use crate::speeds::Speeds;
 
-/// With less bandwidth, sending the data in a connection's buffers would take longer than a run.
+/// The lowest bandwidth, in bytes per second. With less, sending the data in a connection's buffers would take longer
+/// than a run.
 const BANDWIDTH_MIN: u64 = 1_000;
-/// More bandwidth makes no difference.
+/// The highest bandwidth, in bytes per second. More would not change a run.
 const BANDWIDTH_MAX: u64 = 1_000_000_000;
 
 impl Parser {

@@ -32,9 +32,9 @@ named! {
 pub enum LinkFault {
     /// Members of different groups cannot reach each other. Clients can reach all members.
     Partition(Split),
-    /// Blocks both directions between members and other members or all clients.
+    /// Disconnects the selected members, in both directions, from other members or from all clients.
     Cut(Who, LinkEnd),
-    /// Blocks the direction from the first to the second set.
+    /// Blocks messages from the first set of members to the second.
     OneWay(Who, Who),
     /// Cuts and heals the links between two sets of members repeatedly.
     Flap {
@@ -42,7 +42,7 @@ pub enum LinkFault {
         other: Who,
         /// How long the links stay cut, and how long they stay healed.
         every: Duration,
-        /// After this time, the links stay healed.
+        /// The duration of the fault. Afterwards, the links stay healed.
         lasting: Duration,
     },
     /// Disconnects members one after another, and reconnects them in another order (FoundationDB's swizzle-clogging).
@@ -69,7 +69,7 @@ pub enum Degradation {
     Delay(RangeInclusive<Duration>),
     /// The percentage of messages that are lost and resent later.
     Loss(u32),
-    /// Bytes per second.
+    /// The bandwidth is limited to this many bytes per second.
     Bandwidth(u64),
     /// All messages are held back until the fault ends.
     Clog,
@@ -188,7 +188,6 @@ fn other_end(one: &LinkEnd, parser: &Parser, line: &mut Cursor<'_>) -> Parsed<Li
     Ok(other)
 }
 
-/// Prints the whole step.
 impl Display for LinkFault {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         write!(out, "{} ", self.kind().name())?;

@@ -40,8 +40,10 @@ named! {
     }
 }
 
-/// `files` limits a fault to files whose kind, as defined by [`sim::disk::files_like`], starts with this text, such as
-/// `wal`. Empty means all files.
+/// A fault of a machine's process, disk or clock.
+///
+/// The `files` fields select files by a prefix of their name pattern (see [`sim::disk::files_like`]), such as `wal`.
+/// Empty means all files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MachineFault {
     /// The process ends. Its disk keeps all written data.
@@ -52,20 +54,20 @@ pub enum MachineFault {
     PowerLossInWrite,
     /// The machine loses power during the next disk call of this kind.
     PowerLossIn { call: Call, files: String },
-    /// The process stands still for this time.
+    /// The process is paused for the time `lasting`.
     Pause { lasting: Duration },
     /// The process is killed and restarted repeatedly.
     RestartLoop {
         /// How long the process stays down, and how long it runs.
         every: Duration,
-        /// After this time, the process keeps running.
+        /// The duration of the fault. Afterwards, the process keeps running.
         lasting: Duration,
     },
     /// The process is killed, and its disk is erased.
     LoseDisk,
     /// Every disk operation takes `times` times longer than usual.
     SlowDisk { times: u32, lasting: Duration },
-    /// For the time `lasting`, every sync takes `lasting` longer.
+    /// For the time `lasting`, syncs of the selected files block until the fault ends.
     StallDisk { files: String, lasting: Duration },
     /// The disk has no free space.
     FillDisk { lasting: Duration },
@@ -78,12 +80,12 @@ pub enum MachineFault {
     MisdirectWrite { files: String },
     /// The clock runs too fast or too slowly until all faults are healed.
     Drift {
-        /// Parts per million. Positive values make the clock run fast.
+        /// The rate error in parts per million. Positive values make the clock run fast.
         ppm: i32,
     },
     /// The wall clock jumps once.
     StepClock {
-        /// Positive values move the clock forward.
+        /// The size of the jump. Positive values move the clock forward.
         millis: i64,
     },
 }
@@ -160,7 +162,7 @@ impl MachineFault {
         )
     }
 
-    /// Parses everything that follows the members in a step.
+    /// Parses the fault's parameters, which follow the selection of members in a script line.
     pub(crate) fn parse(kind: MachineFaultKind, line: &mut Cursor<'_>) -> Parsed<Self> {
         Ok(match kind {
             MachineFaultKind::Kill => Self::Kill,
@@ -205,7 +207,6 @@ impl MachineFault {
         })
     }
 
-    /// Prints the whole step.
     pub(super) fn print(&self, who: &Who, out: &mut Formatter<'_>) -> fmt::Result {
         write!(out, "{} {who}", self.kind().name())?;
         match self {
@@ -248,7 +249,7 @@ fn disk_call(line: &mut Cursor<'_>) -> Parsed<(Call, String)> {
     Ok((call, files))
 }
 
-/// Parses the start of file names, such as `files wal`. Returns an empty text, which means all files, if there is none.
+/// Parses an optional file name prefix, such as `files wal`. The default is the empty prefix, which matches all files.
 fn files(line: &mut Cursor<'_>) -> Parsed<String> {
     let files = if line.take("files") { line.word("the start of a file name")? } else { "" };
     Ok(files.to_owned())

@@ -1,6 +1,6 @@
 //! Defines the membership changes that a plan can contain.
 //!
-//! `run/membership_steps.rs` turns them into orders for the operator.
+//! `run/membership_steps.rs` queues them for the simulated operator.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -19,17 +19,17 @@ named! {
     }
 }
 
-/// One membership change. The affected members are selected when the operator gets the order, which may be some time
-/// before the change.
+/// One membership change. The affected members are selected when the change is queued, which may be some time before it
+/// is executed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MembershipChange {
     /// Adds a voter on a new machine, under the next unused member number.
     Add,
     /// Adds a learner on a new machine, under the next unused member number.
     AddLearner,
-    /// Makes learners voters.
+    /// Promotes learners to voters.
     Promote(Who),
-    /// Removes members for good.
+    /// Removes members permanently.
     Remove(Who),
     /// Erases the disks of members, removes these members, and adds new members with new numbers on the same machines.
     Replace(Who),
@@ -84,7 +84,6 @@ impl MembershipChange {
     }
 }
 
-/// Prints the whole step.
 impl Display for MembershipChange {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         out.write_str(self.kind().name())?;

@@ -30,9 +30,9 @@ pub enum LinkEnd {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Split {
     Groups(Vec<BTreeSet<usize>>),
-    /// The largest minority that contains this member, and the rest.
+    /// Separates the largest possible minority, including the selected member, from the other members.
     MinorityWith(Who),
-    /// The smallest majority that contains this member, and the rest.
+    /// Separates the smallest possible majority, including the selected member, from the other members.
     MajorityWith(Who),
     /// Every member can reach only its two neighbours.
     Ring,

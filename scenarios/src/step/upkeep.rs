@@ -7,7 +7,7 @@ named! {
         Defragment = "defragment",
         /// Downloads a snapshot, which is restored at the end of the run.
         SaveSnapshot = "save-snapshot",
-        /// Hashes the key space at a revision, which is the same for all members.
+        /// Hashes the key space. All selected members hash the same revision.
         Hash = "hash",
         ListAlarms = "list-alarms",
         /// Disarms every alarm.

@@ -10,8 +10,7 @@ use crate::step::{Action, Damage, MachineFault, Step, Who};
 /// The possible prefixes of the affected file's name. Empty means any file.
 const FILES: [&str; 4] = ["", "wal", "wal", "state"];
 
-/// Returns the steps for the damage in a run. Three of four runs have none, and neither do clusters with a single
-/// member.
+/// Draws the steps that corrupt stored data. One run in four has such steps, unless the cluster has only one member.
 pub(super) fn draw(mut dice: Dice, members: usize, duration: Duration) -> Vec<Step> {
     let mut steps = Vec::new();
     if dice.below(4) > 0 || members == 1 {
@@ -25,7 +24,7 @@ pub(super) fn draw(mut dice: Dice, members: usize, duration: Duration) -> Vec<St
         let hit = Action::Machine(who.clone(), MachineFault::Damage { damage, files });
         steps.push(Step { at: now..=now, action: hit });
         if dice.percent(60) {
-            // Members detect most damage when they start and read all their data.
+            // Restarts the member, because members detect most damage when they read all their data at startup.
             let down = now + dice.millis(50..=1_000);
             let up = down + dice.millis(50..=1_000);
             let kill = Action::Machine(who, MachineFault::Kill);

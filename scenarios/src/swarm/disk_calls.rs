@@ -11,7 +11,7 @@ use crate::step::{Action, MachineFault, Step, Upkeep, Who};
 /// The name that steps use for the affected member.
 const NAME: &str = "caller";
 
-/// Returns the steps for the faults of a run. Two of three runs have none.
+/// Draws the steps that inject faults into disk calls. One run in three has such steps.
 pub(super) fn draw(mut dice: Dice, duration: Duration) -> Vec<Step> {
     let mut steps = Vec::new();
     if dice.below(3) > 0 {
@@ -26,7 +26,8 @@ pub(super) fn draw(mut dice: Dice, duration: Duration) -> Vec<Step> {
     steps
 }
 
-/// The steps for one fault: the fault, in many cases steps that cause the disk call, and a restart of the member.
+/// Draws the steps for one fault. They register the fault, often provoke the disk call that triggers it, and restart
+/// the member.
 fn strike(dice: &mut Dice, at: Duration) -> impl Iterator<Item = Step> + use<> {
     let who = dice.pick(&[Who::Leader, Who::Any, Who::Any]).clone();
     let hit = || Who::Named(NAME.to_owned());

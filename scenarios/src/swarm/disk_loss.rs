@@ -9,10 +9,10 @@ use crate::step::{Action, MachineFault, MembershipChange, Step, Who};
 
 /// The name that steps use for the affected member.
 const NAME: &str = "lost";
-/// A smaller cluster has no quorum without the affected member.
+/// The smallest cluster that still has a quorum after it loses one member.
 const MEMBERS_MIN: usize = 3;
 
-/// Returns the steps for one lost disk in one of six runs, otherwise no steps.
+/// Draws the steps for the loss of one disk. One run in six has such steps.
 pub(super) fn draw(mut dice: Dice, members: usize, duration: Duration) -> Vec<Step> {
     if dice.below(6) > 0 || members < MEMBERS_MIN {
         return Vec::new();

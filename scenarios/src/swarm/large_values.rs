@@ -6,9 +6,8 @@ use crate::dice::Dice;
 use crate::plan::ClusterPlan;
 use crate::step::{Action, Step};
 
-/// In one of eight seeds, all bursts write values of up to a few KiB, and there are one to three additional bursts. A
-/// message can contain only a few of these values, so lagging watchers receive some of them in fragments if they accept
-/// fragments.
+/// For one seed in eight, makes all bursts write values of up to a few KiB, and adds one to three bursts. Only a few
+/// such values fit into a message, so lagging watchers get fragmented responses if they have enabled them.
 pub(super) fn draw(
     mut dice: Dice,
     duration: Duration,

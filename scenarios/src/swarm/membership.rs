@@ -12,7 +12,7 @@ const VOTERS_MIN: usize = 2;
 /// A voter is added only if there are fewer voters than this.
 const MEMBERS_MAX: usize = 7;
 
-/// Returns the changes in a run. Four of five runs have none.
+/// Draws the steps that change the membership. One run in five has such steps.
 pub(super) fn draw(mut dice: Dice, members: usize, duration: Duration) -> Vec<Step> {
     let mut steps = Vec::new();
     if dice.below(5) > 0 {

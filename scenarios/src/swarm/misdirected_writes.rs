@@ -11,10 +11,10 @@ use crate::step::{Action, MachineFault, MembershipChange, Step, Who};
 const NAME: &str = "astray";
 /// The possible prefixes of the affected file's name. Empty means any file.
 const FILES: [&str; 4] = ["", "wal", "wal", "state"];
-/// A smaller cluster has no quorum without the affected member.
+/// The smallest cluster that still has a quorum after it loses one member.
 const MEMBERS_MIN: usize = 3;
 
-/// Returns the steps for one misdirected write in one of five runs, otherwise no steps.
+/// Draws the steps for one misdirected write. One run in five has such steps.
 pub(super) fn draw(mut dice: Dice, members: usize, duration: Duration) -> Vec<Step> {
     if dice.below(5) > 0 || members < MEMBERS_MIN {
         return Vec::new();

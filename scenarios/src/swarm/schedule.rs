@@ -9,18 +9,18 @@ use super::kind::{KINDS, Kind, LinkKind, MachineKind};
 use crate::dice::Dice;
 use crate::step::{Action, Degradation, LinkEnd, LinkFault, MachineFault, Step, Who};
 
-/// A member stops when its disk fails, so it is restarted after this time.
+/// The delay before a member is restarted after a disk failure, which stops the member.
 const AFTER_DISK_FAILURE_MS: RangeInclusive<u64> = 2_500..=5_000;
 /// Rate errors of clocks. Quartz clocks have errors of up to 100 ppm. Clocks of overloaded virtual machines have much
 /// larger errors.
 const DRIFTS_PPM: [i32; 6] = [-100_000, -1_000, -100, 100, 1_000, 100_000];
-/// Clock steps of the sizes that time servers, operators and leap seconds cause.
+/// The choices for jumps of a wall clock. Time servers, operators and leap seconds cause jumps of these sizes.
 const CLOCK_STEPS_MS: [i64; 6] = [-3_600_000, -1_000, -50, 50, 1_000, 3_600_000];
-/// In bytes per second: from a bandwidth at which a single append delays heartbeats, to a bandwidth that affects only
-/// snapshots.
+/// The choices for bandwidth limits, in bytes per second. At the lowest, a single append delays heartbeats. The highest
+/// affects only snapshots.
 const BANDWIDTHS: [u64; 4] = [5_000, 20_000, 100_000, 1_000_000];
 
-/// A schedule without any enabled fault gets one of these.
+/// The fallback faults: if a seed disables all kinds of faults, one of these is enabled.
 const ALWAYS_FAULTS: [Kind; 3] = [
     Kind::Machine(MachineKind::Kill),
     Kind::Machine(MachineKind::PowerLoss),
@@ -56,7 +56,7 @@ impl Schedule {
         steps
     }
 
-    /// The enabled kinds of faults, at least one.
+    /// Draws which kinds of steps are enabled. At least one of them is a fault.
     fn kinds(&mut self) -> Vec<Kind> {
         let alone = self.members == 1;
         let possible: Vec<Kind> =
@@ -225,7 +225,7 @@ impl Schedule {
         let stall = MachineFault::StallDisk { files: files(&mut self.dice), lasting };
         self.step(Duration::ZERO, Action::Machine(stalled(), stall));
         self.step(blow, Action::Machine(victim, MachineFault::PowerLoss));
-        // The stalled member, often the leader, returns before the other members.
+        // The stalled member, often the leader, restarts before the other members.
         self.step(blow + Duration::from_millis(20), Action::Restart(stalled()));
         let after = blow + self.dice.millis(50..=2_000);
         self.step(after, Action::Restart(Who::All));

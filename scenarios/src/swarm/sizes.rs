@@ -1,4 +1,4 @@
-//! Draws tiny size limits for one of three clusters. They are drawn from their own random stream, so the rest of a plan
+//! Draws tiny size limits for one cluster in three. They are drawn from their own random stream, so the rest of a plan
 //! does not depend on them.
 
 use std::time::Duration;
@@ -20,8 +20,8 @@ pub(super) fn draw(mut dice: Dice) -> Sizes {
     }
 }
 
-/// How many writes overwrite the same keys after the faults, to find growth of memory and disks. 0 in most clusters,
-/// because this check takes time.
+/// Draws the number of writes for the check that memory and disk usage do not grow. Most seeds get 0, which skips this
+/// slow check.
 pub(super) fn overwrites(mut dice: Dice) -> u64 {
     if dice.below(8) == 0 { *dice.pick(&[50, 200, 500]) } else { 0 }
 }

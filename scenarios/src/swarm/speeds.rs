@@ -8,17 +8,18 @@ use std::time::Duration;
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Speeds};
 
-/// The possible maximum round trips, from machines in one rack to machines on opposite sides of the world.
+/// The choices for the maximum round-trip time, from machines in one rack to machines on opposite sides of the world.
 const ROUND_TRIPS_US: [u64; 7] = [100, 2_000, 20_000, 60_000, 120_000, 200_000, 300_000];
-/// The possible maximum durations of an fsync, from a disk with a battery-backed cache to an overloaded shared disk.
+/// The choices for the maximum duration of an fsync, from a disk with a battery-backed cache to an overloaded shared
+/// disk.
 const FSYNCS_US: [u64; 7] = [100, 3_000, 10_000, 40_000, 100_000, 350_000, 500_000];
 const BANDWIDTHS: [u64; 3] = [500_000, 2_000_000, 10_000_000];
-/// An fsync of this duration or more takes longer than the pause of a client between two requests.
+/// The duration from which an fsync counts as slow: it exceeds a client's pause between two requests.
 const SLOW_FSYNC: Duration = Duration::from_millis(100);
 /// etcd's default heartbeat interval and election timeout.
 const DEFAULT_FLAGS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
 
-/// Makes one of three clusters slow. In most cases, all members are slow, otherwise only one.
+/// Makes one cluster in three slow. In most cases, all members are slow, otherwise only one.
 pub(super) fn draw(mut dice: Dice, cluster: &mut ClusterPlan) {
     if dice.below(3) > 0 {
         return;
@@ -41,12 +42,14 @@ pub(super) fn draw(mut dice: Dice, cluster: &mut ClusterPlan) {
     cluster.speeds = speeds;
 }
 
-/// The minimum number of clients with leases. With slow fsyncs, a revocation takes so long that renewals race with it.
+/// The minimum number of clients that hold leases. Clusters with slow fsyncs get several, because revocations there
+/// take long enough to race with renewals.
 pub(super) fn holders(speeds: &Speeds) -> usize {
     if longest(&speeds.fsync) >= SLOW_FSYNC { 8 } else { 0 }
 }
 
-/// Draws a constant value or a wide range.
+/// Draws a range of durations. Its end is one of `longest_us`, and its start is between a tenth of the end and the end
+/// itself.
 fn range(dice: &mut Dice, longest_us: &[u64]) -> RangeInclusive<Duration> {
     let longest = *dice.pick(longest_us);
     let shortest = longest / *dice.pick(&[1, 2, 5, 10]);

@@ -15,7 +15,7 @@ impl Schedule {
         }
     }
 
-    /// Two different sets of members, for the ends of a link.
+    /// Draws two different sets of members, for the ends of a link.
     pub(super) fn two(&mut self) -> (Who, Who) {
         let leader_first = [(Who::Leader, Who::Followers), (Who::Leader, Who::Follower)];
         let first = 1 + self.dice.index(self.members);
@@ -39,7 +39,7 @@ impl Schedule {
         }
     }
 
-    /// Two or three groups of at least one member.
+    /// Splits the members into two or three random, non-empty groups.
     fn groups(&mut self) -> Split {
         let count = if self.members > 3 && self.dice.percent(30) { 3 } else { 2 };
         let mut groups = vec![BTreeSet::new(); count];
@@ -50,7 +50,7 @@ impl Schedule {
         Split::Groups(groups)
     }
 
-    /// The ends of a link: two sets of members, or some members and all clients.
+    /// Draws the ends of a link: two sets of members, or some members and all clients.
     pub(super) fn ends(&mut self) -> (LinkEnd, LinkEnd) {
         let is_clients = self.dice.percent(25) || self.members == 1;
         if is_clients {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::dice::Dice;
 use crate::step::{Action, Step, Upkeep, Who};
 
-/// Returns the requests in a run. Two of three runs have none. The requests are drawn from their own random stream.
+/// Draws the maintenance requests, from their own random stream. One run in three has such requests.
 pub(super) fn draw(mut dice: Dice, members: usize, duration: Duration) -> Vec<Step> {
     if dice.below(3) != 0 {
         return Vec::new();

@@ -1,5 +1,5 @@
-//! Converts clients' requests and the commands in members' logs to the same form, so that the request behind each log
-//! entry can be found.
+//! Converts clients' requests and the commands in members' logs to the same form, so that each log entry can be matched
+//! with its request.
 
 use bytes::Bytes;
 use detcd_api::etcdserverpb::{self as rpc, request_op};
@@ -10,8 +10,8 @@ use jepsen_like::history::{
 use jepsen_like::workload::convert::{bytes, delete_range, put, txn};
 use prost::Message as _;
 
-/// The commands that an operation may have added to the log, in the form that [`proposed`] returns. Empty for requests
-/// that create no revision, and for lease requests, which are reported separately.
+/// Returns the commands that an operation may have added to the log, in the form that [`proposed`] returns. Empty for
+/// requests that create no revision, and for lease requests, which are reported separately.
 pub(crate) fn commands(operation: &Operation<'_>) -> Vec<Vec<u8>> {
     let command = match operation.request {
         Request::Put(request) => Command::Put(put(request)),
@@ -26,7 +26,8 @@ pub(crate) fn commands(operation: &Operation<'_>) -> Vec<Vec<u8>> {
     vec![normalized(command)]
 }
 
-/// An applied command in the form that [`commands`] returns. `None` for commands that `commands` never returns.
+/// Converts an applied command to the form that [`commands`] returns. `None` unless it is a put, a deletion or a
+/// transaction.
 pub(crate) fn proposed(bytes: &[u8]) -> Option<Vec<u8>> {
     let command = peer::Command::decode(bytes).ok()?.command?;
     match command {
@@ -81,8 +82,8 @@ fn created_revision(compare: &rpc::Compare) -> i64 {
     }
 }
 
-/// The commands that the lock or election service may write for a request: the claim of the key and, unless the call
-/// was successful, the deletion of the key.
+/// Returns the commands that the lock or election service may propose for a request. The service creates the caller's
+/// key, and deletes it again if the call fails.
 fn lock_commands(request: &LockRequest, is_successful: bool) -> Vec<Command> {
     match request {
         LockRequest::Lock { name, lease } => {
@@ -124,7 +125,7 @@ fn created(key: Bytes, revision: i64) -> rpc::Compare {
     }
 }
 
-/// Writes the key if it does not exist, and reads the owner of the lock.
+/// Builds the transaction that writes the key if it does not exist, and reads the owner of the lock.
 fn claim(name: &Blob, key: &Blob, lease: LeaseId) -> Command {
     use rpc::range_request::{SortOrder, SortTarget};
     let op = |request| rpc::RequestOp { request: Some(request) };
@@ -164,7 +165,7 @@ pub(crate) fn lease_change(command: &[u8]) -> Option<(LeaseId, LeaseChange)> {
     }
 }
 
-/// The revision up to which an applied command of the leader compacts the history. `None` for other commands.
+/// If the command is an automatic compaction by the leader, returns its revision.
 pub(crate) fn automatic_compaction(command: &[u8]) -> Option<i64> {
     let command = peer::Command::decode(command).ok()?;
     let by = command.requester.and_then(|by| by.requester);

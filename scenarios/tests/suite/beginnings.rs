@@ -8,7 +8,7 @@ use scenarios::plan::Plan;
 use scenarios::run::{Options, checker_options, judge, simulate};
 use scenarios::{library, swarm};
 
-/// The number of beginnings that are checked for each run.
+/// The number of history prefixes that are checked for each run.
 const CUTS: usize = 60;
 
 fn beginnings_pass(plan: &Plan, seed: u64) {

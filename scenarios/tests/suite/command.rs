@@ -11,7 +11,7 @@ use reports::Results;
 use scenarios::campaign::find;
 use scenarios::run::{Options, simulate};
 
-/// The scenario with the shortest runs, with far more seeds than a campaign can finish before a test stops it.
+/// The arguments for a campaign of very short runs. It has so many seeds that it is still running when a test stops it.
 const MANY: [&str; 4] = ["scripted", "single-member", "--seeds", "0..100000"];
 
 /// An empty folder for one test.

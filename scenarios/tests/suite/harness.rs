@@ -24,7 +24,7 @@ fn run(plan: Plan) -> Run {
     run_one(&Subject::Script(plan), 7, &Details::default())
 }
 
-/// The findings with their checkers.
+/// Returns the checker name and the message of each finding.
 fn found(run: &Run) -> Vec<(&str, &str)> {
     run.findings
         .iter()
@@ -74,7 +74,7 @@ fn h5_a_fault_that_hits_nobody_shows_nothing() {
     // The cluster has no learner.
     let run = run(plan(&format!("{QUIET}at 2s kill learner\n")));
     assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", found(&run));
-    assert!(found(&run)[0].1.contains("`kill` hit nobody"), "{:?}", found(&run));
+    assert!(found(&run)[0].1.contains("`kill` had no effect"), "{:?}", found(&run));
 }
 
 #[test]
@@ -96,15 +96,16 @@ fn no_disk_is_damaged_while_the_membership_is_changed() {
         "members 5\nsnapshot-count 20\nclients 2\nduration 8s\nat 1s kill 4\nat 1s kill 5\n";
     let damage = "at 5s flip-bit 1 files state\nat 6s restart all\n";
     let spared = run(plan(&format!("{script}at 2s remove-member 3\n{damage}")));
-    let is_spared =
-        |run: &Run| found(run).iter().any(|(_, message)| message.contains("`flip-bit` hit nobody"));
+    let is_spared = |run: &Run| {
+        found(run).iter().any(|(_, message)| message.contains("`flip-bit` had no effect"))
+    };
     assert!(is_spared(&spared), "{:?}", found(&spared));
     let damaged = run(plan(&format!("{script}{damage}")));
     assert!(!is_spared(&damaged), "{:?}", found(&damaged));
 }
 
-/// The harness uses the reported membership to decide which disks a quorum can spare. If a restarted member reported a
-/// wrong membership, the harness would damage disks that the cluster needs.
+/// The harness uses the reported membership to decide which disks it may damage without losing a quorum. If a restarted
+/// member reported a wrong membership, the harness would damage disks that the cluster needs.
 #[test]
 fn who_starts_again_tells_of_its_membership() {
     let script = "members 3\nduration 4s\nat 1s power-loss all\nat 1500ms restart all\n";

@@ -16,7 +16,7 @@ fn page() -> String {
     fs::read_to_string(root().join("docs/scenarios.md")).expect("the page exists")
 }
 
-/// The word of each table row, and the code in its last cell, one example per line.
+/// Returns the script word of each table row, and the examples from the row's last cell, one per line.
 fn rows(page: &str) -> Vec<(&str, String)> {
     page.lines()
         .filter_map(|line| line.strip_prefix("| `")?.strip_suffix("` |"))

@@ -8,8 +8,7 @@ use scenarios::plan::Plan;
 use scenarios::run::{Options, Ran, simulate};
 use scenarios::script::parse;
 
-/// A plan that contains the script lines `hit` and later restarts a follower. The lines can refer to this follower as
-/// `hit`.
+/// Builds a plan that names a follower "hit", executes the given script lines, and then restarts that follower.
 fn plan(hit: &str) -> Plan {
     let script = format!(
         "# A test.\nmembers 3\nsnapshot-count 5000\nworkload writes\nclients 3\nduration 6s\n\
@@ -18,7 +17,7 @@ fn plan(hit: &str) -> Plan {
     parse("astray", &script).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// The number of starts at which members considered their state and log intact.
+/// Counts the successful starts, at which a member found no damage in its database and log.
 fn starts(ran: &Ran) -> usize {
     let is_start = |event: &&Event| matches!(event, Event::Observed(seen) if matches!(seen.fact, Fact::Started { .. }));
     ran.history.events.iter().filter(is_start).count()
@@ -54,7 +53,7 @@ fn a_write_that_never_came_shows_nothing() {
     let run = run_one(&Subject::Script(plan), 7, &Details::default());
     assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", run.findings);
     let told = run.findings.iter().any(|finding| {
-        finding.message.contains("`misdirect-write` hit nobody")
+        finding.message.contains("`misdirect-write` had no effect")
             && finding.message.contains("wrote no such file")
     });
     assert!(told, "{:?}", run.findings);

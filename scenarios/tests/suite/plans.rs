@@ -1,4 +1,4 @@
-//! Tests that a seed keeps its plan. Otherwise, a recorded seed would no longer repeat its run.
+//! Tests that a seed always produces the same plan. Otherwise, a recorded seed would no longer repeat its run.
 //!
 //! After an intended change, `INSTA_UPDATE=always cargo test -p scenarios plans` accepts the new plans.
 

@@ -1,4 +1,5 @@
-//! Builds the event table of a run: the evidence, and what happened to the members meanwhile.
+//! Builds the event table of a run: the evidence (the operations and events that prove a violation), and what happened
+//! to the members meanwhile.
 //!
 //! The evidence gets its rows first. The remaining rows go to the most important events (faults, elections, crashes),
 //! then to the processing of the requests that are evidence, then to other operations of the same clients and to
@@ -15,19 +16,20 @@ use super::roles::Roles;
 use super::table_events::{self, Actor, Moment, Weight};
 use crate::run::{FaultRecord, Judged, Ran};
 
-/// A longer table would be hard to read.
+/// The usual maximum number of rows. A longer table would be hard to read.
 const ROWS_MAX: usize = 30;
-/// A table with much evidence may have this many rows.
+/// The maximum number of rows if the evidence alone needs more than `ROWS_MAX`.
 const WITNESS_ROWS_MAX: usize = 60;
-/// The maximum number of routine events, and also of other operations of clients with evidence.
+/// The maximum number of rows for each of the two least important weights, `Weight::Beside` and `Weight::Tick`.
 const TICKS_MAX: usize = 6;
-/// The table starts at most this long before the first evidence. Its header shows the state at its first row.
+/// How long before the first evidence the table may start. The table's header shows the state at the first row.
 const LEAD: Micros = 2_000_000;
-/// An event after the last evidence must be this many times closer to the evidence than an event before it.
+/// The table shows events within a time window around the evidence. After the last evidence, the window is shorter by
+/// this factor.
 const AFTERWARDS: Micros = 10;
-/// Simultaneous events of one column share a cell up to this length.
+/// The maximum length of a cell that combines simultaneous events.
 const CELL_BYTES_MAX: usize = 200;
-/// If more clients and watches than this have evidence, all of them share one column.
+/// The maximum number of columns for clients and watches. If the evidence involves more of them, they share one column.
 const WITNESS_COLUMNS_MAX: usize = 3;
 
 /// The event table of a run with findings. `end` is the end of the part of the run that the page shows in detail.
@@ -66,7 +68,7 @@ fn share_column(moments: &mut [Moment]) {
     }
 }
 
-/// The columns: clients and watches with evidence, the log if it has evidence, all members, faults, and findings.
+/// Returns the columns of the table: one for each member, one for faults, and one for every other source of `moments`.
 fn actors(moments: &[Moment], members: usize) -> Vec<Actor> {
     let mut actors: BTreeSet<Actor> = moments.iter().map(|moment| moment.actor).collect();
     actors.extend((1..=members as u64).map(Actor::Member));
@@ -80,7 +82,7 @@ fn rows(moments: &[Moment], anchors: &[Micros], actors: &[Actor]) -> (Vec<PlotRo
     let start = anchors.first().map_or(0, |first| first.saturating_sub(LEAD));
     for (place, moment) in moments.iter().enumerate().filter(|(_, moment)| moment.at >= start) {
         let distance = moment.distance(anchors);
-        // Events after the last evidence explain nothing; a few of them show the consequences.
+        // Events after the last evidence cannot be its cause, so the table shows only a few of them, as consequences.
         let is_late = anchors.last().is_some_and(|last| moment.at > *last);
         let reach = moment.weight.reach() / if is_late { AFTERWARDS } else { 1 };
         if distance <= reach {
@@ -107,8 +109,7 @@ fn rows(moments: &[Moment], anchors: &[Micros], actors: &[Actor]) -> (Vec<PlotRo
     (joined(rows), left_out)
 }
 
-/// Merges consecutive rows that fill only the same column and belong to the same millisecond, because they would show
-/// the same time.
+/// Merges consecutive rows that show the same millisecond and have their only text in the same column.
 fn joined(rows: Vec<PlotRow>) -> Vec<PlotRow> {
     let only = |row: &PlotRow| {
         let mut filled = (0..row.cells.len()).filter(|column| !row.cells[*column].is_empty());

@@ -5,11 +5,11 @@ use reports::When;
 
 use crate::run::{Judged, Ran};
 
-/// Time shown before and after the evidence.
+/// How much time the page shows before and after the evidence.
 const MARGIN_US: Micros = 150_000;
-/// Time shown before a finding without evidence, because only earlier events can explain it.
+/// How much time the page shows before a finding that has no evidence. Only earlier events can explain such a finding.
 const BEFORE_US: Micros = 1_000_000;
-/// Time shown before the end of the run if no finding has a time.
+/// How much of the end of the run the page shows if no finding has a timestamp.
 const END_US: Micros = 2_000_000;
 /// The maximum length of the focus. A longer focus would show no details.
 const MAX_US: Micros = 3_000_000;
@@ -17,7 +17,8 @@ const MAX_US: Micros = 3_000_000;
 /// timeline has fewer shapes to show.
 const MAX_WITHOUT_US: Micros = 6_000_000;
 
-/// The time from the first to the last evidence. Without evidence, the time of the first finding that has a time.
+/// Returns the period from the first to the last piece of evidence. If there is no evidence, returns the period of the
+/// first finding with a timestamp.
 pub(super) fn found(judged: &Judged, ran: &Ran) -> Option<When> {
     let mut times = judged.times.clone();
     for operation in &ran.history.operations().list {

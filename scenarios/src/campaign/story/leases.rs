@@ -1,4 +1,4 @@
-//! Finds the changes of the leases that appear in the evidence of a finding, and the leader that proposed each change.
+//! For the leases that a violation involves, finds each change and the leader that proposed it.
 //!
 //! A change may have been proposed long before the violation, for example if followers have slow disks.
 
@@ -54,8 +54,8 @@ fn leases(operation: &Operation<'_>) -> impl Iterator<Item = LeaseId> + use<> {
     requested.into_iter().chain(granted).filter(|lease| *lease != 0)
 }
 
-/// The member that appended the entry first, among the members whose logs still contained the entry when it was
-/// applied.
+/// Finds the member that proposed an entry, and the time: the proposer appends the entry first. Members whose logs no
+/// longer contained the entry when it was applied are ignored.
 fn proposal(history: &History, applied: &LeaseLine) -> Option<(MemberId, Micros)> {
     let mut appended: BTreeMap<MemberId, Micros> = BTreeMap::new();
     for event in history.events.iter().take_while(|event| event.time() <= applied.time) {

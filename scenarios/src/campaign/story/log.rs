@@ -4,7 +4,7 @@ use super::descriptions::{clip, line};
 use super::micros;
 use crate::run::Ran;
 
-/// A longer log is not necessary, because the event table shows the important events.
+/// The maximum number of lines. More are not necessary, because the event table shows the important events.
 const LOG_LINES_MAX: usize = 120;
 
 pub(super) fn around(ran: &Ran, focus: Option<(u64, u64)>) -> Vec<String> {
@@ -21,7 +21,7 @@ pub(super) fn around(ran: &Ran, focus: Option<(u64, u64)>) -> Vec<String> {
     lines.extend(inside.filter_map(|event| line(event).map(|line| (event.time(), line))));
     lines.sort_by_key(|(at, _)| *at);
     let more = lines.len().saturating_sub(LOG_LINES_MAX);
-    // The end of the focus is closest to the finding, so the earliest events are left out.
+    // The earliest events are dropped, because they are furthest from the finding.
     let mut text: Vec<String> = lines
         .into_iter()
         .skip(more)

@@ -24,7 +24,7 @@ pub(super) fn table_at(ran: &Ran, at: Micros) -> Table {
     let before = ran.history.events.iter().filter(|event| event.time() <= at);
     let history = History::from(before.cloned().collect::<Vec<Event>>());
     let begun = ran.faults.iter().filter(|fault| micros(fault.from) <= at).cloned();
-    // A fault that ended later was still active at this time, so its end is removed.
+    // A fault that ended after `at` is shown as still active.
     let is_open = |to: &Duration| micros(*to) <= at;
     let faults: Vec<FaultRecord> =
         begun.map(|fault| FaultRecord { to: fault.to.filter(is_open), ..fault }).collect();
@@ -115,7 +115,7 @@ struct Heard {
     is_paused: bool,
     is_learner: bool,
     role: Option<Role>,
-    /// The term and the candidate.
+    /// The member's latest vote: the term and the candidate.
     vote: Option<(u64, MemberId)>,
     log: Option<LogId>,
     compacted: Option<i64>,

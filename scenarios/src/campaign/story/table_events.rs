@@ -28,7 +28,7 @@ pub(super) enum Actor {
     Log,
     Member(MemberId),
     Faults,
-    /// Findings without evidence from operations.
+    /// Findings that refer to no client operation, such as a missed deadline.
     Run,
 }
 
@@ -60,16 +60,17 @@ pub(super) enum Weight {
     Witness,
     /// A fault, an election or a crash.
     Turn,
-    /// The processing of a request that is evidence, and other events of members and watches.
+    /// A step in the processing of a request from the evidence, or another event of a member or watch.
     Detail,
-    /// Other operations of clients with evidence, shortly before and after the evidence.
+    /// An operation that is not evidence, but that the same client sent shortly before or after the evidence.
     Beside,
     /// Routine events.
     Tick,
 }
 
 impl Weight {
-    /// How far from the closest evidence an event may be, in microseconds. Events that are further away do not appear.
+    /// The maximum time between an event of this weight and the closest evidence, in microseconds. The table omits
+    /// events that are further away.
     pub(super) fn reach(self) -> Micros {
         match self {
             Self::Witness => Micros::MAX,
@@ -108,7 +109,7 @@ impl Moment {
 
 struct Witnesses {
     operations: BTreeSet<OpId>,
-    /// Times of evidence other than the calls and ends of `operations`.
+    /// The timestamps of further evidence, besides the starts and ends of `operations`.
     times: BTreeSet<Micros>,
     watches: BTreeSet<WatchId>,
     streams: BTreeSet<WatchId>,
@@ -132,13 +133,13 @@ impl Witnesses {
         Self { operations, times, watches, streams }
     }
 
-    /// [`Weight::Witness`] at times of evidence, otherwise `else_weight`.
+    /// Returns [`Weight::Witness`] if `at` is the timestamp of a piece of evidence, otherwise `else_weight`.
     fn weight(&self, at: Micros, else_weight: Weight) -> Weight {
         if self.times.contains(&at) { Weight::Witness } else { else_weight }
     }
 }
 
-/// All events that may have a row, unsorted.
+/// Returns all candidates for the rows of the table, unsorted.
 pub(super) fn of(ran: &Ran, judged: &Judged) -> Vec<Moment> {
     let all = ran.history.operations();
     let is_witness = |operation: &&Operation<'_>| judged.witnesses.contains(&operation.op);
@@ -177,8 +178,8 @@ pub(super) fn of(ran: &Ran, judged: &Judged) -> Vec<Moment> {
     moments
 }
 
-/// Ends the effect of a leader's election when the leadership ends. `leads` maps each leader to the index of its
-/// election in `moments`. The caller must add `event` to `moments` right after this call.
+/// Tracks leaders: if `event` ends a leadership, sets `until` of that leader's election. `leads` maps each leader to
+/// the index of its election in `moments`. The caller must add `event` to `moments` right after this call.
 fn lead(leads: &mut BTreeMap<MemberId, usize>, event: &Event, moments: &mut [Moment]) {
     let Event::Observed(seen) = event else { return };
     let begins = match seen.fact {
@@ -215,7 +216,7 @@ fn of_operation(
     std::iter::once(begin).chain(end)
 }
 
-/// The proposal of a lease change, and the application of its log entry. Both are evidence, even if they are far from
+/// Returns the events at which a lease change was proposed and applied. Both are evidence, even if they are far from
 /// the other evidence.
 fn of_lease(change: &leases::Change<'_>) -> impl Iterator<Item = Moment> + use<> {
     let LeaseLine { time, index, lease, .. } = *change.applied;
@@ -249,7 +250,8 @@ fn of_fault(fault: &FaultRecord, run_end: Micros) -> impl Iterator<Item = Moment
     std::iter::once(begin).chain(end)
 }
 
-/// When a finding without operations as evidence began, and when it was noticed.
+/// Returns the events for a finding that refers to no client operation: when the problem began, and when it was
+/// noticed.
 fn of_finding(finding: &Finding) -> impl Iterator<Item = Moment> {
     let moment = |at, text: String| {
         let text = clip(&text);
@@ -320,7 +322,7 @@ fn of_member(fact: &Fact, durable: &mut u64) -> Option<(Weight, String)> {
     })
 }
 
-/// Describes an event that is not a member's fact. `None` if it concerns neither the evidence nor the members.
+/// Describes an event other than `Event::Observed`. `None` if the event concerns neither the evidence nor the members.
 fn of_event(event: &Event, witnesses: &Witnesses) -> Option<(Actor, Weight, String)> {
     Some(match event {
         Event::Watch(line) if witnesses.watches.contains(&line.watch) => {

@@ -13,7 +13,7 @@ use crate::run::{FaultRecord, Judged, Place, Ran};
 /// The maximum numbers of lanes. More lanes would be unreadable.
 const CLIENT_LANES_MAX: usize = 40;
 const WATCH_LANES_MAX: usize = 12;
-/// The width of the column with the lanes' names.
+/// The maximum length of a lane's name, in characters.
 const NAME_LETTERS_MAX: usize = 21;
 
 /// Returns the lanes from top to bottom, and a description of the omitted lanes.
@@ -82,8 +82,7 @@ fn member_lanes(members: usize, ran: &Ran, end_us: u64) -> Vec<Lane> {
     (1..=members).map(|member| member_lane(member, ran, end_us)).collect()
 }
 
-/// A lane with the roles that the member reported. Bars for the times when the member was down or paused cover the
-/// roles.
+/// Builds a lane with the Raft roles that the member reported. Downtimes and pauses are drawn over the roles.
 fn member_lane(member: usize, ran: &Ran, end_us: u64) -> Lane {
     let mut bars: Vec<Bar> = Vec::new();
     let mut marks = Vec::new();
@@ -138,8 +137,8 @@ fn role_bar(role: Role, term: u64, from_us: u64) -> Bar {
     Bar { from_us, to_us: None, tone, label: format!("t{term}"), title }
 }
 
-/// Clients that are active one after another share a lane. Otherwise there would be too many lanes, because each client
-/// is replaced after an unknown outcome.
+/// Builds the lanes of clients. Clients that are active one after another share a lane. Otherwise there would be too
+/// many lanes, because each client is replaced after an unknown outcome.
 fn client_lanes(ran: &Ran, judged: &Judged) -> Vec<Lane> {
     let witnesses: BTreeSet<u64> = judged.witnesses.iter().copied().collect();
     let operations = ran.history.operations();
@@ -190,7 +189,7 @@ fn places(operations: &[Operation<'_>]) -> BTreeMap<ClientId, usize> {
     places
 }
 
-/// The name of a lane: as many of its clients as fit, starting with the clients that have evidence.
+/// Builds a lane's name from as many client IDs as fit. Clients that appear in the evidence come first.
 fn names(clients: &BTreeSet<ClientId>, witnesses: &BTreeSet<ClientId>) -> String {
     let mut clients: Vec<&ClientId> = clients.iter().collect();
     clients.sort_by_key(|client| !witnesses.contains(client));
