@@ -20,7 +20,7 @@ pub fn finding(violation: &Violation, history: &History) -> Finding {
     }
 }
 
-/// The time from the first to the last evidence.
+/// The period that covers all operations and times that the violation refers to.
 fn when(violation: &Violation, history: &History) -> Option<When> {
     let mut times = violation.times.clone();
     let all = history.operations();

@@ -8,8 +8,9 @@
 //! The program of this package tests a real cluster: it starts processes, injects faults, and writes a page. Its
 //! modules are not part of the library, so that simulations do not compile them.
 //!
-//! This package must not know the store's code. Histories, the model and checkers must not use a network, a clock or
-//! randomness.
+//! This package must not use the store's implementation, so that a bug in the store cannot also
+//! hide in a checker. Histories, the model and checkers must not use a network, a clock or
+//! randomness, so that a history always gets the same verdict.
 
 pub mod checker;
 pub mod dice;

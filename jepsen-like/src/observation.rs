@@ -1,14 +1,14 @@
 //! Facts that a simulated member reports about itself, as plain data.
 //!
 //! Members of a real cluster report nothing; checkers that need observations are then inconclusive.
-//! This module must not know the consensus library: terms and indexes have the meaning that the
-//! Raft paper gives them.
+//! The facts use no openraft types, so the checkers are independent of that library. Terms and
+//! indexes have the meaning that the Raft paper gives them.
 
 use serde::{Deserialize, Serialize};
 
 use crate::history::{MemberId, Micros};
 
-/// Ordered by term, then index, as Raft compares logs.
+/// Identifies a log entry. Ids are ordered by term and then by index, as Raft compares logs.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
@@ -22,7 +22,8 @@ pub struct LogId {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Vote {
-    /// 0 if the member voted for no candidate and can no longer vote in this term.
+    /// The candidate that received the vote; 0 if the member voted for nobody and can no longer
+    /// vote in this term.
     pub candidate: MemberId,
     /// Whether a quorum elected the candidate. This member may have voted for another candidate.
     pub is_committed: bool,
@@ -73,7 +74,7 @@ pub enum Fact {
         term: u64,
         candidate: MemberId,
     },
-    /// The record that a quorum elected this leader is durable.
+    /// The member has durably stored that `leader` won the election of `term`.
     Acknowledged {
         term: u64,
         leader: MemberId,
@@ -84,7 +85,7 @@ pub enum Fact {
         from: LogId,
         last: LogId,
     },
-    /// The log was cut after `last`.
+    /// The member deleted all log entries after `last`.
     Truncated {
         last: LogId,
     },
@@ -97,7 +98,8 @@ pub enum Fact {
         last: LogId,
         /// The file that a power loss would change.
         file: String,
-        /// The first byte that may change; 0 if the file's name may be lost.
+        /// The offset of the first byte that a power loss may change; 0 if the file's directory
+        /// entry may be lost.
         from: u64,
     },
     Committed {
@@ -133,10 +135,10 @@ pub enum Fact {
     },
     /// The member uses this membership from now on.
     Membership {
-        /// 0 for the initial membership.
+        /// The log index of the membership entry; 0 for the initial membership.
         #[serde(default)]
         index: u64,
-        /// Two sets during a joint change.
+        /// The voters: normally one set, but the old and the new set during joint consensus.
         voters: Vec<Vec<MemberId>>,
         learners: Vec<MemberId>,
     },

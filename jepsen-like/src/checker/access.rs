@@ -17,16 +17,18 @@ use crate::history::{
 };
 
 const CHECKER: &str = "access";
-/// If users sent at least this many operations, a pass needs both admitted and denied operations.
+/// If users sent at least this many operations, some must have been admitted and some denied.
+/// Otherwise, the run is inconclusive.
 const OPERATIONS_TELLING: usize = 60;
-/// The rule above applies only after this many permission changes, because every request is denied before the first
-/// permission is granted.
+/// `OPERATIONS_TELLING` applies only after this many permission changes, because every request is
+/// denied before the first permission is granted.
 const CHANGES_TELLING: usize = 6;
 
 #[derive(Debug, Clone, Copy)]
 struct Change {
     call: Micros,
-    /// `None` if the outcome is unknown: the change may still take effect.
+    /// When the change was acknowledged. `None` if the outcome is unknown, so the change may still
+    /// take effect.
     end: Option<Micros>,
     permits: bool,
 }

@@ -1,8 +1,9 @@
 //! Alarms: while an alarm is active, members refuse the requests that it forbids. They refuse no other request because
 //! of the alarm (etcd's maintenance API, alarms `NOSPACE` and `CORRUPT`; contract G71).
 //!
-//! Alarms have no revision, so the checker uses real time. An alarm counts as active from the response that lists it
-//! until a client asks to clear it. A forbidden request must be refused if all of it lies within this period.
+//! Alarms have no revision, so the checker uses real time. An alarm counts as active from the
+//! response that lists it until a client asks to clear it. A forbidden request must be refused if
+//! both its call and its response lie within this period.
 
 use super::txn::operations as operations_of;
 use super::{Findings, Verdict, Violation};
@@ -125,7 +126,7 @@ fn windows(history: &History) -> Vec<Window> {
     windows
 }
 
-/// The periods in which alarms of a kind may have been cleared.
+/// The periods in which a request to disarm this kind of alarm may have taken effect.
 fn disarms<'l>(
     lines: &'l [&'l UpkeepLine],
     kind: AlarmKind,

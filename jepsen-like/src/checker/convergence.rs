@@ -11,7 +11,7 @@ use crate::observation::Fact;
 
 const CHECKER: &str = "convergence";
 
-/// The state at each index, as the first member reported it.
+/// For each log index, the state of the first member that reported the index.
 #[derive(Debug, Default)]
 pub struct States {
     first: BTreeMap<u64, Applied>,
@@ -75,7 +75,7 @@ pub fn check(history: &History, options: &Options) -> Verdict {
     let end = history.events.iter().map(Event::time).max().unwrap_or(0);
     if healed.is_some_and(|healed| end >= healed.saturating_add(options.watch_grace)) {
         last.retain(|member, _| !stopped.get(member).copied().unwrap_or(false));
-        // A removed member may end with an older membership that still contains it.
+        // Use the newest membership, because a removed member may never learn of its own removal.
         let newest = memberships.into_values().max_by_key(|(index, _)| *index);
         last.retain(|member, _| newest.as_ref().is_none_or(|(_, all)| all.contains(member)));
         findings_of_ends(history, &last, end.saturating_sub(options.watch_grace), &mut findings);

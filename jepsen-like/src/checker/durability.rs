@@ -72,8 +72,8 @@ fn lost(acknowledged: &Acknowledged, by: &str) -> Violation {
     Violation::new(CHECKER, "LOST", text).at(*op, *time)
 }
 
-/// After healing, at least one member must reach the newest acknowledged revision. Returns the number of members that
-/// reported their state.
+/// After all faults have ended, at least one member must reach the newest acknowledged revision.
+/// Returns the number of members that reported their state.
 fn check_members(
     history: &History,
     healed: Option<Micros>,
@@ -99,7 +99,8 @@ fn check_members(
     taps.len()
 }
 
-/// Reads of the newest state after healing must show every acknowledged write. Returns the number of these reads.
+/// After all faults have ended, linearizable reads must see every acknowledged write. Returns the
+/// number of checked reads.
 fn check_reads(
     operations: &Operations<'_>,
     committed: Option<&Committed<'_>>,

@@ -4,7 +4,7 @@
 /// The name of a guarantee, and the rule that a correct store follows.
 pub type Guarantee = (&'static str, &'static str);
 
-/// Guarantees by checker.
+/// The name of each checker, with the guarantees that it checks.
 pub const GUARANTEES: &[(&str, &[Guarantee])] = &[
     (
         "strict_serializability",
@@ -152,7 +152,7 @@ pub const GUARANTEES: &[(&str, &[Guarantee])] = &[
     ("linearizability", &[("LINEARIZABLE", "All responses fit one order of the operations.")]),
 ];
 
-/// The rule behind the name of a guarantee.
+/// Looks up the sentence that describes a guarantee.
 pub(super) fn rule(checker: &str, guarantee: &str) -> Option<&'static str> {
     let (_, guarantees) = GUARANTEES.iter().find(|(name, _)| *name == checker)?;
     guarantees.iter().find(|(name, _)| *name == guarantee).map(|(_, rule)| *rule)

@@ -15,7 +15,7 @@ use crate::history::{
 
 const CHECKER: &str = "lock";
 
-/// A period of ownership, as the owner sees it.
+/// A period in which a client believed that it owned a lock.
 #[derive(Debug, Clone)]
 struct Hold {
     op: OpId,
@@ -23,7 +23,7 @@ struct Hold {
     lease: LeaseId,
     /// When the client learned that it owns the lock.
     from: Micros,
-    /// When the client asked to release the lock. The maximum means never.
+    /// When the client asked to release the lock; `Micros::MAX` if it never did.
     to: Micros,
     /// The revision in the response that granted the lock.
     revision: i64,
@@ -75,7 +75,7 @@ fn holds(operations: &Operations<'_>) -> BTreeMap<Blob, Vec<Hold>> {
     holds
 }
 
-/// A later owner is correct only if the earlier one had lost the lock by then.
+/// Checks that a client acquired the lock only after each earlier owner had released or lost it.
 fn check_overlaps(holds: &[Hold], committed: &Committed<'_>, findings: &mut Findings) {
     for (number, later) in holds.iter().enumerate() {
         let earlier = holds.iter().take(number);
@@ -112,7 +112,7 @@ fn has_lost(hold: &Hold, by: i64, committed: &Committed<'_>) -> bool {
     })
 }
 
-/// From one revision to the next, the token of writes under a lock must never decrease.
+/// Checks that the fencing tokens of successful writes never decrease, for each lock.
 fn check_tokens<'a>(
     committed: &Committed<'_>,
     names: impl Iterator<Item = &'a Blob>,
@@ -138,7 +138,8 @@ fn check_tokens<'a>(
     }
 }
 
-/// The lock that a write depends on, and its token.
+/// If the write is conditional on owning a lock, returns the lock's key prefix and the fencing
+/// token.
 fn guarded<'a>(operation: &Operation<'_>, prefixes: &'a [Blob]) -> Option<(&'a Blob, i64)> {
     let Request::Txn(txn) = operation.request else { return None };
     let writes = txn.success.iter().any(|inner| matches!(inner, RequestOp::Put(_)));

@@ -72,9 +72,10 @@ pub fn check(history: &History, options: &Options) -> Report {
     Report { verdicts, statistics: analysis.statistics }
 }
 
-/// Returns the first violation in the beginning of a history that no later event can excuse. Refusals, elections and
-/// alarms are left out, because later events may explain them. Snapshots are left out, because they are read only after
-/// a run. The [`online`] checkers judge what members report.
+/// Checks an unfinished history, and returns the first violation that is certain whatever events
+/// follow. Refusals, elections and alarms are not checked, because later events may explain them.
+/// Snapshots are not checked, because they are read only after a run. The [`online`] checkers cover
+/// the members' reports.
 pub fn check_beginning(history: &History, options: &Options) -> Option<Violation> {
     let options = Options { is_beginning: true, ..options.clone() };
     let operations = history.operations();
@@ -88,7 +89,7 @@ pub fn check_beginning(history: &History, options: &Options) -> Option<Violation
     })
 }
 
-/// The checkers that every beginning of a valid history passes. They need the order of all writes.
+/// Runs the checkers that also work on an unfinished history. They need the order of all writes.
 fn of_beginnings(
     history: &History,
     operations: &Operations<'_>,

@@ -1,6 +1,6 @@
-//! Checks that run during a simulation, so that the run ends soon after a violation: Raft's invariants, equal state at
-//! every applied index, responses that are older than what was known at their call, and the order of events within each
-//! watch.
+//! Checks that run during a simulation, so that the run ends soon after a violation. They cover
+//! Raft's invariants, equal state at every applied index, stale responses, and the order of events
+//! within each watch.
 
 use super::Violation;
 use super::convergence::States;

@@ -7,18 +7,19 @@ use crate::history::Micros;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
-    /// Maximum number of candidates that the search tries as writers of revisions that no evidence explains. Beyond
-    /// this limit, the result is inconclusive.
+    /// Limits the search that assigns writes with unknown outcomes to revisions. If the search
+    /// needs more steps, the result is inconclusive.
     pub search_steps_max: usize,
     /// How long watches and members may lag after all faults are healed. A missing event is a violation only if the
     /// event was known this long before the end of the run.
     pub watch_grace: Micros,
-    /// How much a run must contain for a pass to count.
+    /// The minimum activity of a run. With less, the run is inconclusive.
     pub minimum: Minimum,
     pub clocks: Clocks,
-    /// How much longer a request may take than on fast machines, without any fault.
+    /// Extra time that a request may take because the machines are slow, even without faults.
     pub slack: Micros,
-    /// Whether more events will follow. A later event may excuse a refusal.
+    /// Whether the history is unfinished. A refusal that looks wrong may then be explained by a
+    /// later event.
     pub is_beginning: bool,
 }
 
@@ -35,7 +36,7 @@ impl Default for Options {
     }
 }
 
-/// How far members' clocks differ from true time, and what that adds to leases.
+/// Tolerances for the duration of leases: clock drift, and the extension after a leader change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Clocks {
     /// How many microseconds per second the fastest clock gains.
@@ -50,7 +51,7 @@ pub struct Minimum {
     pub writes: usize,
     pub reads: usize,
     pub watch_events: usize,
-    /// Clients with an answered operation.
+    /// The number of clients that must have received at least one response.
     pub clients: usize,
 }
 
@@ -85,10 +86,10 @@ pub struct Statistics {
     /// Writes with an unknown outcome that took effect.
     pub unknown_applied: usize,
     pub revisions: usize,
-    /// Revisions whose writer is known from members' reports.
+    /// Number of revisions whose writer was identified by a member's report of an applied entry.
     pub filled_by_tap: usize,
-    /// Revisions whose writer is known from a value that only one operation wrote.
+    /// Number of revisions whose writer was identified by a value that only one operation wrote.
     pub filled_by_value: usize,
-    /// Revisions whose writer was found by search.
+    /// Number of revisions whose writer was identified by trying candidates.
     pub filled_by_search: usize,
 }

@@ -1,4 +1,4 @@
-//! A value that only grows, with the time of each increase.
+//! Records the maximum of a value over time, such as the highest observed revision.
 
 use crate::history::Micros;
 
@@ -9,14 +9,14 @@ pub(super) struct Step<S> {
     pub(super) source: S,
 }
 
-/// The increases, ordered by value and time.
+/// Each increase of the maximum, oldest first.
 #[derive(Debug, Clone)]
 pub(super) struct Staircase<S> {
     steps: Vec<Step<S>>,
 }
 
 impl<S: Copy> Staircase<S> {
-    /// Keeps only the facts that raised the maximum when they occurred.
+    /// Sorts the observations by time, and keeps only those that raised the maximum.
     pub(super) fn new(mut facts: Vec<Step<S>>) -> Self {
         facts.sort_by_key(|fact| fact.time);
         let mut highest = i64::MIN;

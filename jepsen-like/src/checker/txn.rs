@@ -42,7 +42,7 @@ pub(super) fn executed<'h>(
 
 /// Iterates over a tree. `inner` returns the children of an item, if it can have children.
 struct DepthFirst<I: Iterator> {
-    /// The rest of each level, the outermost first.
+    /// A stack with the unvisited items of each nesting level, the outermost first.
     levels: Vec<I>,
     inner: fn(I::Item) -> Option<I>,
 }

@@ -95,7 +95,7 @@ impl Findings {
         self.first.is_none()
     }
 
-    /// The first violation, or else `otherwise`.
+    /// Returns the first violation, or `otherwise` if there is none.
     pub fn verdict_or(self, otherwise: Verdict) -> Verdict {
         let Some(mut violation) = self.first else { return otherwise };
         if self.others > 0 {

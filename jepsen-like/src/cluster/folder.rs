@@ -25,7 +25,7 @@ impl Folder {
 
 impl Drop for Folder {
     fn drop(&mut self) {
-        // The error cannot be reported here.
+        // `drop` cannot return an error.
         let _ = std::fs::remove_dir_all(&self.0);
     }
 }

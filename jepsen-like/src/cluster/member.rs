@@ -17,7 +17,7 @@ use super::resources::{LogLines, Usage};
 const STOP_PATIENCE: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(20);
 
-/// Both ports are on 127.0.0.1.
+/// The ports on which a member listens, both on 127.0.0.1.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Addresses {
     pub(super) client: u16,
@@ -114,7 +114,7 @@ impl Member {
         }
     }
 
-    /// Members are numbered from 1.
+    /// The member's number, starting at 1.
     pub(crate) fn number(&self) -> usize {
         self.number
     }

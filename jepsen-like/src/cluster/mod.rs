@@ -4,7 +4,8 @@
 //! through a proxy in this process (`network`), which can block, delay and lose data in each direction. Dropping the
 //! [`Cluster`] ends all processes and removes the folder. If this process is killed, the kernel kills the members.
 //!
-//! This module must not know its clients, the schedule of faults, or the correct results.
+//! This module only controls processes and links. `workload` sends the requests, `faults` schedules
+//! the faults, and `checker` verifies the results.
 
 mod folder;
 mod member;
@@ -23,7 +24,7 @@ pub(crate) use self::server::Server;
 use self::folder::Folder;
 use self::member::Addresses;
 
-/// Members are numbered from 1.
+/// The member processes and the network between them. Members are numbered from 1.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     // The fields are dropped in this order, so that processes end before their folder is removed.
@@ -97,7 +98,8 @@ impl Cluster {
         &self.network
     }
 
-    /// The incidents since the last call, each with the number of its member.
+    /// Returns the unexpected exits and shutdown timeouts since the last call, each with the number
+    /// of its member.
     pub(crate) fn take_incidents(&mut self) -> Vec<(usize, Incident)> {
         let of_each = |member: &mut Member| {
             let number = member.number();

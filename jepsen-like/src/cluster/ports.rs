@@ -5,15 +5,15 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::ops::Range;
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// Below the kernel's range for local ports of outgoing connections (from 32768 by default). Otherwise, such a
-/// connection could take the port of a member that is down.
+/// The ports to choose from. They lie below the kernel's ephemeral ports (from 32768 by default),
+/// so an outgoing connection cannot take the port of a member that is down.
 const RANGE: Range<u16> = 15_000..30_000;
 
 /// A free port that this process has not returned before.
 pub(super) fn free() -> io::Result<u16> {
     static TAKEN: AtomicU16 = AtomicU16::new(0);
     let span = RANGE.end - RANGE.start;
-    // Parallel processes start at different ports.
+    // Derive the first port from the process id, so that tests running in parallel rarely collide.
     let start = u16::try_from(std::process::id() * 97 % u32::from(span)).unwrap_or_default();
     for _ in 0..span {
         let offset = TAKEN.fetch_add(1, Ordering::Relaxed);

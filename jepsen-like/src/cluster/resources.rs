@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 const LOG_BYTES_MAX: u64 = 64 << 20;
 /// The size of the log excerpt that is saved beside the report.
 const COPIED_BYTES: u64 = 8 << 20;
-/// The last lines of a log are searched only in this many bytes at its end.
+/// How many bytes are read from the end of a log to find its last lines.
 const LAST_BYTES: u64 = 64 << 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub(crate) struct Usage {
 }
 
 impl Usage {
-    /// `None` if the process has ended.
+    /// Measures the usage of a process; `None` if the process has exited.
     pub(super) fn of(process: u32, data: &Path, log_lines: u64) -> Option<Self> {
         let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
         let descriptors = fs::read_dir(format!("/proc/{process}/fd")).ok()?.count();

@@ -10,11 +10,12 @@ use super::growth::Limits;
 use crate::cluster::{Server, which};
 use crate::faults::{Abilities, Schedule, draw};
 
-/// A shorter run would leave almost no time for faults.
+/// The minimum for `--for`. A shorter run would leave almost no time for faults.
 const LENGTH_MIN: Duration = Duration::from_secs(10);
 const LENGTH_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 const ROUND_MIN: Duration = Duration::from_secs(10);
-/// Limits the use of memory, because the history of a round is kept in memory.
+/// The maximum for `--round`. It limits memory use, because the history of a round is kept in
+/// memory.
 const ROUND_MAX: Duration = Duration::from_secs(10 * 60);
 
 /// Tests a cluster of real processes on this machine under load and faults.
@@ -32,7 +33,8 @@ pub(super) struct Cli {
 pub(super) enum Command {
     /// Injects faults and checks every answer.
     Run(Options),
-    /// The same for hours, with limits on what members use; steady growth is a finding.
+    /// Like run, but meant for hours. Also fails if a member's resource usage exceeds a limit or
+    /// grows steadily.
     Soak(Options),
 }
 
@@ -47,13 +49,14 @@ pub(super) struct Options {
     /// How long faults are injected, such as 90s, 10m or 2h.
     #[arg(long = "for", value_name = "TIME", default_value = "10m", value_parser = span)]
     length: Duration,
-    /// Decides the faults.
+    /// Seed for the random faults and requests.
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Takes the faults from a file, such as the faults.txt of an earlier run.
     #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
-    /// After each round all faults end, and the cluster must serve and agree.
+    /// Duration of a round. After each round, all faults end, and the members must serve requests
+    /// and have the same data.
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = span)]
     round: Duration,
     /// Requests per second, of all clients together.
@@ -62,14 +65,14 @@ pub(super) struct Options {
     /// A further flag for every member; may be given more than once.
     #[arg(long = "server-flag", value_name = "FLAG", allow_hyphen_values = true)]
     server_flags: Vec<String>,
-    /// Where the pages go.
+    /// Folder for the report pages.
     #[arg(long, value_name = "FOLDER", default_value = "target/jepsen-reports")]
     report_dir: PathBuf,
     #[command(flatten)]
     limits: Limits,
 }
 
-/// The checked options of a run.
+/// The validated options of a run.
 #[derive(Debug)]
 pub(super) struct Settings {
     /// Whether the members' resource usage is checked for limits and steady growth.
@@ -101,7 +104,7 @@ impl Options {
         if !has_tracer {
             super::complain("strace is not installed: there will be no slow and no failing disks");
         }
-        // Growth over hours shows only in a process that lives for hours.
+        // A soak test never restarts one member, because a restart would hide a slow leak.
         let veteran = (is_soak && self.members > 1)
             .then(|| usize::try_from(self.seed % self.members as u64).unwrap_or_default() + 1);
         let abilities = Abilities { members: self.members, has_tracer, veteran };

@@ -7,9 +7,11 @@ use reports::Finding;
 
 use super::samples::{Resource, Samples, Series};
 
-/// The fraction of a run that does not count for growth, because caches fill and the first log segments are written.
+/// The growth check ignores this fraction at the start of a run, in which caches fill and the first
+/// log segments are written.
 const WARM_UP: f64 = 0.2;
-/// In a shorter run, growth cannot be distinguished from warm-up.
+/// Growth is checked only in runs of at least this length. In a shorter run, it cannot be
+/// distinguished from warm-up.
 const GROWTH_LENGTH_MIN: Duration = Duration::from_secs(20 * 60);
 /// Allowance for log lines that do not depend on requests, such as those about starts and lost connections.
 const OTHER_LINES: f64 = 2_000.0;
@@ -97,7 +99,8 @@ fn logs_too_much(samples: &Samples, member: usize, limit: f64) -> Option<String>
     })
 }
 
-/// Compares the thirds of the run after its warm-up. A single high sample or a temporary increase is not growth.
+/// Detects steady growth: splits the time after the warm-up into three parts, and compares their
+/// usage. A single high sample or a temporary increase is not growth.
 fn grows(resource: Resource, series: &Series) -> Option<String> {
     let end = series.last()?.0;
     if end < GROWTH_LENGTH_MIN {

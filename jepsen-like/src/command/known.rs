@@ -1,4 +1,4 @@
-//! Publicly reported faults of etcd releases that could cause a finding.
+//! Publicly reported bugs of etcd releases that could cause a finding.
 //!
 //! The releases come from etcd's changelogs for 3.5 and 3.7. Other release series are not listed.
 
@@ -6,24 +6,25 @@ use reports::{Finding, When};
 
 type Version = [u64; 3];
 
-/// The beginning of each line that `name` adds.
+/// The prefix of the report lines that suggest a known etcd bug as the cause of a finding.
 pub(super) const PREFIX: &str = "possible cause, a known fault of etcd";
 
 #[derive(Debug)]
 struct Known {
     issue: u32,
     description: &'static str,
-    /// The first release without the fault. All earlier releases of the same series have the fault.
+    /// The first release with the fix. All earlier releases of the same minor version have the bug.
     fixed: Version,
     /// The sizes of affected clusters.
     members: std::ops::RangeInclusive<usize>,
-    /// Whether the fault needs a process that was killed.
+    /// Whether the bug occurs only after a member was killed.
     needs_kill: bool,
-    /// Findings that the fault causes.
+    /// The findings that the bug causes, each as a checker's name and a guarantee's name.
     symptoms: &'static [&'static str],
 }
 
-/// A version above all releases of a series, for faults that the series never fixed.
+/// A version above every patch release of `major.minor`, for bugs that this minor version never
+/// fixed.
 const fn end_of(major: u64, minor: u64) -> Version {
     [major, minor, u64::MAX]
 }
@@ -103,7 +104,7 @@ const FAULTS: [Known; 8] = [
     },
 ];
 
-/// The facts about a run that decide which faults are possible.
+/// The facts about a run that decide which bugs are possible.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Conditions<'a> {
     /// The release of etcd; `None` for other programs.
@@ -113,7 +114,7 @@ pub(super) struct Conditions<'a> {
     pub(super) first_kill_us: Option<u64>,
 }
 
-/// Adds to each finding the known faults that could have caused it.
+/// Adds to each finding the known bugs that could have caused it.
 pub(super) fn name(findings: &mut [Finding], conditions: Conditions<'_>) {
     let Conditions { release: Some(version), members, first_kill_us } = conditions else { return };
     let Some(release) = parse(version) else { return };

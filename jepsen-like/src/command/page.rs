@@ -43,7 +43,7 @@ fn record(settings: &Settings, ran: &Ran) -> Campaign {
         first_kill_us: kills.map(|kill| micros(kill.from)).min(),
     };
     known::name(&mut findings, conditions);
-    // Later findings often follow from the first.
+    // Show the earliest finding first, because later findings are often its consequences.
     findings.sort_by_key(|finding| finding.when.map_or(u64::MAX, |when| when.noticed_us));
     let mut verdict = if findings.is_empty() { Verdict::Pass } else { Verdict::Violation };
     if verdict == Verdict::Pass && ran.acknowledged < ACKNOWLEDGED_MIN {
@@ -125,7 +125,7 @@ fn command(settings: &Settings) -> String {
     command
 }
 
-/// A word for a shell.
+/// Quotes the text as one shell argument, if necessary.
 fn quoted(text: &str) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./=:,".contains(letter);
     match text.chars().all(is_plain) && !text.is_empty() {

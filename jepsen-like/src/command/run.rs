@@ -41,13 +41,13 @@ pub(super) struct Ran {
     pub(super) unknown: u64,
 }
 
-/// A fault with its beginning and its end, from the start of the run.
+/// An injected fault. Its times are measured from the start of the run.
 #[derive(Debug, Clone)]
 pub(super) struct Injected {
     pub(super) step: usize,
     pub(super) fault: Fault,
     pub(super) from: Duration,
-    /// `None` while the fault is active.
+    /// When the fault ended; `None` while it is active.
     pub(super) to: Option<Duration>,
 }
 
@@ -251,7 +251,7 @@ impl Run<'_> {
         }
     }
 
-    /// Copies the members' logs beside the page.
+    /// Copies the members' logs to the report folder.
     fn copy_logs(&mut self) -> io::Result<()> {
         let folder = &self.settings.report_dir;
         for number in self.cluster.numbers() {

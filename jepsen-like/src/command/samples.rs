@@ -20,7 +20,7 @@ struct Sample {
     at: Duration,
     /// Number of requests so far.
     operations: u64,
-    /// In the order of the members; `None` for a member that is down.
+    /// The usage of each member, ordered by member number; `None` for a member that is down.
     usage: Vec<Option<Usage>>,
 }
 

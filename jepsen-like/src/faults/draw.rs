@@ -17,11 +17,12 @@ pub(crate) struct Abilities {
     pub(crate) members: usize,
     /// Whether `strace` is installed, which is needed to make disks slow or fail.
     pub(crate) has_tracer: bool,
-    /// A member that is never restarted, so that growth over hours becomes visible.
+    /// A member that is never restarted, so that slow resource leaks become visible.
     pub(crate) veteran: Option<usize>,
 }
 
-/// Draws faults for a period: usually one at a time, sometimes two, with pauses.
+/// Generates a random schedule of the given length. Most faults are followed by a pause, but some
+/// overlap.
 pub(crate) fn draw(seed: u64, abilities: &Abilities, length: Duration) -> Schedule {
     let mut random = StdRng::seed_from_u64(seed);
     let mut steps = Vec::new();

@@ -7,7 +7,8 @@ use std::time::Duration;
 use super::{Fault, Schedule, Step};
 use crate::cluster::{Cluster, Disk, Link, MemberState};
 
-/// Faults may overlap: a member or a link recovers when none of its faults is active any more.
+/// Tracks the active faults of a schedule. Faults may overlap: a member or a link recovers when
+/// none of its faults is active any more.
 #[derive(Debug)]
 pub(crate) struct Injector {
     steps: Vec<Step>,
@@ -16,7 +17,7 @@ pub(crate) struct Injector {
     active: BTreeMap<usize, Fault>,
 }
 
-/// The beginning or the end of a step.
+/// The time at which a scheduled fault begins or ends.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Moment {
     at: Duration,
@@ -25,7 +26,7 @@ pub(crate) struct Moment {
     pub(crate) begins: bool,
 }
 
-/// What the active faults require of a running member.
+/// The state into which the active faults put a running member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 struct Condition {
     is_paused: bool,
@@ -111,7 +112,7 @@ impl Injector {
         }
     }
 
-    /// Brings a member into the condition required by the active faults.
+    /// Starts, restarts, pauses or resumes a member, so that its state matches the active faults.
     async fn settle(&self, cluster: &mut Cluster, number: usize) -> io::Result<()> {
         let Some(wanted) = condition(self.active.values(), number) else { return Ok(()) };
         let member = cluster.member(number);
@@ -142,7 +143,7 @@ async fn strike(fault: &Fault, cluster: &mut Cluster, number: usize) {
     }
 }
 
-/// What these faults require of a member; `None` if the member must be down.
+/// The state into which these faults put a member; `None` if the member must be down.
 fn condition<'a>(faults: impl Iterator<Item = &'a Fault>, number: usize) -> Option<Condition> {
     let mut condition = Condition::default();
     for fault in faults {

@@ -7,7 +7,7 @@
 //! at 30500ms cut 1 - 3 for 8s
 //! ```
 //!
-//! This module must not know the requests of clients.
+//! Faults are scheduled by time alone, independently of the clients' requests.
 
 mod draw;
 mod inject;
@@ -28,7 +28,7 @@ pub(crate) struct Step {
     pub(crate) lasting: Duration,
 }
 
-/// Members are numbered from 1.
+/// A fault of a process, a link or a disk. Each `usize` is a member's number, starting at 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// Sends SIGKILL to a member, which stays down until the fault ends.
@@ -58,7 +58,7 @@ pub(crate) enum Fault {
 }
 
 impl Fault {
-    /// The name in scripts.
+    /// The keyword for this fault in scripts.
     pub(crate) fn kind(&self) -> &'static str {
         match self {
             Self::Kill(_) => "kill",

@@ -18,7 +18,7 @@ pub(crate) struct Schedule {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {reason}")]
 pub(crate) struct ScriptError {
-    /// Counted from 1.
+    /// The line number, starting at 1.
     pub(crate) line: usize,
     pub(crate) reason: String,
 }

@@ -19,8 +19,9 @@ pub struct AccessLine {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AccessRecord {
-    /// The operation `op` runs as this user. The operation needs the user's only permission, which
-    /// is missing at the start. Later changes grant and revoke this permission.
+    /// The operation `op` runs as this user. Each user has a single permission, which all its
+    /// operations need. The user starts without the permission, and `Change` records grant and
+    /// revoke it.
     As { op: OpId, user: UserId },
     Change {
         change: ChangeId,

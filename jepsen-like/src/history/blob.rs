@@ -150,7 +150,7 @@ mod tests {
         assert_eq!(shown(vec![b'a'; 48]), "a".repeat(48));
         assert_eq!(shown(vec![b'a'; 4096]), format!("{}... (4096 bytes)", "a".repeat(48)));
         assert_eq!(shown(vec![0; 49]), format!("hex:{}... (49 bytes)", "00".repeat(48)));
-        // No character is split.
+        // Shortening must not split a multi-byte character.
         let odd = format!("a{}", "\u{e9}".repeat(30));
         assert_eq!(shown(odd.into_bytes()).matches('\u{e9}').count(), 23);
         assert_eq!(serde_json::to_string(&Blob::from(vec![b'a'; 99])).unwrap().len(), 101);

@@ -7,7 +7,8 @@ use super::{
     Request, RequestOp, TxnRequest,
 };
 
-/// Keys from `key` to `range_end`, in etcd's convention.
+/// Prints a key range. An empty `range_end` means a single key, and a zero byte means no upper
+/// bound.
 fn span(f: &mut Formatter<'_>, key: &Blob, range_end: &Blob) -> Result {
     match range_end.as_bytes() {
         [] => write!(f, "{key}"),

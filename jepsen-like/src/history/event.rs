@@ -8,9 +8,10 @@ use super::{
 };
 use crate::observation::Observation;
 
-/// Microseconds since the start of the run: simulated time, or the time of a monotonic clock with real processes.
+/// Microseconds since the start of the run. Simulations use simulated time, and tests of real
+/// processes use a monotonic clock.
 pub type Micros = u64;
-/// Unique in a history.
+/// The id of an operation, unique within a history.
 pub type OpId = u64;
 /// A client is a session with one operation at a time. Jepsen calls it a process.
 pub type ClientId = u64;
@@ -53,7 +54,7 @@ pub enum Event {
         error: Info,
     },
     Watch(WatchLine),
-    /// An observer of an election received a leader.
+    /// A client that observes an election was notified of the leader.
     Leader(LeaderLine),
     /// An operation by a user, or a change of permissions.
     Access(AccessLine),
@@ -63,7 +64,7 @@ pub enum Event {
     Applied(Applied),
     /// A log entry granted or ended a lease. Only simulated members report it.
     Lease(LeaseLine),
-    /// A member removed the history before a revision. Only simulated members report it.
+    /// A member compacted its key history before a revision. Only simulated members report it.
     CompactedAt {
         time: Micros,
         member: MemberId,
@@ -121,7 +122,7 @@ pub struct Applied {
 #[serde(deny_unknown_fields)]
 pub struct Refusal {
     pub kind: RefusalKind,
-    /// The store's message.
+    /// The error message from the store.
     #[serde(default, skip_serializing_if = "is_default")]
     pub text: String,
 }
@@ -145,9 +146,10 @@ pub enum RefusalKind {
     Invalid,
     /// The database has reached its quota.
     NoSpace,
-    /// The data of the members differs.
+    /// The `CORRUPT` alarm is active, because the members' data differs.
     Corrupt,
-    /// Refused or never sent for a reason outside the key-value model: a permission, an overload, or no connection.
+    /// The request failed for a reason unrelated to the stored keys: a missing permission, an
+    /// overload, or no connection.
     NotServed,
 }
 
@@ -156,7 +158,7 @@ pub enum RefusalKind {
 #[serde(deny_unknown_fields)]
 pub struct Info {
     pub kind: InfoKind,
-    /// The client's message.
+    /// The error message that the client received.
     #[serde(default, skip_serializing_if = "is_default")]
     pub text: String,
 }
@@ -176,6 +178,6 @@ pub enum InfoKind {
     Unavailable,
     /// The connection broke before the response.
     ConnectionLost,
-    /// Any other error that leaves the outcome open.
+    /// Any other error that leaves the outcome unknown.
     Unknown,
 }

@@ -12,7 +12,7 @@ pub enum ReadError {
     Io(#[from] io::Error),
     #[error("line {line} is not an event: {reason}")]
     Malformed {
-        /// Counted from 1.
+        /// The line number, starting at 1.
         line: usize,
         reason: serde_json::Error,
     },

@@ -1,10 +1,10 @@
-//! Elections: leaders that observers received.
+//! History entries for the notifications that observers of elections receive.
 
 use serde::{Deserialize, Serialize};
 
 use super::{Blob, MemberId, Micros, WatchId};
 
-/// An observer received a leader, or a value that the leader proclaimed.
+/// An observer was notified of a new leader, or of a new value that the leader proclaimed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LeaderLine {

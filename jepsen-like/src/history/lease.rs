@@ -10,9 +10,9 @@ pub type LeaseId = i64;
 #[serde(rename_all = "snake_case")]
 pub enum LeaseRequest {
     Grant {
-        /// 0 lets the store choose.
+        /// The requested lease id; 0 lets the store choose one.
         id: LeaseId,
-        /// In seconds.
+        /// The requested TTL in seconds.
         ttl: i64,
     },
     Revoke {
@@ -35,17 +35,17 @@ pub enum LeaseResponse {
     Grant {
         header: Header,
         id: LeaseId,
-        /// In seconds. The store may grant more than requested.
+        /// The granted TTL in seconds, which may be longer than requested.
         ttl: i64,
     },
     Revoke {
         header: Header,
     },
     KeepAlive {
-        /// This header was created before the renewal.
+        /// The store creates this header before it renews the lease.
         header: Header,
         id: LeaseId,
-        /// In seconds; 0 if the lease does not exist.
+        /// The new TTL in seconds; 0 if the lease does not exist.
         ttl: i64,
     },
     TimeToLive {

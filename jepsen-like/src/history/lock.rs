@@ -12,7 +12,7 @@ use super::{Blob, Header, LeaseId};
 pub enum LockRequest {
     Lock {
         name: Blob,
-        /// Each lease is used for only one lock request.
+        /// The lease of the lock's key. The workload uses each lease for only one lock request.
         lease: LeaseId,
     },
     Unlock {

@@ -4,7 +4,8 @@
 //! without effect) or `info` (unknown: it may take effect later or never). An operation without an end counts as
 //! `info`.
 //!
-//! This module must not know how operations are sent, or which results are correct.
+//! This module only defines the data. `workload` sends the operations, and `checker` verifies the
+//! results.
 
 mod access;
 mod blob;

@@ -1,4 +1,4 @@
-//! Combines the call and the end of each operation.
+//! Pairs the event that invokes an operation with the event that completes it.
 
 use std::collections::HashMap;
 
@@ -21,7 +21,8 @@ pub struct Operation<'h> {
 pub enum Outcome<'h> {
     Ok(&'h Response),
     Fail(&'h Refusal),
-    /// The outcome is unknown. `None` if the history ends before the operation.
+    /// The outcome is unknown. Contains the client's error, or `None` if the operation was still
+    /// running when the history ended.
     Info(Option<&'h Info>),
 }
 
@@ -29,13 +30,12 @@ pub enum Outcome<'h> {
 #[derive(Debug, Clone, Default)]
 pub struct Operations<'h> {
     pub list: Vec<Operation<'h>>,
-    /// Errors of the history itself, one sentence each.
+    /// Descriptions of inconsistent events, such as a response without a call.
     pub malformed: Vec<String>,
 }
 
 impl History {
-    /// Combines the call and the end of each operation. Events that match no call are listed in
-    /// `malformed`.
+    /// Pairs each call with its outcome. Events that match no call are listed in `malformed`.
     pub fn operations(&self) -> Operations<'_> {
         let mut joined = Operations::default();
         let mut position: HashMap<OpId, usize> = HashMap::new();

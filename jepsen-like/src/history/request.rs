@@ -24,33 +24,33 @@ pub struct RangeRequest {
     pub key: Blob,
     #[serde(skip_serializing_if = "is_default")]
     pub range_end: Blob,
-    /// 0 for no limit.
+    /// The maximum number of returned keys; 0 for no limit.
     #[serde(skip_serializing_if = "is_default")]
     pub limit: i64,
-    /// 0 or less for the current revision.
+    /// The revision to read at; 0 or less for the current revision.
     #[serde(skip_serializing_if = "is_default")]
     pub revision: i64,
     #[serde(skip_serializing_if = "is_default")]
     pub sort_order: SortOrder,
     #[serde(skip_serializing_if = "is_default")]
     pub sort_target: SortTarget,
-    /// Reads the member's own state, which may be old.
+    /// Whether the member answers from its local state, which may be stale.
     #[serde(skip_serializing_if = "is_default")]
     pub serializable: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub keys_only: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub count_only: bool,
-    /// Inclusive; 0 for no bound.
+    /// Omits keys with a lower mod revision; 0 disables the filter.
     #[serde(skip_serializing_if = "is_default")]
     pub min_mod_revision: i64,
-    /// Inclusive; 0 for no bound.
+    /// Omits keys with a higher mod revision; 0 disables the filter.
     #[serde(skip_serializing_if = "is_default")]
     pub max_mod_revision: i64,
-    /// Inclusive; 0 for no bound.
+    /// Omits keys with a lower create revision; 0 disables the filter.
     #[serde(skip_serializing_if = "is_default")]
     pub min_create_revision: i64,
-    /// Inclusive; 0 for no bound.
+    /// Omits keys with a higher create revision; 0 disables the filter.
     #[serde(skip_serializing_if = "is_default")]
     pub max_create_revision: i64,
 }
@@ -58,7 +58,7 @@ pub struct RangeRequest {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SortOrder {
-    /// etcd then sorts in ascending order.
+    /// No order is requested. etcd sorts in ascending order by default.
     #[default]
     None,
     Ascend,
@@ -82,7 +82,7 @@ pub struct PutRequest {
     pub key: Blob,
     /// Workloads write the operation's id into the value, so that all values differ.
     pub value: Blob,
-    /// 0 detaches the key from its lease.
+    /// The lease to attach the key to; 0 detaches the key from its current lease.
     #[serde(skip_serializing_if = "is_default")]
     pub lease: i64,
     #[serde(skip_serializing_if = "is_default")]
@@ -108,7 +108,7 @@ pub struct DeleteRangeRequest {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TxnRequest {
-    /// If the list is empty, `success` is executed.
+    /// The conditions of the transaction. An empty list counts as true.
     #[serde(skip_serializing_if = "is_default")]
     pub compare: Vec<Compare>,
     #[serde(skip_serializing_if = "is_default")]
@@ -120,7 +120,7 @@ pub struct TxnRequest {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RequestOp {
-    /// Sees the earlier writes of its own transaction.
+    /// A read, which sees the earlier writes of the same transaction.
     Range(RangeRequest),
     Put(PutRequest),
     DeleteRange(DeleteRangeRequest),
@@ -132,7 +132,8 @@ pub enum RequestOp {
 #[serde(deny_unknown_fields)]
 pub struct Compare {
     pub key: Blob,
-    /// As in [`RangeRequest`]. The comparison must hold for every existing key of the range.
+    /// The end of the key range, as in [`RangeRequest`]. The comparison must hold for every
+    /// existing key in the range.
     #[serde(default, skip_serializing_if = "is_default")]
     pub range_end: Blob,
     pub result: CompareResult,

@@ -9,10 +9,10 @@ use super::{Blob, LeaseResponse, LockResponse, request::is_default};
 #[serde(default, deny_unknown_fields)]
 pub struct Header {
     pub revision: i64,
-    /// The store's id of the member; 0 if not recorded.
+    /// The etcd member id of the responding member; 0 if not recorded.
     #[serde(skip_serializing_if = "is_default")]
     pub member_id: u64,
-    /// 0 if not recorded.
+    /// The Raft term of the responding member; 0 if not recorded.
     #[serde(skip_serializing_if = "is_default")]
     pub raft_term: u64,
 }
@@ -30,7 +30,7 @@ pub struct KeyValue {
     /// The number of writes since the key was created.
     #[serde(skip_serializing_if = "is_default")]
     pub version: i64,
-    /// 0 for none.
+    /// The id of the key's lease; 0 if the key has no lease.
     #[serde(skip_serializing_if = "is_default")]
     pub lease: i64,
 }
@@ -66,7 +66,7 @@ impl Response {
 pub struct RangeResponse {
     pub header: Header,
     pub kvs: Vec<KeyValue>,
-    /// Whether the limit left keys out.
+    /// Whether the result was truncated by the request's limit.
     #[serde(skip_serializing_if = "is_default")]
     pub more: bool,
     /// The number of keys in the range, regardless of the limit.

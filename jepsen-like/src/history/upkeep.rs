@@ -35,7 +35,8 @@ pub enum UpkeepRecord {
     },
     Disarmed {
         kind: AlarmKind,
-        /// If false, the request failed or timed out, and may still take effect later.
+        /// Whether the request was acknowledged. A request that failed or timed out may still take
+        /// effect later.
         done: bool,
     },
     Defragmented,

@@ -2,8 +2,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Blob, ClientId, KeyValue, MemberId, Micros, request::is_default};
 
-/// A watch as its user sees it. The id stays the same when the watch resumes on another stream or
-/// member.
+/// Identifies a watch in the history. The id stays the same when the watch resumes on another
+/// stream or member.
 pub type WatchId = u64;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -23,10 +23,10 @@ pub enum WatchRecord {
     /// The store confirmed a new watch.
     Created {
         key: Blob,
-        /// As in [`RangeRequest`](super::RangeRequest).
+        /// The end of the watched key range, as in [`RangeRequest`](super::RangeRequest).
         #[serde(default, skip_serializing_if = "is_default")]
         range_end: Blob,
-        /// 0 means all events after the confirmation.
+        /// The first revision to deliver; 0 starts after the store's current revision.
         #[serde(default, skip_serializing_if = "is_default")]
         start_revision: i64,
         #[serde(default, skip_serializing_if = "is_default")]
@@ -59,7 +59,7 @@ pub enum WatchRecord {
     Progress { revision: i64 },
     /// The store ended the watch.
     Canceled {
-        /// 0 if the reason was not a compaction.
+        /// The compacted revision if a compaction cancelled the watch; otherwise 0.
         #[serde(default, skip_serializing_if = "is_default")]
         compact_revision: i64,
         #[serde(default, skip_serializing_if = "is_default")]

@@ -95,7 +95,7 @@ fn pairs(what: &str, right: &[KeyValue], given: &[KeyValue]) -> Option<String> {
     Some(unequal(what, &Shown { kvs: right, from }, &Shown { kvs: given, from }))
 }
 
-/// The key-values from the first difference on.
+/// Prints a list of key-values, starting at the first one that differs from the other response.
 struct Shown<'r> {
     kvs: &'r [KeyValue],
     from: usize,

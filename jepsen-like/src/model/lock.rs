@@ -1,5 +1,5 @@
-//! The effect of the lock service on keys: each waiting client has a key below the lock's name, and
-//! the oldest key owns the lock (G91).
+//! The effect of the lock service on keys: each waiting client has a key with the lock's name as
+//! its prefix, and the oldest key owns the lock (G91).
 
 use super::read::header;
 use super::{Span, State, Unanswerable};
@@ -36,8 +36,9 @@ impl State {
         }
     }
 
-    /// The response if, at revision `current`, the lock is owned (for a lock request) or released
-    /// (for an unlock request). Otherwise, an error.
+    /// The response to a lock or unlock request that completes at revision `current`. A lock
+    /// request fails unless the client owns the lock at this revision. An unlock request fails if
+    /// the key still exists.
     pub(super) fn lock_answer_at(
         &self,
         request: &LockRequest,

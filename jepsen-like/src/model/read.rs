@@ -13,7 +13,8 @@ use crate::history::{
 pub enum Unanswerable {
     Refused(RefusalKind),
     Changes,
-    /// The lock was not acquired or released in this state, although the client was told so.
+    /// The response reported a successful lock or unlock, but the lock's keys at this revision
+    /// contradict it.
     NotOwner,
 }
 
@@ -161,7 +162,8 @@ impl State {
         Ok(TxnResponse { header: header(at), succeeded, responses })
     }
 
-    /// For a missing key, all numbers are zero, and a comparison of its value never holds.
+    /// Evaluates a comparison at a revision. A missing key has version, revisions and lease 0, and
+    /// every comparison of its value is false.
     fn holds(&self, compare: &Compare, at: i64) -> bool {
         let span = Span::new(&compare.key, &compare.range_end);
         let mut keys = self.span_at(&span, at).peekable();
@@ -205,8 +207,8 @@ fn within_bounds(request: &RangeRequest, kv: &KeyValue) -> bool {
         && within(request.min_create_revision, request.max_create_revision, kv.create_revision)
 }
 
-/// Without a sort order and revision bounds, etcd takes the first `limit + 1` keys and sorts only
-/// those (etcd 3.7.1).
+/// Whether the limit is applied before sorting. If a request has neither a sort order nor revision
+/// filters, etcd 3.7.1 takes the first `limit + 1` keys and sorts only those.
 fn is_cut_before_sorting(request: &RangeRequest) -> bool {
     let filters = [
         request.min_mod_revision,
@@ -217,7 +219,8 @@ fn is_cut_before_sorting(request: &RangeRequest) -> bool {
     request.sort_order == SortOrder::None && filters == [0; 4]
 }
 
-/// The keys must be in key order. Keys with equal sort values keep this order.
+/// Sorts the result as the request asks. `found` must already be sorted by key, because the sort is
+/// stable and ties keep that order.
 fn sort(found: &mut [&KeyValue], request: &RangeRequest) {
     let descending = request.sort_order == SortOrder::Descend;
     match request.sort_target {

@@ -58,7 +58,8 @@ impl<'r> Span<'r> {
         !matches!(self.range_end, [] | [0]) && self.key >= self.range_end
     }
 
-    /// `None` for an empty range, because `BTreeMap::range` would panic.
+    /// The bounds for `BTreeMap::range`. `None` if the range is empty, because that method could
+    /// panic.
     pub(super) fn bounds(&self) -> Option<Bounds<'r>> {
         let end = match self.range_end {
             [] => Bound::Included(self.key),

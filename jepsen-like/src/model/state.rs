@@ -53,7 +53,7 @@ impl State {
         self.compacted
     }
 
-    /// Oldest first.
+    /// All changes, oldest first.
     pub fn changes(&self) -> &[Change] {
         &self.log
     }
@@ -117,7 +117,7 @@ impl State {
         self.compacted = mark.compacted;
     }
 
-    /// Advances to a revision whose change is unknown.
+    /// Advances the revision without changing any key. Used for revisions whose writer is unknown.
     pub fn skip_to(&mut self, revision: i64) {
         self.revision = self.revision.max(revision);
     }

@@ -1,7 +1,8 @@
 //! Users whose permissions change while they send requests.
 //!
-//! Each user has its own key and its own role. For a user with an odd number, the role gains and loses the permission
-//! to read and write the key. A user with an even number gains and loses the role, which always has this permission.
+//! Each user has its own key and its own role. Access to the key changes in two ways. For
+//! odd-numbered users, the administrator grants and revokes the role's read-write permission. For
+//! even-numbered users, the administrator grants and revokes the role itself.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Checks a healed cluster: every member must serve, leases must end, members must agree, and watches must be
-//! complete.
+//! Checks a cluster after all faults have ended. Every member must serve requests, leases must
+//! expire, members must have the same data, and watches must receive all events.
 //!
 //! Each check has a time limit. A missed limit is a finding, like a violation.
 
@@ -16,10 +16,11 @@ const ATTEMPT: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
 /// Pause between two requests for the list of leases.
 const LEASE_POLL: Duration = Duration::from_millis(250);
-/// Pause between writes that advance the revision, because some watches start fifty revisions in the future.
+/// Pause between the writes that advance the revision. These writes are needed because a watch may
+/// start up to fifty revisions in the future.
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
 
-/// An expectation that a healed cluster did not meet in time.
+/// A check that timed out although all faults had ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Missed {
     /// When the check began, from the start of the run.

@@ -20,7 +20,7 @@ use crate::history::{
 const PATIENCE: Duration = Duration::from_secs(3);
 /// Time limit for a snapshot or a defragmentation, which process the whole database.
 const STREAM_PATIENCE: Duration = Duration::from_secs(8);
-/// Size of a value that fills the database.
+/// The size of each value that `fill` writes to exhaust the quota.
 const LARGE_BYTES: usize = 4 << 10;
 
 /// Sends maintenance requests to one member.

@@ -7,13 +7,14 @@ use super::{Endpoints, Session, StopSign, Workload, World};
 use crate::dice::Dice;
 use crate::history::{Blob, PutRequest, Request, Response};
 
-/// Time limits for responses. Short limits cause unknown outcomes, long limits cause long operations.
+/// The request timeouts from which a client picks at random. Short timeouts produce unknown
+/// outcomes, and long ones produce long-running operations.
 const PATIENCE_MS: [u64; 4] = [400, 1_000, 2_000, 5_000];
 
 #[derive(Debug)]
 pub struct Client<W: World> {
     pub session: Session<W>,
-    /// Determines the client's random choices.
+    /// The client's number, which selects its stream of random choices.
     pub number: usize,
     pub members: Endpoints,
     pub workload: Workload,

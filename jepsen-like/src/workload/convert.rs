@@ -160,8 +160,8 @@ pub(super) fn txn_response(response: rpc::TxnResponse) -> TxnResponse {
     }
 }
 
-/// `None` for a response without content, which a history cannot contain. The checker notices that
-/// the response is missing.
+/// Converts one response within a transaction. Returns `None` if it is empty, because a history
+/// cannot represent that. The checker then reports the missing response.
 fn response_op(op: rpc::ResponseOp) -> Option<ResponseOp> {
     use rpc::response_op::Response;
     Some(match op.response? {

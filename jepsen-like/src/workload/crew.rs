@@ -7,7 +7,7 @@ use super::{
     Session, StopSign, User, Version, Wanted, Watcher, Workload, World,
 };
 
-/// The common data of all clients.
+/// The settings and the recorder with which all clients are started.
 #[derive(Debug, Clone)]
 pub struct Crew<M> {
     /// Returns the machine for the client with this name.

@@ -42,8 +42,8 @@ pub(super) async fn elect<C: Channel>(
     }
 }
 
-/// The lease in the name of a candidate's key. Calls must name this lease, because etcd would otherwise grant a new
-/// lease of one minute.
+/// Parses the lease id at the end of a candidate's key. Election requests must include this id,
+/// because etcd would otherwise grant a new lease of one minute.
 fn lease_of(key: &Blob) -> LeaseId {
     let text = String::from_utf8_lossy(key.as_bytes());
     let (_, lease) = text.rsplit_once('/').unwrap_or_default();

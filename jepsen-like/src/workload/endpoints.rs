@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::dice::Dice;
 
-/// Clones share the list.
+/// A list of member numbers, which all clones share.
 #[derive(Debug, Clone, Default)]
 pub struct Endpoints {
     members: Arc<Mutex<Vec<usize>>>,
@@ -30,8 +30,8 @@ impl Endpoints {
         self.lock().len()
     }
 
-    /// The member at an index. After the last member, the count continues with the first. Returns 0
-    /// if there are no members.
+    /// The member at an index, which wraps around at the end of the list. Returns 0 if there are no
+    /// members.
     pub fn at(&self, place: usize) -> usize {
         let members = self.lock();
         let place = place.checked_rem(members.len());

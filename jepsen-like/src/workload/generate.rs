@@ -1,4 +1,4 @@
-//! Creates random requests from the clients' knowledge.
+//! Generates random requests, using the keys and revisions that clients have seen.
 
 use super::{Knowledge, Mix};
 use crate::dice::Dice;
@@ -7,7 +7,7 @@ use crate::history::{
     OpId, PutRequest, RangeRequest, Request, RequestOp, SortOrder, SortTarget, TxnRequest,
 };
 
-/// Maximum depth of nested transactions, which is sufficient to find errors.
+/// Maximum depth of nested transactions. This depth is enough to find bugs.
 const TXN_DEPTH_MAX: usize = 2;
 
 pub(super) struct Generator<'a> {
@@ -24,7 +24,7 @@ impl<'a> Generator<'a> {
         Self { dice, op, keys, knowledge, values: 0 }
     }
 
-    /// Creates a request according to the weights.
+    /// Generates a request. The weights in `mix` determine the probability of each type.
     pub(super) fn request(mut self, mix: &Mix) -> Request {
         let weights = mix.weights().map(|(_, weight)| weight);
         match mix.weights()[self.dice.weighted(&weights)].0 {
@@ -125,7 +125,7 @@ impl<'a> Generator<'a> {
         }
     }
 
-    /// A random revision: usually a recent and readable one, sometimes an unreadable one.
+    /// A random revision: usually a recent one, sometimes a compacted or a future one.
     fn revision(&mut self) -> i64 {
         let newest = self.knowledge.revision.max(1);
         let compacted = self.knowledge.compacted;
@@ -261,7 +261,7 @@ impl<'a> Generator<'a> {
     }
 }
 
-/// The number is padded, so that keys sort by their numbers.
+/// The key with this number. The number is padded with zeros, so that keys sort numerically.
 pub(super) fn key(number: usize) -> Blob {
     Blob::from(format!("k{number:04}").as_str())
 }

@@ -10,13 +10,14 @@ use crate::history::{Blob, LeaseId, LeaseRequest, LeaseResponse, PutRequest, Req
 const PATIENCE_MS: [u64; 3] = [500, 1_500, 4_000];
 /// Maximum number of leases per client.
 const LEASES_MAX: usize = 4;
-/// In seconds: short enough to end within a run, and long enough to outlive an election.
+/// The range of lease TTLs in seconds: short enough to expire within a run, and long enough to
+/// outlast an election.
 const TTL: std::ops::RangeInclusive<u64> = 1..=6;
 
 #[derive(Debug)]
 pub struct Holder<W: World> {
     pub session: Session<W>,
-    /// Determines the client's random choices.
+    /// The client's number, which selects its stream of random choices.
     pub number: usize,
     pub members: Endpoints,
     pub keys: usize,

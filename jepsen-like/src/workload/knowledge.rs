@@ -1,4 +1,5 @@
-//! The common knowledge of all clients, which makes requests refer to existing data.
+//! Remembers the keys, revisions and leases that clients have seen, so that new requests can refer
+//! to existing data.
 
 use std::collections::BTreeMap;
 

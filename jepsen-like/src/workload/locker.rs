@@ -1,5 +1,5 @@
-//! Clients that compete for locks, write under them, and are sometimes absent for longer than their lease lives. The
-//! same clients can be candidates and leaders in elections.
+//! Clients that compete for locks, write while they hold them, and sometimes pause until their
+//! lease has expired. The same clients can be candidates and leaders in elections.
 
 use std::time::Duration;
 
@@ -23,8 +23,8 @@ pub enum Wanted {
     Election,
 }
 
-/// The name of a random election. It sorts before the keys of ordinary clients, because these clients may delete all
-/// keys from one of their keys on.
+/// The name of a random election. It sorts before the keys of ordinary clients, so that their
+/// open-ended range deletions cannot remove the election's keys.
 pub(super) fn election(dice: &mut Dice) -> Blob {
     Blob::from(format!("ballot{}", dice.below(LOCKS)).as_str())
 }
@@ -32,7 +32,7 @@ pub(super) fn election(dice: &mut Dice) -> Blob {
 #[derive(Debug)]
 pub struct Locker<W: World> {
     pub session: Session<W>,
-    /// Determines the client's random choices.
+    /// The client's number, which selects its stream of random choices.
     pub number: usize,
     pub members: Endpoints,
     pub pace: Duration,
@@ -45,7 +45,7 @@ struct Owned {
     key: Blob,
     lease: LeaseId,
     ttl: i64,
-    /// The create revision of the key.
+    /// The fencing token: the create revision of the lock's key.
     token: i64,
 }
 

@@ -3,10 +3,11 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mix {
     pub put: u64,
-    /// Reads of a key or a range with all options, current or historical.
+    /// The weight of reads. They cover single keys and ranges, all options, and current and past
+    /// revisions.
     pub range: u64,
     pub delete: u64,
-    /// Transactions with several keys, also nested.
+    /// The weight of transactions with several keys, including nested transactions.
     pub txn: u64,
     pub cas: u64,
     pub compact: u64,

@@ -3,7 +3,8 @@
 //! Each client has its own machine, a [`World`], and uses gRPC. Every random choice depends only on the seed, the
 //! client and the number of its request.
 //!
-//! This module must not know the faults or the correct results.
+//! Clients are not told which faults are active. They only record responses, which `checker`
+//! verifies.
 
 mod access;
 mod aftermath;

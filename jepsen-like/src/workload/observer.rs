@@ -11,13 +11,13 @@ use super::{Endpoints, Session, StopSign, World};
 use crate::history::{Blob, LeaderLine};
 
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Duration of a stream in milliseconds.
+/// How long an observer keeps each stream open, in milliseconds.
 const STREAM_MILLIS: std::ops::RangeInclusive<u64> = 500..=8_000;
 
 #[derive(Debug)]
 pub struct Observer<W: World> {
     pub session: Session<W>,
-    /// Determines the client's random choices.
+    /// The client's number, which selects its stream of random choices.
     pub number: usize,
     pub members: Endpoints,
 }

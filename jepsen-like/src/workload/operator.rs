@@ -1,6 +1,7 @@
 //! Changes the membership as a client of the store, and classifies the results.
 //!
-//! This module must not know machines, or the purpose of a change.
+//! This module only sends the requests. The caller decides which change to make, and starts or
+//! stops the affected members.
 
 use std::time::Duration;
 
@@ -73,7 +74,7 @@ impl<W: World> Operator<W> {
         }
     }
 
-    /// The current members, if the asked member can confirm them.
+    /// Reads the member list linearizably through the member `via`; `None` if the request fails.
     pub async fn list(&mut self, via: usize) -> Option<Vec<Member>> {
         let client = self.session.caller(via, CONNECT_PATIENCE).await?;
         let request = MemberListRequest { linearizable: true };

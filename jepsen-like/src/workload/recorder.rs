@@ -74,8 +74,8 @@ impl Recorder {
         Self { falsified_from: from, ..self }
     }
 
-    /// Begins a new history with an empty key space at `revision`, before which everything is compacted. `open`
-    /// contains earlier writes with unknown outcomes.
+    /// Begins a new history with an empty key space at `revision`, before which everything is
+    /// compacted. `open` contains the events of earlier writes that may still take effect.
     pub fn begin(&self, open: Vec<Event>, revision: i64) {
         let time = self.now();
         let mut state = self.lock();

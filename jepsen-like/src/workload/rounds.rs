@@ -26,16 +26,16 @@ const POLL: Duration = Duration::from_millis(100);
 /// normally give up earlier, but a paused server gives up only after it resumes.
 const LATE_WRITES: Duration = Duration::from_secs(120);
 
-/// The last key that is deleted before a round. A watch of the round may start at the revision of this deletion, but
-/// does not receive the deletion, because the key sorts before all keys of the workload.
+/// The cleanup before a round deletes this key last. A watch may start at the revision of this
+/// deletion. The key sorts before all keys of the workload, so such a watch does not receive the
+/// event.
 const LAST_KEY: &[u8] = b"begin";
 
 /// A cluster of real servers that is used for several rounds.
 pub trait RealWorld: World {
-    /// The number of members.
     fn count(&self) -> usize;
 
-    /// The same cluster with other random choices.
+    /// Returns a handle to the same cluster, with a new seed for the next round.
     #[must_use]
     fn next_round(&self) -> Self;
 }
@@ -56,7 +56,7 @@ pub struct Rounds<W> {
 pub struct Round {
     /// Everything that clients did and saw.
     pub history: History,
-    /// What the cluster failed to do in time although there were no faults. Each entry is a finding, like a violation.
+    /// The checks that timed out although no fault was active. Each is reported as a finding.
     pub missed: Vec<Missed>,
     /// Counts since the beginning of the run, not only of this round.
     pub tally: Tally,

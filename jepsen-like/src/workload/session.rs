@@ -20,7 +20,8 @@ use crate::history::{
     ClientId, Info, InfoKind, MemberId, OpId, Refusal, RefusalKind, Request, Response,
 };
 
-/// One in this many range requests uses a stream, if the server and the request allow it.
+/// One in this many range requests uses the `RangeStream` RPC, if the server and the request's
+/// options support it.
 const STREAMED_ONE_IN: OpId = 4;
 
 /// Time limit for getting a token.

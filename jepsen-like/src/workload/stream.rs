@@ -37,8 +37,9 @@ pub(super) async fn range<C: Channel>(
     }
 }
 
-/// Hides the original error code after the first chunk. A compaction can end a stream, but this does not prove that the
-/// revision was already compacted when the stream began.
+/// Replaces the error code with `Unavailable` once a chunk has arrived. A compaction can abort a
+/// running stream. The checker would wrongly conclude from that error that the revision was
+/// compacted before the stream began.
 fn cut(status: Status, is_first: bool) -> Status {
     if is_first { status } else { Status::unavailable(format!("cut: {}", status.message())) }
 }

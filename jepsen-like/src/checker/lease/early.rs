@@ -1,7 +1,7 @@
 //! A granted or renewed lease lives at least for the promised time, measured by the fastest clock
-//! of the run (etcd's lease API: the TTL is a minimum; G56, G60). The time counts from the call,
-//! because the store cannot have started its count earlier. A new leader must keep the promises of
-//! the former one.
+//! of the run (etcd's lease API: the TTL is a minimum; G56, G60). The checker measures the TTL from
+//! the client's call, because the store cannot have started its timer earlier. A new leader must
+//! keep the promises of the former one.
 
 use super::life::Lives;
 use super::violation;
@@ -12,7 +12,8 @@ const MILLION: u64 = 1_000_000;
 /// Tolerance for rounding, because clocks count nanoseconds and histories record microseconds.
 const ROUNDING: Micros = 1_000;
 
-/// True time, in microseconds, in which the fastest clock counts `ttl` seconds.
+/// The shortest real time, in microseconds, after which a lease of `ttl` seconds may expire on the
+/// fastest clock.
 pub(super) fn least(ttl: i64, options: &Options) -> Micros {
     let nominal = u64::try_from(ttl).unwrap_or(0).saturating_mul(MILLION);
     let slowed =

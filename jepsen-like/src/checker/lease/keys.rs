@@ -32,7 +32,8 @@ pub(super) fn check(committed: &Committed<'_>, lives: &Lives, found: &mut Vec<Vi
         let of_key = committed.state.changes_of(kv.key.as_bytes());
         let next = of_key.get(of_key.partition_point(|other| *other <= position));
         let next = next.and_then(|next| changes.get(*next)).map(|next| next.kv.mod_revision);
-        // Revisions that no client or member reported are not replayed.
+        // The replayed log ends at the highest observed revision, so it may not contain the end of
+        // the lease.
         let is_replayed = end.revision <= committed.state.revision();
         if is_replayed && next.is_none_or(|next| next > end.revision) {
             let text = format!(

@@ -2,8 +2,8 @@
 //! a leader (etcd's lease API; G60, G61). A new leader may restart the time of every lease and
 //! extend it.
 //!
-//! The checker ignores everything before the run is healed, because a disturbed cluster has no
-//! deadline for expiry.
+//! The checker ignores the time before all faults have ended, because faults can delay an expiry
+//! without limit.
 
 use super::life::{Life, Lives};
 use super::violation;
@@ -12,13 +12,14 @@ use crate::history::{Event, History, Micros, Seconds};
 use crate::observation::{Fact, Role};
 
 const SECOND: Micros = 1_000_000;
-/// How long the leader may take to notice and end an expired lease. It looks for expired leases twice a second and
-/// retries a failed revocation after three seconds.
+/// How long the leader may take to detect and revoke an expired lease. It looks for expired leases
+/// twice a second and retries a failed revocation after three seconds.
 const NOTICE: Micros = 5 * SECOND;
-/// How many leases the leader ends per second when many expire together. etcd's limit is twice as
-/// high.
+/// How many leases the leader must revoke per second when many expire together. etcd's limit is
+/// twice as high.
 const ENDED_PER_SECOND: u64 = 500;
-/// How many leases the leader ends concurrently. Others wait until one of these revocations is done.
+/// How many leases the leader revokes concurrently. Others wait until one of these revocations is
+/// done.
 const ENDED_TOGETHER: u64 = 16;
 
 pub(super) fn check(
@@ -38,7 +39,8 @@ pub(super) fn check(
         let due = from.saturating_add(time + options.clocks.extension + queue + NOTICE);
         let (ended, what) = match life.end {
             Some(end) => (end.time, "ended"),
-            // If members report nothing, the lease may have ended unnoticed.
+            // A missing end is a violation only if members report their applied entries. Otherwise,
+            // the lease may have ended unobserved.
             None if lives.are_told => (over, "had not ended"),
             None => continue,
         };

@@ -13,7 +13,7 @@ use crate::model::Span;
 pub(super) struct Promise {
     pub(super) op: OpId,
     pub(super) call: Micros,
-    /// `None` if the outcome is unknown.
+    /// The response to the grant or renewal; `None` if the outcome is unknown.
     pub(super) answer: Option<Answer>,
     /// When the response arrived, or when the client gave up.
     pub(super) end: Option<Micros>,
@@ -29,13 +29,14 @@ pub(super) struct Answer {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct End {
     pub(super) time: Micros,
-    /// The store's revision after the end.
+    /// The store's revision after the lease ended.
     pub(super) revision: i64,
     /// Whether the lease expired; otherwise, a client revoked it.
     pub(super) expired: bool,
 }
 
-/// A lease. If a history grants an id again, only the first grant counts.
+/// The grant, renewals and end of one lease. If the same id is granted again, only the first grant
+/// is recorded.
 #[derive(Debug, Default)]
 pub(super) struct Life {
     /// The first acknowledged grant.
@@ -179,8 +180,8 @@ impl Lives {
         }
     }
 
-    /// Finds the ends of leases by the deletion of their keys. Only deletions that a watch reported count, because
-    /// otherwise the revision may come from the end of another lease.
+    /// Infers when leases ended from the deletion of their keys. Uses only deletions that a watch
+    /// delivered, because without an event it is uncertain which lease ended at a revision.
     fn find_ends(&mut self, history: &History, committed: &Committed<'_>) {
         let events = history.events.iter().filter_map(|event| match event {
             Event::Watch(WatchLine { record: WatchRecord::Events { events, .. }, .. }) => {
@@ -203,8 +204,9 @@ impl Lives {
     }
 }
 
-/// Whether a client may have deleted one of the keys at this revision. The response of such a write is missing, so the
-/// search for writers may have given it another revision.
+/// Whether a request with an unknown outcome, rather than the end of a lease, may have deleted a
+/// key at this revision. The checker can only guess the revision of such a request, so it may have
+/// guessed wrong.
 fn may_be_deletion(committed: &Committed<'_>, revision: i64, time: Micros) -> bool {
     let changes = committed.state.changes_at(revision);
     committed.operations.iter().take_while(|operation| operation.call <= time).any(|operation| {

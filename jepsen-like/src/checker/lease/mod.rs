@@ -1,4 +1,4 @@
-//! Leases, judged by true time (etcd's lease API; G54 to G61).
+//! Checks leases against real time, not against the members' clocks (etcd's lease API; G54 to G61).
 //!
 //! | guarantee | file | sentence |
 //! |---|---|---|

@@ -21,7 +21,7 @@ struct Asked<'h> {
     lease: LeaseId,
     ttl: i64,
     granted: i64,
-    /// `None` if the request did not ask for the keys.
+    /// The attached keys in the response; `None` if the request did not ask for them.
     keys: Option<&'h [Blob]>,
 }
 
@@ -103,7 +103,7 @@ fn asked<'h>(operation: &Operation<'h>) -> Option<Asked<'h>> {
     Some(Asked { op, call, end, lease: *id, ttl: *ttl, granted: *granted_ttl, keys })
 }
 
-/// The violation that a response shows without a comparison with other responses.
+/// Checks a single `TimeToLive` response, and describes the violation if there is one.
 fn alone(asked: &Asked<'_>, lives: &Lives, options: &Options) -> Option<String> {
     let Asked { call, end, lease, ttl, granted, .. } = *asked;
     if ttl < 0 {

@@ -54,8 +54,8 @@ impl Model for EtcdModel {
 }
 
 impl EtcdModel {
-    /// The answered operations and those with an unknown outcome. Refused operations took no
-    /// effect.
+    /// Selects the operations that succeeded or have an unknown outcome. Refused operations are
+    /// omitted, because they had no effect.
     pub fn calls(operations: &Operations<'_>) -> Vec<Call<Request, Response>> {
         let calls = operations.list.iter().filter_map(|operation| {
             let (end, output) = match operation.outcome {

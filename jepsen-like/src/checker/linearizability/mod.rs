@@ -91,13 +91,15 @@ struct Search<'a, M: Model> {
     placed: Vec<u64>,
     unfinished: usize,
     seen: HashSet<(Vec<u64>, M::State)>,
-    /// The largest number of placed calls so far, and the end that blocked the search there.
+    /// The length of the longest valid order found so far, and the operation that the search could
+    /// not add to it.
     best: (usize, Option<usize>),
 }
 
 impl<'a, M: Model> Search<'a, M> {
     fn new(model: &'a M, calls: &'a [Call<M::Input, M::Output>]) -> Self {
-        // An end and a call at the same time are concurrent, so calls sort first.
+        // If one operation ends at the time at which another is called, they count as concurrent.
+        // So calls sort before ends.
         let mut times: Vec<(Micros, bool, usize)> = Vec::new();
         for (number, call) in calls.iter().enumerate() {
             times.push((call.call, false, number));
@@ -156,7 +158,8 @@ impl<'a, M: Model> Search<'a, M> {
         self.entries.get(position).copied().unwrap_or(end)
     }
 
-    /// Places a call next, if the model accepts it and the resulting state is new.
+    /// Appends a call to the order, if the model accepts the call and the search has not visited
+    /// the resulting state.
     fn place(&mut self, position: usize, state: &M::State) -> Option<M::State> {
         let number = self.entry(position).call;
         let call = self.calls.get(number)?;

@@ -70,6 +70,6 @@ fn hold(
     let Some(index) = committed.get(&end.term) else { return };
     let sure = LogId { term: end.term, index: end.index.min(*index) };
     let held = held.entry(member).or_default();
-    // The last term in a log never decreases. So of two entries, the greater one is also the later one in the log.
+    // Terms never decrease along a log, so the greater log id is the later entry.
     *held = sure.max(*held);
 }

@@ -39,7 +39,8 @@ impl Property for CommittedOnQuorum {
     }
 }
 
-/// Whether the entry is on the disk. A member that does not report its disk counts as holding the entry.
+/// Whether a log that is durable up to `durable` contains the entry `last`. True if the member has
+/// not reported `durable`.
 fn holds(durable: Option<LogId>, last: LogId) -> bool {
     durable.is_none_or(|durable| durable.index >= last.index && durable.term >= last.term)
 }

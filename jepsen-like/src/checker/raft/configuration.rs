@@ -1,8 +1,8 @@
 //! Configurations are log entries, so all members see the same ones in the same order. "It must not
 //! be possible for two leaders to be elected in the same term" during a change, so every quorum of
 //! one configuration must intersect every quorum of the next (dissertation, 4.1 and 4.3). That
-//! holds if they share a set of voters or differ by one voter. A removed member never returns: etcd
-//! does not reuse ids.
+//! holds for a step into or out of joint consensus, and for a change that adds or removes a single
+//! voter. A removed member never returns: etcd does not reuse ids.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,8 @@ use crate::observation::{Fact, Observation};
 
 #[derive(Debug, Default)]
 pub(super) struct Configurations {
-    /// By index, with the first member that reported the commit.
+    /// The committed configurations by log index, each with the first member that reported the
+    /// commit.
     committed: BTreeMap<u64, (Configuration, MemberId)>,
     removed: BTreeSet<MemberId>,
 }
@@ -65,7 +66,7 @@ impl Configurations {
     }
 }
 
-/// Whether every quorum of one shares a voter with every quorum of the other.
+/// Whether every quorum of `one` intersects every quorum of `other`.
 fn meet(one: &Configuration, other: &Configuration) -> bool {
     let sets = |configuration: &Configuration| -> Vec<BTreeSet<MemberId>> {
         configuration.voters.iter().map(|set| set.iter().copied().collect()).collect()

@@ -6,10 +6,10 @@
 //!
 //! The simulator compares the bytes; this module judges the result.
 //!
-//! The disk is not checked again when an entry is acknowledged. A log writes only after its durable
-//! end, so a second check would find the same. Comparing the whole log each time would cost too
-//! much. A committed entry that is lost or damaged later is found when the member restarts
-//! (`COMMITTED_KEPT`, or the log's own checksums) or at the end of the run
+//! The disk is not checked again when an entry is acknowledged. The log never overwrites its
+//! durable bytes, so a second check would have the same result. Comparing the whole log each time
+//! would cost too much. A committed entry that is lost or damaged later is found when the member
+//! restarts (`COMMITTED_KEPT`, or the log's own checksums) or at the end of the run
 //! ([`durability`](super::super::durability), `LOST`).
 
 use super::known::Known;

@@ -13,7 +13,7 @@ use crate::observation::{Fact, Observation, Role};
 
 #[derive(Debug, Default)]
 pub(super) struct ElectedByQuorum {
-    /// The votes of each term: voter and candidate.
+    /// For each term, the granted votes as `(voter, candidate)`.
     votes: BTreeMap<u64, BTreeSet<(MemberId, MemberId)>>,
     telling: BTreeSet<MemberId>,
 }

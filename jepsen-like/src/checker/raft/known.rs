@@ -1,4 +1,4 @@
-//! The facts that members have reported so far.
+//! Tracks the Raft state of each member, from the facts that the member has reported so far.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +9,14 @@ use crate::observation::{Fact, LogId, Observation, Role};
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Configuration {
     pub(super) index: u64,
-    /// One set of voters, or two during a joint change.
+    /// The voters: normally one set, but the old and the new set during joint consensus.
     pub(super) voters: Vec<Vec<MemberId>>,
     pub(super) learners: Vec<MemberId>,
 }
 
 impl Configuration {
-    /// Finds a set of voters in which no majority satisfies `is_in`. Returns how many of these voters satisfy `is_in`,
-    /// and the size of the set. `None` means that a quorum satisfies `is_in`.
+    /// Returns `None` if the voters for which `is_in` is true form a quorum. Otherwise, returns
+    /// `(matching voters, all voters)` for the first voter set that lacks a majority.
     pub(super) fn lacks(&self, is_in: impl Fn(MemberId) -> bool) -> Option<(usize, usize)> {
         let count = |set: &Vec<MemberId>| set.iter().filter(|voter| is_in(**voter)).count();
         let counted = self.voters.iter().map(|set| (count(set), set.len()));
@@ -41,10 +41,11 @@ pub(super) struct Member {
     pub(super) last: Option<LogId>,
     pub(super) durable: Option<LogId>,
     pub(super) committed: u64,
-    /// `None` until the first apply, because the first entry has index 0.
+    /// The last applied index; `None` if no entry was applied yet. 0 cannot express this, because
+    /// the first entry has index 0.
     pub(super) applied: Option<u64>,
     pub(super) snapshot: u64,
-    /// The last committed configuration and all later ones in its log.
+    /// The last committed configuration and all later ones in the member's log.
     pub(super) configurations: Vec<Configuration>,
 }
 
@@ -111,7 +112,8 @@ impl Member {
             | Fact::ReadAsked
             | Fact::ReadAnswered { .. } => {}
             Fact::Membership { index, voters, learners } => {
-                // The append replaced everything from this index on.
+                // The new entry replaces all log entries from this index on, including their
+                // configurations.
                 self.configurations.retain(|before| before.index < *index);
                 let (index, voters, learners) = (*index, voters.clone(), learners.clone());
                 self.configurations.push(Configuration { index, voters, learners });

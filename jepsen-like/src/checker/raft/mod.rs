@@ -34,8 +34,9 @@
 //! with a model. So one error is not found: a key that goes back on all members alike, and that nobody reads or
 //! watches.
 //!
-//! A quorum is a majority of each set of voters. During a joint change, there are two sets. Learners and removed
-//! members are in none. A member that reports nothing is assumed to have voted and stored entries as required.
+//! A quorum is a majority of each set of voters. During joint consensus, there are two sets.
+//! Learners and removed members do not count. A member that reports nothing is assumed to have
+//! voted and stored entries as required.
 
 mod committed_immutable;
 mod committed_kept;
@@ -66,10 +67,12 @@ use self::known::Known;
 
 const CHECKER: &str = "raft";
 
-/// Takes the name of the guarantee and a description of the violation.
+/// A callback that reports a violation. Its arguments are the name of the guarantee and a
+/// description.
 type Report<'a> = dyn FnMut(&'static str, String) + 'a;
 
-/// One guarantee, or a few related ones. [`Property::look`] gets each observation before [`Known`] learns from it.
+/// Checks one guarantee, or a few related ones. [`Property::look`] receives each observation before
+/// [`Known`] is updated with it.
 trait Property: Debug + Send {
     fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>);
 }

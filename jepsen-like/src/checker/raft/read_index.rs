@@ -20,10 +20,11 @@ use crate::observation::{Fact, LogId, Observation};
 #[derive(Debug, Default)]
 pub(super) struct ReadIndex {
     newest: Newest,
-    /// The newest commit known when each leader's round began.
+    /// For each leader, the newest committed entries at the time when it began to confirm its
+    /// leadership.
     begun: BTreeMap<MemberId, Newest>,
-    /// The newest commit known when each follower asked the leader. A member that has just lost its leadership may be
-    /// in both maps.
+    /// For each follower, the newest committed entries at the time when it requested a read index.
+    /// A member that has just lost its leadership may also be in `begun`.
     asked: BTreeMap<MemberId, Newest>,
 }
 

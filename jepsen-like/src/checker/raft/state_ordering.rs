@@ -17,7 +17,8 @@ use crate::observation::{Fact, LogId, Observation};
 
 #[derive(Debug, Default)]
 pub(super) struct StateOrdering {
-    /// Built snapshots that cover more than the member had reported as applied.
+    /// For each member, a snapshot that it built and that ends after its last reported applied
+    /// index.
     ahead: BTreeMap<MemberId, LogId>,
 }
 

@@ -12,7 +12,7 @@ use crate::history::{
 };
 use crate::model::{Span, validate};
 
-/// What showed that a revision was committed.
+/// The response or watch that proved that a revision was committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::checker) enum Witness {
     /// The response to the operation at this index.
@@ -23,7 +23,7 @@ pub(in crate::checker) enum Witness {
 /// The highest revision known to be committed, over time.
 pub(in crate::checker) type Sightings = Staircase<Witness>;
 
-/// The operations, sorted by revision where the revision is known.
+/// The operations of a history, grouped by what their responses reveal about their revisions.
 #[derive(Debug)]
 pub(super) struct Anchors<'h> {
     pub(super) operations: &'h [Operation<'h>],
@@ -37,7 +37,8 @@ pub(super) struct Anchors<'h> {
     pub(super) readers: Vec<(i64, usize)>,
     /// Indexes of operations that may have created revisions that no response shows. In the order of the calls.
     pub(super) unknown: Vec<usize>,
-    /// Upper bound for the revisions created by ends of leases, and by clients that stop waiting for a lock.
+    /// The maximum number of revisions that the store may have created on its own, by deleting the
+    /// keys of ended leases or of abandoned lock requests.
     pub(super) leased_puts: usize,
     pub(super) sightings: Sightings,
 }
@@ -158,7 +159,8 @@ impl<'h> Anchors<'h> {
         usize::try_from(self.highest() - self.first).unwrap_or(usize::MAX)
     }
 
-    /// The index of a revision, where 0 is the first revision after `first`. `None` for earlier revisions.
+    /// Converts a revision to a zero-based index, where `first + 1` has index 0. `None` for earlier
+    /// revisions.
     pub(super) fn place(&self, revision: i64) -> Option<usize> {
         usize::try_from(revision.checked_sub(self.first + 1)?).ok()
     }
@@ -217,7 +219,7 @@ pub(in crate::checker) enum Effect {
     Wrote,
     /// The operation changed nothing and saw the newest state.
     Saw,
-    /// The operation read the state of one member, which may be old.
+    /// The operation was a serializable read, so its result may be stale.
     Local,
     /// The response describes no single state. Its revision only proves that the member had reached this revision.
     Aside,

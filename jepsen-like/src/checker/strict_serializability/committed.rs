@@ -15,7 +15,7 @@ pub enum Owner {
     Operation(usize),
     /// The end of the lease with this id, which deleted the lease's keys.
     Lease(i64),
-    /// The cause is unknown. A violation already reports this.
+    /// No cause was found. The checker has already reported this as a violation.
     Nobody,
 }
 
@@ -30,15 +30,16 @@ pub struct Committed<'h> {
     first: i64,
     owners: Vec<Owner>,
     sightings: Sightings,
-    /// The time of the first call among the writes that may have taken effect at an unknown revision.
+    /// The earliest call time of any write that may have taken effect but was not assigned to a
+    /// revision.
     first_unplaced: Option<Micros>,
-    /// For each revision, the latest call time among its writer and the writers of all earlier revisions. The revision
-    /// cannot exist before this time.
+    /// For each revision, the earliest time at which it can exist. By this time, its writer and the
+    /// writers of all earlier revisions had been called.
     latest_calls: Vec<Micros>,
 }
 
 impl<'h> Committed<'h> {
-    /// `owners` begins with the revision after `first`.
+    /// `owners[0]` is the cause of revision `first + 1`.
     pub(super) fn new(
         operations: &'h [Operation<'h>],
         state: State,

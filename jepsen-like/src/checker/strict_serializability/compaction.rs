@@ -1,12 +1,12 @@
 //! Tracks the compacted revision, which only grows.
 //!
-//! A compaction creates no revision, so its exact place in the order of operations is unknown. The compaction may be in
-//! force from its call on, and certainly is in force from its response on.
+//! A compaction creates no revision, so its exact place in the order of operations is unknown. It
+//! takes effect at some moment between its call and its response.
 
 use crate::checker::staircase::{Staircase, Step};
 use crate::history::{Event, History, Micros, Operation, Outcome, Request};
 
-/// From when on each revision may be compacted, and from when on it certainly is.
+/// An upper and a lower bound for the compacted revision at each time.
 #[derive(Debug)]
 pub struct Compactions {
     possible: Staircase<()>,

@@ -64,7 +64,7 @@ impl<'h> DeliveredRevisions<'h> {
         }
     }
 
-    /// One of the changes that a watch should have delivered but did not.
+    /// Returns one of `changes` that a watch should have delivered at this revision but did not.
     pub(super) fn unseen<'c>(&self, revision: i64, changes: &'c [Change]) -> Option<&'c Change> {
         let windows = self.by_revision.get(&revision)?;
         changes.iter().find(|change| windows.values().any(|window| window.lacks(change)))

@@ -27,16 +27,16 @@ impl Seen<'_> {
     }
 }
 
-/// What is known about revisions that no response to a write contains.
+/// Evidence about the causes of revisions that no acknowledged write created.
 #[derive(Debug, Default)]
 pub(super) struct Evidence<'h> {
     seen: BTreeMap<i64, Vec<Seen<'h>>>,
     windows: DeliveredRevisions<'h>,
-    /// The index of the proven writer of each revision.
+    /// Maps a revision to the index of the operation that is proven to have created it.
     writers: BTreeMap<i64, usize>,
-    /// The revision of each proven writer, by the writer's index.
+    /// The inverse of `writers`: maps an operation's index to its revision.
     placed: HashMap<usize, i64>,
-    /// For each revision that the end of a lease created, that lease.
+    /// Maps a revision to the lease whose expiry or revocation created it.
     leases: BTreeMap<i64, LeaseId>,
 }
 
@@ -104,7 +104,7 @@ impl<'h> Evidence<'h> {
         self.windows.have_order(revision, changes)
     }
 
-    /// Finds writers from the members' reports of which operation they applied at which revision.
+    /// Assigns operations to revisions, using the members' reports of applied log entries.
     fn use_taps(
         &mut self,
         history: &History,
@@ -350,7 +350,8 @@ fn makers(history: &History) -> Vec<&Applied> {
     made.collect()
 }
 
-/// Visits the key-values in a response that contain all fields.
+/// Calls `visit` for each key-value in a response, except those that may come from a keys-only
+/// read.
 fn each_whole_kv<'h>(response: &'h Response, visit: &mut impl FnMut(&'h KeyValue)) {
     match response {
         Response::Range(range) => whole(&range.kvs, visit),

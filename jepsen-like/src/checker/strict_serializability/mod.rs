@@ -46,7 +46,8 @@ fn violation(guarantee: &'static str, message: String) -> Violation {
 #[derive(Debug)]
 pub struct Analysis<'h> {
     pub verdict: Verdict,
-    /// `None` if more revisions were observed than writes can have created, or if the search ran out of steps.
+    /// The reconstructed log. `None` if more revisions were observed than writes can have created,
+    /// or if the search ran out of steps.
     pub committed: Option<Committed<'h>>,
     pub statistics: Statistics,
 }

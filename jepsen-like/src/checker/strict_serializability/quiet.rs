@@ -1,5 +1,5 @@
-//! Ranges of revisions in which a key did not change: an answer at revision `s` that shows the key
-//! with mod revision `m` proves that no revision in between changed it.
+//! Finds ranges of revisions in which a key did not change. If a response at revision 9 shows a key
+//! with mod revision 5, then revisions 6 to 9 did not change the key.
 
 use std::collections::HashMap;
 

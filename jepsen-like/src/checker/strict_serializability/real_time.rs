@@ -96,12 +96,13 @@ fn describe_witness(anchors: &Anchors<'_>, known: &Step<Witness>) -> (String, Op
     }
 }
 
-/// The same check while the run is in progress. Writes with unknown outcomes are left out, because
-/// their revisions are not known yet.
+/// Checks the real-time order while the run is in progress. Writes with unknown outcomes are left
+/// out, because their revisions are not known yet.
 #[derive(Debug, Default)]
 pub struct RealTime {
-    /// The last increases of the highest known revision. Several may have the same, newest time. One
-    /// earlier increase is kept for operations that are called at that time.
+    /// The most recent increases of the highest observed revision. An operation is compared only
+    /// with revisions observed strictly before its call. So the list keeps all increases with the
+    /// newest timestamp, and the one before them.
     shown: Vec<Step<Shower>>,
     open: HashMap<OpId, Called>,
     violation: Option<Violation>,

@@ -92,8 +92,9 @@ fn is_local(request: &Request) -> bool {
     matches!(request, Request::Range(range) if range.serializable)
 }
 
-/// A put that keeps the key's old value or lease fails only if the key was missing at some revision
-/// during the operation, or if the operation itself deleted the key.
+/// Checks a "key not found" error of a put with `ignore_value` or `ignore_lease`. The error is
+/// correct only if the key was missing at some revision during the operation, or if the operation
+/// itself deleted the key.
 fn key_was_there(
     committed: &Committed<'_>,
     operation: &Operation<'_>,

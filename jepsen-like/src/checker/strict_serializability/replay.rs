@@ -13,7 +13,7 @@ use crate::history::{LeaseId, LockRequest, Operation, Outcome, Request, Response
 use crate::model::{State, Unanswerable, difference};
 
 pub(super) enum Ending {
-    /// Every revision has a cause, or a violation reports that it has none.
+    /// The replay reached the last revision. Revisions without a cause were reported as violations.
     Explained {
         state: State,
         /// The causes of all revisions after the first.
@@ -23,7 +23,8 @@ pub(super) enum Ending {
     OutOfSteps { revision: i64 },
 }
 
-/// A contradiction between the history and the causes chosen so far.
+/// A contradiction between the history and the writers that the search has assigned to revisions so
+/// far.
 #[derive(Debug, Clone)]
 pub(super) struct Conflict<'h> {
     pub(super) violation: Violation,
@@ -93,8 +94,8 @@ impl<'a, 'h> Replay<'a, 'h> {
         Ending::Explained { state, owners }
     }
 
-    /// No choice explains the history. Replays the history with the first choices, to report their conflicts as
-    /// violations.
+    /// Restarts the replay after the search has failed. The replay then uses the search's first
+    /// guesses, and reports their conflicts as violations.
     fn start_again(&mut self) -> (i64, bool) {
         self.search.settle();
         self.progress = Progress::new(self.anchors.first);

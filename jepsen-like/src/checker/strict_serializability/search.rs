@@ -1,4 +1,5 @@
-//! Tries writes with unknown outcomes at revisions without a proven writer.
+//! A backtracking search that assigns writes with unknown outcomes to the revisions whose writer is
+//! unknown.
 //!
 //! A candidate was called before the revision was observed, changes something at that revision, and contradicts no
 //! observation. The candidate with the latest call is tried first, because most writes take effect soon after their
@@ -25,7 +26,7 @@ enum Choice {
     Lease(i64),
 }
 
-/// The required order of a candidate's changes.
+/// Whether a candidate must change its keys in a particular order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Order {
     /// The order of the events that watches received.
@@ -40,8 +41,9 @@ struct Decision<'h> {
     choice: Choice,
     mark: Mark,
     next_reader: usize,
-    /// The keys of the conflicts that ruled out earlier choices at this revision. If no choice is left here, the search
-    /// must change an earlier decision that affects one of these keys.
+    /// The keys involved in the conflicts that ruled out other candidates for this revision. If no
+    /// candidate is left, the search backtracks to an earlier decision that affects one of these
+    /// keys.
     blame: Vec<Span<'h>>,
 }
 
@@ -49,7 +51,7 @@ pub(super) struct Search<'a, 'h> {
     anchors: &'a Anchors<'h>,
     evidence: &'a Evidence<'h>,
     quiet: Quiet<'h>,
-    /// Writes that have no revision yet, by the time of their call and their index.
+    /// The writes that are not assigned to a revision yet, as `(call time, operation index)`.
     pool: BTreeSet<(Micros, usize)>,
     decisions: Vec<Decision<'h>>,
     /// The causes that were chosen when the first conflict occurred. If the search fails, their conflicts are reported.
@@ -85,7 +87,7 @@ impl<'a, 'h> Search<'a, 'h> {
         }
     }
 
-    /// Whether no earlier choice can be changed.
+    /// Whether the search can no longer backtrack.
     pub(super) fn is_settled(&self) -> bool {
         self.settled || self.decisions.is_empty()
     }
@@ -136,8 +138,9 @@ impl<'a, 'h> Search<'a, 'h> {
         self.choose_after(progress, revision, None)
     }
 
-    /// Chooses the next candidate after one that was tried. A candidate whose changes have another order than the events
-    /// of a watch is chosen only if no other fits, because the watch may be wrong.
+    /// Chooses the next candidate after `tried`. Prefers candidates that change keys in the order
+    /// in which watches delivered the events. Other candidates are a fallback, because the watch
+    /// may have had the wrong order.
     fn choose_after(
         &mut self,
         progress: &mut Progress,
@@ -249,8 +252,9 @@ impl<'a, 'h> Search<'a, 'h> {
         })
     }
 
-    /// Undoes decisions until one may have caused the conflict, and makes another choice at its revision. Returns this
-    /// revision; `None` if no choice or no step is left.
+    /// Backtracks to the latest decision that may have caused the conflict, and chooses another
+    /// candidate for its revision. Returns this revision; `None` if no candidate or no step is
+    /// left.
     pub(super) fn retry(
         &mut self,
         progress: &mut Progress,
@@ -324,7 +328,8 @@ impl<'a, 'h> Search<'a, 'h> {
             return true;
         }
         let Choice::Operation(..) = decision.choice else { return true };
-        // Another candidate may change these keys, even if it did not fit here: an earlier choice may be the reason.
+        // Consider all unassigned writes, even those rejected for this revision, because a wrong
+        // earlier choice may have caused the rejection.
         self.anchors.leased_puts > 0
             || self.pool.iter().any(|(_, index)| {
                 let other = self.anchors.operations.get(*index);

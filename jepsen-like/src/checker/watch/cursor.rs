@@ -25,8 +25,8 @@ impl Interest {
     }
 }
 
-/// The next change to deliver: an index into the changes of the key if the watch has a single key,
-/// otherwise into the whole log.
+/// Points to the next change that the watch must receive. For a single-key watch, `next` indexes
+/// the changes of that key. For a range watch, it indexes the whole log.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Cursor {
     next: usize,

@@ -59,7 +59,8 @@ type Checked = Result<(), Violation>;
 /// The next change to deliver, with its position in the committed log.
 type Due<'a> = (usize, &'a Change);
 
-/// Without a committed log, watches are compared with each other.
+/// Checks each watch against the committed log. If the log is unknown, compares the watches with
+/// each other.
 pub fn check(history: &History, committed: Option<&Committed<'_>>, options: &Options) -> Verdict {
     let mut watches: BTreeMap<WatchId, Vec<&WatchLine>> = BTreeMap::new();
     for event in &history.events {
@@ -87,7 +88,7 @@ pub fn check(history: &History, committed: Option<&Committed<'_>>, options: &Opt
     findings.verdict_or(otherwise)
 }
 
-/// Checks each line as it arrives, without a committed log.
+/// Checks watch responses while the run is in progress and the committed log is still unknown.
 #[derive(Debug, Default)]
 pub struct Watches {
     watchers: BTreeMap<WatchId, Watcher>,

@@ -8,7 +8,7 @@ use crate::history::KvEvent;
 
 const GUARANTEE: &str = "PHANTOM";
 
-/// The store cannot know a revision before its writer's call.
+/// Checks that the watch did not report a revision before the write that created it was called.
 pub(super) fn could_be_committed(recorded: Recorded<'_>, revision: i64) -> Checked {
     let Some(committed) = recorded.committed else { return Ok(()) };
     let possible = committed.possible_by(recorded.line.time);

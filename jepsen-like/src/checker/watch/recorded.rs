@@ -1,4 +1,4 @@
-//! A line that a watch recorded, with the context that the checks need.
+//! One history entry of a watch, with the context that the checks need.
 
 use super::Violation;
 use crate::checker::strict_serializability::Committed;
@@ -34,7 +34,8 @@ impl<'a> Recorded<'a> {
         super::violation(guarantee, self.line, text)
     }
 
-    /// The violation if `event` arrived when `due` was expected.
+    /// Creates the violation for a watch that received `event` instead of the expected change
+    /// `due`.
     pub(super) fn breaks_at(
         &self,
         guarantee: &'static str,

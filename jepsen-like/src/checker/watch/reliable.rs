@@ -10,12 +10,13 @@ use crate::history::KvEvent;
 
 const GUARANTEE: &str = "RELIABLE";
 
-/// The violation if `due`, which precedes `event` in the log, never came.
+/// Creates the violation for a watch that received `event` but never the earlier change `due`.
 pub(super) fn misses_one(recorded: Recorded<'_>, event: &KvEvent, (_, due): Due<'_>) -> Violation {
     recorded.breaks_at(GUARANTEE, event, due)
 }
 
-/// The violation if `rest`, a change of the last delivered revision, never came.
+/// Creates the violation for a watch that received only part of a revision. `rest` is a missing
+/// change.
 pub(super) fn misses_the_rest(recorded: Recorded<'_>, (_, rest): Due<'_>) -> Violation {
     let text = format!(
         "the event of {} at revision {} is missing from its revision",

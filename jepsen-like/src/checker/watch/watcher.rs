@@ -1,5 +1,5 @@
-//! Follows one watch from creation to end, across resumes, and applies the guarantees to each line
-//! in a fixed order. The first violation ends the check.
+//! Follows one watch from creation to end, across resumes, and checks the guarantees for each of
+//! its history entries in a fixed order. The first violation ends the check.
 
 use super::cursor::{Cursor, Interest};
 use super::received::{Phase, Received};
@@ -20,12 +20,12 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    /// Checks the next line without a committed log.
+    /// Checks the watch's next history entry while the committed log is still unknown.
     pub(super) fn look(&mut self, line: &WatchLine) -> Checked {
         self.step(Recorded::online(line))
     }
 
-    /// Checks all lines and stops at the first violation.
+    /// Checks all history entries of the watch, and stops at the first violation.
     pub(super) fn follow(
         mut self,
         lines: &[&WatchLine],
@@ -145,8 +145,7 @@ impl Watcher {
         bookmarkable::header_covers(recorded, header, event)
     }
 
-    /// Checks that the event is the next one in the log. If it is not, the later checks find out
-    /// which guarantee was broken.
+    /// Checks that the event equals the next expected change in the committed log.
     fn by_the_log(
         &mut self,
         recorded: Recorded<'_>,
@@ -177,8 +176,8 @@ impl Watcher {
         bookmarkable::comes_after_its_events(recorded, revision, due)
     }
 
-    /// The next change that the watch must receive. Before this change, the watch may also receive
-    /// changes that compaction may have removed.
+    /// The next change that the watch must receive. Changes that compaction may have removed are
+    /// optional, so they are skipped.
     fn due<'a>(&mut self, recorded: Recorded<'a>) -> Option<Due<'a>> {
         let (state, interest) = (&recorded.committed?.state, &self.received.interest);
         let mut due = self.cursor.peek(state, interest)?;

@@ -49,7 +49,7 @@ pub(super) async fn serve(
             sleep(Duration::from_millis(100)).await;
             continue;
         };
-        // If no member owns the connection, its opener has already closed it.
+        // If no member process owns the socket, the connecting member has already closed it.
         let Some(opener) = source::member(&processes, from.port(), own_port) else { continue };
         let link = |direction| links.get(&direction).map(watch::Sender::subscribe);
         let (Some(there), Some(back)) = (link((opener, member)), link((member, opener))) else {
@@ -79,12 +79,12 @@ async fn forward(
         pass(from_opener, to_member, there.clone()),
         pass(from_member, to_opener, back.clone())
     );
-    // While a link is cut, neither side may notice that the other has closed the connection.
+    // Delay the close until the link works again, because a FIN or RST cannot cross a partition.
     until_open(&mut there, &mut back).await;
     ended.map(|((), ())| ())
 }
 
-/// Waits until both directions are open.
+/// Waits until neither direction of the link is cut.
 async fn until_open(there: &mut watch::Receiver<Link>, back: &mut watch::Receiver<Link>) {
     while there.borrow().is_cut || back.borrow().is_cut {
         // This cannot fail, because the senders live as long as the proxies.

@@ -20,7 +20,8 @@ use tokio::task::JoinSet;
 /// The faults of the link from one member to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Link {
-    /// No data passes. Data in transit arrives when the link works again, because TCP retransmits it.
+    /// Whether the link is partitioned. Data in transit arrives when the link works again, because
+    /// TCP retransmits it.
     pub(crate) is_cut: bool,
     /// Minimum delay of each message.
     pub(crate) delay: Duration,

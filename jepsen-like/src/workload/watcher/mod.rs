@@ -43,7 +43,7 @@ const SILENT_TICKS_MAX: u32 = 8 * SILENT_TICKS;
 /// The recorded reason for abandoning a silent stream.
 const SILENT: &str = "the stream is silent";
 
-/// The progress of all watches; clones share it.
+/// The next revision that each watch expects. Clones share the data.
 #[derive(Debug, Clone, Default)]
 pub struct Progress {
     next: Arc<Mutex<BTreeMap<WatchId, i64>>>,
@@ -72,12 +72,13 @@ impl Progress {
 /// How a watcher uses its stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Habit {
-    /// It has a few random watches.
+    /// The watcher has a few random watches.
     Ordinary,
-    /// It has many watches, a small flow-control window, and stops reading for long periods.
+    /// The watcher has many watches and a small flow-control window. It stops reading for long
+    /// periods.
     Slow,
-    /// It has one watch of all keys from the beginning of the history. Real servers do not report which entries they
-    /// apply, so only such a watch shows what every revision changed.
+    /// The watcher has one watch of all keys from the beginning of the history. Real servers do not
+    /// report which entries they apply, so only such a watch shows what every revision changed.
     Complete,
 }
 
@@ -85,12 +86,13 @@ pub enum Habit {
 pub struct Watcher<W: World> {
     pub machine: W,
     pub recorder: Recorder,
-    /// Determines the watcher's random choices.
+    /// The watcher's number, which selects its stream of random choices.
     pub number: usize,
     pub members: Endpoints,
     pub keys: usize,
     pub progress: Progress,
-    /// After this signal, the watcher makes no random choices and requests progress all the time.
+    /// Tells the watcher to catch up for the final checks. It then stops its random actions and
+    /// keeps requesting progress notifications.
     pub hurry: StopSign,
     pub stop: StopSign,
     pub login: Option<Login>,
@@ -128,7 +130,8 @@ impl<W: World> Watcher<W> {
             let reason = self.follow(connection, &mut watches, silent_ticks_max, &mut dice).await;
             is_narrow &= reason != NO_ROOM;
             if reason == SILENT {
-                // A slow link may need longer for a large message.
+                // Wait longer on the next stream, because a large message may take long on a slow
+                // link.
                 silent_ticks_max = (2 * silent_ticks_max).min(SILENT_TICKS_MAX);
                 is_narrow &= !self.hurry.is_raised();
             }
@@ -236,7 +239,7 @@ impl<W: World> Watcher<W> {
         }
     }
 
-    /// Stops reading for a while, but requests progress.
+    /// Stops reading responses for a random time, but keeps requesting progress notifications.
     async fn pause(&self, connection: &Connection, dice: &mut Dice) {
         for _ in 0..dice.between(1..=4) {
             self.machine.sleep(dice.millis(50..=1_200)).await;

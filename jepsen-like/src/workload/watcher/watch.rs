@@ -27,10 +27,11 @@ struct Spec {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Detached,
-    /// Requested with this id; 0 lets the server choose.
+    /// The create request was sent with this watch id and is not confirmed yet. An id of 0 lets the
+    /// server choose.
     Waiting(i64),
     Active(i64),
-    /// The watch has ended for good.
+    /// The watch has ended and will not be resumed.
     Over,
 }
 
