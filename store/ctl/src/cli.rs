@@ -1,4 +1,4 @@
-//! The command line.
+//! Defines and parses the commands and flags of `detcdctl`.
 
 mod access;
 mod arguments;
@@ -33,7 +33,7 @@ pub use self::lease::{KeepAlive, Lease, LeaseArguments, Timetolive};
 pub use self::upkeep::{Alarm, Defrag, Downgrade, DowngradeTarget, MoveLeader, Save, Snapshot};
 pub use self::utility::{Check, CheckDatascale, CheckPerf, Completion, MakeMirror};
 
-/// Commands of etcdctl 2 and of other releases, with their current form.
+/// Commands that only etcdctl 2 or other releases have, each with the replacement to suggest.
 const FORMER_COMMANDS: [(&str, &str); 13] = [
     ("ls", "get --prefix --keys-only"),
     ("set", "put"),
@@ -59,7 +59,6 @@ pub struct Cli {
     pub program: String,
     #[command(flatten)]
     pub global: Global,
-    /// What to do.
     #[command(subcommand)]
     pub command: Command,
 }
@@ -174,7 +173,8 @@ pub(crate) fn parsed<T: FromArgMatches>(
     parsed.map_err(|error| told_by(program, &error))
 }
 
-/// Turns a parsing error into etcdctl's message, if it has one. Help is not an error.
+/// Converts a clap error to etcdctl's message for the same mistake, if there is one. clap also
+/// reports `--help` as an error; in that case, the help is printed and the exit code is 0.
 fn told_by(program: &str, error: &clap::Error) -> Failure {
     let invalid = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => text.clone(),
@@ -182,7 +182,7 @@ fn told_by(program: &str, error: &clap::Error) -> Failure {
     };
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            // The reader may have closed the pipe.
+            // Ignore write errors, because stdout may be a closed pipe.
             let _ = write!(std::io::stdout(), "{}", error.render());
             Failure::said()
         }

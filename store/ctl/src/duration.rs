@@ -39,7 +39,8 @@ pub fn parse(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Formats a duration in its largest unit with a whole part.
+/// Formats a duration in the largest of the units ns, µs, ms and s in which it is at least 1, such
+/// as `1.5ms`.
 pub fn text(duration: Duration) -> String {
     let nanos = duration.as_nanos();
     match nanos {

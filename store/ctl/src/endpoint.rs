@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-/// The port if the endpoint names none.
+/// The default port for endpoints without one.
 const PORT: u16 = 2379;
 
 /// A server, and how to connect to it.
@@ -24,11 +24,11 @@ pub(crate) enum Address {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Security {
-    /// `http://`, even if the command line has certificates.
+    /// The scheme `http://` disables TLS, even if flags specify certificates.
     Plain,
-    /// `https://`
+    /// The schemes `https://` and `unixs:` require TLS.
     Tls,
-    /// No scheme: TLS if the flags ask for it.
+    /// Without a scheme, or with `unix:`, the flags determine whether TLS is used.
     ByFlags,
 }
 
@@ -80,7 +80,7 @@ impl Endpoint {
     }
 }
 
-/// An IPv6 address without brackets has no port.
+/// Splits an address into host and port. An IPv6 address can have a port only if it is in brackets.
 fn split_port(address: &str) -> (&str, Option<&str>) {
     match address.rsplit_once(':') {
         Some((host, port)) if !host.contains(':') || host.ends_with(']') => (host, Some(port)),

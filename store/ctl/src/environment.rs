@@ -9,8 +9,8 @@ use crate::failure::Failure;
 
 const PREFIX: &str = "ETCDCTL_";
 
-/// Inserts the flags from variables before the arguments. Fails if a flag is given in both places, even if the variable
-/// is empty. Other empty variables are ignored.
+/// Converts `ETCDCTL_*` variables to flags and prepends them to the arguments. Fails if a flag and
+/// its variable are both set, even if the variable is empty. Other empty variables are ignored.
 pub fn merged(
     arguments: Vec<OsString>,
     variables: impl IntoIterator<Item = (String, String)>,

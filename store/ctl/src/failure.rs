@@ -46,7 +46,7 @@ impl Failure {
         self.code == BAD_CONNECTION
     }
 
-    /// Puts the failed action before the reason.
+    /// Adds context to the message, in the form `what (original message)`.
     #[must_use]
     pub fn because(self, what: &str) -> Self {
         Self { text: self.text.map(|text| format!("{what} ({text})")), ..self }
@@ -68,7 +68,7 @@ impl Failure {
         Self::new(INTERRUPTED, text)
     }
 
-    /// Ends the program with success after everything is printed.
+    /// An early exit with code 0 and no message, for example after the help was printed.
     pub fn said() -> Self {
         Self { text: None, code: 0 }
     }

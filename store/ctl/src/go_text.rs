@@ -1,9 +1,10 @@
-//! Text in double quotes with Go's escapes, as in transactions.
+//! Parses Go's double-quoted string literals, which the input of `txn` uses.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
 
-/// Returns the text in double quotes at the beginning, and the rest of the line. `None` if the text is invalid.
+/// Parses the double-quoted string at the start of `text`. Returns its unescaped content and the
+/// remaining text, or `None` if the string is invalid.
 pub(crate) fn quoted(text: &str) -> Option<(Vec<u8>, &str)> {
     let mut rest = text.strip_prefix('"')?;
     let mut inside = Vec::new();
@@ -55,8 +56,8 @@ fn digits(text: &str, count: usize, radix: u32) -> Option<&str> {
     text.get(..count).filter(|digits| digits.chars().all(|digit| digit.is_digit(radix)))
 }
 
-/// Splits the line into words like etcdctl. Quotes count only at the beginning of a word, so `{"a":1}` and `don't` need
-/// none. Returns `None` for an unclosed quote.
+/// Splits the line into words like etcdctl. A quote is special only at the start of a word, so
+/// `{"a":1}` and `don't` need no escaping. Returns `None` for an unclosed quote.
 pub(crate) fn words(line: &str) -> Option<Vec<OsString>> {
     let mut words = Vec::new();
     let mut rest = line.trim_start();

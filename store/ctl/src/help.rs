@@ -103,7 +103,7 @@ fn flags(arguments: impl Iterator<Item = Arg>) -> String {
     rows.iter().map(|(name, text)| format!("{name:width$}   {text}\n")).collect()
 }
 
-/// The name with its type, and the description with its default value.
+/// The two columns of a flag's help line: its name and type, and its description and default value.
 fn flag(argument: &Arg) -> (String, String) {
     let long = argument.get_long().unwrap_or_default();
     let name = match argument.get_short() {
@@ -125,7 +125,7 @@ fn flag(argument: &Arg) -> (String, String) {
     (name, format!("{help}{default}"))
 }
 
-/// The type of a flag's value; empty for a switch.
+/// The type of a flag's value; empty for a boolean flag.
 fn kind(argument: &Arg) -> &'static str {
     let of = argument.get_value_parser().type_id();
     let is = |kind: TypeId| of == kind;

@@ -1,4 +1,4 @@
-//! The key range of a command line.
+//! Converts key arguments, `--prefix` and `--from-key` to a key range.
 
 /// This range end means all keys from `key` on.
 const OPEN: &[u8] = b"\0";
@@ -7,7 +7,7 @@ const OPEN: &[u8] = b"\0";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyRange {
     pub key: Vec<u8>,
-    /// Empty for a single key.
+    /// The exclusive end of the range; empty for a single key.
     pub end: Vec<u8>,
 }
 

@@ -1,4 +1,4 @@
-//! How a command identifies its user.
+//! Reads the user's credentials from the flags or from a password prompt.
 
 use std::sync::OnceLock;
 
@@ -13,7 +13,7 @@ pub(crate) enum Login {
         name: String,
         password: String,
     },
-    /// A token that another program has issued.
+    /// The token from `--auth-jwt-token`, which another program has issued.
     Token(String),
 }
 
@@ -28,7 +28,7 @@ impl Login {
         Self::with(&global.user, &global.password, ask)
     }
 
-    /// Like [`Self::of`], for the second cluster of a command.
+    /// Like [`Self::of`], for the destination cluster of `make-mirror`.
     pub(crate) fn with_password(user: &str, password: &str, prompt: &str) -> Result<Self, Failure> {
         Self::with(user, password, || terminal::secret(prompt))
     }
@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     fn a_piped_password_serves_all_endpoints() {
-        // After the first line, the input is over.
+        // Simulates a stdin with one line, so a second read would get EOF.
         let mut lines = ["secret"].into_iter();
         let typed = OnceLock::new();
         for _ in 0..2 {

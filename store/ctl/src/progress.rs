@@ -1,4 +1,5 @@
-//! A line on stderr that shows how far a long operation is, and how long it will still take. Only a terminal gets it.
+//! Shows the progress and the estimated remaining time of a long operation on stderr, if stderr is
+//! a terminal.
 
 use std::io::{IsTerminal as _, Write as _, stderr};
 use std::time::Duration;
@@ -7,9 +8,9 @@ use openraft_rt::Instant as _;
 
 use crate::duration::Moment;
 
-/// Pause between two updates.
+/// Interval between updates of the progress line.
 const PAUSE: Duration = Duration::from_millis(200);
-/// An estimate from a shorter time is too inaccurate.
+/// The remaining time is shown only after this delay, because earlier estimates are too inaccurate.
 const ESTIMATE_AFTER: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
@@ -33,12 +34,12 @@ impl Progress {
         }
         self.shown = Some(Moment::now());
         let line = line(self.what, done, total, self.begin.elapsed());
-        // The operation goes on without this line.
+        // A failure to show the progress must not abort the operation.
         let _ = write!(stderr(), "\r{line}\x1b[K");
     }
 }
 
-/// Removes the line, so that the next output begins in an empty one.
+/// Clears the progress line, so that later output starts on an empty line.
 impl Drop for Progress {
     fn drop(&mut self) {
         if self.shown.is_some() {

@@ -10,7 +10,7 @@ pub(crate) fn secret(prompt: &str) -> Result<String, Failure> {
     secret_line()
 }
 
-/// Reads a line from stdin. A terminal does not show the typed text. The end of the input counts as an empty line.
+/// Reads a line from stdin, with echo disabled if stdin is a terminal. EOF counts as an empty line.
 pub(crate) fn secret_line() -> Result<String, Failure> {
     let line = if io::stdin().is_terminal() {
         rpassword::read_password()

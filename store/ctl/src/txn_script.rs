@@ -1,5 +1,5 @@
-//! Transactions as text (C16): comparisons, operations if they hold, operations if not. Each part ends with an empty
-//! line.
+//! Parses the input of `txn` (C16). It has three parts: comparisons, success operations and failure
+//! operations. Each part ends with an empty line.
 
 use detcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use detcd_api::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op};
@@ -9,7 +9,7 @@ use crate::command::{del, get, put};
 use crate::failure::Failure;
 use crate::go_text::{quoted, words};
 
-/// Missing lines at the end count as empty.
+/// Parses a transaction. If the lines end early, the remaining parts are empty.
 pub fn parse<'a>(lines: impl IntoIterator<Item = &'a str>) -> Result<TxnRequest, Failure> {
     let mut lines = lines.into_iter().map(str::trim);
     let mut part = || -> Vec<&str> { lines.by_ref().take_while(|line| !line.is_empty()).collect() };
@@ -21,7 +21,7 @@ pub fn parse<'a>(lines: impl IntoIterator<Item = &'a str>) -> Result<TxnRequest,
     })
 }
 
-/// `mod("key") > "0"`
+/// Parses a comparison such as `mod("key") > "0"`.
 fn comparison(line: &str) -> Result<Compare, Failure> {
     let (target, behind) = line
         .split_once('(')
@@ -72,7 +72,7 @@ fn number(line: &str, text: &[u8], radix: u32) -> Result<i64, Failure> {
     number.ok_or_else(|| Failure::input(format!("invalid txn compare request: {line}")))
 }
 
-/// `put key value`, `get key` or `del key`, with the flags of these commands.
+/// Parses `put key value`, `get key` or `del key`, with the flags of these commands.
 fn operation(line: &str) -> Result<RequestOp, Failure> {
     let invalid = || Failure::input(format!("invalid txn request: {line}"));
     let words = words(line).ok_or_else(invalid)?;

@@ -17,7 +17,8 @@ use tonic::{Code, Request, Status, Streaming};
 use crate::failure::Failure;
 use crate::session::Session;
 
-/// Pause before the watch resumes on another stream. It doubles while this fails.
+/// The initial backoff before the watch resumes on a new stream. It doubles after each failed
+/// attempt, up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of unsent requests of one watch.
@@ -25,7 +26,8 @@ const REQUESTS_MAX: usize = 16;
 
 pub(crate) struct Watching {
     session: Session,
-    /// The request that continues the watch.
+    /// The request for creating the watch on the next stream. Its start revision advances as
+    /// responses arrive.
     create: WatchCreateRequest,
     responses: Option<Streaming<WatchResponse>>,
     requests: Requests,
@@ -44,16 +46,16 @@ impl Requests {
     pub(crate) fn ask_progress(&self) {
         if let Some(sender) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner) {
             let asked = RequestUnion::ProgressRequest(WatchProgressRequest {});
-            // A full queue already contains such a request.
+            // If the queue is full, a progress request is already waiting in it.
             let _ = sender.try_send(WatchRequest { request_union: Some(asked) });
         }
     }
 
-    /// Begins a new stream with this request. The stream ends when the next one begins.
+    /// Opens a request stream that starts with `create`, and closes the previous stream.
     fn begin(&self, create: WatchCreateRequest) -> ReceiverStream<WatchRequest> {
         let (sender, receiver) = mpsc::channel(REQUESTS_MAX);
         let first = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-        // The new queue has room.
+        // This cannot fail, because the new queue is empty.
         let _ = sender.try_send(first);
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
         ReceiverStream::new(receiver)
@@ -83,7 +85,8 @@ impl Watching {
             let reason = match self.receive().await {
                 Ok(Some(response)) => return Ok(response),
                 Ok(None) => "the server ended the stream".to_owned(),
-                // A server that never confirmed a watch may be no etcd server.
+                // Do not retry if the first stream was never confirmed, because the endpoint may
+                // not be an etcd server.
                 Err(status) if !is_lost(&status) || (self.is_first && !self.is_confirmed) => {
                     return Err(status.into());
                 }
@@ -120,7 +123,8 @@ impl Watching {
             }
             let modified = response.events.iter().filter_map(|event| event.kv.as_ref());
             let last = modified.map(|kv| kv.mod_revision).max();
-            // A progress notification has no events: the watch is complete up to its revision.
+            // A response without events is a progress notification: all events up to its revision
+            // have been delivered.
             *start = (*start).max(last.unwrap_or(revision) + 1);
             return Ok(Some(response));
         }
@@ -138,14 +142,16 @@ impl Watching {
                 Err(failure) if !failure.is_of_connection() => {
                     self.pause = PAUSE_MAX.min(2 * self.pause);
                 }
-                // The watch can resume, or the user or the password is no longer valid.
+                // Stop retrying: either the reconnect succeeded, or the server rejected the
+                // credentials.
                 done => return done,
             }
         }
     }
 }
 
-/// Whether another stream may succeed. An expired token is replaced when the session is opened again.
+/// Whether the watch should resume after this error. This includes an expired token, because a
+/// reconnect logs in again.
 fn is_lost(status: &Status) -> bool {
     matches!(
         status.code(),

@@ -9,11 +9,12 @@ use detcd_ctl::failure::Failure;
 use detcd_ctl::{command, environment, output};
 
 fn main() -> ExitCode {
-    // etcdctl has no variables that are not valid text.
+    // Skip environment variables that are not valid UTF-8, because none of etcdctl's variables
+    // needs such a value.
     let variables = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
     let mut given = std::env::args_os();
-    // The tool may be linked as `etcdctl`.
+    // Use the name in `argv[0]`, because the tool may be called through a link named `etcdctl`.
     let program = given.next().unwrap_or_default();
     let program = Path::new(&program).file_name().unwrap_or(OsStr::new("detcdctl"));
     let program = program.to_string_lossy();
@@ -26,7 +27,7 @@ fn main() -> ExitCode {
 }
 
 fn in_tokio(cli: &Cli) -> u8 {
-    // Only the measurements need more than one thread.
+    // Only the `check` benchmarks need more than one thread.
     let mut builder = match cli.command {
         Command::Check(_) => tokio::runtime::Builder::new_multi_thread(),
         _ => tokio::runtime::Builder::new_current_thread(),
@@ -36,13 +37,14 @@ fn in_tokio(cli: &Cli) -> u8 {
         Err(error) => return Failure::error(error.to_string()).tell(),
     };
     let mut say = |text: &[u8]| {
-        // Otherwise, a watch would go on after its reader has ended or the disk is full.
+        // Exit if stdout fails. Otherwise, `watch` would keep running after a broken pipe or with a
+        // full disk.
         if let Err(failure) = output::write(&mut std::io::stdout().lock(), text) {
             std::process::exit(failure.tell().into());
         }
     };
     let done = runtime.block_on(command::run(cli, &mut say));
-    // A thread may still wait for a line on stdin.
+    // Do not wait for blocking threads, because one may still be reading stdin.
     runtime.shutdown_background();
     match done {
         Ok(()) => 0,

@@ -1,4 +1,4 @@
-//! The command line tool for files.
+//! `detcdutl`, which works on snapshot files and data directories without a running member.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -10,7 +10,7 @@ use detcd_ctl::output;
 
 fn main() -> ExitCode {
     let mut given = std::env::args_os();
-    // The tool may be linked as `etcdutl`.
+    // Use the name in `argv[0]`, because the tool may be called through a link named `etcdutl`.
     let program = given.next().unwrap_or_default();
     let program = Path::new(&program).file_name().unwrap_or(OsStr::new("detcdutl"));
     let done = Cli::of_program(&program.to_string_lossy(), given).and_then(|cli| in_tokio(&cli));

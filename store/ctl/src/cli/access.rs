@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-/// C40.
+/// The subcommands of `auth` (C40).
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Auth {
     /// Enable authentication
@@ -32,10 +32,10 @@ pub enum User {
     RevokeRole(Names),
 }
 
-/// The number of names depends on the command.
+/// User or role names as positional arguments. Their number depends on the command.
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Names {
-    /// Names
+    /// User or role names
     #[arg(value_name = "NAME")]
     pub arguments: Vec<String>,
 }
@@ -61,7 +61,7 @@ pub struct UserAdd {
 /// `user get` (C42).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct UserGet {
-    /// Name
+    /// Name of the user
     #[arg(value_name = "NAME")]
     pub arguments: Vec<String>,
     /// Print the permissions of the roles as well
@@ -72,7 +72,7 @@ pub struct UserGet {
 /// `user passwd` (C42).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Passwd {
-    /// Name
+    /// Name of the user
     #[arg(value_name = "NAME")]
     pub arguments: Vec<String>,
     /// Ask for the password twice
@@ -101,13 +101,13 @@ pub enum Role {
 /// `role grant-permission` (C44) and `role revoke-permission` (C45).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Permission {
-    /// Role, kind, key and end
+    /// Role name, permission type (only when granting), key, and optional end of the range
     #[arg(value_name = "ARGUMENT")]
     pub arguments: Vec<String>,
     /// All keys with this prefix
     #[arg(long)]
     pub prefix: bool,
-    /// All keys from this one on
+    /// All keys greater than or equal to the given key
     #[arg(long)]
     pub from_key: bool,
 }

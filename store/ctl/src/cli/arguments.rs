@@ -42,7 +42,7 @@ const OTHER_SWITCHES: [&str; 6] = ["-i", "--interactive", "-l", "-h", "--help", 
 const SWITCHES_WITH_VALUE: [&str; 3] =
     ["dest-insecure-transport", "insecure-discovery", "insecure-transport"];
 
-/// A boolean as Go's flags accept it.
+/// Parses a boolean with the spellings that Go's flags accept.
 fn boolean(text: &str) -> Option<bool> {
     match text {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
@@ -51,12 +51,12 @@ fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// Removes `=true`, and removes flags with `=false`.
+/// Rewrites boolean flags for clap: `--flag=true` becomes `--flag`, and `--flag=false` is dropped.
 pub(crate) fn plain_switches(
     arguments: impl IntoIterator<Item = impl Into<OsString>>,
 ) -> Vec<OsString> {
     let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
-    // Only this command has a `--prefix` with a value, such as `--prefix=1`.
+    // In `make-mirror`, `--prefix` takes a string, so `--prefix=1` must not be read as a boolean.
     let has_prefix_value = arguments.iter().any(|argument| argument == "make-mirror");
     let mut options_end = false;
     let mut plain = Vec::new();
@@ -82,7 +82,8 @@ pub(crate) fn plain_switches(
     plain
 }
 
-/// Makes all flags repeatable, so that the last one counts, and lets their values begin with a dash.
+/// Lets each flag be given several times, in which case the last value wins. Also allows values
+/// that begin with a dash.
 pub(crate) fn lenient(command: Command) -> Command {
     let command = command.mut_args(|argument| {
         let is_list = matches!(argument.get_action(), ArgAction::Append);
@@ -96,7 +97,8 @@ pub(crate) fn lenient(command: Command) -> Command {
     command.mut_subcommands(lenient)
 }
 
-/// Moves flags that come before the command or its subcommand behind them, because clap accepts only global flags there.
+/// Moves leading flags after the command and its subcommand, so `--prefix get a` becomes
+/// `get --prefix a`. clap accepts only global flags before a command.
 pub(crate) fn command_first(root: &Command, arguments: Vec<OsString>) -> Vec<OsString> {
     let mut rest = arguments.into_iter().peekable();
     let mut flags = Vec::new();
@@ -131,12 +133,12 @@ fn takes_value(flag: &OsString) -> bool {
                 && !SWITCHES_WITH_VALUE.contains(&name)
                 && !OTHER_SWITCHES.contains(&text)
         }
-        // `-wjson` contains its value.
+        // A longer argument, such as `-wjson`, already includes the flag's value.
         None => text.len() == 2 && !OTHER_SWITCHES.contains(&text),
     }
 }
 
-/// Commands may be abbreviated.
+/// Whether the command `name` has subcommands. `name` may be an abbreviation.
 fn has_subcommands(root: &Command, name: &OsString) -> bool {
     let Some(name) = name.to_str().filter(|name| !name.is_empty()) else { return false };
     let command = root.get_subcommands().find(|command| command.get_name().starts_with(name));

@@ -2,7 +2,6 @@
 
 use clap::{Args, Subcommand};
 
-/// Commands about members.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Member {
     /// List the members
@@ -20,7 +19,7 @@ pub enum Member {
 /// `member list` (C28).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct MemberList {
-    /// l for linearizable, s for serializable
+    /// Consistency of the read: l for linearizable, s for serializable
     #[arg(long, default_value = "l")]
     pub consistency: String,
 }
@@ -28,7 +27,7 @@ pub struct MemberList {
 /// `member add` (C24).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct MemberAdd {
-    /// The name
+    /// Name of the new member
     #[arg(value_name = "NAME")]
     pub arguments: Vec<String>,
     /// Peer URLs of the new member, separated by commas
@@ -42,7 +41,7 @@ pub struct MemberAdd {
 /// `member remove` (C25) and `member promote` (C27).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct MemberId {
-    /// The id, in hexadecimal
+    /// Member id, in hexadecimal
     #[arg(value_name = "ID")]
     pub arguments: Vec<String>,
 }
@@ -50,7 +49,7 @@ pub struct MemberId {
 /// `member update` (C26).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct MemberUpdate {
-    /// The id, in hexadecimal
+    /// Member id, in hexadecimal
     #[arg(value_name = "ID")]
     pub arguments: Vec<String>,
     /// Peer URLs of the member, separated by commas
@@ -58,7 +57,6 @@ pub struct MemberUpdate {
     pub peer_urls: Vec<String>,
 }
 
-/// Commands about endpoints.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Endpoint {
     /// Print whether each endpoint is healthy
@@ -72,7 +70,7 @@ pub enum Endpoint {
 /// `endpoint health` (C29) and `endpoint status` (C30).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Endpoints {
-    /// All members of the cluster, as the first endpoint knows them
+    /// Use the endpoints of all members, taken from the first endpoint's member list
     #[arg(long)]
     pub cluster: bool,
 }
@@ -80,7 +78,7 @@ pub struct Endpoints {
 /// `endpoint hashkv` (C31).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Hashkv {
-    /// All members of the cluster, as the first endpoint knows them
+    /// Use the endpoints of all members, taken from the first endpoint's member list
     #[arg(long)]
     pub cluster: bool,
     /// Revision to hash at; 0 for the current one

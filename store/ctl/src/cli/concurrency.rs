@@ -5,10 +5,11 @@ use clap::Args;
 /// `lock` (C38).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Lock {
-    /// Name of the lock, and a command to run under it
+    /// Name of the lock, and a command to run while the lock is held
     #[arg(value_name = "NAME [COMMAND ARGUMENT...]")]
     pub arguments: Vec<String>,
-    /// TTL of the lock in seconds: it is released after this time if this program disappears
+    /// TTL in seconds, after which the lock is released if this program crashes or loses its
+    /// connection
     #[arg(long, default_value_t = 10)]
     pub ttl: i64,
 }
@@ -16,7 +17,7 @@ pub struct Lock {
 /// `elect` (C39).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Elect {
-    /// Name of the election, and what to proclaim
+    /// Name of the election, and the value to publish as its leader
     #[arg(value_name = "NAME [PROPOSAL]")]
     pub arguments: Vec<String>,
     /// Print the leader instead of campaigning

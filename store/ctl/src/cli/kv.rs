@@ -30,13 +30,13 @@ pub struct Get {
     /// Key, and end of the range
     #[arg(value_name = "KEY [RANGE_END]")]
     pub arguments: Vec<OsString>,
-    /// l for linearizable, s for serializable
+    /// Consistency of the read: l for linearizable, s for serializable
     #[arg(long, default_value = "l")]
     pub consistency: String,
-    /// ASCEND or DESCEND
+    /// Sort order: ASCEND or DESCEND
     #[arg(long, default_value = "")]
     pub order: String,
-    /// CREATE, KEY, MODIFY, VALUE or VERSION
+    /// Field to sort by: CREATE, KEY, MODIFY, VALUE or VERSION
     #[arg(long, default_value = "")]
     pub sort_by: String,
     /// Maximum number of results; 0 for all
@@ -45,7 +45,7 @@ pub struct Get {
     /// All keys with this prefix
     #[arg(long)]
     pub prefix: bool,
-    /// All keys from this one on
+    /// All keys greater than or equal to the given key
     #[arg(long)]
     pub from_key: bool,
     /// Revision to read at; 0 for the current one
@@ -60,19 +60,19 @@ pub struct Get {
     /// Print only values
     #[arg(long)]
     pub print_value_only: bool,
-    /// Lowest create revision
+    /// Omit keys with a lower create revision
     #[arg(long, default_value_t = 0)]
     pub min_create_rev: i64,
-    /// Highest create revision
+    /// Omit keys with a higher create revision
     #[arg(long, default_value_t = 0)]
     pub max_create_rev: i64,
-    /// Lowest mod revision
+    /// Omit keys with a lower mod revision
     #[arg(long, default_value_t = 0)]
     pub min_mod_rev: i64,
-    /// Highest mod revision
+    /// Omit keys with a higher mod revision
     #[arg(long, default_value_t = 0)]
     pub max_mod_rev: i64,
-    /// Receive the result in pieces, for large ranges
+    /// Stream the result in chunks, for large ranges
     #[arg(long)]
     pub stream: bool,
 }
@@ -89,7 +89,7 @@ pub struct Del {
     /// Print the deleted key-values
     #[arg(long)]
     pub prev_kv: bool,
-    /// All keys from this one on
+    /// All keys greater than or equal to the given key
     #[arg(long)]
     pub from_key: bool,
     /// Delete a range without a warning and a delay
@@ -100,7 +100,7 @@ pub struct Del {
 /// `txn` (C16).
 #[derive(Args, Debug, Clone, PartialEq, Default)]
 pub struct Txn {
-    /// Prompt for each part
+    /// Prompt for the comparisons, the success requests and the failure requests
     #[arg(short, long)]
     pub interactive: bool,
 }
@@ -108,7 +108,7 @@ pub struct Txn {
 /// `compaction` (C17).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Compaction {
-    /// The revision
+    /// The oldest revision to keep
     #[arg(value_name = "REVISION")]
     pub arguments: Vec<String>,
     /// Wait until the compacted data is removed
@@ -128,7 +128,7 @@ pub struct Watch {
     /// All keys with this prefix
     #[arg(long)]
     pub prefix: bool,
-    /// Revision to begin at; 0 for now
+    /// Revision to start at; 0 for new events only
     #[arg(long, default_value_t = 0, allow_negative_numbers = true)]
     pub rev: i64,
     /// Print the previous key-value

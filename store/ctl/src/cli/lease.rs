@@ -2,7 +2,6 @@
 
 use clap::{Args, Subcommand};
 
-/// Commands about leases.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Lease {
     /// Grant a lease: grant <ttl>
@@ -20,7 +19,7 @@ pub enum Lease {
 /// `lease grant` (C19) and `lease revoke` (C20).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct LeaseArguments {
-    /// Seconds, or the id in hexadecimal
+    /// The TTL in seconds for grant, or the hexadecimal lease id for revoke
     #[arg(value_name = "ARGUMENT", allow_negative_numbers = true)]
     pub arguments: Vec<String>,
 }
@@ -28,7 +27,7 @@ pub struct LeaseArguments {
 /// `lease timetolive` (C21).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Timetolive {
-    /// The id, in hexadecimal
+    /// Lease id, in hexadecimal
     #[arg(value_name = "ID")]
     pub arguments: Vec<String>,
     /// Print the attached keys as well
@@ -39,7 +38,7 @@ pub struct Timetolive {
 /// `lease keep-alive` (C23).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct KeepAlive {
-    /// The id, in hexadecimal
+    /// Lease id, in hexadecimal
     #[arg(value_name = "ID")]
     pub arguments: Vec<String>,
     /// Renew the lease once and exit

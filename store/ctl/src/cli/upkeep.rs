@@ -1,28 +1,28 @@
-//! Arguments of the commands of operators.
+//! Arguments of the maintenance commands: `snapshot`, `alarm`, `defrag`, `move-leader` and
+//! `downgrade`.
 
 use clap::{Args, Subcommand};
 
 use crate::offline::cli::Restore;
 
-/// Commands about snapshots.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Snapshot {
     /// Save a snapshot of a member to a file: save <filename>
     Save(Save),
-    /// Print the status of a file: status <filename>
+    /// Print the status of a snapshot file: status <filename>
     Status {
-        /// The file
+        /// Path of the snapshot file
         #[arg(value_name = "FILENAME")]
         arguments: Vec<String>,
     },
-    /// Restore a data directory from a file: restore <filename>
+    /// Restore a data directory from a snapshot file: restore <filename>
     Restore(Restore),
 }
 
 /// `snapshot save` (C35).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Save {
-    /// The file
+    /// Path of the snapshot file
     #[arg(value_name = "FILENAME")]
     pub arguments: Vec<String>,
 }
@@ -39,7 +39,7 @@ pub enum Alarm {
 /// `defrag` (C33).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Defrag {
-    /// All members of the cluster, as the first endpoint knows them
+    /// Use the endpoints of all members, taken from the first endpoint's member list
     #[arg(long)]
     pub cluster: bool,
 }
@@ -63,7 +63,7 @@ pub enum Downgrade {
     Cancel,
 }
 
-/// The version of `downgrade validate` and `downgrade enable`.
+/// The target version of `downgrade validate` and `downgrade enable`.
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct DowngradeTarget {
     /// The version, such as 3.6

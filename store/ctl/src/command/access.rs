@@ -17,7 +17,7 @@ struct Bare {
     header: Option<Header>,
 }
 
-/// The report of a command that returns only a confirmation.
+/// Builds the output of a command whose response contains only a header.
 pub(super) fn done(line: String, answer: &Option<ResponseHeader>) -> Report {
     let json = Bare { header: header(answer) };
     Report::of_lines([line]).fields(|ids| header_fields(answer, ids)).json(&json)
@@ -48,7 +48,8 @@ pub async fn auth(
     Ok(())
 }
 
-/// Grants root its role if only that is missing, as etcdctl does.
+/// Enables authentication. If the user `root` lacks the role `root`, grants the role and retries,
+/// as etcdctl does.
 async fn enable(session: &Session) -> Result<(), Failure> {
     let client = || session.client.auth();
     let says = |failure: &Failure, error: Error| failure.text.as_deref() == Some(error.message());

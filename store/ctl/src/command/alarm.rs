@@ -16,7 +16,7 @@ pub async fn run(
     say: &mut impl FnMut(&[u8]),
 ) -> Result<(), Failure> {
     let session = Session::open(global).await?;
-    // Clearing an alarm twice has the same effect.
+    // Alarm requests are idempotent, so they can be retried.
     let ask = async |action: AlarmAction, member_id, alarm: i32| {
         let request = AlarmRequest { action: action.into(), member_id, alarm };
         repeated!(session, maintenance.alarm(request)).await

@@ -21,13 +21,13 @@ use crate::progress::Progress;
 use crate::session::{Session, repeated};
 
 const PERF_TIME: Duration = Duration::from_secs(60);
-/// Pause between two updates of the progress.
+/// Interval between updates of the progress line.
 const PROGRESS_PAUSE: Duration = Duration::from_millis(200);
-/// A slower request fails the check.
+/// `check perf` fails if any request takes longer than this.
 const SLOWEST_SECONDS: f64 = 0.5;
-/// A larger standard deviation fails the check.
+/// `check perf` fails if the standard deviation of the latency exceeds this.
 const DEVIATION_SECONDS: f64 = 0.1;
-/// A smaller share of the wanted rate fails the check.
+/// `check perf` fails unless the throughput exceeds this fraction of the target rate.
 const RATE_SHARE: f64 = 0.9;
 
 pub async fn run(
@@ -41,7 +41,8 @@ pub async fn run(
     }
 }
 
-/// The index of a `--load` in the numbers of clients and keys.
+/// Converts the value of `--load` to an index into the tables of workload sizes, from 0 for small
+/// to 3 for extra large.
 fn load(name: &str) -> Result<usize, Failure> {
     match name {
         "s" | "small" => Ok(0),
@@ -87,8 +88,8 @@ pub async fn perf(
     if passed { Ok(()) } else { Err(Failure { text: None, code: 1 }) }
 }
 
-/// Runs the benchmark until all keys are written, `go_on` returns `false`, or the program is interrupted. `go_on`
-/// receives the number of begun writes.
+/// Runs the benchmark until all keys are written, `go_on` returns `false`, or the program is
+/// interrupted. `go_on` receives the number of writes started so far.
 async fn watched(
     benchmark: &Arc<Benchmark>,
     sessions: &[Session],
@@ -188,7 +189,8 @@ async fn datascale(
     Ok(())
 }
 
-/// The check deletes all keys with its prefix, so it must not begin if there are any.
+/// Fails if keys with this prefix already exist, because the check would delete them during its
+/// cleanup.
 async fn refuse_keys(session: &Session, prefix: &str) -> Result<(), Failure> {
     if prefix.is_empty() {
         let text = "--prefix must not be empty: the check deletes all keys with this prefix";

@@ -11,7 +11,7 @@ use crate::cli::Del;
 use crate::failure::Failure;
 use crate::key_range::KeyRange;
 
-/// Time for the user to cancel.
+/// Delay before a range is deleted, so that the user can press Ctrl-C.
 const DELAY: Duration = Duration::from_secs(2);
 
 pub fn request(del: &Del) -> Result<DeleteRangeRequest, Failure> {

@@ -55,7 +55,8 @@ async fn check(endpoint: &str, global: &Global) -> Result<(), String> {
     let mut kv = session.client.kv();
     let read = async move {
         match kv.range(request).await {
-            // A quorum must have answered before the permission is refused.
+            // "Permission denied" counts as healthy, because the server checks permissions only
+            // after a quorum has confirmed the read.
             Err(status) if status.code() == Code::PermissionDenied => {
                 Ok(tonic::Response::new(Default::default()))
             }
@@ -103,7 +104,7 @@ async fn status(
         }
     }
     say(&style.print(&Answer::Status(all))?);
-    // The errors are already printed; only the exit code is left.
+    // The errors were printed above, so fail without a message.
     if missing { Err(Failure { text: None, code: 1 }) } else { Ok(()) }
 }
 
@@ -115,7 +116,8 @@ async fn ask_status(
     session.answer(session.client.maintenance().status(StatusRequest {})).await
 }
 
-/// The given endpoints, or those of all members.
+/// Returns the client URLs of all members if `all` is true, and otherwise the value of
+/// `--endpoints`.
 pub(super) async fn chosen(all: bool, global: &Global) -> Result<Vec<String>, Failure> {
     if !all {
         return Ok(global.endpoints.clone());

@@ -22,7 +22,7 @@ pub async fn run(get: &Get, global: &Global, style: &Style) -> Result<Answer, Fa
     Ok(if get.print_value_only { Answer::Values(found) } else { Answer::Range(found) })
 }
 
-/// Joins the pieces of a streamed result. Only the last one has the header.
+/// Merges the chunks of a streamed range into one response. Only the last chunk has the header.
 async fn stream(session: &Session, request: RangeRequest) -> Result<RangeResponse, Failure> {
     let mut pieces = repeated!(session, kv.range_stream(request)).await?;
     let mut whole = RangeResponse::default();
@@ -36,7 +36,8 @@ async fn stream(session: &Session, request: RangeRequest) -> Result<RangeRespons
     Ok(whole)
 }
 
-/// Other formats would print a count like an empty result.
+/// Rejects flags that the output format does not support. `--count-only` needs `fields`, because in
+/// other formats the output would look like an empty result.
 pub fn check_format(get: &Get, style: &Style) -> Result<(), Failure> {
     if get.print_value_only && style.format != Format::Simple {
         return Err(Failure::arguments("print-value-only is only for `--write-out=simple`"));
@@ -114,7 +115,7 @@ fn sorting(get: &Get) -> Result<(SortOrder, SortTarget), Failure> {
         "VERSION" => SortTarget::Version,
         _ => return Err(Failure::feature(format!("bad sort target {}", get.sort_by))),
     };
-    // Servers of etcd 3.6 sort only if the request names an order as well.
+    // Default to ascending order, because etcd 3.6 ignores a sort target without a sort order.
     let order = match (order, target) {
         (SortOrder::None, target) if target != SortTarget::Key => SortOrder::Ascend,
         (order, _) => order,

@@ -30,7 +30,7 @@ pub(super) struct Workload {
 /// The state that all clients share.
 pub(super) struct Benchmark {
     workload: Workload,
-    /// Number of begun writes.
+    /// Number of writes started so far.
     pub(super) begun: AtomicU64,
     is_over: AtomicBool,
     /// When the next write may begin.
@@ -65,7 +65,7 @@ impl Tally {
         }
     }
 
-    /// The standard deviation.
+    /// The standard deviation of the latencies, in seconds.
     pub(super) fn deviation(&self) -> f64 {
         let count = self.count.max(1) as f64;
         let mean = self.sum / count;
@@ -73,7 +73,8 @@ impl Tally {
     }
 }
 
-/// Opens the sessions. Each begins with another endpoint, so that all members get requests.
+/// Opens `count` sessions and distributes them round-robin over the endpoints, so that all members
+/// get requests.
 pub(super) async fn sessions(
     first: &Session,
     count: usize,
@@ -98,7 +99,7 @@ impl Benchmark {
         })
     }
 
-    /// Begins no more writes.
+    /// Stops the clients from starting further writes.
     pub(super) fn stop(&self) {
         self.is_over.store(true, Ordering::Relaxed);
     }
@@ -132,8 +133,8 @@ impl Benchmark {
         tally
     }
 
-    /// Waits until the rate allows the next write. Returns `false` after the last one. After a delay, the clients do
-    /// not write faster to catch up.
+    /// Waits until the rate allows the next write. Returns `false` if the benchmark has finished.
+    /// After a delay, the clients do not write faster to catch up.
     async fn turn(&self) -> bool {
         if let Some(rate) = self.workload.per_second {
             let now = Moment::now();

@@ -58,7 +58,8 @@ pub async fn run(
     Ok(())
 }
 
-/// Builds the request of `member list`: linearizable or from the asked member alone.
+/// Builds the request of `member list`. `consistency` is `l` for linearizable or `s` for
+/// serializable.
 pub fn list_request(consistency: &str) -> Result<MemberListRequest, Failure> {
     match consistency {
         "l" => Ok(MemberListRequest { linearizable: true }),
@@ -94,7 +95,7 @@ fn peer_urls(urls: &[String]) -> Result<Vec<String>, Failure> {
     Ok(urls.to_vec())
 }
 
-/// URLs that etcd's client refuses before sending a request.
+/// Rejects the same URLs that etcd's client rejects before it sends a request.
 fn check_url(url: &str) -> Result<(), Failure> {
     let refused = |text: &str| Err(Failure::error(format!("{text}: {url}")));
     let (scheme, rest) = url.trim().split_once("://").unwrap_or(("", url));
@@ -117,7 +118,7 @@ struct Added<'a> {
     members: Vec<MemberJson<'a>>,
 }
 
-/// The new member, and the variables to start it with.
+/// The output of `member add`: the new member's id, and the environment variables for starting it.
 pub fn added(name: &str, answer: &MemberAddResponse) -> Report {
     let member = answer.member.clone().unwrap_or_default();
     let cluster = answer.header.as_ref().map_or(0, |header| header.cluster_id);

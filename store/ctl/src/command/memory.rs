@@ -1,4 +1,4 @@
-//! Reads the memory of a member from its metrics.
+//! Reads a member's memory usage from its `/metrics` page.
 
 use detcd_node::runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime as _;
@@ -9,7 +9,7 @@ use crate::failure::Failure;
 use crate::transport::{Protocol, Transport};
 
 const NAME: &str = "process_resident_memory_bytes";
-/// A server with more metrics is not etcd.
+/// At most this many bytes of `/metrics` are read. etcd's page is much smaller.
 const BYTES_MAX: u64 = 64 << 20;
 
 /// Returns the resident memory in bytes.
@@ -23,7 +23,8 @@ pub(super) async fn resident_bytes(endpoint: &str, global: &Global) -> Result<f6
 async fn read(endpoint: &str, global: &Global) -> Result<String, String> {
     let transport = Transport::new(global).map_err(|failure| failure.text.unwrap_or_default())?;
     let mut stream = transport.stream(endpoint, Protocol::Http1).await?;
-    // After a request of HTTP/1.0, the server sends plain text and closes the connection.
+    // With HTTP/1.0, the server uses no chunked encoding and closes the connection, so the response
+    // can be read until EOF.
     let request = "GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n";
     let told = |error: std::io::Error| error.to_string();
     stream.write_all(request.as_bytes()).await.map_err(told)?;

@@ -1,4 +1,4 @@
-//! Renews a lease, on the next endpoint if the connection is lost.
+//! Renews a lease, and fails over to the next endpoint if the connection is lost.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(500);
 pub(super) struct Renewal {
     session: Session,
     pub(super) lease: i64,
-    /// Zero until the first answer.
+    /// The TTL in the server's last response; zero before the first response.
     ttl: Duration,
     /// When the last successful request was sent.
     renewed: Moment,
@@ -28,18 +28,19 @@ impl Renewal {
         Self { session, lease, ttl: Duration::ZERO, renewed: Moment::now() }
     }
 
-    /// Notes that a request sent at this time gave the lease a TTL in seconds.
+    /// Records a successful grant or renewal. `asked` is when the request was sent, and `ttl` is in
+    /// seconds.
     pub(super) fn succeeded(&mut self, asked: Moment, ttl: i64) {
         self.ttl = Duration::from_secs(u64::try_from(ttl).unwrap_or(0));
         self.renewed = asked;
     }
 
-    /// The time for which the lease certainly exists.
+    /// A lower bound for the lease's remaining time.
     pub(super) fn left(&self) -> Duration {
         self.ttl.saturating_sub(self.renewed.elapsed())
     }
 
-    /// etcd's client renews a lease three times per TTL.
+    /// The time between renewals: a third of the TTL, as in etcd's client.
     fn interval(&self) -> Duration {
         (self.ttl / 3).max(PAUSE_MIN)
     }
@@ -49,13 +50,13 @@ impl Renewal {
         TokioRuntime::sleep(self.interval().saturating_sub(self.renewed.elapsed())).await;
     }
 
-    /// Renews the lease. Repeats a failed request on another connection until the TTL is over. The answer's TTL is 0 if
-    /// the lease is gone.
+    /// Renews the lease. Retries on a new connection until the TTL has elapsed. The TTL in the
+    /// response is 0 if the lease no longer exists.
     pub(super) async fn renew(&mut self) -> Result<LeaseKeepAliveResponse, Failure> {
         loop {
             let asked = Moment::now();
             let left = self.left();
-            // If this connection gives no answer, there must be time to try another one.
+            // Time out early enough to try another connection before the lease expires.
             let limit = if left.is_zero() { self.session.limit } else { left.min(self.interval()) };
             let failure = match TokioRuntime::timeout(limit, self.ask()).await {
                 Ok(Ok(answer)) => {
@@ -70,7 +71,7 @@ impl Renewal {
             if left.is_zero() {
                 return Err(failure);
             }
-            // After a failure, the next request fails as well, and the loop continues.
+            // If reconnecting fails, the next request fails too, and the loop retries.
             let _ = TokioRuntime::timeout(left, self.session.reconnect()).await;
         }
     }
@@ -88,7 +89,7 @@ impl Renewal {
         self.session.answer(asking).await
     }
 
-    /// A session for other requests. It is a new one if the connection has ended.
+    /// Returns the session for use by other requests. Reconnects first if the connection is closed.
     pub(super) async fn session(&mut self) -> Result<&Session, Failure> {
         self.session.revive().await?;
         Ok(&self.session)

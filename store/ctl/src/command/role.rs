@@ -213,7 +213,7 @@ pub(super) fn role_lines(role: &str, permissions: &[authpb::Permission]) -> Vec<
         permissions.iter().filter(wanted).map(span)
     };
     if role == "root" && permissions.is_empty() {
-        // This role permits everything.
+        // The role `root` implicitly has all permissions.
         let all = || "\t[, <open ended>".to_owned();
         return vec![format!("Role {role}"), "KV Read:".into(), all(), "KV Write:".into(), all()];
     }

@@ -75,7 +75,7 @@ struct Part<'a> {
 impl Drop for Part<'_> {
     fn drop(&mut self) {
         if !self.is_complete {
-            // The command already reports why it failed.
+            // Ignore a failed removal, so that the command reports its original error.
             let _ = std::fs::remove_file(self.path);
         }
     }
@@ -95,7 +95,7 @@ async fn receive<'a>(part: &'a str, global: &Global) -> Result<(String, Part<'a>
         progress.at(bytes as u64, bytes as u64 + remaining);
         file.write_all(&piece.blob).map_err(|error| told(part, "write", &error))?;
     }
-    // A complete file is a whole number of sectors followed by a SHA-256 hash.
+    // A complete snapshot is a multiple of 512 bytes, followed by a 32-byte SHA-256 hash.
     if remaining != 0 || bytes % 512 != 32 {
         let text = format!("snapshot file is incomplete: {bytes} bytes, {remaining} more follow");
         return Err(Failure::interrupted(text));

@@ -22,7 +22,7 @@ pub fn request_from_stdin(txn: &Txn, say: &mut impl FnMut(&[u8])) -> Result<TxnR
             say(format!("{prompt}\n").as_bytes());
         }
         loop {
-            // A transaction that ends early may have lost its last lines.
+            // An early EOF is an error, because a truncated transaction must not be executed.
             let line = lines.next().ok_or_else(|| Failure::input("EOF"))?.map_err(told)?;
             let is_end = line.trim().is_empty();
             script.push(line);

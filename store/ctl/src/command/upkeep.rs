@@ -42,14 +42,14 @@ pub async fn defrag(
             }
         }
     }
-    // The errors are already printed; only the exit code is left.
+    // The errors were printed above, so fail without a message.
     if failed { Err(Failure { text: None, code: 1 }) } else { Ok(()) }
 }
 
 #[derive(Serialize)]
 struct Empty {}
 
-/// Sends the request to the endpoint of the leader.
+/// Finds the leader among the endpoints, and asks it to transfer its leadership.
 pub async fn move_leader(
     command: &MoveLeader,
     global: &Global,

@@ -109,7 +109,8 @@ fn tell_reason(response: &WatchResponse) {
     }
 }
 
-/// Runs the user's command for an event, with etcdctl's variables.
+/// Runs the user's command, and passes the event in the same `ETCD_WATCH_*` environment variables
+/// as etcdctl.
 async fn execute(command: &[OsString], revision: i64, event: &Event) -> Result<(), Failure> {
     let [program, arguments @ ..] = command else { return Ok(()) };
     let (key, value) = event.kv.as_ref().map_or((&b""[..], &b""[..]), |kv| (&kv.key, &kv.value));

@@ -18,10 +18,10 @@ use crate::print::Style;
 use crate::session::Session;
 use crate::watching::{Requests, Watching};
 
-/// The responses of a watch, each with the user's command.
+/// The responses of a watch, each paired with the command to run for its events.
 type Responses = BoxStream<'static, (Vec<OsString>, Result<WatchResponse, Failure>)>;
 
-/// Runs until stdin ends.
+/// Executes commands from stdin and prints events, until EOF.
 pub(super) async fn run(
     global: &Global,
     style: &Style,
@@ -63,7 +63,7 @@ pub(super) async fn run(
     }
 }
 
-/// Ends after the first failure or the cancellation of the watch.
+/// Converts a watch to a stream of responses, which ends after an error or a cancellation.
 fn responses(watching: Watching, command: Vec<OsString>) -> Responses {
     let begun = stream::unfold(Some(watching), move |watching| {
         let command = command.clone();
@@ -92,7 +92,7 @@ enum Line {
     Invalid(&'static str),
 }
 
-/// Wrong flags of `watch` end the program, as in etcdctl.
+/// Parses one line of input. An invalid flag for `watch` is a fatal error, as in etcdctl.
 fn parse(line: &str, global: &Global) -> Result<Line, Failure> {
     let Some(words) = words(line) else { return Ok(Line::Invalid("a quote is not closed")) };
     match words.first().and_then(|word| word.to_str()) {

@@ -14,11 +14,12 @@ use crate::failure::Failure;
 use crate::progress::Progress;
 
 const HASH_BYTES: u64 = 32;
-/// The length of a database is a multiple of this.
+/// The size of a database is a multiple of this, so a remainder of 32 bytes indicates an appended
+/// hash.
 const SECTOR_BYTES: u64 = 512;
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// An open file; reads end before the hash.
+/// An open snapshot file. Reads cover only the database, not the appended hash.
 #[derive(Debug)]
 pub(super) struct SnapshotPath {
     file: File,
@@ -54,7 +55,7 @@ impl SnapshotPath {
         Ok(Self { file, database_bytes, has_hash, pass: Mutex::default() })
     }
 
-    /// Shows the progress of the reads from now on.
+    /// Starts a progress line with the label `what`, which later reads advance.
     pub(super) fn begin(&self, what: &'static str) {
         let pass = Pass { progress: Progress::new(what), read_bytes: 0 };
         *self.pass.lock().unwrap_or_else(PoisonError::into_inner) = Some(pass);
@@ -72,7 +73,7 @@ impl SnapshotPath {
         }
     }
 
-    /// Compares the database with the hash after it.
+    /// Verifies the database against the SHA-256 hash at the end of the file.
     pub(super) fn check_hash(&self) -> Result<(), Failure> {
         if !self.has_hash {
             return Err(Failure::error("snapshot missing hash but --skip-hash-check=false"));

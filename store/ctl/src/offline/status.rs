@@ -22,7 +22,7 @@ pub(super) fn status(path: &str) -> Result<Status, Failure> {
     });
     hashed.map_err(damaged)?;
     file.begin("counting the keys");
-    // etcd counts live keys.
+    // Like etcd, count each existing key once, and omit deleted keys.
     let mut keys = BTreeSet::new();
     let revision = content.rows(|_, row| {
         match row {

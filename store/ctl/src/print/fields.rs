@@ -23,7 +23,7 @@ impl Ids {
     }
 }
 
-/// Returns `None` for responses without this format.
+/// Formats a response; `None` if its type does not support this format.
 pub(super) fn print(answer: &Answer, ids: Ids) -> Option<Vec<u8>> {
     let mut page = Page { lines: Vec::new(), ids };
     match answer {

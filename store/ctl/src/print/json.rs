@@ -9,7 +9,7 @@ use super::{Answer, base64};
 use crate::duration;
 use crate::failure::Failure;
 
-/// `hex` concerns only ids in answers about members (C6).
+/// Formats a response as JSON. `hex` affects only the ids in the output of `member` commands (C6).
 pub(super) fn print(answer: &Answer, hex: bool) -> Result<Vec<u8>, Failure> {
     let line = match answer {
         Answer::Put(put) => serde_json::to_vec(&Put::from(put)),
@@ -18,7 +18,7 @@ pub(super) fn print(answer: &Answer, hex: bool) -> Result<Vec<u8>, Failure> {
         Answer::Txn(txn) => serde_json::to_vec(&Txn::from(txn)),
         Answer::Watch(watch) => serde_json::to_vec(&Watch::from(watch)),
         Answer::Members(list) => serde_json::to_vec(&Members::new(list, hex)),
-        // A report prints itself.
+        // `Style::print` handles reports before it calls this function.
         Answer::Report(_) => Ok(Vec::new()),
         Answer::Health(all) => serde_json::to_vec(&all.iter().map(health).collect::<Vec<_>>()),
         Answer::Status(all) => {
@@ -73,7 +73,8 @@ pub(crate) fn header(header: &Option<rpc::ResponseHeader>) -> Option<Header> {
     header_with_ids(header, false)
 }
 
-/// The header of an answer about members, where `--hex` concerns the ids.
+/// Converts a response header. With `hex`, the cluster and member ids are hexadecimal, as in
+/// `member` commands with `--hex`.
 pub(crate) fn header_with_ids(header: &Option<rpc::ResponseHeader>, hex: bool) -> Option<Header> {
     header.as_ref().map(|header| Header {
         cluster_id: Id::new(header.cluster_id, hex),

@@ -29,11 +29,11 @@ pub enum Format {
     Simple,
     /// One name and value per line (C8).
     Fields,
-    /// C6.
+    /// One line of JSON per response (C6).
     Json,
     /// The response as the server sent it (C10).
     Protobuf,
-    /// C9.
+    /// An ASCII table (C9).
     Table,
 }
 
@@ -113,7 +113,7 @@ fn protobuf(answer: &Answer) -> Option<Vec<u8>> {
     })
 }
 
-/// A key or a value, as it is or as `\x66\x6f\x6f`.
+/// Returns the bytes unchanged, or with `hex` as escapes such as `\x66\x6f\x6f`.
 fn bytes(bytes: &[u8], hex: bool) -> Vec<u8> {
     if hex {
         bytes.iter().flat_map(|byte| format!("\\x{byte:02x}").into_bytes()).collect()

@@ -6,15 +6,16 @@ use serde::Serialize;
 use super::{Format, Ids, Style};
 use crate::failure::Failure;
 
-/// A text for each format. A missing format is reported as unsupported.
+/// A command's output, rendered in each format. `None` means that the command does not support the
+/// format.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Report {
     simple: String,
     fields: Option<String>,
-    /// The fields with hexadecimal ids.
+    /// The output for `--write-out=fields --hex`.
     hex_fields: Option<String>,
     json: Option<String>,
-    /// The JSON with hexadecimal ids, if it differs.
+    /// The output for `--write-out=json --hex`, if it differs from `json`.
     hex_json: Option<String>,
     protobuf: Option<Vec<u8>>,
     table: Option<String>,
@@ -36,7 +37,7 @@ impl Report {
         Self { json: json_line(value), ..self }
     }
 
-    /// Only answers about members have JSON with hexadecimal ids.
+    /// Sets the JSON output for `--hex`. Only the `member` commands need this.
     #[must_use]
     pub(crate) fn hex_json(self, value: &impl Serialize) -> Self {
         Self { hex_json: json_line(value), ..self }

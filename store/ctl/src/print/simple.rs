@@ -26,7 +26,7 @@ pub(super) fn print(answer: &Answer, hex: bool) -> Vec<u8> {
         Answer::Members(members) => {
             members.members.iter().for_each(|member| page.line(&member_cells(member).join(", ")));
         }
-        // A report prints itself.
+        // `Style::print` handles reports before it calls this function.
         Answer::Report(_) => {}
         Answer::Health(all) => all.iter().for_each(|health| page.health(health)),
         Answer::Status(all) => all

@@ -26,7 +26,7 @@ const STATUS: [&str; 16] = [
     "DOWNGRADE ENABLED",
 ];
 
-/// Returns `None` for responses without a table.
+/// Formats a response; `None` if its type does not support this format.
 pub(super) fn print(answer: &Answer) -> Option<Vec<u8>> {
     let table = match answer {
         Answer::Members(list) => {
@@ -88,7 +88,7 @@ pub(super) fn status_cells(endpoint: &str, status: &StatusResponse) -> Vec<Strin
     ]
 }
 
-/// Formats bytes with powers of 1,000, and one decimal below ten.
+/// Formats a size in SI units. Values below ten have one decimal, as in `2.5 MB` but `25 MB`.
 pub(crate) fn size(bytes: i64) -> String {
     let units = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
     let mut value = bytes.max(0) as f64;

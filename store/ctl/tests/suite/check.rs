@@ -18,7 +18,7 @@ async fn writes_are_measured_and_removed() {
     let Command::Check(Check::Perf(perf)) = &cli.command else { panic!("another command") };
     let mut printed = String::new();
     let mut say = |text: &[u8]| printed += str::from_utf8(text).unwrap();
-    // A slow machine fails the check, which then also prints every line.
+    // Ignore the result: the check can fail on a slow machine, but it still prints all its lines.
     let _ = check::perf(perf, &cli.global, Duration::from_secs(1), &mut say).await;
     let lines: Vec<&str> = printed.lines().collect();
     let [_, compacted, _, defragmented, rate, slowest, deviation, end] = lines[..] else {

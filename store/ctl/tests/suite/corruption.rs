@@ -1,4 +1,4 @@
-//! Members that were restored from different data notice it (K20 to K22).
+//! Tests that members detect corruption if they were restored from different data (K20 to K22).
 
 #![expect(
     clippy::disallowed_methods,
@@ -20,7 +20,7 @@ use detcd_node::runtime::tokio::TokioRuntime;
 use crate::member;
 
 const FILE: &[u8] = include_bytes!("../../../bolt/tests/etcd-3.6.14.db");
-/// A value that the file contains once, and another one of the same length.
+/// A value that occurs once in the snapshot, and its corrupted replacement of the same length.
 const VALUES: [&[u8]; 2] = [b"v161v161", b"v161v16x"];
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -79,7 +79,7 @@ impl Members {
             restore(&files[usize::from(name == "c")], &root.join(name), &config).await;
             configs.push(config);
         }
-        // Until now, no other program could take the ports.
+        // Release the ports only now, so that no other program could take them during the setup.
         drop(ports);
         let starting =
             async |at: usize| member::start_with(&root.join(names[at]), configs[at].clone()).await;

@@ -14,7 +14,7 @@ async fn formats_are_as_irregular_as_etcdctls() {
     let run = async |line: &[&str]| member::output(&endpoint, line).await;
     // Further arguments are ignored.
     assert_eq!(run(&["put", "foo", "bar", "more"]).await.unwrap(), "OK\n");
-    // Only the simple format knows --hex for keys and values.
+    // `--hex` affects keys and values only in the simple format.
     let fields = run(&["get", "foo", "--hex", "-w", "fields"]).await.unwrap();
     assert!(fields.contains("\"Key\" : \"foo\"\n") && fields.contains("\"Value\" : \"bar\"\n"));
     assert_eq!(run(&["get", "foo", "--hex"]).await.unwrap(), "\\x66\\x6f\\x6f\n\\x62\\x61\\x72\n");
@@ -65,7 +65,7 @@ async fn newer_commands_have_the_formats_of_etcdctl_as_well() {
     for number in 0..50 {
         run(&["put", &format!("k{number:02}"), &"v".repeat(number)]).await.unwrap();
     }
-    // More keys than one piece contains.
+    // The range has more keys than fit into one chunk of the stream.
     let get = ["get", "k", "--prefix", "-w", "json"];
     let streamed = run(&[&get[..], &["--stream"]].concat()).await.unwrap();
     assert_eq!(streamed, run(&get).await.unwrap());

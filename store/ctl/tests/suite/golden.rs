@@ -1,5 +1,5 @@
-//! The programs themselves, linked as etcdctl and etcdutl, print what etcd's tools print for the same commands (C1 to
-//! C57). If etcd's tools are installed, they must fit the same files.
+//! Runs the binaries through links named etcdctl and etcdutl, and compares their output with golden
+//! files (C1 to C57). If etcd's own tools are installed, their output must match the same files.
 
 #![expect(
     clippy::disallowed_types,

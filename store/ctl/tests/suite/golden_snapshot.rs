@@ -1,5 +1,6 @@
-//! A member that was restored from a snapshot of a real etcd 3.6.14 has the same data as that etcd (C52, K25): every
-//! key with its revisions and lease, the hash of all, leases, users and roles.
+//! A member that was restored from a snapshot of a real etcd 3.6.14 has the same data as that etcd
+//! (C52, K25): every key with its revisions and lease, the hash of the key space, leases, users and
+//! roles.
 
 use std::path::PathBuf;
 
@@ -67,7 +68,7 @@ async fn a_restored_member_tells_what_etcd_told() {
     for (found, expected) in found.iter().zip(expected) {
         let mut found = found.clone();
         if expected["value"] == SHORTENED {
-            // The hash below covers its content.
+            // Compare only the length of this value. The hash check below verifies its content.
             assert_eq!(found["value"].as_str().unwrap().len(), 133_336);
             found["value"] = SHORTENED.into();
         }

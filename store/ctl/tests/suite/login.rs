@@ -1,4 +1,4 @@
-//! Users of long commands, and of tokens that come from elsewhere (C1, C12, C18).
+//! Tests authentication in long-running commands, and with externally issued tokens (C1, C12, C18).
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! The output of etcdctl 3.6.14 for commands of operators, from the same answers. `operators.txt` contains it in the
-//! notation of `transcript.rs`.
+//! Tests that administrative commands print the same text as etcdctl 3.6.14 for the same responses.
+//! `operators.txt` contains the expected text in the notation of `transcript.rs`.
 //!
 //! Formats: JSON (C6, C7), fields (C8) and tables (C9). Commands: leases (C19 to C23), members (C24 to C28), endpoints
 //! (C30, C31), alarms (C32), `move-leader` (C34), `snapshot save` (C35), users and roles (C40, C42, C43, C44, C45).
@@ -198,7 +198,8 @@ fn alarms_are_listed_by_member() {
     assert_eq!(String::from_utf8(json).unwrap(), expected);
 }
 
-/// Prefixes of commands (C4), and switches that are spelled out.
+/// Covers abbreviated commands (C4), and boolean flags with an explicit value, such as
+/// `--learner=true`.
 #[test]
 fn commands_may_be_shortened() {
     assert_eq!(cli("mem list"), cli("member list"));
@@ -214,7 +215,7 @@ fn commands_may_be_shortened() {
         panic!("another command")
     };
     assert!(!keep.once);
-    // This prefix is a value, although it looks like that of a switch.
+    // Here, `f` is a key prefix, not the short form of `false`.
     let Command::MakeMirror(mirror) = cli("make-mirror --prefix=f a:1").command else {
         panic!("another command")
     };

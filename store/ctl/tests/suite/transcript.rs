@@ -1,5 +1,5 @@
-//! The output of etcdctl 3.6.14 from the same answers. In `transcript.txt`, `!` marks lines of stderr and `<` lines of
-//! stdin.
+//! Tests that detcdctl prints the same text as etcdctl 3.6.14 for the same responses. In
+//! `transcript.txt`, `!` marks lines of stderr and `<` lines of stdin.
 //!
 //! Formats: JSON (C6, C7), fields (C8) and tables (C9). Commands: `get`, `put` and `del` (C13, C14, C15), `txn` and
 //! `compaction` (C16, C17), members and endpoints (C28, C29, C30).

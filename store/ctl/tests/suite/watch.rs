@@ -34,7 +34,7 @@ async fn a_watch_resumes_after_a_restart_and_runs_a_command_for_each_event() {
     let watching = member::ctl(&endpoint, &line, &mut say);
     let working = async {
         let put = async |key| member::ctl(&endpoint, &["put", key, "v"], &mut |_| ()).await;
-        // The watch misses events from before its creation.
+        // Repeat the put until the watch reports it, because the watch may not be established yet.
         until_written(&file, "\"PUT\" \"k1\"\n", async || put("k1").await.unwrap()).await;
         daemon::stop(node).await;
         let node = member::start_at(&directory, &format!("http://{endpoint}")).await;
@@ -46,6 +46,6 @@ async fn a_watch_resumes_after_a_restart_and_runs_a_command_for_each_event() {
         ended = watching => panic!("the watch ended: {ended:?}"),
         () = working => {}
     }
-    // A last command may still write its file.
+    // The removal can fail, because a command that the watch started may still be writing its file.
     let _ = fs::remove_dir_all(directory);
 }

@@ -1,8 +1,10 @@
 //! Runs the commands of a case file, one after the other, and compares the output line by line.
 //!
-//! A case is a command after `$ `, lines of its stdin after `< `, lines of stdout, the last line of stderr after `! `,
-//! and `[exit N]` if the exit code is not 0. `[stopped]` ends a command that would go on after the lines before it.
-//! `{any}` stands for any text. `{name}` stands for an id: the first one is remembered, and later ones must be equal.
+//! A case starts with `$ ` and a command. Lines that start with `< ` are its stdin, and unmarked
+//! lines are its expected stdout. `! ` marks the last line of stderr, and `[exit N]` a nonzero exit
+//! code. `[stopped]` kills a long-running command once it has printed the expected lines. `{any}`
+//! stands for any text. `{name}` stands for an id: the first one is remembered, and later ones must
+//! be equal.
 
 #![expect(clippy::disallowed_methods, reason = "the tools under test are real processes")]
 
@@ -80,7 +82,7 @@ impl Tools {
         child.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = child.spawn().unwrap();
         let mut stdin = child.stdin.take().unwrap();
-        // A command that needs no input may already have ended.
+        // Ignore a broken pipe, because a command that does not read stdin may already have exited.
         let _ = stdin.write_all(case.stdin.as_bytes());
         drop(stdin);
         let lines = if case.is_stopped { until_stopped(child, case) } else { until_end(child) };
@@ -139,7 +141,8 @@ fn with_ids(command: &str, ids: &BTreeMap<String, String>) -> String {
     command
 }
 
-/// Whether a line is as expected. Remembers new ids.
+/// Whether `line` matches the pattern `expected`. Stores the value of each new placeholder in
+/// `ids`.
 fn fits(expected: &str, line: &str, ids: &mut BTreeMap<String, String>) -> bool {
     let placeholder = expected.match_indices('{').find_map(|(begin, _)| {
         let end = begin + expected[begin..].find('}')?;

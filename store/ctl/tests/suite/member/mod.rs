@@ -1,4 +1,4 @@
-//! A member in this process, and detcdctl as its client.
+//! Runs a member inside the test process, and runs detcdctl commands against it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,7 +12,8 @@ use detcd_node::node::{Environment, Node, StartError};
 use detcd_node::observer::NoObserver;
 use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork, TokioRuntime};
 
-/// An unused path for a folder of this process.
+/// Returns a temporary path that is unique to this process and `name`, and deletes any leftover
+/// directory at it.
 pub(crate) fn directory(name: &str) -> PathBuf {
     let directory = std::env::temp_dir().join(format!("detcd-ctl-{}-{name}", std::process::id()));
     let _ = std::fs::remove_dir_all(&directory);

@@ -1,4 +1,4 @@
-//! The member of the recorded transcripts, and its answers about itself.
+//! The ids and responses of the etcd member with which the transcripts were recorded.
 
 use detcd_api::etcdserverpb::{DowngradeInfo, ResponseHeader, StatusResponse};
 
