@@ -25,7 +25,7 @@ const REMINDER_PAUSE: Duration = Duration::from_secs(60);
 pub(crate) struct DataDir {
     /// `--data-dir`.
     pub(crate) path: PathBuf,
-    /// `--wal-dir`; `None` if the log lies in the data directory.
+    /// The value of `--wal-dir`; `None` if the write-ahead log is in the data directory.
     pub(crate) wal: Option<PathBuf>,
 }
 
@@ -42,8 +42,9 @@ impl DataDir {
         self.when_free(|| self.clone().try_open()).await.map_err(|error| self.cannot_use(&error))
     }
 
-    /// Takes over the data of an etcd member, if there is any, and checks that the log is there. `disk` comes from
-    /// [`lock`](Self::lock), and `lease_ttl_min` is the minimum TTL of a lease in seconds.
+    /// Takes over the data of an etcd member, if there is any, and checks that the write-ahead log
+    /// exists. `disk` comes from [`lock`](Self::lock), and `lease_ttl_min` is the minimum TTL of a
+    /// lease in seconds.
     pub(crate) async fn prepare(
         &self,
         disk: &Arc<dyn Disk>,
@@ -99,8 +100,8 @@ impl DataDir {
         .await
     }
 
-    /// Refuses a database without its log, and a log in the wrong directory. The member would otherwise start as a new
-    /// one.
+    /// Fails if there is a database but no write-ahead log, or if the log is in the wrong
+    /// directory. The member would otherwise start as a new member.
     fn check_log(&self, disk: &dyn Disk) -> io::Result<()> {
         let names = disk.list()?;
         let has_log = names.iter().any(|name| wal::is_segment(name));

@@ -13,7 +13,8 @@ use crate::log_rotation::Rotation;
 pub(crate) struct LogFile {
     path: PathBuf,
     open: Mutex<Open>,
-    /// The sender wakes the thread that compresses and removes rotated files.
+    /// The rotation settings, and a channel that wakes the cleanup thread; `None` if rotation is
+    /// disabled.
     rotation: Option<(Rotation, SyncSender<()>)>,
 }
 
@@ -62,7 +63,8 @@ impl LogFile {
     }
 }
 
-/// Compression takes seconds, so it must not run on the thread that logs.
+/// Starts the thread that compresses and removes rotated files. Compression takes seconds, so it
+/// must not block logging.
 fn start_cleaner(rotation: Rotation, path: PathBuf) -> io::Result<SyncSender<()>> {
     let (wake, woken) = mpsc::sync_channel(1);
     thread::Builder::new().name("log rotation".to_owned()).spawn(move || {
@@ -76,7 +78,7 @@ fn start_cleaner(rotation: Rotation, path: PathBuf) -> io::Result<SyncSender<()>
 }
 
 impl Write for &LogFile {
-    /// Each call contains one whole line.
+    /// Each call receives one whole line, so a rotation never splits a line.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let mut open = self.lock();
         if let Some((rotation, cleaner)) = &self.rotation
@@ -84,11 +86,12 @@ impl Write for &LogFile {
             && open.bytes + line.len() as u64 > rotation.bytes_max
         {
             if let Err(error) = self.rotate(&mut open) {
-                // The log continues in the full file. The next attempt comes after another `bytes_max` bytes.
+                // Keep writing to the oversized file, and retry the rotation after another
+                // `bytes_max` bytes.
                 open.bytes = 0;
                 let _ = writeln!(io::stderr(), "cannot rotate {}: {error}", self.path.display());
             }
-            // If the channel is full, the cleaner already has to run again.
+            // If the channel is full, a wake-up is already pending.
             let _ = cleaner.try_send(());
         }
         open.bytes += line.len() as u64;

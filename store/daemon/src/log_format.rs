@@ -14,7 +14,7 @@ use tracing_subscriber::registry::LookupSpan;
 pub(crate) enum Format {
     /// One JSON object per line.
     Json,
-    /// Columns with tabs in between. The fields are the last column, as JSON.
+    /// Tab-separated columns. The last column contains the event's fields as JSON.
     Console,
 }
 
@@ -48,7 +48,7 @@ fn level(level: Level) -> &'static str {
     }
 }
 
-/// The file with its folder, and the line.
+/// Formats a source location as `folder/file.rs:line`.
 fn caller(file: &str, line: u32) -> String {
     let folder = file.rmatch_indices('/').nth(1).map_or(0, |(slash, _)| slash + 1);
     format!("{}:{line}", &file[folder..])
@@ -88,7 +88,7 @@ impl Line {
     }
 }
 
-/// Returns a JSON object with the fields in their order, which `serde_json`'s own objects do not keep.
+/// Formats the fields as a JSON object in the given order. `serde_json::Map` would reorder them.
 fn object(fields: impl IntoIterator<Item = (&'static str, Value)>) -> String {
     let fields = fields.into_iter().map(|(name, value)| format!("{}:{value}", json!(name)));
     format!("{{{}}}", fields.collect::<Vec<_>>().join(","))
@@ -97,7 +97,7 @@ fn object(fields: impl IntoIterator<Item = (&'static str, Value)>) -> String {
 impl Visit for Line {
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
         let text = format!("{value:?}");
-        // Lists of texts look alike in Rust and in JSON.
+        // The `Debug` output of a list of strings is usually valid JSON, so log it as an array.
         let list = text.starts_with('[').then(|| serde_json::from_str(&text).ok()).flatten();
         self.add(field, list.unwrap_or(Value::String(text)));
     }
@@ -145,7 +145,7 @@ mod tests {
         }
     }
 
-    /// What `log` writes.
+    /// Runs `log` and returns the captured log output.
     fn logged(format: Format, log: impl FnOnce()) -> String {
         let output = Output::default();
         let writer = output.clone();

@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
 
-/// The form of the time in a file name, as in etcd. Each `0` stands for a digit.
+/// The timestamp format in the names of rotated files, as in etcd. Each `0` stands for a digit.
 const TIME_FORM: &str = "0000-00-00T00-00-00.000";
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
@@ -24,7 +24,8 @@ pub(crate) struct Rotation {
 }
 
 impl Rotation {
-    /// As in etcd, the case of keys does not matter, unknown keys are ignored, and 0 means the default.
+    /// Parses `--log-rotation-config-json`. As in etcd, the case of keys does not matter, unknown
+    /// keys are ignored, and 0 means the default.
     pub(crate) fn parse(json: &str) -> Result<Self, String> {
         let fields: Map<String, Value> = serde_json::from_str(json)
             .map_err(|error| format!("improperly formatted log rotation config: {error}"))?;

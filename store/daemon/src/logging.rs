@@ -50,7 +50,7 @@ impl Logging {
         let mut parsed = Vec::new();
         for output in outputs.split(',').map(str::trim).filter(|output| !output.is_empty()) {
             let output = match output {
-                // The journal receives what a service writes to stderr.
+                // systemd forwards a service's stderr to the journal.
                 "default" | "stderr" | "systemd/journal" => Output::Stderr,
                 "stdout" => Output::Stdout,
                 path => Output::File(path.to_owned()),

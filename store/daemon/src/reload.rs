@@ -18,7 +18,8 @@ pub(crate) struct Reloads {
 }
 
 impl Reloads {
-    /// From now on, the signals do not end the process. They take effect when [`Self::serve`] runs.
+    /// Installs the handlers, so that SIGHUP and SIGUSR1 no longer terminate the process.
+    /// [`Self::serve`] acts on the signals.
     pub(crate) fn listen(log: Log) -> io::Result<Self> {
         Ok(Self {
             hangup: signal(SignalKind::hangup())?,
@@ -27,7 +28,8 @@ impl Reloads {
         })
     }
 
-    /// `started` contains the settings with which the member started.
+    /// Handles SIGHUP and SIGUSR1 forever. `started` contains the settings with which the member
+    /// started.
     pub(crate) async fn serve(&mut self, member: &Member, started: &Settings) -> ! {
         loop {
             tokio::select! {
@@ -46,7 +48,8 @@ impl Reloads {
     async fn reload(&mut self, member: &Member, started: &Settings) -> Result<(), Vec<String>> {
         let data_dir = started.data_dir.clone();
         let new = TokioRuntime::blocking(move || read(&data_dir)).await?;
-        // An empty or half-written file would otherwise reset the quota and the TLS settings to their defaults.
+        // This check also rejects an empty or half-written file, which would reset the quota and
+        // the TLS settings to their defaults.
         if (&new.config.name, &new.data_dir) != (&started.config.name, &started.data_dir) {
             return Err(vec![
                 "the settings describe another member: name or data-dir differs".to_owned(),

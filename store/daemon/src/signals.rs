@@ -1,4 +1,5 @@
-//! SIGTERM and SIGINT stop the member. Afterwards, the process ends by the same signal (K43).
+//! SIGTERM and SIGINT stop the member. Afterwards, the process terminates by re-raising the signal
+//! (K43).
 //!
 //! A separate thread waits for the signals. It ends the process after [`END_LIMIT`], even if all threads of the runtime
 //! are blocked, for example by a disk that hangs or by a log pipe that nobody reads.
@@ -17,7 +18,7 @@ pub(crate) const STOP_LIMIT: Duration = Duration::from_secs(17);
 /// Longest time from the signal to the end of the process.
 const END_LIMIT: Duration = Duration::from_secs(18);
 
-/// The first SIGTERM or SIGINT. Further signals change nothing, as in etcd.
+/// Receives the first SIGTERM or SIGINT. Later signals are ignored, as in etcd.
 pub(crate) struct EndSignal {
     received: oneshot::Receiver<c_int>,
 }
@@ -49,10 +50,11 @@ pub(crate) fn name(signal: c_int) -> &'static str {
     low_level::signal_name(signal).unwrap_or("unknown")
 }
 
-/// Ends the process as if the signal had never been handled. systemd, for example, treats this as a clean end, but
-/// every exit code except 0 as a failure.
+/// Terminates the process by re-raising the signal with its default handler. systemd treats this as
+/// a clean shutdown, whereas it treats a nonzero exit code as a failure.
 pub(crate) fn end_by(signal: c_int) -> ! {
-    // The kernel does not deliver an unhandled signal to the first process of a container.
+    // The kernel does not deliver an unhandled signal to PID 1, such as the main process of a
+    // container.
     if std::process::id() == 1 {
         low_level::exit(0)
     }

@@ -1,4 +1,4 @@
-//! Log lines about the start of the process, in etcd's words, because scripts wait for them.
+//! Logs the startup messages. They use etcd's wording, because scripts wait for these lines.
 
 use std::thread::available_parallelism;
 use std::time::Duration;

@@ -1,6 +1,7 @@
 //! Reports the state of a service of type `notify` to systemd (K42).
 //!
-//! The crate `sd-notify` cannot reach abstract sockets, which service managers use in containers.
+//! The crate `sd-notify` is not used, because it does not support abstract sockets, which service
+//! managers use in containers.
 
 use std::io;
 use std::os::unix::net::{SocketAddr, UnixDatagram};

@@ -1,7 +1,8 @@
 //! Takes over the data directory of an etcd member.
 //!
-//! Afterwards, etcd's folders lie in `member/etcd`, and the file `member/snap` keeps etcd from starting here. Without
-//! this file, etcd would start with an empty store.
+//! Afterwards, etcd's folders are in `member/etcd`. A regular file replaces the folder
+//! `member/snap`, so that etcd fails to start. Without this file, etcd would start with an empty
+//! store.
 
 use std::fs::{self, File, TryLockError};
 use std::io;
@@ -24,7 +25,8 @@ const NOTE: &str = "detcd has taken over the data of this etcd member, and etcd 
     etcd's files are in the folder \"etcd\". They lack all later changes.\n\
     To return to etcd, save a snapshot and restore it with etcdutl.\n";
 
-/// Does nothing if the directory contains data of detcd or none at all.
+/// Converts etcd's files to detcd's. Does nothing if the directory already contains detcd's data,
+/// or no data at all.
 pub(super) async fn take_over(
     place: &DataDir,
     disk: &Arc<dyn Disk>,
@@ -54,7 +56,7 @@ fn cannot(member: &Path) -> impl Fn(io::Error) -> String {
     move |error| format!("cannot take over {}: {error}", member.display())
 }
 
-/// Converts the data of etcd. Returns false if there is none.
+/// Converts etcd's data into temporary files. Returns false if the directory has no etcd data.
 async fn stage(place: &DataDir, disk: &Arc<dyn Disk>, lease_ttl_min: i64) -> Result<bool, String> {
     let member = place.member();
     let folders = Folders {
@@ -113,7 +115,8 @@ fn explain(error: &TakeoverError, member: &Path) -> String {
     format!("cannot take over {}: {error}. Nothing was changed. {advice}", member.display())
 }
 
-/// Refuses detcd's data if etcd has written here later. An operator may have tried detcd, and then gone back to etcd.
+/// Fails if etcd's database was modified more recently than detcd's. This happens if an operator
+/// tried detcd and then went back to etcd.
 fn refuse_outdated(member: &Path) -> Result<(), String> {
     let changed =
         |name: &str| fs::metadata(member.join(name)).and_then(|metadata| metadata.modified()).ok();

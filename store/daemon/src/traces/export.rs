@@ -16,7 +16,7 @@ use super::otlp::{
 };
 use super::{Tracing, WAITING_SPANS_MAX};
 
-/// Pause after each request, in which the next batch collects.
+/// Pause after each export request, so that spans accumulate into a batch.
 const PAUSE: Duration = Duration::from_millis(200);
 const REQUEST_LIMIT: Duration = Duration::from_secs(10);
 const KEEP_ALIVE: KeepAlive =
@@ -49,7 +49,7 @@ fn request(settings: &Tracing, spans: Vec<Span>) -> ExportTraceServiceRequest {
     ExportTraceServiceRequest { resource_spans: vec![ResourceSpans { resource, scope_spans }] }
 }
 
-/// Returns the channel for the next request.
+/// Sends one batch, and connects first if necessary. Returns the channel for reuse.
 async fn send(
     channel: Option<Channel>,
     address: &str,

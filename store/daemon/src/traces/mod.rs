@@ -12,10 +12,11 @@ use tonic::Code;
 
 use self::otlp::{KeyValue, Span};
 
-/// Further spans are dropped, so a slow collector never delays a call.
+/// The capacity of the export queue. If it is full, new spans are dropped, so a slow collector
+/// never delays a call.
 const WAITING_SPANS_MAX: usize = 2048;
 pub(crate) const SAMPLING_RATE_MAX: u64 = 1_000_000;
-/// By OpenTelemetry's conventions, only these codes are errors of a server.
+/// By OpenTelemetry's conventions, only these gRPC codes mark a server span as failed.
 const SERVER_ERRORS: [Code; 6] = [
     Code::Unknown,
     Code::DeadlineExceeded,
@@ -31,7 +32,8 @@ pub(crate) struct Tracing {
     pub(crate) address: String,
     pub(crate) service_name: String,
     pub(crate) instance_id: String,
-    /// Sampled calls per million. A call that belongs to a client's trace follows the client's decision instead.
+    /// Sampled calls per million. For a call with a `traceparent` header, the header's sampling
+    /// flag decides instead.
     pub(crate) sampling_rate: u64,
 }
 

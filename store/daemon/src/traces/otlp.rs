@@ -70,7 +70,7 @@ pub(crate) struct KeyValue {
     pub(crate) value: Option<AnyValue>,
 }
 
-/// Exactly one field is set.
+/// The value of an attribute. Exactly one field is set.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct AnyValue {
     #[prost(string, optional, tag = "1")]

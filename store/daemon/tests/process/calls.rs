@@ -21,7 +21,7 @@ async fn a_web_page_can_call_no_method() {
     let member = member(&scratch);
     member.start();
     let client = connected(&member).await;
-    // A put of "k" with gRPC's prefix of five bytes.
+    // An encoded `PutRequest` for the key "k", after gRPC's five-byte message prefix.
     let put = [0, 0, 0, 0, 6, 0x0a, 1, b'k', 0x12, 1, b'v'];
     let empty = [0; 5];
     for (port, path, body) in [
@@ -44,8 +44,8 @@ async fn a_call_ends_at_its_deadline_and_leaves_the_queue_of_its_lock() {
     let member = member(&scratch);
     member.start();
     let client = connected(&member).await;
-    // The lease is long. So if the call stays in the queue after its deadline, it blocks the next caller, and the test
-    // fails.
+    // The lease outlasts the test. If the timed-out call wrongly stays in the lock's queue, it
+    // blocks the next caller, and the test fails.
     let grant = LeaseGrantRequest { ttl: 3600, ..Default::default() };
     let lease = client.lease().lease_grant(grant).await.unwrap().into_inner().id;
     let lock = |lease| LockRequest { name: "lock".into(), lease };

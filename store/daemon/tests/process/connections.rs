@@ -44,7 +44,7 @@ pub(super) async fn logged(member: &Member, text: &str, times: usize) {
     eventually(text, async || (member.log().matches(text).count() >= times).then_some(())).await;
 }
 
-/// Returns the message of an error.
+/// Writes a key. On failure, returns the server's error message.
 pub(super) async fn put(client: &Client<Channel>, key: &str, value: &str) -> Result<(), String> {
     let request = PutRequest {
         key: key.to_owned().into(),

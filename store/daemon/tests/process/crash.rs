@@ -28,7 +28,8 @@ async fn a_leader_logs_one_line_when_a_member_dies_and_one_when_it_is_back() {
     let cluster = Cluster::start(BINARY.as_ref(), 3);
     let leader = load::leader::<Typed>(&cluster).await;
     let other = cluster.members.iter().find(|member| member.name != leader.name).unwrap();
-    // While the other member is still starting, the leader may log that it does not answer.
+    // Wait for the other member first. While it starts, the leader may already log "a member does
+    // not answer".
     eventually("the other member serves", async || Typed::connect(&other.address()).await.ok())
         .await;
     let before = leader.log().lines().count();

@@ -36,8 +36,8 @@ pub async fn pause() {
     tokio::time::sleep(PAUSE).await;
 }
 
-/// A free port below the range that the operating system uses for outgoing connections. Otherwise, such a connection
-/// could take the port while its member is down. The variable `DETCD_TEST_FIRST_PORT` excludes lower ports.
+/// A free port below the ephemeral range. Otherwise, an outgoing connection could take the port
+/// while its member is down. The variable `DETCD_TEST_FIRST_PORT` excludes lower ports.
 pub fn free_port() -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     const FIRST: u32 = 11_000;
@@ -143,7 +143,7 @@ impl Member {
         self.start_as(self.command());
     }
 
-    /// Like [`Member::start`], but with a command that runs the member's binary in another way.
+    /// Like [`Member::start`], but with a custom command, to which the member's flags are appended.
     pub fn start_as(&self, mut command: Command) {
         let log = fs::OpenOptions::new().create(true).append(true).open(self.log_file());
         command.stderr(log.expect("the log file can be opened"));
@@ -153,7 +153,8 @@ impl Member {
     /// Like [`Member::start_as`], but leaves the command's stderr as it is.
     pub fn start_with_log(&self, mut command: Command) {
         let (client, peer) = (self.client_url(), self.peer_url());
-        // A flag and its variable exclude each other.
+        // Remove inherited `ETCD_*` variables, because the member refuses to start if a flag and
+        // its variable are both set.
         for (name, _) in std::env::vars_os() {
             if name.to_string_lossy().starts_with("ETCD_") {
                 command.env_remove(name);
@@ -256,7 +257,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// The members of a new cluster, not started, with the flags of the `Procfile`.
+    /// Configures a new cluster with the flags from the `Procfile`, but does not start its members.
     pub fn plan(binary: &Path, size: usize) -> Self {
         let scratch = Scratch::new();
         let member = |number| Member::new(binary, scratch.path(), &format!("infra{number}"));

@@ -7,7 +7,7 @@ use super::daemon::{Cluster, Member, Scratch, eventually};
 use super::load::{self, Client};
 use super::{BINARY, typed::Typed};
 
-/// From a directory that `etcdutl snapshot restore` of etcd 3.7.4 has created for a single member.
+/// The files of a single member, as created by `etcdutl snapshot restore` of etcd 3.7.4.
 const DATABASE: &[u8] = include_bytes!("etcd-restored/db");
 const LOG: &[u8] = include_bytes!("etcd-restored/log");
 const LOG_NAME: &str = "0000000000000000-0000000000000000.wal";
@@ -62,7 +62,8 @@ async fn an_etcd_directory_is_taken_over_and_its_files_stay() {
     takes_over(&member).await;
     assert_eq!(fs::read(folder.join("etcd/snap/db")).unwrap(), DATABASE);
     assert_eq!(fs::read(folder.join("etcd/wal").join(LOG_NAME)).unwrap(), LOG);
-    // etcd needs a folder with this name, so it cannot start here with an empty store.
+    // etcd needs `snap` to be a folder, so this file prevents etcd from starting with an empty
+    // store.
     assert!(folder.join("snap").is_file());
 }
 
@@ -110,7 +111,8 @@ async fn f3_the_log_lies_where_the_flag_says_and_a_member_without_it_does_not_st
     assert!(connected(&member).await.get("k", 0).await.unwrap().is_some());
     terminate(&member).await;
 
-    // The log of a member without the flag must be moved first.
+    // With `--wal-dir`, the member must refuse to start while its log is still in the data
+    // directory.
     for entry in fs::read_dir(&wal_dir).unwrap() {
         let entry = entry.unwrap();
         fs::rename(entry.path(), folder.join(entry.file_name())).unwrap();
@@ -139,7 +141,8 @@ async fn k9_one_member_with_its_data_can_go_on_alone() {
         assert_eq!((row.value.as_str(), row.revision), ("v", revision));
         client.put("later", "x").await.unwrap();
         terminate(member).await;
-        // Without the flag, the member stays alone.
+        // After a restart without `--force-new-cluster`, the cluster must still have only this
+        // member.
         member.flags.retain(|flag| flag != "--force-new-cluster");
     }
 }

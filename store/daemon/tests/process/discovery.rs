@@ -6,7 +6,8 @@ use super::connections::{connected, enable_auth, logged, put, started};
 use super::daemon::{Member, Scratch};
 use super::{BINARY, http};
 
-/// Starts a member that uses `service` with the token `t`. `flags` can replace these settings.
+/// Starts a member that uses `service` for discovery, with the token `t`. `flags` can override
+/// these settings.
 pub(super) fn discovering(
     scratch: &Scratch,
     name: &str,

@@ -14,8 +14,8 @@ use super::daemon::{Cluster, Member, PATIENCE, eventually, pause};
 const WRITERS: usize = 6;
 /// The number of writes per writer while members are killed.
 const WRITES: usize = 100;
-/// The number of writes per writer while members are restarted in turn. It is higher, because these restarts interrupt
-/// clients only briefly.
+/// The number of writes per writer during a rolling restart. It is higher than `WRITES`, because
+/// graceful restarts interrupt clients only briefly.
 const WRITES_IN_TURN: usize = 300;
 /// The leader is killed after `KILL_AFTER` acknowledged writes, and restarted after `RESTART_AFTER`. The test that
 /// kills all members does so at both points, and restarts them at once.
@@ -41,7 +41,7 @@ pub struct Status {
     pub leader: u64,
 }
 
-/// A client of one member. Errors are texts, because a test treats all failures alike.
+/// A client of one member. Errors are strings, because a test treats all failures alike.
 pub trait Client: Sized + Send + 'static {
     type Watch: Send;
 
@@ -128,7 +128,8 @@ impl Progress {
         self.times.lock().expect("nobody panics here").len()
     }
 
-    /// Prints the longest interruption, which `--nocapture` shows. The test does not depend on it.
+    /// Prints the longest gap between acknowledged writes, for information only. Use `--nocapture`
+    /// to see it.
     fn tell(&self) {
         let times = self.times.lock().expect("nobody panics here");
         let longest = times.windows(2).map(|pair| pair[1] - pair[0]).max();

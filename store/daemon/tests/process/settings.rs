@@ -33,7 +33,7 @@ fn start_service(command: &mut Command, folder: &Path) -> Running {
 
 #[test]
 fn a_service_with_an_environment_file_is_ready_and_has_its_data_there() {
-    // S62, S63
+    // Covers the contracts S62, S63.
     let scratch = Scratch::new();
     let url = |port: u16| format!("http://127.0.0.1:{port}");
     let (client, peer, pages) = (url(free_port()), url(free_port()), free_port());
@@ -49,7 +49,7 @@ fn a_service_with_an_environment_file_is_ready_and_has_its_data_there() {
     let _running = start_service(Command::new(BINARY).envs(variables), scratch.path());
     assert!(scratch.path().join("data/member").is_dir());
 
-    // F90, H12
+    // Covers the contracts F90, H12.
     let response = http::get(pages, "/readyz");
     assert!(
         response.starts_with("HTTP/1.1 200 OK\r\n") && response.ends_with("ok\n"),
@@ -59,7 +59,7 @@ fn a_service_with_an_environment_file_is_ready_and_has_its_data_there() {
 
 #[test]
 fn a_configuration_file_replaces_flags_and_variables() {
-    // S95, S98
+    // Covers the contracts S95, S98.
     let scratch = Scratch::new();
     fs::create_dir(scratch.path().join("conf.d")).unwrap();
     let file = format!(

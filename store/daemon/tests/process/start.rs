@@ -72,8 +72,8 @@ async fn run_and_kill(member: &Member, writes: usize) {
     member.kill();
 }
 
-/// Fills the member's log with several segments. For this, the member runs in the test's process, with smaller segments
-/// than the daemon has.
+/// Makes the member write several log segments. It runs inside the test process, so that it can use
+/// a smaller segment size than the daemon.
 async fn fill_segments(member: &Member) {
     let directory = member.data_dir.join("member");
     let config = Config {
@@ -128,7 +128,8 @@ async fn a_name_that_is_not_in_the_initial_cluster_is_refused_with_etcds_text() 
 
 #[tokio::test]
 async fn a_member_with_data_is_who_its_data_says_whatever_the_flags_say() {
-    // After the first start, the data directory decides, not the flags (K2).
+    // After the first start, the member reads its identity from the data directory and ignores the
+    // `--initial-*` flags (K2).
     let scratch = Scratch::new();
     let mut member = member(&scratch);
     run_and_kill(&member, 3).await;
@@ -334,7 +335,8 @@ async fn a_log_that_ends_before_its_database_is_refused() {
     for number in 0..20 {
         client.put(&format!("k{number}"), "v").await.unwrap();
     }
-    // A clean stop writes all entries to the database. After the cut below, the log ends before the database.
+    // A clean stop writes all entries to the database. After the truncation below, the database is
+    // therefore ahead of the log.
     member.terminate();
     member.ended().await;
     let segment = segments(&member).pop().unwrap();
@@ -356,7 +358,7 @@ async fn a_torn_tail_is_cut_off_and_everything_before_it_is_kept() {
     let segment = segments(&member).pop().unwrap();
     let mut bytes = fs::read(&segment).unwrap();
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1;
-    // Looks like a write that a power loss has interrupted.
+    // Simulate a torn write, as after a power loss.
     let torn = (end + 64).next_multiple_of(8);
     bytes.resize(bytes.len().max(torn + 100), 0);
     bytes[torn..torn + 100].fill(0xa5);

@@ -14,13 +14,14 @@ use super::{BINARY, typed::Typed};
 async fn a_leader_that_is_terminated_hands_over() {
     let mut cluster = Cluster::plan(BINARY.as_ref(), 3);
     for member in &mut cluster.members {
-        // Long enough that no election can take place during the test.
+        // The timeout is so long that no follower starts an election on its own during the test.
         member.flags.push("--election-timeout=3000".to_owned());
         member.start();
     }
     let old = load::leader::<Typed>(&cluster).await;
     for member in &cluster.members {
-        // A member that does not serve yet could not take over.
+        // Wait for each member, because leadership cannot be transferred to one that is still
+        // starting.
         let serves = async || Typed::connect(&member.address()).await.ok();
         eventually(&format!("{} serves", member.name), serves).await;
     }

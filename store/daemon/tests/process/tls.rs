@@ -92,7 +92,8 @@ async fn dial(
     dialer.connect::<TokioRuntime>(&url).await.map_err(|error| error.to_string())
 }
 
-/// Connects and reads a key, because a client learns only from its first request that the server refuses it.
+/// Connects and reads a key, because a rejected client certificate causes an error only at the
+/// first request.
 async fn connect(
     disk: Arc<DirectoryDisk>,
     member: &Member,
@@ -122,7 +123,7 @@ fn member(scratch: &Scratch) -> Member {
 
 #[tokio::test]
 async fn the_name_in_a_certificate_is_the_user() {
-    // S5, F59, F60, G82
+    // Covers the contracts S5, F59, F60, G82.
     let (pki, scratch) = (Pki::new(), Scratch::new());
     let mut member = member(&scratch);
     member.flags.extend(pki.flags("--"));
@@ -155,7 +156,7 @@ async fn the_name_in_a_certificate_is_the_user() {
 
 #[tokio::test]
 async fn members_form_a_cluster_over_tls() {
-    // F68, F69, F72, F73, K31, U21
+    // Covers the contracts F68, F69, F72, F73, K31, U21.
     let pki = Pki::new();
     let mut cluster = Cluster::plan(BINARY.as_ref(), 3);
     for member in &mut cluster.members {
@@ -182,7 +183,7 @@ async fn members_form_a_cluster_over_tls() {
 
 #[tokio::test]
 async fn members_create_their_certificates() {
-    // F67, F76, F79, K32
+    // Covers the contracts F67, F76, F79, K32.
     let (pki, scratch) = (Pki::new(), Scratch::new());
     let mut member = member(&scratch);
     member.flags.extend(
@@ -208,7 +209,7 @@ async fn unusable_keys_of_created_certificates_are_replaced() {
     let mut member = member(&scratch);
     member.flags.extend(["--auto-tls", "--peer-auto-tls"].map(str::to_owned));
     let fixtures = member.data_dir.join("fixtures");
-    // etcd creates keys for this curve.
+    // etcd generates P-521 keys, which detcd cannot use.
     let arguments = ["ecparam", "-name", "secp521r1", "-genkey", "-noout"];
     let created = Command::new("openssl").args(arguments).output().expect("openssl is installed");
     assert!(created.status.success());

@@ -20,7 +20,7 @@ async fn first_export(collector: TcpListener) -> ExportTraceServiceRequest {
     while let Some(data) = request.body_mut().data().await {
         body.extend(data.unwrap());
     }
-    // gRPC puts five bytes before a message.
+    // Skip gRPC's five-byte message prefix.
     ExportTraceServiceRequest::decode(&body[5..]).unwrap()
 }
 

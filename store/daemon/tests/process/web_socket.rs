@@ -10,7 +10,8 @@ use super::connections::{connected, enable_auth, started};
 use super::daemon::{Member, Scratch};
 use super::http;
 
-/// Returns the head of the response, and the socket. The key is the example in RFC 6455.
+/// Sends a WebSocket handshake, and returns the response headers and the socket.
+/// `sec-websocket-key` is the example from RFC 6455.
 fn open(member: &Member, path: &str, headers: &str) -> (String, WebSocket<TcpStream>) {
     let headers = format!(
         "connection: Upgrade\r\nupgrade: websocket\r\nsec-websocket-version: 13\r\n\
