@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 
-use super::{ClientId, Event, History, Info, MemberId, Micros, OpId, Refusal, Request, Response};
+use super::{
+    ClientId, Event, History, Info, MemberId, Micros, OpId, Refusal, Request, Response, Seconds,
+};
 
 #[derive(Debug, Clone, Copy)]
 pub struct Operation<'h> {
@@ -104,10 +106,9 @@ impl<'h> Operations<'h> {
             return;
         }
         if time < operation.call {
-            let call = operation.call;
-            self.malformed.push(format!(
-                "event {line}: operation {op} ends at {time} us, called at {call} us"
-            ));
+            let (time, call) = (Seconds(time), Seconds(operation.call));
+            self.malformed
+                .push(format!("event {line}: operation {op} ends at {time}, called at {call}"));
         }
         operation.end = Some(time);
         operation.outcome = outcome;
