@@ -21,6 +21,7 @@
 //!
 //! `watcher` follows one watch and checks all guarantees for each line that the watch recorded. `received` holds what
 //! the watch has received so far, `cursor` its position in the committed log, and `recorded` a line with its context.
+//! `gaps` detects skipped events and determines which guarantee they violate.
 //! `compacted` decides which events the watch may miss because of a compaction.
 
 mod agreement;
@@ -32,6 +33,7 @@ mod created_first;
 mod cursor;
 mod fields;
 mod filter;
+mod gaps;
 mod liveness;
 mod ordered;
 mod phantom;

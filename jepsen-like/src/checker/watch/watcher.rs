@@ -5,8 +5,8 @@ use super::cursor::{Cursor, Interest};
 use super::received::{Phase, Received};
 use super::recorded::Recorded;
 use super::{
-    Checked, Due, atomic, bookmarkable, cancel, compacted, created_first, fields, filter, liveness,
-    ordered, phantom, prev_kv, reliable, resumable, txn_order, unique,
+    Checked, Due, bookmarkable, cancel, compacted, created_first, fields, filter, gaps, liveness,
+    ordered, phantom, prev_kv, resumable, unique,
 };
 use crate::checker::strict_serializability::Committed;
 use crate::history::{KvEvent, Micros, WatchLine, WatchRecord};
@@ -121,13 +121,8 @@ impl Watcher {
             }
             self.received.deliver(event);
         }
-        match self.due(recorded) {
-            Some(rest) if !events.is_empty() && rest.1.kv.mod_revision == self.received.last => {
-                atomic::check(recorded, rest)?;
-                Err(reliable::misses_the_rest(recorded, rest))
-            }
-            Some(_) | None => Ok(()),
-        }
+        let due = self.due(recorded);
+        gaps::none_in_last_revision(&self.received, recorded, events, due)
     }
 
     /// Runs the checks that need no committed log.
@@ -153,19 +148,10 @@ impl Watcher {
         due: Option<Due<'_>>,
     ) -> Checked {
         phantom::could_be_committed(recorded, event.kv.mod_revision)?;
-        let is_it = |(_, change): &Due<'_>| {
-            change.kv.mod_revision == event.kv.mod_revision && change.kv.key == event.kv.key
-        };
-        if let Some(change) = due.filter(is_it) {
-            self.cursor.advance();
-            fields::check(recorded, event, change)?;
-            return prev_kv::check(&self.received, recorded, event, change);
-        }
-        let due = phantom::is_of_the_log(recorded, event, due)?;
-        txn_order::check(recorded, event, due)?;
-        ordered::leaves_nothing_for_later(recorded, event, due)?;
-        resumable::first_is_the_first_due(&self.received, recorded, event, due)?;
-        Err(reliable::misses_one(recorded, event, due))
+        let change = gaps::none_before_event(&self.received, recorded, event, due)?;
+        self.cursor.advance();
+        fields::check(recorded, event, change)?;
+        prev_kv::check(&self.received, recorded, event, change)
     }
 
     fn progress(&mut self, recorded: Recorded<'_>, revision: i64) -> Checked {
