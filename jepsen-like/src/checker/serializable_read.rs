@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use super::staircase::{Staircase, Step};
+use super::running_maximum::{Staircase, Step};
 use super::strict_serializability::{Committed, is_local_answer};
 use super::{Findings, Verdict, Violation};
 use crate::history::{

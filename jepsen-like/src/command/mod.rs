@@ -2,7 +2,7 @@
 
 mod arguments;
 mod growth;
-mod known;
+mod known_etcd_bugs;
 mod page;
 mod run;
 mod samples;

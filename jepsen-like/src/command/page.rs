@@ -9,7 +9,7 @@ use reports::{
 };
 
 use super::arguments::Settings;
-use super::known;
+use super::known_etcd_bugs;
 use super::run::{Injected, Ran};
 use super::say;
 use crate::faults::Fault;
@@ -26,7 +26,7 @@ pub(super) fn write(settings: &Settings, ran: &Ran) -> io::Result<Verdict> {
     std::fs::write(settings.report_dir.join(SCRIPT), settings.schedule.to_string())?;
     for finding in campaign.runs().flat_map(|run| &run.findings) {
         say(&format!("{}: {}", finding.checker, finding.message));
-        let known = finding.details.iter().filter(|line| line.starts_with(known::PREFIX));
+        let known = finding.details.iter().filter(|line| line.starts_with(known_etcd_bugs::PREFIX));
         known.for_each(|line| say(&format!("    {line}")));
     }
     let operations = reports::grouped(ran.operations);
@@ -37,12 +37,12 @@ pub(super) fn write(settings: &Settings, ran: &Ran) -> io::Result<Verdict> {
 fn record(settings: &Settings, ran: &Ran) -> Campaign {
     let mut findings = ran.findings.clone();
     let kills = ran.faults.iter().filter(|it| matches!(it.fault, Fault::Kill(_) | Fault::KillAll));
-    let conditions = known::Conditions {
+    let conditions = known_etcd_bugs::Conditions {
         release: settings.server.etcd_release(),
         members: settings.members,
         first_kill_us: kills.map(|kill| micros(kill.from)).min(),
     };
-    known::name(&mut findings, conditions);
+    known_etcd_bugs::name(&mut findings, conditions);
     // Show the earliest finding first, because later findings are often its consequences.
     findings.sort_by_key(|finding| finding.when.map_or(u64::MAX, |when| when.noticed_us));
     let mut verdict = if findings.is_empty() { Verdict::Pass } else { Verdict::Violation };

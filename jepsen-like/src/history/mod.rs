@@ -15,11 +15,11 @@ mod file;
 mod leader;
 mod lease;
 mod lock;
+mod maintenance;
 mod operation;
 mod request;
 mod response;
 mod seconds;
-mod upkeep;
 mod watch;
 
 pub use access::{AccessLine, AccessRecord, ChangeId, UserId};
@@ -31,6 +31,7 @@ pub use file::{ReadError, Writer, read, read_file};
 pub use leader::LeaderLine;
 pub use lease::{LeaseChange, LeaseId, LeaseLine, LeaseRequest, LeaseResponse};
 pub use lock::{LockRequest, LockResponse, lock_key, lock_prefix};
+pub use maintenance::{AlarmKind, UpkeepLine, UpkeepRecord};
 pub use operation::{Operation, Operations, Outcome};
 pub use request::{
     CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest,
@@ -41,7 +42,6 @@ pub use response::{
     ResponseOp, TxnResponse,
 };
 pub use seconds::Seconds;
-pub use upkeep::{AlarmKind, UpkeepLine, UpkeepRecord};
 pub use watch::{KvEvent, KvEventKind, WatchFilter, WatchId, WatchLine, WatchRecord};
 
 /// All events of one run in the order of their recording.

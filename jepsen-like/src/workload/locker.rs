@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::holder::own_id;
+use super::lease_holder::own_id;
 use super::{Endpoints, Session, StopSign, World};
 use crate::dice::Dice;
 use crate::history::{

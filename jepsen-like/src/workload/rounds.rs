@@ -8,7 +8,7 @@ use std::time::Duration;
 use detcd_api::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest, StatusRequest};
 use tonic::Status;
 
-use super::aftermath::{Aftermath, Missed};
+use super::final_checks::{Aftermath, Missed};
 use super::login::Caller;
 use super::{
     Crew, Endpoints, Mix, Progress, Recorder, Session, StopSign, Tally, Version, Workload, World,

@@ -7,7 +7,7 @@
 //! A leader reports a commit when Raft passes it to the log. By then, the leader may already use a newer configuration.
 //! So an entry must be durable on a quorum of the configuration that precedes the entry, or of a later one.
 
-use super::known::Known;
+use super::reported_state::Known;
 use super::{Property, Report};
 use crate::history::MemberId;
 use crate::observation::{Fact, LogId, Observation, Role};

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::known::{Configuration, Known};
+use super::reported_state::{Configuration, Known};
 use super::{Property, Report};
 use crate::history::MemberId;
 use crate::observation::{Fact, Observation};

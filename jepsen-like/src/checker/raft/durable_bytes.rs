@@ -12,7 +12,7 @@
 //! restarts (`COMMITTED_KEPT`, or the log's own checksums) or at the end of the run
 //! ([`durability`](super::super::durability), `LOST`).
 
-use super::known::Known;
+use super::reported_state::Known;
 use super::{Property, Report};
 use crate::observation::{Fact, Observation};
 

@@ -45,13 +45,13 @@ mod configuration;
 mod durable_bytes;
 mod elected_by_quorum;
 mod election_safety;
-mod known;
 mod leader_completeness;
 mod log_matching;
 mod monotonic_applied;
 mod monotonic_commit;
 mod monotonic_snapshot;
 mod read_index;
+mod reported_state;
 mod state_machine_safety;
 mod state_ordering;
 mod term;
@@ -63,7 +63,7 @@ use super::{Findings, Verdict, Violation};
 use crate::history::{Event, History, Seconds};
 use crate::observation::Observation;
 
-use self::known::Known;
+use self::reported_state::Known;
 
 const CHECKER: &str = "raft";
 

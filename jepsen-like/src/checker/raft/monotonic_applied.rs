@@ -1,7 +1,7 @@
 //! The applied index "increases monotonically" while a member runs (Raft paper, figure 2, volatile
 //! state; openraft, tests-turmoil, `monotonic_applied`): no entry is applied twice or out of order.
 
-use super::known::Known;
+use super::reported_state::Known;
 use super::{Property, Report};
 use crate::observation::{Fact, Observation};
 

@@ -2,7 +2,7 @@
 //! state; openraft, tests-turmoil, `monotonic_commit`). Members report Raft's own commit index when
 //! Raft passes it to the log, before the entries are applied.
 
-use super::known::Known;
+use super::reported_state::Known;
 use super::{Property, Report};
 use crate::observation::{Fact, Observation};
 

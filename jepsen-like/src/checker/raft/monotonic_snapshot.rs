@@ -3,7 +3,7 @@
 //! before the snapshot may be gone. The state that a member starts with counts as a snapshot. The
 //! rule starts anew after a disk is damaged or replaced.
 
-use super::known::Known;
+use super::reported_state::Known;
 use super::{Property, Report};
 use crate::observation::{Fact, Observation};
 

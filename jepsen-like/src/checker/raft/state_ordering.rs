@@ -10,7 +10,7 @@
 
 use std::collections::BTreeMap;
 
-use super::known::{Known, Member};
+use super::reported_state::{Known, Member};
 use super::{Property, Report};
 use crate::history::MemberId;
 use crate::observation::{Fact, LogId, Observation};

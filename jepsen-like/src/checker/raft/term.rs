@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use super::known::Known;
+use super::reported_state::Known;
 use super::{Property, Report};
 use crate::history::MemberId;
 use crate::observation::{Fact, Observation};

@@ -2,7 +2,7 @@
 //! ("each atomic mutative operation creates a new revision": etcd's data model), which is higher than the first
 //! revision of the history. There are no more revisions than possible writes.
 
-use super::super::staircase::{Staircase, Step};
+use super::super::running_maximum::{Staircase, Step};
 use super::super::txn::{operations, responses};
 use super::{Findings, Violation, violation};
 use crate::history::{

@@ -3,7 +3,7 @@
 //! A compaction creates no revision, so its exact place in the order of operations is unknown. It
 //! takes effect at some moment between its call and its response.
 
-use crate::checker::staircase::{Staircase, Step};
+use crate::checker::running_maximum::{Staircase, Step};
 use crate::history::{Event, History, Micros, Operation, Outcome, Request};
 
 /// An upper and a lower bound for the compacted revision at each time.

@@ -19,11 +19,11 @@ mod committed;
 mod compaction;
 mod delivered_revisions;
 mod evidence;
-mod quiet;
 mod real_time;
 mod refusal;
 mod replay;
 mod search;
+mod unchanged_keys;
 
 pub(super) use anchor::{may_delete, puts};
 pub use committed::{Committed, Owner};

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use super::anchor::{Anchors, Effect, Witness, effect, watched};
 use super::evidence::Evidence;
 use super::{Findings, Violation, violation};
-use crate::checker::staircase::Step;
+use crate::checker::running_maximum::Step;
 use crate::history::{
     ClientId, Event, MemberId, Micros, OpId, Operation, Outcome, Request, Response, Seconds,
     WatchId,

@@ -12,8 +12,8 @@ use super::super::txn::operations;
 use super::anchor::Anchors;
 use super::committed::Owner;
 use super::evidence::Evidence;
-use super::quiet::Quiet;
 use super::replay::{Conflict, Progress};
+use super::unchanged_keys::Quiet;
 use crate::history::{KvEventKind, LockRequest, Micros, Outcome, Request, RequestOp, TxnRequest};
 use crate::model::{Mark, Span};
 
