@@ -1,13 +1,13 @@
 //! Defines and parses the commands and flags of `detcdctl`.
 
-mod access;
 mod arguments;
+mod auth;
 mod cluster;
 mod concurrency;
 mod global;
 mod kv;
 mod lease;
-mod upkeep;
+mod maintenance;
 mod utility;
 
 use std::ffi::OsString;
@@ -22,7 +22,7 @@ use crate::help::with_help;
 pub(crate) use self::arguments::plain_switches;
 use self::arguments::{command_first, lenient};
 
-pub use self::access::{Auth, Names, Passwd, Permission, Role, User, UserAdd, UserGet};
+pub use self::auth::{Auth, Names, Passwd, Permission, Role, User, UserAdd, UserGet};
 pub use self::cluster::{
     Endpoint, Endpoints, Hashkv, Member, MemberAdd, MemberId, MemberList, MemberUpdate,
 };
@@ -30,7 +30,9 @@ pub use self::concurrency::{Elect, Lock};
 pub use self::global::Global;
 pub use self::kv::{Compaction, Del, Get, Put, Txn, Watch};
 pub use self::lease::{KeepAlive, Lease, LeaseArguments, Timetolive};
-pub use self::upkeep::{Alarm, Defrag, Downgrade, DowngradeTarget, MoveLeader, Save, Snapshot};
+pub use self::maintenance::{
+    Alarm, Defrag, Downgrade, DowngradeTarget, MoveLeader, Save, Snapshot,
+};
 pub use self::utility::{Check, CheckDatascale, CheckPerf, Completion, MakeMirror};
 
 /// Commands that only etcdctl 2 or other releases have, each with the replacement to suggest.
