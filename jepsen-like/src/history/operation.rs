@@ -1,8 +1,10 @@
-//! Combines the call and the end of each operation.
+//! Pairs the event that invokes an operation with the event that completes it.
 
 use std::collections::HashMap;
 
-use super::{ClientId, Event, History, Info, MemberId, Micros, OpId, Refusal, Request, Response};
+use super::{
+    ClientId, Event, History, Info, MemberId, Micros, OpId, Refusal, Request, Response, Seconds,
+};
 
 #[derive(Debug, Clone, Copy)]
 pub struct Operation<'h> {
@@ -21,7 +23,8 @@ pub struct Operation<'h> {
 pub enum Outcome<'h> {
     Ok(&'h Response),
     Fail(&'h Refusal),
-    /// The outcome is unknown. `None` if the history ends before the operation.
+    /// The outcome is unknown. Contains the client's error, or `None` if the operation was still
+    /// running when the history ended.
     Info(Option<&'h Info>),
 }
 
@@ -29,13 +32,12 @@ pub enum Outcome<'h> {
 #[derive(Debug, Clone, Default)]
 pub struct Operations<'h> {
     pub list: Vec<Operation<'h>>,
-    /// Errors of the history itself, one sentence each.
+    /// Descriptions of inconsistent events, such as a response without a call.
     pub malformed: Vec<String>,
 }
 
 impl History {
-    /// Combines the call and the end of each operation. Events that match no call are listed in
-    /// `malformed`.
+    /// Pairs each call with its outcome. Events that match no call are listed in `malformed`.
     pub fn operations(&self) -> Operations<'_> {
         let mut joined = Operations::default();
         let mut position: HashMap<OpId, usize> = HashMap::new();
@@ -104,10 +106,9 @@ impl<'h> Operations<'h> {
             return;
         }
         if time < operation.call {
-            let call = operation.call;
-            self.malformed.push(format!(
-                "event {line}: operation {op} ends at {time} us, called at {call} us"
-            ));
+            let (time, call) = (Seconds(time), Seconds(operation.call));
+            self.malformed
+                .push(format!("event {line}: operation {op} ends at {time}, called at {call}"));
         }
         operation.end = Some(time);
         operation.outcome = outcome;

@@ -1,13 +1,13 @@
-//! The command line.
+//! Defines and parses the commands and flags of `detcdctl`.
 
-mod access;
 mod arguments;
+mod auth;
 mod cluster;
 mod concurrency;
 mod global;
 mod kv;
 mod lease;
-mod upkeep;
+mod maintenance;
 mod utility;
 
 use std::ffi::OsString;
@@ -22,7 +22,7 @@ use crate::help::with_help;
 pub(crate) use self::arguments::plain_switches;
 use self::arguments::{command_first, lenient};
 
-pub use self::access::{Auth, Names, Passwd, Permission, Role, User, UserAdd, UserGet};
+pub use self::auth::{Auth, Names, Passwd, Permission, Role, User, UserAdd, UserGet};
 pub use self::cluster::{
     Endpoint, Endpoints, Hashkv, Member, MemberAdd, MemberId, MemberList, MemberUpdate,
 };
@@ -30,10 +30,12 @@ pub use self::concurrency::{Elect, Lock};
 pub use self::global::Global;
 pub use self::kv::{Compaction, Del, Get, Put, Txn, Watch};
 pub use self::lease::{KeepAlive, Lease, LeaseArguments, Timetolive};
-pub use self::upkeep::{Alarm, Defrag, Downgrade, DowngradeTarget, MoveLeader, Save, Snapshot};
+pub use self::maintenance::{
+    Alarm, Defrag, Downgrade, DowngradeTarget, MoveLeader, Save, Snapshot,
+};
 pub use self::utility::{Check, CheckDatascale, CheckPerf, Completion, MakeMirror};
 
-/// Commands of etcdctl 2 and of other releases, with their current form.
+/// Commands that only etcdctl 2 or other releases have, each with the replacement to suggest.
 const FORMER_COMMANDS: [(&str, &str); 13] = [
     ("ls", "get --prefix --keys-only"),
     ("set", "put"),
@@ -59,7 +61,6 @@ pub struct Cli {
     pub program: String,
     #[command(flatten)]
     pub global: Global,
-    /// What to do.
     #[command(subcommand)]
     pub command: Command,
 }
@@ -174,7 +175,8 @@ pub(crate) fn parsed<T: FromArgMatches>(
     parsed.map_err(|error| told_by(program, &error))
 }
 
-/// Turns a parsing error into etcdctl's message, if it has one. Help is not an error.
+/// Converts a clap error to etcdctl's message for the same mistake, if there is one. clap also
+/// reports `--help` as an error; in that case, the help is printed and the exit code is 0.
 fn told_by(program: &str, error: &clap::Error) -> Failure {
     let invalid = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => text.clone(),
@@ -182,7 +184,7 @@ fn told_by(program: &str, error: &clap::Error) -> Failure {
     };
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            // The reader may have closed the pipe.
+            // Ignore write errors, because stdout may be a closed pipe.
             let _ = write!(std::io::stdout(), "{}", error.render());
             Failure::said()
         }

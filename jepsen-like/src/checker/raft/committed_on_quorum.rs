@@ -7,7 +7,7 @@
 //! A leader reports a commit when Raft passes it to the log. By then, the leader may already use a newer configuration.
 //! So an entry must be durable on a quorum of the configuration that precedes the entry, or of a later one.
 
-use super::known::Known;
+use super::reported_state::Known;
 use super::{Property, Report};
 use crate::history::MemberId;
 use crate::observation::{Fact, LogId, Observation, Role};
@@ -39,7 +39,8 @@ impl Property for CommittedOnQuorum {
     }
 }
 
-/// Whether the entry is on the disk. A member that does not report its disk counts as holding the entry.
+/// Whether a log that is durable up to `durable` contains the entry `last`. True if the member has
+/// not reported `durable`.
 fn holds(durable: Option<LogId>, last: LogId) -> bool {
     durable.is_none_or(|durable| durable.index >= last.index && durable.term >= last.term)
 }

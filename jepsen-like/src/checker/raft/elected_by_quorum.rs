@@ -6,14 +6,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::known::{Configuration, Known, Member};
+use super::reported_state::{Configuration, Known, Member};
 use super::{Property, Report};
 use crate::history::MemberId;
 use crate::observation::{Fact, Observation, Role};
 
 #[derive(Debug, Default)]
 pub(super) struct ElectedByQuorum {
-    /// The votes of each term: voter and candidate.
+    /// For each term, the granted votes as `(voter, candidate)`.
     votes: BTreeMap<u64, BTreeSet<(MemberId, MemberId)>>,
     telling: BTreeSet<MemberId>,
 }

@@ -34,8 +34,9 @@
 //! with a model. So one error is not found: a key that goes back on all members alike, and that nobody reads or
 //! watches.
 //!
-//! A quorum is a majority of each set of voters. During a joint change, there are two sets. Learners and removed
-//! members are in none. A member that reports nothing is assumed to have voted and stored entries as required.
+//! A quorum is a majority of each set of voters. During joint consensus, there are two sets.
+//! Learners and removed members do not count. A member that reports nothing is assumed to have
+//! voted and stored entries as required.
 
 mod committed_immutable;
 mod committed_kept;
@@ -44,13 +45,13 @@ mod configuration;
 mod durable_bytes;
 mod elected_by_quorum;
 mod election_safety;
-mod known;
 mod leader_completeness;
 mod log_matching;
 mod monotonic_applied;
 mod monotonic_commit;
 mod monotonic_snapshot;
 mod read_index;
+mod reported_state;
 mod state_machine_safety;
 mod state_ordering;
 mod term;
@@ -62,14 +63,16 @@ use super::{Findings, Verdict, Violation};
 use crate::history::{Event, History, Seconds};
 use crate::observation::Observation;
 
-use self::known::Known;
+use self::reported_state::Known;
 
 const CHECKER: &str = "raft";
 
-/// Takes the name of the guarantee and a description of the violation.
+/// A callback that reports a violation. Its arguments are the name of the guarantee and a
+/// description.
 type Report<'a> = dyn FnMut(&'static str, String) + 'a;
 
-/// One guarantee, or a few related ones. [`Property::look`] gets each observation before [`Known`] learns from it.
+/// Checks one guarantee, or a few related ones. [`Property::look`] receives each observation before
+/// [`Known`] is updated with it.
 trait Property: Debug + Send {
     fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>);
 }

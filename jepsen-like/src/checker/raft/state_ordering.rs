@@ -10,14 +10,15 @@
 
 use std::collections::BTreeMap;
 
-use super::known::{Known, Member};
+use super::reported_state::{Known, Member};
 use super::{Property, Report};
 use crate::history::MemberId;
 use crate::observation::{Fact, LogId, Observation};
 
 #[derive(Debug, Default)]
 pub(super) struct StateOrdering {
-    /// Built snapshots that cover more than the member had reported as applied.
+    /// For each member, a snapshot that it built and that ends after its last reported applied
+    /// index.
     ahead: BTreeMap<MemberId, LogId>,
 }
 

@@ -19,11 +19,11 @@ mod committed;
 mod compaction;
 mod delivered_revisions;
 mod evidence;
-mod quiet;
 mod real_time;
 mod refusal;
 mod replay;
 mod search;
+mod unchanged_keys;
 
 pub(super) use anchor::{may_delete, puts};
 pub use committed::{Committed, Owner};
@@ -46,7 +46,8 @@ fn violation(guarantee: &'static str, message: String) -> Violation {
 #[derive(Debug)]
 pub struct Analysis<'h> {
     pub verdict: Verdict,
-    /// `None` if more revisions were observed than writes can have created, or if the search ran out of steps.
+    /// The reconstructed log. `None` if more revisions were observed than writes can have created,
+    /// or if the search ran out of steps.
     pub committed: Option<Committed<'h>>,
     pub statistics: Statistics,
 }

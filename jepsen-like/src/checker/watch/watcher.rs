@@ -1,12 +1,12 @@
-//! Follows one watch from creation to end, across resumes, and applies the guarantees to each line
-//! in a fixed order. The first violation ends the check.
+//! Follows one watch from creation to end, across resumes, and checks the guarantees for each of
+//! its history entries in a fixed order. The first violation ends the check.
 
 use super::cursor::{Cursor, Interest};
 use super::received::{Phase, Received};
 use super::recorded::Recorded;
 use super::{
-    Checked, Due, atomic, bookmarkable, cancel, compacted, created_first, fields, filter, liveness,
-    ordered, phantom, prev_kv, reliable, resumable, txn_order, unique,
+    Checked, Due, bookmarkable, cancel, compacted, created_first, fields, filter, gaps, liveness,
+    ordered, phantom, prev_kv, resumable, unique,
 };
 use crate::checker::strict_serializability::Committed;
 use crate::history::{KvEvent, Micros, WatchLine, WatchRecord};
@@ -20,12 +20,12 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    /// Checks the next line without a committed log.
+    /// Checks the watch's next history entry while the committed log is still unknown.
     pub(super) fn look(&mut self, line: &WatchLine) -> Checked {
         self.step(Recorded::online(line))
     }
 
-    /// Checks all lines and stops at the first violation.
+    /// Checks all history entries of the watch, and stops at the first violation.
     pub(super) fn follow(
         mut self,
         lines: &[&WatchLine],
@@ -121,13 +121,8 @@ impl Watcher {
             }
             self.received.deliver(event);
         }
-        match self.due(recorded) {
-            Some(rest) if !events.is_empty() && rest.1.kv.mod_revision == self.received.last => {
-                atomic::check(recorded, rest)?;
-                Err(reliable::misses_the_rest(recorded, rest))
-            }
-            Some(_) | None => Ok(()),
-        }
+        let due = self.due(recorded);
+        gaps::none_in_last_revision(&self.received, recorded, events, due)
     }
 
     /// Runs the checks that need no committed log.
@@ -145,8 +140,7 @@ impl Watcher {
         bookmarkable::header_covers(recorded, header, event)
     }
 
-    /// Checks that the event is the next one in the log. If it is not, the later checks find out
-    /// which guarantee was broken.
+    /// Checks that the event equals the next expected change in the committed log.
     fn by_the_log(
         &mut self,
         recorded: Recorded<'_>,
@@ -154,19 +148,10 @@ impl Watcher {
         due: Option<Due<'_>>,
     ) -> Checked {
         phantom::could_be_committed(recorded, event.kv.mod_revision)?;
-        let is_it = |(_, change): &Due<'_>| {
-            change.kv.mod_revision == event.kv.mod_revision && change.kv.key == event.kv.key
-        };
-        if let Some(change) = due.filter(is_it) {
-            self.cursor.advance();
-            fields::check(recorded, event, change)?;
-            return prev_kv::check(&self.received, recorded, event, change);
-        }
-        let due = phantom::is_of_the_log(recorded, event, due)?;
-        txn_order::check(recorded, event, due)?;
-        ordered::leaves_nothing_for_later(recorded, event, due)?;
-        resumable::first_is_the_first_due(&self.received, recorded, event, due)?;
-        Err(reliable::misses_one(recorded, event, due))
+        let change = gaps::none_before_event(&self.received, recorded, event, due)?;
+        self.cursor.advance();
+        fields::check(recorded, event, change)?;
+        prev_kv::check(&self.received, recorded, event, change)
     }
 
     fn progress(&mut self, recorded: Recorded<'_>, revision: i64) -> Checked {
@@ -177,8 +162,8 @@ impl Watcher {
         bookmarkable::comes_after_its_events(recorded, revision, due)
     }
 
-    /// The next change that the watch must receive. Before this change, the watch may also receive
-    /// changes that compaction may have removed.
+    /// The next change that the watch must receive. Changes that compaction may have removed are
+    /// optional, so they are skipped.
     fn due<'a>(&mut self, recorded: Recorded<'a>) -> Option<Due<'a>> {
         let (state, interest) = (&recorded.committed?.state, &self.received.interest);
         let mut due = self.cursor.peek(state, interest)?;
