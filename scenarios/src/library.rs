@@ -97,6 +97,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("promote-lost-learner"),
     script!("lost-founder-newcomer-leads"),
     script!("far-apart-regions"),
+    script!("far-apart-limit"),
     script!("far-apart-tuned-flags"),
     script!("slow-fsyncs"),
     script!("purges-on-slow-disks"),
