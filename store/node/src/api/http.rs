@@ -10,7 +10,8 @@ use detcd_machine::{Range, Requester};
 
 use super::monitor::Monitor;
 use super::probe::{self, Check};
-use super::{convert, metrics, status, vars};
+use super::{metrics, status, vars};
+use crate::convert;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 use crate::version;

@@ -16,7 +16,8 @@ use futures_util::Stream;
 use openraft_rt::Instant;
 use tonic::{Request, Response, Status};
 
-use super::{Limits, convert, header, identity, quota, range_stream, slow, status, validate};
+use super::{Limits, header, identity, quota, range_stream, slow, status, validate};
+use crate::convert;
 use crate::replica::{Answer, Replica};
 use crate::runtime::Runtime;
 

@@ -17,7 +17,8 @@ use detcd_machine::{Alarm, ClusterCommand, Command, Outcome, Requester, Version}
 use futures_util::{Stream, stream};
 use tonic::{Request, Response, Status};
 
-use super::{convert, header, identity, status};
+use super::{header, identity, status};
+use crate::convert;
 use crate::replica::{MoveError, Replica};
 use crate::runtime::Runtime;
 use crate::storage;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use prometheus::core::Collector;
 use prometheus::{Counter, Gauge, IntCounter, IntGauge, Opts, Registry, TextEncoder};
 
-use super::convert;
 use super::monitor::Monitor;
 use crate::config::Config;
+use crate::convert;
 use crate::meter::gauges;
 use crate::replica::{MemberStatus, Replica};
 use crate::runtime::{Process, Runtime};

@@ -10,7 +10,6 @@ mod call;
 mod calls;
 mod cluster;
 mod concurrency;
-mod convert;
 mod guard;
 mod gzip;
 mod header;
@@ -32,6 +31,7 @@ mod slow;
 mod status;
 mod validate;
 mod vars;
+mod watch;
 mod wording;
 
 use std::sync::Arc;
@@ -70,13 +70,7 @@ use crate::tasks::Tasks;
 use crate::watch::WatchService;
 
 pub use self::answers::Answers;
-pub(crate) use self::convert::{
-    DecodeError, alarm_command, compact, decode_command, delete_range, encode_command,
-    outcome_from_peer, outcome_to_peer, put, role_grant_permission, role_revoke_permission, txn,
-    user_grant_role, user_revoke_role,
-};
 pub(crate) use self::lease::TTL_MAX as LEASE_TTL_MAX;
-pub(crate) use self::status::auth as auth_error;
 pub use self::validate::Limits;
 
 /// Returns the handler for `--listen-metrics-urls`, which serves no gRPC calls (H12). `meters` are the

@@ -13,7 +13,8 @@ use futures_util::{Stream, stream};
 use prost::Message;
 use tonic::Status;
 
-use super::{Limits, convert, header, status, validate};
+use super::{Limits, header, status, validate};
+use crate::convert;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 

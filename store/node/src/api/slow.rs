@@ -8,8 +8,8 @@ use detcd_api::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, TxnR
 use openraft_rt::Instant;
 use prost::Message;
 
-use super::convert;
 use super::messages::PREFIX_BYTES;
+use crate::convert;
 use crate::loggable::{Loggable, describe, utc};
 use crate::replica::Replica;
 use crate::runtime::Runtime;

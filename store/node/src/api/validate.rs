@@ -12,14 +12,11 @@ use prost::Message;
 
 use super::overlap;
 use crate::config::Config;
+use crate::convert::TXN_DEPTH_MAX;
 
 /// etcd compares its limit with the size of the `InternalRaftRequest` that contains the request. This message adds at
 /// most 15 bytes, besides the length prefix of the request. Adding them here allows values of the same size as in etcd.
 const ENVELOPE_BYTES: usize = 15;
-
-/// Maximum depth of nested transactions, including the outermost one. Protobuf decoders accept 100 levels of messages,
-/// and each transaction takes two of them. The rest is for the messages around and inside the transactions.
-pub(super) const TXN_DEPTH_MAX: usize = 40;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {

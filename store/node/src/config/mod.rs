@@ -1,6 +1,7 @@
 //! The settings of a member, and their validation.
 
 mod auth_token;
+pub(crate) mod cipher_suites;
 mod cluster;
 mod discovery;
 mod duration;

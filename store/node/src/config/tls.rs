@@ -120,7 +120,7 @@ pub(super) fn problems(config: &Config) -> Vec<String> {
     if config.tls_min_version == TlsVersion::V1_3 && !config.cipher_suites.is_empty() {
         problems.push("cipher suites cannot be configured when only TLS1.3 is enabled".to_owned());
     }
-    problems.extend(crate::tls::suite_problems(&config.cipher_suites, config.tls_max_version));
+    problems.extend(super::cipher_suites::problems(&config.cipher_suites, config.tls_max_version));
     problems
 }
 

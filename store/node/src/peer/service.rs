@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::addressee::Addressee;
-use crate::api;
+use crate::convert;
 use crate::lease::{Lessor, TimeToLive};
 use crate::raft::inbound::{self, malformed, missing};
 use crate::raft::local::Local;
@@ -181,7 +181,7 @@ impl<R: Runtime> Peer for PeerService<R> {
                 let answer = reply.answer.ok_or_else(|| missing("a command's answer"))?;
                 peer::ForwardReply {
                     index: reply.index,
-                    result: Some(Reply::Outcome(api::outcome_to_peer(&answer))),
+                    result: Some(Reply::Outcome(convert::outcome_to_peer(&answer))),
                 }
             }
             Err(error) => peer::ForwardReply {

@@ -16,7 +16,6 @@ use super::{
     Entry, LogId, Membership, Reply, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, codec,
 };
 use crate::auth::Tokens;
-use crate::lease::Deadlines;
 use crate::loggable::describe;
 use crate::observer::{Observation, Observer};
 use crate::runtime::Runtime;
@@ -35,6 +34,9 @@ pub enum SnapshotData<R: Runtime> {
     Received(Box<SnapshotWriter<R>>),
 }
 
+/// Called with the result of every applied command, in log order. The lease deadlines are updated this way.
+pub type OnApplied = Arc<dyn Fn(&Answer) + Send + Sync>;
+
 /// Applies the log to the state, informs watchers, and answers proposers. Clones share everything.
 ///
 /// A failed disk or an undecodable entry is returned as an error, after which openraft stops the member.
@@ -42,7 +44,7 @@ pub struct Applier<R: Runtime> {
     state: Arc<State<R>>,
     hub: Hub,
     tokens: Tokens<R>,
-    deadlines: Deadlines<R>,
+    on_applied: OnApplied,
     observer: Arc<dyn Observer>,
     log_store: LogStore<R>,
     removal: Removal,
@@ -64,7 +66,7 @@ impl<R: Runtime> Clone for Applier<R> {
             state: self.state.clone(),
             hub: self.hub.clone(),
             tokens: self.tokens.clone(),
-            deadlines: self.deadlines.clone(),
+            on_applied: self.on_applied.clone(),
             observer: self.observer.clone(),
             log_store: self.log_store.clone(),
             removal: self.removal.clone(),
@@ -105,13 +107,13 @@ impl<R: Runtime> Applier<R> {
     pub fn new(
         state: Arc<State<R>>,
         hub: Hub,
-        (tokens, deadlines): (Tokens<R>, Deadlines<R>),
+        (tokens, on_applied): (Tokens<R>, OnApplied),
         observer: Arc<dyn Observer>,
         log_store: LogStore<R>,
         removal: Removal,
         patience: Duration,
     ) -> Self {
-        Self { state, hub, tokens, deadlines, observer, log_store, removal, patience }
+        Self { state, hub, tokens, on_applied, observer, log_store, removal, patience }
     }
 
     async fn apply_entry(&self, entry: &Entry<R>) -> io::Result<Reply> {
@@ -160,7 +162,7 @@ impl<R: Runtime> Applier<R> {
         }
         let reply = reply(advanced);
         if let Some(answer) = &reply.answer {
-            self.deadlines.applied(answer);
+            (self.on_applied)(answer);
         }
         Ok(reply)
     }

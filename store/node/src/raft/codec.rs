@@ -17,7 +17,7 @@ use super::local::LocalError;
 use super::{
     Entry, LogId, MemberNode, Membership, Proposal, RaftVote, SnapshotMeta, StoredMembership,
 };
-use crate::api;
+use crate::convert;
 use crate::runtime::Runtime;
 use crate::wal;
 
@@ -34,15 +34,15 @@ pub enum DecodeError {
     Membership(String),
     /// This version does not know the command.
     #[error("command: {0}")]
-    Command(#[from] api::DecodeError),
+    Command(#[from] convert::DecodeError),
 }
 
 pub fn encode_command(by: &Requester, command: &Command) -> Bytes {
-    api::encode_command(by, command)
+    convert::encode_command(by, command)
 }
 
 pub fn decode_command(bytes: Bytes) -> Result<(Requester, Command), DecodeError> {
-    Ok(api::decode_command(bytes)?)
+    Ok(convert::decode_command(bytes)?)
 }
 
 pub fn error_to_peer(error: &LocalError) -> peer::PeerError {

@@ -13,7 +13,7 @@ use openraft_rt::{Select2, WatchReceiver};
 use tonic::{Response, Status};
 
 use super::Replica;
-use crate::api;
+use crate::convert;
 use crate::grpc::Channel;
 use crate::lease::TimeToLive;
 use crate::raft::local::LocalError;
@@ -55,7 +55,7 @@ impl<R: Runtime> Replica<R> {
         let reply = received(client.forward(request).await)?;
         match reply.result {
             Some(forward_reply::Result::Outcome(outcome)) => {
-                let answer = api::outcome_from_peer(outcome);
+                let answer = convert::outcome_from_peer(outcome);
                 let answer = answer.map_err(|_malformed| LocalError::LeadershipLost)?;
                 Ok(Reply { index: reply.index, answer: Some(answer) })
             }

@@ -3,7 +3,8 @@
 //! Every member checks the permission for a write again when it applies the write. The permission for a read is checked
 //! only here, on the same applied state that provides the result.
 
-use detcd_machine::{Auth, AuthRejection, Machine, Requester};
+use bytes::Bytes;
+use detcd_machine::{Auth, AuthRejection, Machine, Rejection, Requester};
 
 use super::Replica;
 use crate::auth::{Credential, Owner, Tokens};
@@ -56,6 +57,20 @@ impl<R: Runtime> Replica<R> {
     /// Checks the permission to list leases: read permission for the keys of all leases.
     pub fn check_listable(&self, by: &Requester) -> Result<(), AuthRejection> {
         self.inner.state.with_machine(|machine| machine.check_leases_readable(by))
+    }
+
+    /// Checks that `by` may read all these keys, and that `by` was authenticated at the current auth revision (G84).
+    pub fn check_readable<'k>(
+        &self,
+        by: &Requester,
+        keys: impl IntoIterator<Item = &'k Bytes>,
+    ) -> Result<(), Rejection> {
+        self.inner.state.with_machine(|machine| {
+            let mut keys = keys.into_iter();
+            let one = Bytes::new();
+            keys.try_for_each(|key| machine.auth().check_read(by, key, &one))
+                .map_err(Rejection::Auth)
+        })
     }
 
     pub fn with_auth<T>(&self, look: impl FnOnce(&Auth) -> T) -> T {

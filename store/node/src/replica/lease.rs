@@ -1,8 +1,5 @@
 //! Renews leases and reads their remaining time, which only the leader knows.
 
-use bytes::Bytes;
-use detcd_machine::{Rejection, Requester};
-
 use super::ask_leader::{Leader, Twice};
 use super::{Replica, Unavailable};
 use crate::lease::TimeToLive;
@@ -33,20 +30,6 @@ impl<R: Runtime> Replica<R> {
             }
         });
         self.bounded(asking).await
-    }
-
-    /// Checks that `by` may read all these keys, and that `by` was authenticated at the current auth revision (G84).
-    pub fn check_readable<'k>(
-        &self,
-        by: &Requester,
-        keys: impl IntoIterator<Item = &'k Bytes>,
-    ) -> Result<(), Rejection> {
-        self.inner.state.with_machine(|machine| {
-            let mut keys = keys.into_iter();
-            let one = Bytes::new();
-            keys.try_for_each(|key| machine.auth().check_read(by, key, &one))
-                .map_err(Rejection::Auth)
-        })
     }
 
     /// The ids of all leases in this member's applied state, sorted by expiry as far as known (G58).

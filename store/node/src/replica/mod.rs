@@ -21,7 +21,6 @@ mod read_rounds;
 mod settings;
 mod snapshot_file;
 mod versions;
-mod watching;
 mod write;
 
 use std::sync::Arc;

@@ -4,6 +4,9 @@ use std::fmt::Debug;
 use std::io;
 use std::sync::Arc;
 
+/// The names of all write-ahead log files start with this prefix, so a [`Disk`] can store them separately.
+pub(crate) const WAL_PREFIX: &str = "wal-";
+
 /// A flat directory of files.
 ///
 /// Fault model: creations, renames and removals survive a crash only after [`Disk::sync_dir`] has returned; before

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use openraft_rt::AsyncRuntime;
 
+pub(crate) use self::disk::WAL_PREFIX;
 pub use self::disk::{Disk, File};
 pub use self::network::{ByteStream, Connection, Listener, Network, UNIX_PREFIX};
 pub use self::process::Process;

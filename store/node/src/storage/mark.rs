@@ -2,13 +2,7 @@
 
 use bytes::{Buf, BufMut, Bytes};
 
-/// A position in the Raft log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub struct Position {
-    pub term: u64,
-    pub node: u64,
-    pub index: u64,
-}
+pub use crate::wal::Position;
 
 /// The last applied entry and the membership at that time.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

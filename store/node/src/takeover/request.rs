@@ -10,7 +10,7 @@ use detcd_machine::{
 };
 use prost::Message;
 
-use crate::api;
+use crate::{api, convert};
 
 /// Why a request cannot be converted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -64,13 +64,13 @@ pub(super) fn command(
 
 fn data_command(request: &rpc::InternalRaftRequest) -> Option<Command> {
     if let Some(put) = &request.put {
-        return Some(Command::Put(api::put(put.clone())));
+        return Some(Command::Put(convert::put(put.clone())));
     }
     if let Some(delete) = &request.delete_range {
-        return Some(Command::DeleteRange(api::delete_range(delete.clone())));
+        return Some(Command::DeleteRange(convert::delete_range(delete.clone())));
     }
     if let Some(txn) = &request.txn {
-        return Some(Command::Txn(api::txn(txn.clone())));
+        return Some(Command::Txn(convert::txn(txn.clone())));
     }
     let revoke = request.lease_revoke.as_ref()?;
     Some(Command::Lease(LeaseCommand::Revoke { id: revoke.id }))
@@ -81,7 +81,7 @@ fn upkeep_command(
     lease_ttl_min: i64,
 ) -> Result<Option<Command>, RequestError> {
     if let Some(compaction) = &request.compaction {
-        return Ok(Some(Command::Compact(api::compact(compaction))));
+        return Ok(Some(Command::Compact(convert::compact(compaction))));
     }
     if let Some(grant) = &request.lease_grant {
         let ttl = grant.ttl.max(lease_ttl_min);
@@ -97,7 +97,7 @@ fn upkeep_command(
         return Ok(Some(Command::Lease(LeaseCommand::Checkpoint(leases.collect()))));
     }
     if let Some(alarm) = &request.alarm {
-        return Ok(api::alarm_command(alarm).map(Command::Alarm));
+        return Ok(convert::alarm_command(alarm).map(Command::Alarm));
     }
     if let Some(set) = &request.cluster_version_set {
         let version = set.ver.parse().map_err(|_| RequestError::Unknown("version"))?;
@@ -143,10 +143,10 @@ fn auth_command(request: &rpc::InternalRaftRequest) -> Result<Option<AuthCommand
         return Ok(Some(AuthCommand::UserDelete { user: delete.name }));
     }
     if let Some(grant) = request.auth_user_grant_role {
-        return Ok(Some(api::user_grant_role(grant)));
+        return Ok(Some(convert::user_grant_role(grant)));
     }
     if let Some(revoke) = request.auth_user_revoke_role {
-        return Ok(Some(api::user_revoke_role(revoke)));
+        return Ok(Some(convert::user_revoke_role(revoke)));
     }
     if let Some(add) = request.auth_role_add {
         return Ok(Some(AuthCommand::RoleAdd { role: add.name }));
@@ -155,10 +155,10 @@ fn auth_command(request: &rpc::InternalRaftRequest) -> Result<Option<AuthCommand
         return Ok(Some(AuthCommand::RoleDelete { role: delete.role }));
     }
     if let Some(grant) = request.auth_role_grant_permission {
-        let command = api::role_grant_permission(grant);
+        let command = convert::role_grant_permission(grant);
         return command.map(Some).ok_or(RequestError::Unknown("kind of permission"));
     }
-    Ok(request.auth_role_revoke_permission.map(api::role_revoke_permission))
+    Ok(request.auth_role_revoke_permission.map(convert::role_revoke_permission))
 }
 
 /// The bcrypt hash of a password. It is empty if the user has no password.

@@ -15,7 +15,6 @@ mod member;
 mod origin;
 mod revocation;
 mod set;
-mod suites;
 mod trust;
 mod verifier;
 
@@ -24,7 +23,6 @@ pub use self::credentials::Credentials;
 pub use self::dialer::Dialer;
 pub use self::file::FileError;
 pub(crate) use self::member::MemberCredentials;
-pub(crate) use self::suites::problems as suite_problems;
 
 #[cfg(test)]
 mod tests;

@@ -15,11 +15,11 @@ use rustls::{ClientConfig, ServerConfig};
 
 use super::checks::Checks;
 use super::file::{File, FileError};
+use super::identity;
 use super::revocation::Revoked;
 use super::trust::Trust;
 use super::verifier::{ClientVerifier, ServerVerifier};
-use super::{identity, suites};
-use crate::config::{Config, TlsOptions};
+use crate::config::{Config, TlsOptions, cipher_suites};
 use crate::runtime::{Disk, Runtime};
 
 /// CA bundles of Linux distributions. Like Go, the member trusts the first one that exists if no CA file is set.
@@ -125,7 +125,7 @@ pub(super) fn build<R: Runtime>(
     files: &Files,
 ) -> Result<Set, FileError> {
     let secure_random = &FromRuntime::<R>(PhantomData);
-    let provider = Arc::new(CryptoProvider { secure_random, ..suites::provider(config) });
+    let provider = Arc::new(CryptoProvider { secure_random, ..cipher_suites::provider(config) });
     let now = R::wall_clock();
     let trust = match &files.trusted {
         None => Trust::nobody(),
@@ -176,7 +176,7 @@ fn server<R: Runtime>(
 ) -> Result<ServerConfig, rustls::Error> {
     let clock = Arc::new(FromRuntime::<R>(PhantomData));
     let mut server = ServerConfig::builder_with_details(provider.clone(), clock)
-        .with_protocol_versions(&suites::versions(config))?
+        .with_protocol_versions(&cipher_suites::versions(config))?
         .with_client_cert_verifier(verifier)
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(own)));
     server.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
@@ -193,7 +193,7 @@ fn client<R: Runtime>(
 ) -> Result<ClientConfig, rustls::Error> {
     let clock = Arc::new(FromRuntime::<R>(PhantomData));
     let builder = ClientConfig::builder_with_details(provider.clone(), clock)
-        .with_protocol_versions(&suites::versions(config))?
+        .with_protocol_versions(&cipher_suites::versions(config))?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
     let mut client = match presented {

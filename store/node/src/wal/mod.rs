@@ -68,11 +68,19 @@ pub use self::error::{Damage, Error, Refusal};
 pub use self::log::Log;
 pub(crate) use self::meter::LogMeter;
 pub use self::reach::{Reach, Reached};
-pub use crate::storage::Position;
+use crate::runtime::WAL_PREFIX;
+
+/// A position in the Raft log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub struct Position {
+    pub term: u64,
+    pub node: u64,
+    pub index: u64,
+}
 
 /// Whether a file belongs to the log, even under a temporary name.
 pub fn owns(name: &str) -> bool {
-    name.starts_with(segment::PREFIX)
+    name.starts_with(WAL_PREFIX)
 }
 
 /// Whether a file is a complete part of the log.

@@ -7,7 +7,7 @@ use bytes::{Buf, BufMut};
 use super::error::failed;
 use super::frame::{self, Checkpoint, Place, Record};
 use super::{Damage, Error, Identity};
-use crate::runtime::{Disk, File};
+use crate::runtime::{Disk, File, WAL_PREFIX};
 
 /// The header fills a whole sector, so that later writes never touch it.
 pub(super) const HEADER_BYTES: usize = 512;
@@ -15,7 +15,6 @@ pub(super) const HEADER_BYTES: usize = 512;
 const MAGIC: [u8; 8] = *b"detcdwal";
 const VERSION: u32 = 1;
 const CRC_OFFSET: usize = HEADER_BYTES - 4;
-pub(super) const PREFIX: &str = "wal-";
 const SUFFIX: &str = ".log";
 /// The suffix of an incomplete segment.
 const UNFINISHED: &str = ".log.tmp";
@@ -54,7 +53,7 @@ pub(super) struct End {
 
 impl Header {
     pub(super) fn name(&self) -> Arc<str> {
-        format!("{PREFIX}{:016x}-{:016x}{SUFFIX}", self.sequence, self.first_index).into()
+        format!("{WAL_PREFIX}{:016x}-{:016x}{SUFFIX}", self.sequence, self.first_index).into()
     }
 
     /// Encodes the header. Also returns the seed for the checksums of the segment's frames.
@@ -127,7 +126,7 @@ pub(super) fn is_unfinished(name: &str) -> bool {
 
 fn sequence_before(name: &str, suffix: &str) -> Option<u64> {
     let (sequence, first_index) =
-        name.strip_prefix(PREFIX)?.strip_suffix(suffix)?.split_once('-')?;
+        name.strip_prefix(WAL_PREFIX)?.strip_suffix(suffix)?.split_once('-')?;
     let number = |digits: &str| {
         let plain = digits.len() == 16 && !digits.starts_with('+');
         plain.then(|| u64::from_str_radix(digits, 16).ok()).flatten()

@@ -15,7 +15,8 @@ use tonic::{Request, Response, Status};
 
 pub(super) use self::steps::AuthService;
 use self::steps::given_hash;
-use super::{convert, header, status};
+use super::{header, status};
+use crate::convert;
 use crate::runtime::Runtime;
 use crate::wire;
 

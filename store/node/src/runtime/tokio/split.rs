@@ -4,8 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use super::DirectoryDisk;
-use crate::runtime::{Disk, File};
-use crate::wal;
+use crate::runtime::{Disk, File, WAL_PREFIX};
 
 #[derive(Debug)]
 pub struct SplitDisk {
@@ -16,7 +15,7 @@ pub struct SplitDisk {
 
 impl SplitDisk {
     fn place_of(&self, name: &str) -> &DirectoryDisk {
-        if wal::owns(name) { &self.log } else { &self.data }
+        if name.starts_with(WAL_PREFIX) { &self.log } else { &self.data }
     }
 }
 
@@ -36,8 +35,8 @@ impl Disk for SplitDisk {
 
     fn list(&self) -> io::Result<Vec<String>> {
         let mut names = self.data.list()?;
-        names.retain(|name| !wal::owns(name));
-        names.extend(self.log.list()?.into_iter().filter(|name| wal::owns(name)));
+        names.retain(|name| !name.starts_with(WAL_PREFIX));
+        names.extend(self.log.list()?.into_iter().filter(|name| name.starts_with(WAL_PREFIX)));
         names.sort();
         Ok(names)
     }

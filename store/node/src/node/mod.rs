@@ -1,5 +1,7 @@
 //! A running member and its shutdown.
 
+mod start;
+
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,8 +21,8 @@ use crate::wal;
 use crate::watch::Hub;
 use crate::window::Window;
 
+pub use self::start::start;
 pub use crate::reload::Reloader;
-pub use crate::start::start;
 
 #[derive(Clone)]
 pub struct Environment {

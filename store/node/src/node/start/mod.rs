@@ -272,10 +272,11 @@ async fn assemble<R: Runtime>(
     let tokens =
         Tokens::<R>::new(config).map_err(|error| StartError::Config(vec![error.to_string()]))?;
     let deadlines = Deadlines::<R>::new(config.lease_checkpoint_interval);
+    let leases = deadlines.clone();
     let applier = Applier::new(
         state.clone(),
         hub.clone(),
-        (tokens.clone(), deadlines.clone()),
+        (tokens.clone(), Arc::new(move |answer| leases.applied(answer))),
         environment.observer.clone(),
         log_store.clone(),
         Removal { member_id, noticed: removed.clone() },

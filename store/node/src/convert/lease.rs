@@ -50,7 +50,7 @@ pub(super) mod tests {
 
     use super::*;
 
-    pub(in crate::api::convert) fn command() -> impl Strategy<Value = LeaseCommand> {
+    pub(in crate::convert) fn command() -> impl Strategy<Value = LeaseCommand> {
         let checkpoint =
             any::<[i64; 2]>().prop_map(|[id, remaining_ttl]| LeaseCheckpoint { id, remaining_ttl });
         prop_oneof![

@@ -1,6 +1,6 @@
 //! Converts between wire types and the machine's types: requests, responses, and commands as stored in the log.
 //!
-//! The functions have no side effects. Requests must already be [validated](super::validate).
+//! The functions have no side effects. Requests must already have passed `api::validate`.
 
 mod alarm;
 mod auth;
@@ -21,3 +21,7 @@ pub(crate) use self::request::{compact, delete_range, put, range, txn};
 pub(crate) use self::response::{
     compact_response, delete_range_response, put_response, range_response, txn_response,
 };
+
+/// Maximum depth of nested transactions, including the outermost one. Protobuf decoders accept 100 levels of messages,
+/// and each transaction takes two of them. The rest is for the messages around and inside the transactions.
+pub(crate) const TXN_DEPTH_MAX: usize = 40;

@@ -17,7 +17,7 @@ use super::auth;
 use super::command::DecodeError;
 use super::lease;
 use super::response::{delete_range_response, put_response, txn_response};
-use crate::replica::Answer;
+use crate::state::Answer;
 use crate::wire;
 
 pub(crate) fn outcome_to_peer(answer: &Answer) -> peer::Outcome {
@@ -138,7 +138,7 @@ mod tests {
 
     use super::super::{decode_command, encode_command};
     use super::*;
-    use crate::api::validate::TXN_DEPTH_MAX;
+    use crate::convert::TXN_DEPTH_MAX;
 
     fn relayed(answer: &Answer) -> Answer {
         let bytes = outcome_to_peer(answer).encode_to_vec();

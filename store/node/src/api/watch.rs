@@ -6,9 +6,9 @@ use detcd_api::etcdserverpb::ResponseHeader;
 use futures_util::future::BoxFuture;
 use tonic::metadata::MetadataMap;
 
-use super::Replica;
-use crate::api;
+use super::status;
 use crate::auth::Credential;
+use crate::replica::Replica;
 use crate::runtime::Runtime;
 use crate::watch;
 
@@ -43,9 +43,7 @@ impl<R: Runtime> watch::Member for Replica<R> {
         Box::pin(async move {
             let by = replica.identify(&credential).await;
             let by = by.map_err(|_| Error::InvalidAuthToken)?;
-            replica
-                .with_auth(|auth| auth.check_read(&by, &key, &range_end))
-                .map_err(api::auth_error)
+            replica.with_auth(|auth| auth.check_read(&by, &key, &range_end)).map_err(status::auth)
         })
     }
 }

@@ -3,7 +3,7 @@
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::{ProtocolVersion, SupportedCipherSuite, SupportedProtocolVersion, version};
 
-use crate::config::{Config, TlsVersion};
+use super::{Config, TlsVersion};
 
 /// Suites that Go knows and detcd never offers, because they are weak.
 const WEAK: [&str; 16] = [
@@ -43,7 +43,7 @@ fn means(given: &str, suite: &str) -> bool {
 }
 
 /// The problems of `--cipher-suites`.
-pub(crate) fn problems(given: &[String], highest: TlsVersion) -> Vec<String> {
+pub(super) fn problems(given: &[String], highest: TlsVersion) -> Vec<String> {
     let is_known =
         |given: &str| WEAK.contains(&given) || suites().any(|(suite, _)| means(given, &suite));
     let unknown = given.iter().filter(|given| !is_known(given));
@@ -75,7 +75,7 @@ fn all() -> CryptoProvider {
 }
 
 /// The algorithms that the settings allow. As in Go, all suites of TLS 1.3 are always allowed.
-pub(super) fn provider(config: &Config) -> CryptoProvider {
+pub(crate) fn provider(config: &Config) -> CryptoProvider {
     let mut provider = all();
     if !config.cipher_suites.is_empty() {
         provider.cipher_suites.retain(|suite| {
@@ -86,7 +86,7 @@ pub(super) fn provider(config: &Config) -> CryptoProvider {
     provider
 }
 
-pub(super) fn versions(config: &Config) -> Vec<&'static SupportedProtocolVersion> {
+pub(crate) fn versions(config: &Config) -> Vec<&'static SupportedProtocolVersion> {
     let range = config.tls_min_version..=config.tls_max_version;
     let all = [(TlsVersion::V1_3, &version::TLS13), (TlsVersion::V1_2, &version::TLS12)];
     all.into_iter()
