@@ -8,7 +8,7 @@ use detcd_machine::{Command, Compact, Rejection, Requester};
 use openraft_rt::{AsyncRuntime, Instant as _, WatchReceiver};
 
 use crate::config::Retention;
-use crate::raft::local::Local;
+use crate::raft::leader_ops::LeaderOps;
 use crate::raft::{Proposal, Raft, Reply, leads};
 use crate::runtime::Runtime;
 use crate::state::{Answer, State};
@@ -24,7 +24,7 @@ type InstantOf<R> = <R as AsyncRuntime>::Instant;
 
 pub(crate) struct Compactor<R: Runtime> {
     pub(crate) raft: Raft<R>,
-    pub(crate) local: Local<R>,
+    pub(crate) local: LeaderOps<R>,
     pub(crate) state: Arc<State<R>>,
 }
 

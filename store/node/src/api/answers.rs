@@ -12,12 +12,12 @@ use futures_util::future::BoxFuture;
 use tonic::body::Body;
 use tower_service::Service;
 
-use super::access::Access;
 use super::call::Call;
-use super::calls::Calls;
+use super::call_metrics::CallMetrics;
+use super::cors::CorsPolicy;
 use super::monitor::Monitor;
 use super::services::{Answer, Services};
-use super::{guard, http, wording};
+use super::{error_texts, guard, http};
 use crate::gateway::{Gateway, web_socket};
 use crate::grpc;
 use crate::observer::Observer;
@@ -30,7 +30,7 @@ use crate::runtime::Runtime;
 pub struct Answers<R: Runtime> {
     replica: Replica<R>,
     services: Arc<Services>,
-    calls: Arc<Calls>,
+    calls: Arc<CallMetrics>,
     observer: Arc<dyn Observer>,
     http: Router,
     /// `None` for `--listen-metrics-urls`.
@@ -39,7 +39,7 @@ pub struct Answers<R: Runtime> {
 
 /// The rules for web pages and the JSON gateway, which only the client URLs have.
 pub(super) struct Front {
-    pub(super) access: Access,
+    pub(super) access: CorsPolicy,
     /// `None` if `--enable-grpc-gateway` is false.
     pub(super) gateway: Option<Gateway>,
 }
@@ -70,7 +70,7 @@ impl<R: Runtime> Answers<R> {
         match (self.services.of(path), grpc::is_call(&request)) {
             (Some(service), true) => self.serve(request, service).await,
             (Some(_), false) => grpc::refuse(&request),
-            (None, true) => wording::unknown_service(path).into_http(),
+            (None, true) => error_texts::unknown_service(path).into_http(),
             (None, false) => match self.front.clone() {
                 Some(front) => self.over_http(request, &front).await,
                 None => self.page(request).await,
@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn host_names_are_checked_only_without_tls() {
-        let access = Access::new(&[], &["a.example".to_owned()]);
+        let access = CorsPolicy::new(&[], &["a.example".to_owned()]);
         let front = Front { access, gateway: None };
         let mut request = Request::builder().header("host", "b.example").body(()).unwrap();
         assert!(front.refuse_host(&request).is_some());

@@ -12,7 +12,7 @@ use openraft_rt::{AsyncRuntime, Instant};
 use tonic::body::Body;
 use tonic::{Code, Status};
 
-use super::calls::{Calls, Place, place};
+use super::call_metrics::{CallMetrics, Place, place};
 use super::messages::Messages;
 use super::slow;
 use crate::observer::{EndCall, Observer};
@@ -23,7 +23,7 @@ const KEPT_BYTES_MAX: usize = 4 << 10;
 
 /// A call in progress. It is counted as handled when this value is dropped.
 pub(super) struct Call<R: Runtime> {
-    calls: Arc<Calls>,
+    calls: Arc<CallMetrics>,
     place: Place,
     begin: <R as AsyncRuntime>::Instant,
     /// Time until the service of a unary call had its response. The client may take longer to read the response.
@@ -48,7 +48,7 @@ struct Received {
 impl<R: Runtime> Call<R> {
     /// Counts a started call. `None` for unknown methods.
     pub(super) fn begin(
-        calls: &Arc<Calls>,
+        calls: &Arc<CallMetrics>,
         observer: &dyn Observer,
         request: &Request<Body>,
     ) -> Option<Self> {

@@ -6,7 +6,7 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::services::Answer;
-use super::{gzip, identity, wording};
+use super::{error_texts, gzip, identity};
 use crate::auth;
 use crate::grpc::CertificateUser;
 use crate::replica::Replica;
@@ -38,7 +38,7 @@ pub(super) async fn guard<R: Runtime>(
         return Status::from(error).into_http();
     }
     let Ok(response) = service(gzip::answered_alike(request)).await;
-    wording::like_grpc(response, path)
+    error_texts::like_grpc(response, path)
 }
 
 /// Refuses most calls on a learner (G69), and calls that require a leader while there is none (G93). The closures are

@@ -3,13 +3,15 @@
 //! Pure functions validate each request and convert it to a command. The [`Replica`] executes the command, and the
 //! outcome is converted to a response. This module must not know Raft, the log, the storage or the transport.
 
-mod access;
 mod answers;
 mod auth;
 mod call;
-mod calls;
+mod call_metrics;
 mod cluster;
 mod concurrency;
+mod cors;
+mod duplicate_keys;
+mod error_texts;
 mod guard;
 mod gzip;
 mod header;
@@ -22,7 +24,6 @@ mod maintenance;
 mod messages;
 mod metrics;
 mod monitor;
-mod overlap;
 mod probe;
 mod quota;
 mod range_stream;
@@ -32,7 +33,6 @@ mod status;
 mod validate;
 mod vars;
 mod watch;
-mod wording;
 
 use std::sync::Arc;
 
@@ -48,12 +48,12 @@ use detcd_api::v3electionpb::election_server::ElectionServer;
 use detcd_api::v3lockpb::lock_server::LockServer;
 use tonic::codec::CompressionEncoding;
 
-use self::access::Access;
 use self::answers::Front;
 use self::auth::AuthService;
-use self::calls::Calls;
+use self::call_metrics::CallMetrics;
 use self::cluster::ClusterService;
 use self::concurrency::{ElectionService, LockService};
+use self::cors::CorsPolicy;
 use self::health::HealthService;
 use self::kv::KvService;
 use self::lease::LeaseService;
@@ -84,7 +84,7 @@ pub(crate) fn pages<R: Runtime>(
     let known: [&dyn Meter; 4] =
         [state.meter(), state.storage().meter(), replica.meter(), replica.peer_meters()];
     let meters = [meters, &known].concat();
-    let monitor = Monitor::new(Calls::new(&replica.config()), &meters);
+    let monitor = Monitor::new(CallMetrics::new(&replica.config()), &meters);
     Answers::new(replica, monitor, observer)
 }
 
@@ -122,7 +122,7 @@ pub fn answers<R: Runtime>(
         .with(sized!(LockServer, LockService::new(client.clone())))
         .with(sized!(ElectionServer, ElectionService::new(client)));
     let front = Front {
-        access: Access::new(&config.cors, &config.host_whitelist),
+        access: CorsPolicy::new(&config.cors, &config.host_whitelist),
         gateway: config.enable_grpc_gateway.then(Gateway::default),
     };
     pages.with(services, front)

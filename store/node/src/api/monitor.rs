@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use prometheus::{IntCounter, IntCounterVec, IntGaugeVec, Registry};
 
-use super::calls::Calls;
+use super::call_metrics::CallMetrics;
 use crate::meter::{Meter, counter, counters, gauges, meter};
 
 meter! {
@@ -46,7 +46,7 @@ impl HealthMeter {
 
 #[derive(Clone)]
 pub(super) struct Monitor {
-    pub(super) calls: Arc<Calls>,
+    pub(super) calls: Arc<CallMetrics>,
     pub(super) health: HealthMeter,
     /// The instruments of all parts of the member.
     pub(super) registry: Registry,
@@ -54,7 +54,7 @@ pub(super) struct Monitor {
 
 impl Monitor {
     /// `meters` are the instruments of the other parts.
-    pub(super) fn new(calls: Calls, meters: &[&dyn Meter]) -> Self {
+    pub(super) fn new(calls: CallMetrics, meters: &[&dyn Meter]) -> Self {
         let (registry, health) = (Registry::new(), HealthMeter::default());
         let own: [&dyn Meter; 1] = [&health];
         for collector in meters.iter().chain(&own).flat_map(|meter| meter.collectors()) {

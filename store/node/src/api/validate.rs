@@ -10,7 +10,7 @@ use detcd_api::etcdserverpb::{
 };
 use prost::Message;
 
-use super::overlap;
+use super::duplicate_keys;
 use crate::config::Config;
 use crate::convert::TXN_DEPTH_MAX;
 
@@ -73,8 +73,8 @@ pub(crate) fn delete_range(request: &DeleteRangeRequest) -> Result<(), Error> {
 /// (G31).
 pub(crate) fn txn(request: &TxnRequest, limits: &Limits) -> Result<(), Error> {
     operations(request, limits.max_txn_ops, TXN_DEPTH_MAX)?;
-    overlap::check(&request.success)?;
-    overlap::check(&request.failure)
+    duplicate_keys::check(&request.success)?;
+    duplicate_keys::check(&request.failure)
 }
 
 fn operations(request: &TxnRequest, budget: usize, depth: usize) -> Result<(), Error> {

@@ -1,12 +1,12 @@
 //! Compares the data of the members, to find damage that checksums on one member cannot show.
 
-mod judge;
+mod compare;
 
 use std::time::Duration;
 
 use detcd_machine::{Alarm, AlarmCommand, AlarmKind, Command, Requester};
 
-use self::judge::Verdict;
+use self::compare::Verdict;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 use crate::state::HashAnswer;
@@ -20,7 +20,7 @@ impl<R: Runtime> Checker<R> {
     pub(crate) async fn check_at_start(&self) -> Result<(), String> {
         let local = self.replica.hash_at(0).await.map_err(|error| error.to_string())?;
         let peers = self.replica.peer_hashes(local.hash.span.revision).await;
-        let unequal = judge::unequal(&local, &peers);
+        let unequal = compare::unequal(&local, &peers);
         if unequal.is_empty() {
             let compared = peers.iter().filter(|peer| peer.answer.is_some()).count();
             match compared {
@@ -55,7 +55,7 @@ impl<R: Runtime> Checker<R> {
             return;
         }
         let Ok(after) = self.replica.hash_at(0).await else { return };
-        if let Some(id) = judge::damaged(self.replica.member_id(), (&before, &after), &peers) {
+        if let Some(id) = compare::damaged(self.replica.member_id(), (&before, &after), &peers) {
             self.alarm(id, before.hash.span.revision).await;
         }
     }
@@ -79,7 +79,7 @@ impl<R: Runtime> Checker<R> {
         for hash in hashes.into_iter().filter(|hash| hash.span.revision > *checked) {
             let local = HashAnswer { revision, hash };
             let peers = self.replica.peer_hashes(hash.span.revision).await;
-            match judge::compaction(self.replica.member_id(), &local, &peers) {
+            match compare::compaction(self.replica.member_id(), &local, &peers) {
                 Verdict::Unknown => continue,
                 Verdict::Equal => *checked = hash.span.revision,
                 Verdict::Damaged(ids) => {

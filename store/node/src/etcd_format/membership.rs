@@ -5,7 +5,7 @@ use detcd_machine::Version;
 use serde::Deserialize;
 
 use super::import::{ImportError, SnapshotContent, broken};
-use super::named::FileMember;
+use super::metadata::FileMember;
 
 /// The cluster to which a database belongs, after its last applied entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

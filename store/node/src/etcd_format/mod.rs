@@ -7,11 +7,11 @@ mod hash;
 mod import;
 pub mod log;
 mod membership;
-mod named;
+mod metadata;
 mod row;
 
 pub use self::hash::{RowHasher, RowSeen};
 pub use self::import::{ImportError, SnapshotContent};
 pub use self::membership::FileMembership;
-pub use self::named::{Entries, FileMember, FileState, before_rows, behind_rows};
+pub use self::metadata::{Entries, FileMember, FileState, before_rows, behind_rows};
 pub use self::row::{RowKey, decode_row, encode_row};

@@ -17,13 +17,13 @@ use openraft_rt::{AsyncRuntime, Instant};
 use tonic::body::Body;
 
 use super::admission::Place;
-use super::calm::Calm;
 use super::executor::{Executor, Timer};
+use super::flood_guard::FloodGuard;
 use super::floods::Floods;
-use super::flowing::Flowing;
 use super::handler::{Answering, Handler};
-use super::opening::Opening;
+use super::preface_timeout::PrefaceTimeout;
 use super::server::ServerOptions;
+use super::write_timeout::WriteTimeout;
 use super::{call, deadline};
 use crate::runtime::{Connection, Runtime};
 use crate::stop::Stop;
@@ -143,14 +143,14 @@ pub(super) async fn serve<R: Runtime>(
 ) {
     let place = Arc::new(place);
     let builder = builder::<R>(&options);
-    let connection = Opening::new(connection, Box::pin(R::sleep(options.opening_timeout)));
+    let connection = PrefaceTimeout::new(connection, Box::pin(R::sleep(options.opening_timeout)));
     let patience = options.write_timeout;
     let sleep = move || -> BoxFuture<'static, ()> { Box::pin(R::sleep(patience)) };
-    let connection = Flowing::new(connection, sleep);
+    let connection = WriteTimeout::new(connection, sleep);
     let begin = <R as AsyncRuntime>::Instant::now();
     let parting = || -> BoxFuture<'static, ()> { Box::pin(R::sleep(PARTING_TIME)) };
     let floods = Floods::new(options.ping_distance);
-    let connection = Calm::new(connection, floods, move || begin.elapsed(), parting);
+    let connection = FloodGuard::new(connection, floods, move || begin.elapsed(), parting);
     let secured = user.as_ref().map(|_| Secured);
     let user = user.filter(|CertificateUser(name)| !name.is_empty());
     let (shared, runtime) = (Arc::clone(&place), PhantomData);

@@ -5,18 +5,18 @@
 
 mod admission;
 mod call;
-mod calm;
 mod client;
 mod connection;
 mod deadline;
 mod executor;
+mod flood_guard;
 mod floods;
-mod flowing;
 mod frames;
 mod handler;
-mod opening;
 mod pings;
+mod preface_timeout;
 mod server;
+mod write_timeout;
 
 pub use call::{is_call, refuse};
 pub use client::{

@@ -8,7 +8,7 @@ use detcd_machine::{LeaseGrant, LeaseOutcome, Outcome};
 use openraft_rt::{AsyncRuntime, Instant};
 use tokio::sync::Notify;
 
-use super::keeper::Keeper;
+use super::expiry::ExpiryQueue;
 use crate::runtime::Runtime;
 use crate::state::Answer;
 
@@ -20,7 +20,7 @@ pub struct Deadlines<R: Runtime> {
 }
 
 struct Inner<R: Runtime> {
-    keeper: Mutex<Keeper<InstantOf<R>>>,
+    expiry: Mutex<ExpiryQueue<InstantOf<R>>>,
     granted: Notify,
 }
 
@@ -33,8 +33,8 @@ impl<R: Runtime> Clone for Deadlines<R> {
 impl<R: Runtime> Deadlines<R> {
     /// Starts without any deadline, because the member does not lead yet.
     pub fn new(checkpoint_interval: Duration) -> Self {
-        let keeper = Mutex::new(Keeper::new(checkpoint_interval));
-        Self { inner: Arc::new(Inner { keeper, granted: Notify::new() }) }
+        let expiry = Mutex::new(ExpiryQueue::new(checkpoint_interval));
+        Self { inner: Arc::new(Inner { expiry, granted: Notify::new() }) }
     }
 
     /// Must be called for every applied command, in log order.
@@ -42,16 +42,16 @@ impl<R: Runtime> Deadlines<R> {
         let Ok(Outcome::Lease(outcome)) = &answer.outcome else { return };
         match outcome {
             LeaseOutcome::Granted(LeaseGrant { id, ttl }) => {
-                self.keeper().granted(*id, *ttl, InstantOf::<R>::now());
+                self.expiry().granted(*id, *ttl, InstantOf::<R>::now());
                 self.inner.granted.notify_one();
             }
-            LeaseOutcome::Revoked { id } => self.keeper().revoked(*id),
+            LeaseOutcome::Revoked { id } => self.expiry().revoked(*id),
             LeaseOutcome::Checkpointed => {}
         }
     }
 
-    pub(super) fn keeper(&self) -> MutexGuard<'_, Keeper<InstantOf<R>>> {
-        self.inner.keeper.lock().expect("no panic happens under the lock")
+    pub(super) fn expiry(&self) -> MutexGuard<'_, ExpiryQueue<InstantOf<R>>> {
+        self.inner.expiry.lock().expect("no panic happens under the lock")
     }
 
     /// Waits for a grant. Returns at once if a lease was granted since the last call.

@@ -9,7 +9,7 @@ use openraft_rt::{Instant, WatchReceiver};
 
 use super::deadlines::{Deadlines, InstantOf};
 use super::pacing::{self, TICK};
-use crate::raft::local::{Local, LocalError};
+use crate::raft::leader_ops::{LeaderError, LeaderOps};
 use crate::raft::{Proposal, Raft, Reply, leads};
 use crate::runtime::Runtime;
 use crate::state::{Answer, State};
@@ -21,7 +21,7 @@ const PROMOTION_RETRY: Duration = Duration::from_millis(50);
 pub struct Lessor<R: Runtime> {
     pub(super) deadlines: Deadlines<R>,
     pub(super) state: Arc<State<R>>,
-    pub(super) local: Local<R>,
+    pub(super) local: LeaderOps<R>,
     /// Time that a new leader adds to every lease, because leases could not be renewed during the election.
     extension: Duration,
 }
@@ -41,13 +41,13 @@ impl<R: Runtime> Lessor<R> {
     pub fn new(
         deadlines: Deadlines<R>,
         state: Arc<State<R>>,
-        local: Local<R>,
+        local: LeaderOps<R>,
         extension: Duration,
     ) -> Self {
         Self { deadlines, state, local, extension }
     }
 
-    pub fn local(&self) -> &Local<R> {
+    pub fn local(&self) -> &LeaderOps<R> {
         &self.local
     }
 
@@ -79,7 +79,7 @@ impl<R: Runtime> Lessor<R> {
                 }
             };
             R::select2(deposed, self.lead(term)).await;
-            self.deadlines.keeper().demote();
+            self.deadlines.expiry().demote();
             // After Raft has stopped, its last metrics remain readable but are outdated.
             if stopped {
                 return;
@@ -92,7 +92,7 @@ impl<R: Runtime> Lessor<R> {
             R::sleep(PROMOTION_RETRY).await;
         }
         loop {
-            let idle = self.deadlines.keeper().is_empty();
+            let idle = self.deadlines.expiry().is_empty();
             if idle {
                 self.deadlines.grant().await;
             }
@@ -104,12 +104,12 @@ impl<R: Runtime> Lessor<R> {
 
     /// Starts the deadlines after this leader has applied all entries of earlier terms, including revocations by former
     /// leaders.
-    async fn promote(&self, term: u64) -> Result<(), LocalError> {
+    async fn promote(&self, term: u64) -> Result<(), LeaderError> {
         let index = self.local.read_index_in_term(term).await?;
         let applied = self.state.wait(|progress| progress.index >= index).await;
-        applied.map_err(|_stopped| LocalError::Stopped)?;
+        applied.map_err(|_stopped| LeaderError::Stopped)?;
         // The keeper is locked before the leases are read. Otherwise a grant in between could be lost.
-        let mut keeper = self.deadlines.keeper();
+        let mut expiry = self.deadlines.expiry();
         let leases: Vec<(i64, i64, i64)> = self.state.with_machine(|machine| {
             machine.leases().iter().map(|(id, lease)| (id, lease.ttl, lease.time_left())).collect()
         });
@@ -120,14 +120,14 @@ impl<R: Runtime> Lessor<R> {
             .map(|(id, _, left)| (*id, Duration::from_secs(u64::try_from(*left).unwrap_or(0))));
         let deadlines = pacing::deadlines(left, self.extension);
         let kept = deadlines.into_iter().map(|(id, left)| (id, ttl(id), left));
-        keeper.promote(term, InstantOf::<R>::now(), kept);
+        expiry.promote(term, InstantOf::<R>::now(), kept);
         Ok(())
     }
 
     /// Proposes to revoke expired leases. Limits their number per call, and the number of revocations in flight.
     async fn expire(&self, term: u64) {
         let now = InstantOf::<R>::now();
-        let expired = self.deadlines.keeper().expire(now, pacing::REVOKES_PER_TICK_MAX);
+        let expired = self.deadlines.expiry().expire(now, pacing::REVOKES_PER_TICK_MAX);
         stream::iter(expired)
             .for_each_concurrent(pacing::REVOKES_IN_FLIGHT_MAX, |id| self.revoke(term, id))
             .await;
@@ -157,13 +157,13 @@ impl<R: Runtime> Lessor<R> {
 
     fn retry(&self, term: u64, id: i64) {
         let at = InstantOf::<R>::now() + pacing::REVOKE_RETRY;
-        self.deadlines.keeper().retry(term, id, at);
+        self.deadlines.expiry().retry(term, id, at);
     }
 
     async fn checkpoint(&self, term: u64) {
         loop {
             let now = InstantOf::<R>::now();
-            let due = self.deadlines.keeper().checkpoint(now, pacing::CHECKPOINT_LEASES_MAX);
+            let due = self.deadlines.expiry().checkpoint(now, pacing::CHECKPOINT_LEASES_MAX);
             if due.is_empty() {
                 return;
             }
@@ -173,7 +173,7 @@ impl<R: Runtime> Lessor<R> {
             {
                 tracing::warn!(%error, "keeping what is left of leases failed");
             }
-            self.deadlines.keeper().settle(term, &due, InstantOf::<R>::now());
+            self.deadlines.expiry().settle(term, &due, InstantOf::<R>::now());
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Ends leases when their time is over.
 //!
 //! The set of leases is replicated ([`detcd_machine`]), but only the leader measures their remaining time. It uses its
-//! monotonic clock, and proposes to revoke expired leases. `Keeper` holds the deadlines and decides what to do.
+//! monotonic clock, and proposes to revoke expired leases. `ExpiryQueue` holds the deadlines and decides what to do.
 //! [`Deadlines`] shares the keeper with the applier, which reports grants and revocations. [`Lessor`] carries out the
 //! decisions: it revokes leases, makes checkpoints and renews leases.
 //!
@@ -15,7 +15,7 @@
 //! This module must not know gRPC or who sent a request.
 
 mod deadlines;
-mod keeper;
+mod expiry;
 mod lessor;
 mod pacing;
 mod renew;

@@ -7,10 +7,10 @@ use detcd_machine::{Command, LeaseCheckpoint, LeaseCommand, Requester};
 use openraft_rt::Instant;
 
 use super::deadlines::InstantOf;
-use super::keeper::Renewal;
+use super::expiry::Renewal;
 use super::lessor::Lessor;
 use crate::raft::Proposal;
-use crate::raft::local::LocalError;
+use crate::raft::leader_ops::LeaderError;
 use crate::runtime::Runtime;
 
 /// Interval between checks whether a lease has ended or its checkpoint is complete.
@@ -31,7 +31,7 @@ impl<R: Runtime> Lessor<R> {
     ///
     /// The new deadline is set before a quorum confirms the leadership. Any later leader starts after this confirmation
     /// and restarts the time of the lease, so the lease never ends before the new deadline.
-    pub async fn renew(&self, id: i64) -> Result<Option<i64>, LocalError> {
+    pub async fn renew(&self, id: i64) -> Result<Option<i64>, LeaderError> {
         let term = self.term()?;
         loop {
             match self.known(id) {
@@ -42,10 +42,10 @@ impl<R: Runtime> Lessor<R> {
                     }
                 }
                 Some(_) => {
-                    let renewal = self.deadlines.keeper().renew(term, id, InstantOf::<R>::now());
+                    let renewal = self.deadlines.expiry().renew(term, id, InstantOf::<R>::now());
                     match renewal {
                         Renewal::Renewed => return self.make_it_hold(term, id).await,
-                        Renewal::NotLeader => return Err(LocalError::NotLeader),
+                        Renewal::NotLeader => return Err(LeaderError::NotLeader),
                         // `Unknown`: the grant is applied, but the keeper does not know it yet.
                         Renewal::Wait | Renewal::Unknown => {}
                     }
@@ -60,7 +60,7 @@ impl<R: Runtime> Lessor<R> {
         &self,
         id: i64,
         keys: bool,
-    ) -> Result<Option<TimeToLive>, LocalError> {
+    ) -> Result<Option<TimeToLive>, LeaderError> {
         let term = self.term()?;
         self.catch_up(term).await?;
         let lease = self.state.with_machine(|machine| {
@@ -71,12 +71,12 @@ impl<R: Runtime> Lessor<R> {
             })
         });
         let Some(mut lease) = lease else { return Ok(None) };
-        let keeper = self.deadlines.keeper();
-        if keeper.term() != Some(term) {
-            return Err(LocalError::NotLeader);
+        let expiry = self.deadlines.expiry();
+        if expiry.term() != Some(term) {
+            return Err(LeaderError::NotLeader);
         }
         // A lease that the keeper does not know was just granted or has just ended.
-        if let Some(left) = keeper.remaining(term, id, InstantOf::<R>::now()) {
+        if let Some(left) = expiry.remaining(term, id, InstantOf::<R>::now()) {
             lease.ttl = i64::try_from(left.as_secs()).unwrap_or(i64::MAX);
         }
         Ok(Some(lease))
@@ -84,7 +84,7 @@ impl<R: Runtime> Lessor<R> {
 
     /// The ids of all leases. On the leader, they are sorted by expiry.
     pub fn ids(&self) -> Vec<i64> {
-        let ordered = self.deadlines.keeper().by_expiry();
+        let ordered = self.deadlines.expiry().by_expiry();
         self.state.with_machine(|machine| {
             let leases = machine.leases();
             let is_kept: std::collections::BTreeSet<i64> = ordered.iter().copied().collect();
@@ -94,8 +94,8 @@ impl<R: Runtime> Lessor<R> {
         })
     }
 
-    fn term(&self) -> Result<u64, LocalError> {
-        self.deadlines.keeper().term().ok_or(LocalError::NotLeader)
+    fn term(&self) -> Result<u64, LeaderError> {
+        self.deadlines.expiry().term().ok_or(LeaderError::NotLeader)
     }
 
     /// The granted TTL of a lease in seconds, and the remaining seconds at its last checkpoint, or 0 without a
@@ -107,14 +107,14 @@ impl<R: Runtime> Lessor<R> {
     }
 
     /// Waits until this member has applied everything that was acknowledged before the call.
-    async fn catch_up(&self, term: u64) -> Result<(), LocalError> {
+    async fn catch_up(&self, term: u64) -> Result<(), LeaderError> {
         let index = self.local.read_index_in_term(term).await?;
         let applied = self.state.wait(|progress| progress.index >= index).await;
-        applied.map_err(|_stopped| LocalError::Stopped)
+        applied.map_err(|_stopped| LeaderError::Stopped)
     }
 
     /// Ensures that the renewal survives a change of the leader. Returns `None` if the lease was revoked meanwhile.
-    async fn make_it_hold(&self, term: u64, id: i64) -> Result<Option<i64>, LocalError> {
+    async fn make_it_hold(&self, term: u64, id: i64) -> Result<Option<i64>, LeaderError> {
         // The keeper allows a renewal only while no checkpoint is in progress, so the remaining time in the state is
         // now up to date.
         let Some((_, remaining_ttl)) = self.known(id) else { return Ok(None) };
@@ -136,7 +136,7 @@ impl<R: Runtime> Lessor<R> {
         term: u64,
         id: i64,
         remaining_ttl: i64,
-    ) -> Result<(), LocalError> {
+    ) -> Result<(), LeaderError> {
         if remaining_ttl == 0 {
             return Ok(());
         }

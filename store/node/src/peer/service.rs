@@ -14,7 +14,7 @@ use super::addressee::Addressee;
 use crate::convert;
 use crate::lease::{Lessor, TimeToLive};
 use crate::raft::inbound::{self, malformed, missing};
-use crate::raft::local::Local;
+use crate::raft::leader_ops::LeaderOps;
 use crate::raft::{PeerMeter, Proposal, Raft, codec};
 use crate::reconfigure::{ChangeError, change_from_peer, refusal_to_peer};
 use crate::replica::Replica;
@@ -36,7 +36,7 @@ pub struct PeerService<R: Runtime> {
 pub struct Served<R: Runtime> {
     pub raft: Raft<R>,
     /// Serves the requests that only a leader can answer.
-    pub local: Local<R>,
+    pub local: LeaderOps<R>,
     pub replica: Replica<R>,
     pub lessor: Lessor<R>,
 }
@@ -88,7 +88,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         request: Request<Streaming<peer::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
         let member = self.member()?;
-        let (presence, ids) = (member.replica.presence().clone(), self.local_ids);
+        let (leader_contact, ids) = (member.replica.leader_contact().clone(), self.local_ids);
         let (meters, leader) = (member.replica.peer_meters().clone(), Arc::new(OnceLock::new()));
         let answered = leader.clone();
         let requests = request.into_inner().map(move |message| {
@@ -96,7 +96,7 @@ impl<R: Runtime> Peer for PeerService<R> {
                 leader.get().inspect(|meter: &&PeerMeter| meter.received_failures.inc());
             })?;
             ids.check(message.cluster_id, message.recipient)?;
-            presence.heard();
+            leader_contact.heard();
             let sender = message.vote.as_ref().map_or(0, |vote| vote.node_id);
             let meter = leader.get_or_init(|| meters.of(sender));
             meter.received_bytes.inc_by(message.encoded_len() as u64);

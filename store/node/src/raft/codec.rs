@@ -13,7 +13,7 @@ use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
 use openraft::{EntryPayload, RaftTypeConfig};
 use prost::Message;
 
-use super::local::LocalError;
+use super::leader_ops::LeaderError;
 use super::{
     Entry, LogId, MemberNode, Membership, Proposal, RaftVote, SnapshotMeta, StoredMembership,
 };
@@ -45,24 +45,24 @@ pub fn decode_command(bytes: Bytes) -> Result<(Requester, Command), DecodeError>
     Ok(convert::decode_command(bytes)?)
 }
 
-pub fn error_to_peer(error: &LocalError) -> peer::PeerError {
+pub fn error_to_peer(error: &LeaderError) -> peer::PeerError {
     match error {
-        LocalError::NotLeader => peer::PeerError::NotLeader,
-        LocalError::LeadershipLost => peer::PeerError::LeaderChanged,
-        LocalError::NoQuorum => peer::PeerError::Timeout,
-        LocalError::TooManyRequests => peer::PeerError::TooManyRequests,
-        LocalError::Stopped => peer::PeerError::Stopped,
+        LeaderError::NotLeader => peer::PeerError::NotLeader,
+        LeaderError::LeadershipLost => peer::PeerError::LeaderChanged,
+        LeaderError::NoQuorum => peer::PeerError::Timeout,
+        LeaderError::TooManyRequests => peer::PeerError::TooManyRequests,
+        LeaderError::Stopped => peer::PeerError::Stopped,
     }
 }
 
-pub fn error_from_peer(error: i32) -> LocalError {
+pub fn error_from_peer(error: i32) -> LeaderError {
     match peer::PeerError::try_from(error) {
-        Ok(peer::PeerError::NotLeader) => LocalError::NotLeader,
-        Ok(peer::PeerError::Timeout) => LocalError::NoQuorum,
-        Ok(peer::PeerError::TooManyRequests) => LocalError::TooManyRequests,
+        Ok(peer::PeerError::NotLeader) => LeaderError::NotLeader,
+        Ok(peer::PeerError::Timeout) => LeaderError::NoQuorum,
+        Ok(peer::PeerError::TooManyRequests) => LeaderError::TooManyRequests,
         // `Stopped` means that the leader is stopping, not this member. Errors from later versions are unknown here. In
         // both cases, the request may have taken effect.
-        _ => LocalError::LeadershipLost,
+        _ => LeaderError::LeadershipLost,
     }
 }
 

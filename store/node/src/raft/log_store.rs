@@ -13,7 +13,7 @@ use openraft::{EntryPayload, OptionalSend, RaftLogReader};
 use prost::Message;
 use tokio::sync::oneshot;
 
-use super::in_force::InForce;
+use super::effective_membership::EffectiveMembership;
 use super::{Entry, LogId, MemberNode, Membership, RaftVote, StoredMembership, TypeConfig, codec};
 use crate::observer::{Observation, Observer, Vote};
 use crate::runtime::Runtime;
@@ -43,7 +43,7 @@ struct Shared<R: Runtime> {
     /// The newest entries, without gaps, up to the end of the log.
     recent: VecDeque<Entry<R>>,
     recent_bytes: usize,
-    in_force: InForce,
+    effective: EffectiveMembership,
 }
 
 fn fatal(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {
@@ -69,7 +69,7 @@ impl<R: Runtime> LogStore<R> {
             committed,
             recent: VecDeque::new(),
             recent_bytes: 0,
-            in_force: InForce::default(),
+            effective: EffectiveMembership::default(),
         };
         Ok(Self { log, observer, shared: Arc::new(Mutex::new(shared)) })
     }
@@ -85,14 +85,14 @@ impl<R: Runtime> LogStore<R> {
     }
 
     /// Sets the memberships at the start: the last committed one and the one in force.
-    pub fn begin_with(&self, committed: StoredMembership, in_force: StoredMembership) {
-        let observation = self.shared().in_force.begin(committed, in_force);
+    pub fn begin_with(&self, committed: StoredMembership, effective: StoredMembership) {
+        let observation = self.shared().effective.begin(committed, effective);
         self.observer.observe(observation);
     }
 
     /// Sets the membership of an installed snapshot.
     pub fn installed(&self, membership: StoredMembership) {
-        let observation = self.shared().in_force.install(membership);
+        let observation = self.shared().effective.install(membership);
         self.observer.observe(observation);
     }
 
@@ -337,7 +337,7 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
             let mut shared = self.shared();
             for entry in entries {
                 frames.push(codec::entry_to_wal::<R>(&entry));
-                if let Some(observation) = shared.in_force.append::<R>(&entry) {
+                if let Some(observation) = shared.effective.append::<R>(&entry) {
                     self.observer.observe(observation);
                 }
                 shared.push_recent(entry);
@@ -360,7 +360,7 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
         let observation = {
             let mut shared = self.shared();
             shared.truncate_recent(last.map(|id| id.index));
-            shared.in_force.truncate(last)
+            shared.effective.truncate(last)
         };
         if let Some(observation) = observation {
             self.observer.observe(observation);

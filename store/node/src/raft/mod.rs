@@ -8,30 +8,30 @@
 //! This module must not know the client API.
 
 pub mod applier;
-mod ballots;
 pub mod codec;
-mod contacts;
-mod exchange;
+mod effective_membership;
 mod heartbeats;
 mod in_flight;
-mod in_force;
 pub mod inbound;
+mod leader_contact;
 mod leader_of;
-mod leadership;
-pub mod local;
+pub mod leader_ops;
+mod liveness_probe;
 pub mod log_store;
 mod metered;
 pub mod network;
+mod outage_log;
 mod peer_meter;
 pub mod peers;
-mod presence;
+mod pending_votes;
 pub mod proposal;
+mod read_index;
 pub(crate) mod readers;
 mod revocable;
-mod roll_call;
 mod runtime;
 mod snapshot_chunks;
 pub mod standing;
+mod stream_pool;
 mod timing;
 
 use std::marker::PhantomData;
@@ -43,11 +43,11 @@ use openraft::{EntryPayload, RaftTypeConfig, Vote};
 use crate::runtime::Runtime;
 
 pub use applier::Applier;
+pub use leader_contact::LeaderContact;
 pub use leader_of::{leader_of, leads};
-pub use leadership::quorum_silence;
 pub(crate) use peer_meter::{PeerMeter, PeerMeters};
-pub use presence::Presence;
 pub use proposal::{Proposal, Reply};
+pub use read_index::quorum_silence;
 pub use timing::config;
 
 /// What a membership entry contains about one member.

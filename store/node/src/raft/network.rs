@@ -21,13 +21,13 @@ use openraft_rt::{AsyncRuntime, Select2};
 use tonic::{Response, Status, Streaming};
 
 use super::applier::SnapshotData;
-use super::ballots::Ballots;
-use super::contacts::Contacts;
-use super::exchange::Exchange;
 use super::heartbeats::Heartbeats;
+use super::outage_log::OutageLog;
 use super::peers::{Peers, Purpose};
+use super::pending_votes::PendingVotes;
 use super::revocable::lend;
 use super::snapshot_chunks::snapshot_chunks;
+use super::stream_pool::AppendStream;
 use super::{MemberNode, RaftVote, Snapshot, TypeConfig, codec};
 use crate::config::Config;
 use crate::runtime::Runtime;
@@ -40,8 +40,8 @@ type C<R> = TypeConfig<R>;
 pub struct Links<R: Runtime> {
     peers: Peers<R>,
     log: wal::Log<R>,
-    ballots: Ballots,
-    contacts: Contacts<<R as AsyncRuntime>::Instant>,
+    pending_votes: PendingVotes,
+    outages: OutageLog<<R as AsyncRuntime>::Instant>,
     limits: Limits,
 }
 
@@ -60,8 +60,8 @@ impl<R: Runtime> Links<R> {
     pub fn new(peers: Peers<R>, log: wal::Log<R>, config: &Config) -> Self {
         let (election_timeout, answer) = (config.election_timeout(), config.request_timeout());
         let limits = Limits { election_timeout, answer };
-        let contacts = Contacts::new(election_timeout);
-        Self { peers, log, ballots: Ballots::default(), contacts, limits }
+        let outages = OutageLog::new(election_timeout);
+        Self { peers, log, pending_votes: PendingVotes::default(), outages, limits }
     }
 
     /// A link for short requests, such as heartbeats.
@@ -73,8 +73,8 @@ impl<R: Runtime> Links<R> {
         Link {
             peers: self.peers.clone(),
             log: self.log.clone(),
-            ballots: self.ballots.clone(),
-            contacts: self.contacts.clone(),
+            pending_votes: self.pending_votes.clone(),
+            outages: self.outages.clone(),
             target,
             node: node.clone(),
             purpose,
@@ -105,8 +105,8 @@ impl<R: Runtime> RaftNetworkFactory<C<R>> for Links<R> {
 pub struct Link<R: Runtime> {
     peers: Peers<R>,
     log: wal::Log<R>,
-    ballots: Ballots,
-    contacts: Contacts<<R as AsyncRuntime>::Instant>,
+    pending_votes: PendingVotes,
+    outages: OutageLog<<R as AsyncRuntime>::Instant>,
     target: u64,
     node: MemberNode,
     purpose: Purpose,
@@ -146,10 +146,10 @@ impl<R: Runtime> Link<R> {
         kind: VoteKind,
         request: &VoteRequest<C<R>>,
     ) -> Result<VoteResponse<C<R>>, RPCError<C<R>>> {
-        if kind == VoteKind::PreVote && self.ballots.is_awaited(self.target) {
+        if kind == VoteKind::PreVote && self.pending_votes.is_awaited(self.target) {
             return Err(unreachable::<R>("it has not answered a vote request yet").into());
         }
-        self.contacts.asks(self.target);
+        self.outages.asks(self.target);
         let response = self.send_vote_request(kind, request).await;
         self.note(&response);
         response
@@ -164,7 +164,7 @@ impl<R: Runtime> Link<R> {
         let connected = <R as AsyncRuntime>::timeout(self.limits.election_timeout, connecting);
         let connected = connected.await.map_err(|_| unreachable::<R>("no connection in time"))?;
         let (mut client, request) = (connected?, self.vote_request(request));
-        let _unanswered = (kind == VoteKind::Vote).then(|| self.ballots.ask(self.target));
+        let _unanswered = (kind == VoteKind::Vote).then(|| self.pending_votes.ask(self.target));
         let call = async {
             let response = match kind {
                 VoteKind::Vote => client.vote(request).await,
@@ -181,7 +181,7 @@ impl<R: Runtime> Link<R> {
         request: &AppendEntriesRequest<C<R>>,
         interval: Duration,
     ) -> Result<StreamAppendResult<C<R>>, RPCError<C<R>>> {
-        self.contacts.asks(self.target);
+        self.outages.asks(self.target);
         let result = self.send_heartbeat(request, interval).await;
         self.note(&result);
         result
@@ -190,10 +190,10 @@ impl<R: Runtime> Link<R> {
     /// Records whether the member has answered, for the metrics and the log lines about silent members.
     fn note<T>(&self, result: &Result<T, RPCError<C<R>>>) {
         match result {
-            Ok(_) => _ = self.contacts.answers(self.target),
+            Ok(_) => _ = self.outages.answers(self.target),
             Err(error) => {
                 self.peers.meters().of(self.target).sent_failures.inc();
-                self.contacts.fails(self.target, error);
+                self.outages.fails(self.target, error);
             }
         }
     }
@@ -240,7 +240,7 @@ impl<R: Runtime> Link<R> {
         &self,
         message: peer::AppendRequest,
     ) -> Result<StreamAppendResult<C<R>>, RPCError<C<R>>> {
-        let (epoch, kept) = self.peers.exchanges().take(self.target);
+        let (epoch, kept) = self.peers.stream_pool().take(self.target);
         let asking = async {
             if let Some(mut exchange) = kept
                 && let Ok(answer) = exchange.ask(message.clone()).await
@@ -250,7 +250,7 @@ impl<R: Runtime> Link<R> {
             // The connection of the reused stream may have ended. The request can be repeated, because it changes no
             // log.
             let client = self.client(self.purpose).await?;
-            let opened = Exchange::open(client, message).await;
+            let opened = AppendStream::open(client, message).await;
             let mut exchange = opened.map_err(unreachable::<R>)?;
             let answer = exchange.answer().await.map_err(unreachable::<R>)?;
             Ok((exchange, answer))
@@ -259,7 +259,7 @@ impl<R: Runtime> Link<R> {
         let result = append_result::<R>(answer)?;
         // The other member ends the stream after a refusal.
         if result.is_ok() {
-            self.peers.exchanges().put_back(self.target, epoch, exchange);
+            self.peers.stream_pool().put_back(self.target, epoch, exchange);
         }
         Ok(result)
     }

@@ -13,9 +13,9 @@ use openraft_rt::AsyncRuntime;
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::MemberNode;
-use super::exchange::{Exchange, Kept};
 use super::metered::Metered;
 use super::peer_meter::PeerMeters;
+use super::stream_pool::{AppendStream, Pool};
 use crate::config::Url;
 use crate::grpc::{self, Channel, KeepAlive};
 use crate::runtime::Runtime;
@@ -51,7 +51,7 @@ struct Inner {
     keep_alive: KeepAlive,
     slots: Mutex<BTreeMap<(u64, Purpose), Slot>>,
     /// Idle streams for append requests without entries.
-    exchanges: Kept<Exchange>,
+    stream_pool: Pool<AppendStream>,
     /// The addresses of the members in the newest membership.
     addresses: Mutex<BTreeMap<u64, MemberNode>>,
     meters: PeerMeters,
@@ -79,7 +79,7 @@ impl<R: Runtime> Peers<R> {
                 timeout: 2 * election_timeout,
                 keep_alive,
                 slots: Mutex::default(),
-                exchanges: Kept::default(),
+                stream_pool: Pool::default(),
                 addresses: Mutex::default(),
                 meters: PeerMeters::default(),
             }),
@@ -114,7 +114,7 @@ impl<R: Runtime> Peers<R> {
             urls(&members).is_some() && urls(&members) == urls(&addresses)
         };
         slots.retain(|(id, _), _| stays(*id));
-        self.inner.exchanges.give_up(|id| !stays(id));
+        self.inner.stream_pool.give_up(|id| !stays(id));
         *addresses = members;
     }
 
@@ -160,13 +160,13 @@ impl<R: Runtime> Peers<R> {
         let mut slots = self.inner.slots.lock().expect("no panic happens under the lock");
         slots.remove(&(id, purpose));
         if purpose == Purpose::Control {
-            self.inner.exchanges.give_up(|member| member == id);
+            self.inner.stream_pool.give_up(|member| member == id);
         }
     }
 
     /// Reusable streams for append requests without entries.
-    pub(super) fn exchanges(&self) -> &Kept<Exchange> {
-        &self.inner.exchanges
+    pub(super) fn stream_pool(&self) -> &Pool<AppendStream> {
+        &self.inner.stream_pool
     }
 
     async fn connect(&self, id: u64, node: &MemberNode) -> io::Result<Channel> {

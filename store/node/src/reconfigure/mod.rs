@@ -8,10 +8,10 @@
 //! clients see a voter, and the rules count the member as a voter, but quorums do not need it. So a single member can
 //! add a second one and keep serving while the second one is being set up, and a member with an empty log never votes.
 
-mod contacts;
+mod connectivity;
 mod peer;
+mod reconcile;
 mod rules;
-mod steward;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -24,14 +24,14 @@ use openraft_rt::WatchReceiver;
 use tokio::sync::Mutex as AsyncMutex;
 
 use crate::config::Config;
-use crate::raft::local::{Local, LocalError};
+use crate::raft::leader_ops::{LeaderError, LeaderOps};
 use crate::raft::{MemberNode, Raft, StoredMembership, codec, is_voter, leads};
 use crate::runtime::Runtime;
 use crate::state::State;
 
-use self::contacts::Contacts;
+use self::connectivity::Connectivity;
 pub use self::peer::{change_from_peer, change_to_peer, refusal_from_peer, refusal_to_peer};
-pub use self::rules::{Change, Contact, Refusal, Standing, View};
+pub use self::rules::{Change, Contact, MemberState, Refusal, View};
 
 /// Maximum number of changes that wait or are in progress. Further requests are refused.
 const WAITING_MAX: usize = 64;
@@ -45,15 +45,15 @@ pub enum ChangeError {
     Refused(#[from] Refusal),
     /// The change failed for another reason, for example because this member is not the leader.
     #[error(transparent)]
-    Local(#[from] LocalError),
+    Local(#[from] LeaderError),
 }
 
 /// Makes membership changes while this member is the leader. Clones share their state.
 pub struct Reconfigurer<R: Runtime> {
     raft: Raft<R>,
-    local: Local<R>,
+    local: LeaderOps<R>,
     state: Arc<State<R>>,
-    contacts: Arc<Mutex<Contacts<R>>>,
+    contacts: Arc<Mutex<Connectivity<R>>>,
     turn: Arc<AsyncMutex<()>>,
     waiting: Arc<AtomicUsize>,
     heartbeat: Duration,
@@ -81,12 +81,12 @@ impl<R: Runtime> Clone for Reconfigurer<R> {
 }
 
 impl<R: Runtime> Reconfigurer<R> {
-    pub fn new(raft: Raft<R>, local: Local<R>, state: Arc<State<R>>, config: &Config) -> Self {
+    pub fn new(raft: Raft<R>, local: LeaderOps<R>, state: Arc<State<R>>, config: &Config) -> Self {
         Self {
             raft,
             local,
             state,
-            contacts: Arc::new(Mutex::new(Contacts::new(config.election_timeout()))),
+            contacts: Arc::new(Mutex::new(Connectivity::new(config.election_timeout()))),
             turn: Arc::default(),
             waiting: Arc::default(),
             heartbeat: Duration::from_millis(config.heartbeat_interval_ms),
@@ -98,12 +98,12 @@ impl<R: Runtime> Reconfigurer<R> {
 
     /// Makes a change and returns the log index at which the change is complete. Works only on the leader.
     ///
-    /// After [`LocalError::NotLeader`] or a refusal, the membership is unchanged. After any other error, the outcome is
+    /// After [`LeaderError::NotLeader`] or a refusal, the membership is unchanged. After any other error, the outcome is
     /// unknown.
     pub async fn change(&self, change: Change) -> Result<u64, ChangeError> {
         if self.waiting.fetch_add(1, Ordering::Relaxed) >= WAITING_MAX {
             self.waiting.fetch_sub(1, Ordering::Relaxed);
-            return Err(LocalError::TooManyRequests.into());
+            return Err(LeaderError::TooManyRequests.into());
         }
         let this = self.clone();
         // The change runs in its own task, so that its second step follows even if the requester gives up.
@@ -112,7 +112,7 @@ impl<R: Runtime> Reconfigurer<R> {
             this.waiting.fetch_sub(1, Ordering::Relaxed);
             changed
         });
-        changing.await.unwrap_or(Err(ChangeError::Local(LocalError::Stopped)))
+        changing.await.unwrap_or(Err(ChangeError::Local(LeaderError::Stopped)))
     }
 
     async fn change_in_turn(&self, change: &Change) -> Result<u64, ChangeError> {
@@ -120,9 +120,9 @@ impl<R: Runtime> Reconfigurer<R> {
         let confirmed = self.local.read_index().await?;
         self.applied(confirmed).await?;
         let settled = R::timeout(self.patience, self.settle()).await;
-        settled.unwrap_or(Err(LocalError::NoQuorum))?;
+        settled.unwrap_or(Err(LeaderError::NoQuorum))?;
         if self.is_strict && change.depends_on_contacts() {
-            self.call_the_roll().await?;
+            self.probe_members().await?;
         }
         self.view()?.check(change)?;
         let index = self.commit(self.steps(change)).await?;
@@ -131,37 +131,37 @@ impl<R: Runtime> Reconfigurer<R> {
     }
 
     /// Asks all members that may be connected to respond now, and updates their contacts.
-    async fn call_the_roll(&self) -> Result<(), LocalError> {
+    async fn probe_members(&self) -> Result<(), LeaderError> {
         self.note_contacts();
         let stored = self.raft.server_metrics().borrow_watched().membership_config.clone();
         let members = stored.nodes().map(|(id, _)| *id);
         let asked: Vec<u64> = members.filter(|id| self.contacts().may_be_present(*id)).collect();
         let present = self.local.present(&asked).await?;
-        self.contacts().note_roll_call(&asked, &present);
+        self.contacts().note_probe(&asked, &present);
         self.note_contacts();
         Ok(())
     }
 
-    fn contacts(&self) -> MutexGuard<'_, Contacts<R>> {
+    fn contacts(&self) -> MutexGuard<'_, Connectivity<R>> {
         self.contacts.lock().expect("no panic happens under the lock")
     }
 
-    async fn applied(&self, index: u64) -> Result<(), LocalError> {
+    async fn applied(&self, index: u64) -> Result<(), LeaderError> {
         let applied = self.state.wait(|progress| progress.index >= index).await;
-        applied.map_err(|_stopped| LocalError::Stopped)
+        applied.map_err(|_stopped| LeaderError::Stopped)
     }
 
     /// Waits until no change is in progress. Completes a change that stopped halfway, even if an earlier leader began
     /// it.
-    async fn settle(&self) -> Result<(), LocalError> {
+    async fn settle(&self) -> Result<(), LeaderError> {
         loop {
             let metrics = self.raft.server_metrics().borrow_watched().clone();
             if !leads(&metrics) {
-                return Err(LocalError::NotLeader);
+                return Err(LeaderError::NotLeader);
             }
             let in_force = &metrics.membership_config;
             if self.has_left(metrics.id, in_force) {
-                return Err(LocalError::NotLeader);
+                return Err(LeaderError::NotLeader);
             }
             let is_committed = in_force.log_id() == metrics.committed_membership_config.log_id();
             if !is_committed {
@@ -182,7 +182,7 @@ impl<R: Runtime> Reconfigurer<R> {
     }
 
     /// Commits the second step of a joint change whose first step is already committed.
-    async fn complete_joint(&self) -> Result<(), LocalError> {
+    async fn complete_joint(&self) -> Result<(), LeaderError> {
         match self.commit(ChangeMembers::AddVoterIds(BTreeSet::new())).await {
             Ok(_) | Err(ChangeError::Refused(_)) => Ok(()),
             Err(ChangeError::Local(error)) => Err(error),
@@ -193,19 +193,19 @@ impl<R: Runtime> Reconfigurer<R> {
         // With `false`, a voter that loses its vote leaves the cluster instead of becoming a learner.
         match self.raft.change_membership(steps, false).await {
             Ok(response) => Ok(response.log_id.index),
-            Err(RaftError::Fatal(_)) => Err(LocalError::Stopped.into()),
+            Err(RaftError::Fatal(_)) => Err(LeaderError::Stopped.into()),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
                 // The first step of the change may already be committed.
-                Err(LocalError::LeadershipLost.into())
+                Err(LeaderError::LeadershipLost.into())
             }
             Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error))) => {
                 Err(match error {
                     ChangeMembershipError::EmptyMembership(_) => Refusal::NotEnoughStarted.into(),
                     ChangeMembershipError::LearnerNotFound(_) => Refusal::NotFound.into(),
-                    _ => LocalError::LeadershipLost.into(),
+                    _ => LeaderError::LeadershipLost.into(),
                 })
             }
-            Err(RaftError::APIError(_)) => Err(LocalError::LeadershipLost.into()),
+            Err(RaftError::APIError(_)) => Err(LeaderError::LeadershipLost.into()),
         }
     }
 
@@ -232,16 +232,16 @@ impl<R: Runtime> Reconfigurer<R> {
     }
 
     /// What the leader knows about all members, as input for the rules.
-    fn view(&self) -> Result<View, LocalError> {
+    fn view(&self) -> Result<View, LeaderError> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let (leader, last) = (metrics.id, metrics.last_log_index.unwrap_or(0));
-        let matched = metrics.replication.ok_or(LocalError::NotLeader)?;
+        let matched = metrics.replication.ok_or(LeaderError::NotLeader)?;
         let contacts = self.contacts();
         self.state.with_mark(|machine, mark| {
             let stored = codec::decode_stored_membership(mark.membership.clone())
-                .map_err(|_damaged| LocalError::Stopped)?;
+                .map_err(|_damaged| LeaderError::Stopped)?;
             let membership = stored.membership();
-            let standing = |(id, node): (&u64, &MemberNode)| Standing {
+            let standing = |(id, node): (&u64, &MemberNode)| MemberState {
                 id: *id,
                 peer_urls: node.peer_urls.clone(),
                 is_started: machine.members().get(id).is_some_and(|told| !told.name.is_empty()),

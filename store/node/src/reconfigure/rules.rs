@@ -64,7 +64,7 @@ pub enum Contact {
 
 /// What the leader knows about a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Standing {
+pub struct MemberState {
     pub id: u64,
     pub peer_urls: Vec<String>,
     /// Whether the member has ever started.
@@ -80,7 +80,7 @@ pub struct Standing {
 /// The state of the cluster, on which the rules base their decision.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct View {
-    pub members: Vec<Standing>,
+    pub members: Vec<MemberState>,
     /// Ids of removed members, which can never be used again.
     pub removed: BTreeSet<u64>,
     pub leader: u64,
@@ -104,11 +104,11 @@ impl View {
         }
     }
 
-    fn member(&self, id: u64) -> Option<&Standing> {
+    fn member(&self, id: u64) -> Option<&MemberState> {
         self.members.iter().find(|member| member.id == id)
     }
 
-    fn voters(&self) -> impl Iterator<Item = &Standing> {
+    fn voters(&self) -> impl Iterator<Item = &MemberState> {
         self.members.iter().filter(|member| !member.is_learner)
     }
 
@@ -214,10 +214,10 @@ mod tests {
         View { members, leader: 1, last: 100, learners_max: 1, is_strict: true, ..View::default() }
     }
 
-    fn member(id: u64, is_learner: bool) -> Standing {
+    fn member(id: u64, is_learner: bool) -> MemberState {
         let peer_urls = vec![format!("http://{id}")];
         let contact = Contact::Steady;
-        Standing { id, peer_urls, is_started: true, is_learner, contact, matched: 100 }
+        MemberState { id, peer_urls, is_started: true, is_learner, contact, matched: 100 }
     }
 
     fn add(is_learner: bool) -> Change {

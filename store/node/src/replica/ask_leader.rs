@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Replica, Unavailable};
-use crate::raft::local::LocalError;
+use crate::raft::leader_ops::LeaderError;
 use crate::runtime::Runtime;
 
 /// The pause before the leader is asked again (G59).
@@ -34,7 +34,7 @@ impl<R: Runtime> Replica<R> {
         mut ask: impl FnMut(Leader) -> F,
     ) -> Result<T, Unavailable>
     where
-        F: Future<Output = Result<T, LocalError>>,
+        F: Future<Output = Result<T, LeaderError>>,
     {
         loop {
             let id = self.await_leader().await?;
@@ -52,14 +52,14 @@ impl<R: Runtime> Replica<R> {
 }
 
 /// The error for the client. `None` means that the request should be retried.
-fn failure(error: &LocalError, twice: Twice) -> Option<Unavailable> {
+fn failure(error: &LeaderError, twice: Twice) -> Option<Unavailable> {
     match error {
-        LocalError::NotLeader => None,
-        LocalError::LeadershipLost if twice == Twice::Harmless => None,
-        LocalError::LeadershipLost => Some(Unavailable::LeaderChanged),
-        LocalError::NoQuorum => Some(Unavailable::NoQuorum),
-        LocalError::TooManyRequests => Some(Unavailable::TooManyRequests),
-        LocalError::Stopped => Some(Unavailable::Stopped),
+        LeaderError::NotLeader => None,
+        LeaderError::LeadershipLost if twice == Twice::Harmless => None,
+        LeaderError::LeadershipLost => Some(Unavailable::LeaderChanged),
+        LeaderError::NoQuorum => Some(Unavailable::NoQuorum),
+        LeaderError::TooManyRequests => Some(Unavailable::TooManyRequests),
+        LeaderError::Stopped => Some(Unavailable::Stopped),
     }
 }
 
@@ -69,17 +69,17 @@ mod tests {
 
     #[test]
     fn what_may_have_been_done_is_asked_for_again_only_if_that_is_harmless() {
-        assert_eq!(failure(&LocalError::NotLeader, Twice::Harmful), None);
-        assert_eq!(failure(&LocalError::LeadershipLost, Twice::Harmless), None);
+        assert_eq!(failure(&LeaderError::NotLeader, Twice::Harmful), None);
+        assert_eq!(failure(&LeaderError::LeadershipLost, Twice::Harmless), None);
         let changed = Some(Unavailable::LeaderChanged);
-        assert_eq!(failure(&LocalError::LeadershipLost, Twice::Harmful), changed);
+        assert_eq!(failure(&LeaderError::LeadershipLost, Twice::Harmful), changed);
     }
 
     #[test]
     fn a_leader_without_a_quorum_is_not_asked_again() {
         // The client can try another member, which may have contact with a quorum.
         for twice in [Twice::Harmless, Twice::Harmful] {
-            assert_eq!(failure(&LocalError::NoQuorum, twice), Some(Unavailable::NoQuorum));
+            assert_eq!(failure(&LeaderError::NoQuorum, twice), Some(Unavailable::NoQuorum));
         }
     }
 }

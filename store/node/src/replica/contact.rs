@@ -17,7 +17,7 @@ impl<R: Runtime> Replica<R> {
     /// Whether the member is leader, or has heard from a leader within an election timeout.
     pub fn has_contact(&self) -> bool {
         let leads = self.leader() == Some(self.inner.member_id);
-        leads || self.inner.presence.silence() < self.config().election_timeout()
+        leads || self.inner.leader_contact.silence() < self.config().election_timeout()
     }
 
     /// The leader. `None` if the leader has been silent for two election timeouts, or if this member is the leader and
@@ -28,7 +28,7 @@ impl<R: Runtime> Replica<R> {
         let is_present = if leader == self.inner.member_id {
             quorum_silence(&self.inner.raft).is_none_or(|silence| silence < patience)
         } else {
-            self.inner.presence.silence() < patience
+            self.inner.leader_contact.silence() < patience
         };
         is_present.then_some(leader)
     }

@@ -1,7 +1,7 @@
 //! Forwards requests to the leader.
 //!
-//! In this module, [`LocalError::NotLeader`] means that the request was certainly not executed.
-//! [`LocalError::LeadershipLost`] means that it may have been executed.
+//! In this module, [`LeaderError::NotLeader`] means that the request was certainly not executed.
+//! [`LeaderError::LeadershipLost`] means that it may have been executed.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use super::Replica;
 use crate::convert;
 use crate::grpc::Channel;
 use crate::lease::TimeToLive;
-use crate::raft::local::LocalError;
+use crate::raft::leader_ops::LeaderError;
 use crate::raft::peers::Purpose;
 use crate::raft::{Proposal, Reply, codec, leader_of};
 use crate::reconfigure::{Change, ChangeError, change_to_peer, refusal_from_peer};
@@ -34,17 +34,17 @@ impl<R: Runtime> Replica<R> {
         &self,
         leader: u64,
         purpose: Purpose,
-    ) -> Result<PeerClient<Channel>, LocalError> {
-        let node = self.node(leader).ok_or(LocalError::NotLeader)?;
+    ) -> Result<PeerClient<Channel>, LeaderError> {
+        let node = self.node(leader).ok_or(LeaderError::NotLeader)?;
         let client = self.inner.peers.client(leader, &node, purpose).await;
-        client.map_err(|_unreachable| LocalError::NotLeader)
+        client.map_err(|_unreachable| LeaderError::NotLeader)
     }
 
     pub(super) async fn forward(
         &self,
         leader: u64,
         proposal: &Proposal,
-    ) -> Result<Reply, LocalError> {
+    ) -> Result<Reply, LeaderError> {
         let mut client = self.leader_client(leader, Purpose::Forward).await?;
         let request = peer::ForwardRequest {
             command: proposal.bytes().clone(),
@@ -56,11 +56,11 @@ impl<R: Runtime> Replica<R> {
         match reply.result {
             Some(forward_reply::Result::Outcome(outcome)) => {
                 let answer = convert::outcome_from_peer(outcome);
-                let answer = answer.map_err(|_malformed| LocalError::LeadershipLost)?;
+                let answer = answer.map_err(|_malformed| LeaderError::LeadershipLost)?;
                 Ok(Reply { index: reply.index, answer: Some(answer) })
             }
             Some(forward_reply::Result::Error(error)) => Err(codec::error_from_peer(error)),
-            None => Err(LocalError::LeadershipLost),
+            None => Err(LeaderError::LeadershipLost),
         }
     }
 
@@ -87,11 +87,11 @@ impl<R: Runtime> Replica<R> {
 
     /// Requests a read index for readers that were waiting before this call. The request contains this member's vote,
     /// which helps the leader to confirm its leadership.
-    pub(super) async fn remote_read_index(&self, leader: u64) -> Result<ReadIndex, LocalError> {
+    pub(super) async fn remote_read_index(&self, leader: u64) -> Result<ReadIndex, LeaderError> {
         let asking = async {
             let mut client = self.leader_client(leader, Purpose::Control).await?;
             let vote = self.inner.raft.with_raft_state(|state| *state.vote_ref()).await;
-            let vote = vote.map_err(|_fatal| LocalError::Stopped)?;
+            let vote = vote.map_err(|_fatal| LeaderError::Stopped)?;
             let request = peer::ReadIndexRequest {
                 cluster_id: self.inner.cluster_id,
                 recipient: leader,
@@ -99,7 +99,7 @@ impl<R: Runtime> Replica<R> {
                 vote: Some(codec::vote_to_peer(&vote)),
             };
             let reply = received(client.read_index(request).await)?;
-            match reply.result.ok_or(LocalError::LeadershipLost)? {
+            match reply.result.ok_or(LeaderError::LeadershipLost)? {
                 read_index_reply::Result::Index(index) => Ok(ReadIndex { index, term: reply.term }),
                 read_index_reply::Result::Error(error) => Err(codec::error_from_peer(error)),
             }
@@ -112,13 +112,13 @@ impl<R: Runtime> Replica<R> {
         &self,
         leader: u64,
         id: i64,
-    ) -> Result<Option<i64>, LocalError> {
+    ) -> Result<Option<i64>, LeaderError> {
         let asking = async {
             let mut client = self.leader_client(leader, Purpose::Control).await?;
             let cluster_id = self.inner.cluster_id;
             let request = peer::LeaseRenewRequest { id, cluster_id, recipient: leader };
             let reply = received(client.lease_renew(request).await)?;
-            match reply.result.ok_or(LocalError::LeadershipLost)? {
+            match reply.result.ok_or(LeaderError::LeadershipLost)? {
                 lease_renew_reply::Result::Ttl(ttl) => Ok((ttl > 0).then_some(ttl)),
                 lease_renew_reply::Result::Error(error) => Err(codec::error_from_peer(error)),
             }
@@ -132,14 +132,14 @@ impl<R: Runtime> Replica<R> {
         leader: u64,
         id: i64,
         keys: bool,
-    ) -> Result<Option<TimeToLive>, LocalError> {
+    ) -> Result<Option<TimeToLive>, LeaderError> {
         use lease_time_to_live_reply::Result as Answer;
         let asking = async {
             let mut client = self.leader_client(leader, Purpose::Control).await?;
             let cluster_id = self.inner.cluster_id;
             let request = peer::LeaseTimeToLiveRequest { id, keys, cluster_id, recipient: leader };
             let reply = received(client.lease_time_to_live(request).await)?;
-            match reply.result.ok_or(LocalError::LeadershipLost)? {
+            match reply.result.ok_or(LeaderError::LeadershipLost)? {
                 Answer::Lease(lease) => Ok(Some(TimeToLive {
                     ttl: lease.ttl,
                     granted_ttl: lease.granted_ttl,
@@ -157,11 +157,11 @@ impl<R: Runtime> Replica<R> {
     async fn while_led_by<T>(
         &self,
         leader: u64,
-        asking: impl Future<Output = Result<T, LocalError>> + Send,
-    ) -> Result<T, LocalError> {
+        asking: impl Future<Output = Result<T, LeaderError>> + Send,
+    ) -> Result<T, LeaderError> {
         let gone = R::select2(self.leads_no_more(leader), self.silence());
         match R::select2(gone, asking).await {
-            Select2::First(_) => Err(LocalError::LeadershipLost),
+            Select2::First(_) => Err(LeaderError::LeadershipLost),
             Select2::Second(answer) => answer,
         }
     }
@@ -180,7 +180,7 @@ impl<R: Runtime> Replica<R> {
     async fn silence(&self) {
         let patience: Duration = self.config().election_timeout();
         loop {
-            let silence = self.inner.presence.silence();
+            let silence = self.inner.leader_contact.silence();
             if silence >= patience {
                 return;
             }
@@ -189,7 +189,7 @@ impl<R: Runtime> Replica<R> {
     }
 }
 
-/// Without a reply, the request may have been executed, so the error is [`LocalError::LeadershipLost`].
-fn received<T>(reply: Result<Response<T>, Status>) -> Result<T, LocalError> {
-    reply.map(Response::into_inner).map_err(|_status| LocalError::LeadershipLost)
+/// Without a reply, the request may have been executed, so the error is [`LeaderError::LeadershipLost`].
+fn received<T>(reply: Result<Response<T>, Status>) -> Result<T, LeaderError> {
+    reply.map(Response::into_inner).map_err(|_status| LeaderError::LeadershipLost)
 }

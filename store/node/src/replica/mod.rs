@@ -10,11 +10,11 @@ mod forward;
 mod hashes;
 mod identity;
 mod leaderless;
-mod leadership;
 mod lease;
 mod maintenance;
 mod membership;
 mod meter;
+mod move_leader;
 mod quota;
 mod read;
 mod read_rounds;
@@ -34,10 +34,10 @@ use tokio::sync::Semaphore;
 use crate::auth::Tokens;
 use crate::config::Config;
 use crate::lease::Lessor;
-use crate::raft::local::{Local, LocalError};
+use crate::raft::leader_ops::{LeaderError, LeaderOps};
 use crate::raft::peers::Peers;
 use crate::raft::readers::Readers;
-use crate::raft::{MemberNode, PeerMeters, Presence, Raft, leader_of};
+use crate::raft::{LeaderContact, MemberNode, PeerMeters, Raft, leader_of};
 use crate::reconfigure::Reconfigurer;
 use crate::runtime::Runtime;
 use crate::state::State;
@@ -50,8 +50,8 @@ use self::settings::Settings;
 pub use crate::state::{Answer, RangeAnswer};
 pub(crate) use hashes::PeerHash;
 pub use identity::InvalidToken;
-pub use leadership::MoveError;
 pub use membership::{Member, MembershipError};
+pub use move_leader::MoveError;
 pub use read::RangeError;
 pub use snapshot_file::{Piece, SnapshotFile};
 
@@ -62,7 +62,7 @@ pub struct Replica<R: Runtime> {
 
 struct Inner<R: Runtime> {
     raft: Raft<R>,
-    local: Local<R>,
+    local: LeaderOps<R>,
     lessor: Lessor<R>,
     peers: Peers<R>,
     state: Arc<State<R>>,
@@ -71,10 +71,10 @@ struct Inner<R: Runtime> {
     cluster_id: u64,
     settings: Settings,
     reconfigurer: Reconfigurer<R>,
-    presence: Presence<R>,
+    leader_contact: LeaderContact<R>,
     leaderless: Leaderless,
     /// Readers on a follower that wait for the leader's read index.
-    readers: Arc<Readers<Result<u64, LocalError>>>,
+    readers: Arc<Readers<Result<u64, LeaderError>>>,
     membership: AppliedMembership,
     leader_changes: AtomicU64,
     meter: ReplicaMeter,
@@ -168,7 +168,7 @@ impl<R: Runtime> Replica<R> {
             cluster_id,
             settings: Settings::new(config),
             reconfigurer,
-            presence: Presence::default(),
+            leader_contact: LeaderContact::default(),
             leaderless: Leaderless::default(),
             readers: Arc::default(),
             membership: AppliedMembership::default(),
@@ -201,8 +201,8 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Measures the time since the leader's last message.
-    pub fn presence(&self) -> &Presence<R> {
-        &self.inner.presence
+    pub fn leader_contact(&self) -> &LeaderContact<R> {
+        &self.inner.leader_contact
     }
 
     pub fn state(&self) -> &Arc<State<R>> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Replica;
 use super::forward::ReadIndex;
 use crate::observer::{Observation, Observer};
-use crate::raft::local::LocalError;
+use crate::raft::leader_ops::LeaderError;
 use crate::runtime::Runtime;
 
 impl<R: Runtime> Replica<R> {
@@ -30,8 +30,8 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    async fn read_index_of_leader(&self) -> Result<ReadIndex, LocalError> {
+    async fn read_index_of_leader(&self) -> Result<ReadIndex, LeaderError> {
         let leader = self.leader().filter(|leader| *leader != self.inner.member_id);
-        self.remote_read_index(leader.ok_or(LocalError::NotLeader)?).await
+        self.remote_read_index(leader.ok_or(LeaderError::NotLeader)?).await
     }
 }

@@ -6,7 +6,7 @@ use detcd_machine::{MetaKey, Revision, Row};
 use super::cache::row_size;
 use super::database::{Database, Delta, damaged};
 use super::error::Error;
-use super::mark::{Identity, Mark};
+use super::last_applied::{Identity, Mark};
 use super::open::{STATE_FILE, new_name, publish};
 use crate::runtime::Disk;
 

@@ -7,12 +7,12 @@ use detcd_machine::Revision;
 use tokio::sync::OwnedMutexGuard;
 
 use super::cache::row_size;
+use super::checksum::Checksum;
 use super::database::{Database, Delta};
 use super::error::Error;
-use super::mark::Mark;
+use super::last_applied::Mark;
 use super::open::{self, new_name};
 use super::shared::Shared;
-use super::sum::Sum;
 use crate::runtime::Runtime;
 
 /// Size of the copy's page cache in bytes.
@@ -178,7 +178,7 @@ fn complete(
     received: Option<u64>,
     delta: &Delta,
     mark: &Mark,
-) -> Result<(u64, Sum), Error> {
+) -> Result<(u64, Checksum), Error> {
     if let Some(index) = received {
         target.note_received(index)?;
     }

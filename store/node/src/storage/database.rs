@@ -23,12 +23,12 @@ use redb::{
     ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition, WriteTransaction,
 };
 
+use super::checksum::Checksum;
 use super::codec;
 use super::error::Error;
 use super::file::RedbFile;
 use super::guard::guarded;
-use super::mark::{Identity, Mark};
-use super::sum::Sum;
+use super::last_applied::{Identity, Mark};
 use super::view::View;
 use crate::runtime::{Disk, File};
 
@@ -174,12 +174,12 @@ impl Database {
         history.len().map_err(self.error("count rows"))
     }
 
-    pub(super) fn sum(&self) -> Result<Sum, Error> {
+    pub(super) fn sum(&self) -> Result<Checksum, Error> {
         let read = self.begin_read()?;
         let about = read.open_table(ABOUT).map_err(self.error("read the sum"))?;
         let sum = about.get(SUM).map_err(self.error("read the sum"))?;
         let bytes = sum.and_then(|sum| codec::unseal(SUM.as_bytes(), sum.value())?.try_into().ok());
-        bytes.map(Sum::from_bytes).ok_or_else(|| damaged(&self.name, "it has no sum"))
+        bytes.map(Checksum::from_bytes).ok_or_else(|| damaged(&self.name, "it has no sum"))
     }
 
     pub(super) fn len(&self) -> Result<u64, Error> {
@@ -308,7 +308,7 @@ fn apply_meta(
 struct Content {
     /// Total size of keys and values in bytes.
     stored: u64,
-    sum: Sum,
+    sum: Checksum,
 }
 
 impl Content {
@@ -325,7 +325,7 @@ impl Content {
         let stored = number(STORED)?.map(u64::from_le_bytes);
         let stored =
             stored.ok_or_else(|| redb::Error::Corrupted("no count of stored bytes".to_owned()))?;
-        let sum = number(SUM)?.map(Sum::from_bytes);
+        let sum = number(SUM)?.map(Checksum::from_bytes);
         Ok((Self { stored, sum: sum.unwrap_or_default() }, sum.is_some()))
     }
 
@@ -343,12 +343,12 @@ impl Content {
 
     fn add(&mut self, key: &[u8], sealed: &[u8]) {
         self.stored += (key.len() + sealed.len()) as u64;
-        self.sum.add(Sum::of(sealed));
+        self.sum.add(Checksum::of(sealed));
     }
 
     fn remove(&mut self, key: &[u8], sealed: &[u8]) {
         self.stored = self.stored.saturating_sub((key.len() + sealed.len()) as u64);
-        self.sum.remove(Sum::of(sealed));
+        self.sum.remove(Checksum::of(sealed));
     }
 }
 

@@ -14,7 +14,7 @@ use super::error::Error;
 use super::flusher::Flusher;
 use super::guard::blocking;
 use super::install::SnapshotWriter;
-use super::mark::{Identity, Mark};
+use super::last_applied::{Identity, Mark};
 use super::meter::StorageMeter;
 use super::open::{self, Recovered, STATE_FILE};
 use super::pinned::{Collect, Pinned};

@@ -9,10 +9,10 @@ use detcd_machine::{MetaKey, Revision, Row};
 use super::codec;
 use super::database::{Database, Delta, io_error};
 use super::error::{Error, SnapshotError};
-use super::mark::Mark;
+use super::last_applied::Mark;
 use super::open::{self, new_name};
 use super::shared::Shared;
-use super::stream::{self, Decoder, Frame};
+use super::snapshot_format::{self, Decoder, Frame};
 use crate::runtime::Runtime;
 
 /// Receives a snapshot into a separate database.
@@ -204,10 +204,10 @@ impl Target {
     fn take(&mut self, frame: &Frame, delta: &mut Delta) -> Result<(), SnapshotError> {
         let undecodable = || frame.content_error();
         match frame.kind {
-            stream::MARK => {
+            snapshot_format::MARK => {
                 self.mark = Some(Mark::decode(&frame.value).ok_or_else(undecodable)?);
             }
-            stream::META => {
+            snapshot_format::META => {
                 let key = MetaKey::decode(&frame.key).map_err(|_| undecodable())?;
                 delta.meta.insert(key, Some(frame.value.clone()));
             }

@@ -31,9 +31,9 @@
 //! After a failed write or sync, the content of the disk is unknown. The first such error is reported by
 //! [`Storage::failed`]. Nothing is retried, every later call returns [`Error::Failed`], and the member must stop.
 
-mod about;
 mod build;
 mod cache;
+mod checksum;
 mod codec;
 mod copy;
 mod database;
@@ -43,8 +43,9 @@ mod file;
 mod flusher;
 mod guard;
 mod handle;
+mod header;
 mod install;
-mod mark;
+mod last_applied;
 mod meter;
 mod open;
 mod pinned;
@@ -54,8 +55,7 @@ mod rows;
 mod scan;
 mod shared;
 mod snapshot;
-mod stream;
-mod sum;
+mod snapshot_format;
 mod view;
 
 use std::time::Duration;
@@ -64,7 +64,7 @@ pub use self::build::StateBuilder;
 pub use self::error::{Error, SnapshotError};
 pub use self::handle::Storage;
 pub use self::install::SnapshotWriter;
-pub use self::mark::{Identity, Mark, Position};
+pub use self::last_applied::{Identity, Mark, Position};
 pub use self::open::{Recovered, STATE_FILE};
 pub use self::pinned::{ChunkSize, Collect, Pinned};
 pub use self::restore::Replay;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use super::about::About;
 use super::database::{Database, Size, io_error};
 use super::error::Error;
-use super::mark::{Identity, Mark};
+use super::header::Header;
+use super::last_applied::{Identity, Mark};
 use crate::runtime::Disk;
 
 /// The name of the database.
@@ -49,7 +49,7 @@ pub(super) fn open(disk: &dyn Disk, identity: Identity, cache: usize) -> Result<
         create(disk, identity, cache)?;
     }
     let (database, size, mark) = open_existing(disk, identity, cache)?;
-    let received = About::open(&database, &database.begin_read()?)?.received()?;
+    let received = Header::open(&database, &database.begin_read()?)?.received()?;
     Ok(Opened { database, size, recovered: Recovered { mark, received, created, removed } })
 }
 
@@ -81,7 +81,7 @@ pub(super) fn open_existing(
 ) -> Result<(Arc<Database>, Size, Option<Mark>), Error> {
     let database = Arc::new(Database::open(disk, STATE_FILE, cache)?);
     // The format is checked before the other tables are opened, because a newer format may have different tables.
-    About::open(&database, &database.begin_read()?)?.verify(identity)?;
+    Header::open(&database, &database.begin_read()?)?.verify(identity)?;
     let view = database.view()?;
     let mark = view.mark()?;
     let size = Size { total: database.len()?, stored: view.stored()? };

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use detcd_machine::{MetaKey, Revision, Row, RowRef};
 use openraft_rt::AsyncRuntime;
 
+use super::checksum::Checksum;
 use super::error::Error;
-use super::mark::Mark;
+use super::last_applied::Mark;
 use super::shared::Shared;
-use super::sum::Sum;
 use super::view::View;
 use crate::runtime::Runtime;
 
@@ -46,7 +46,7 @@ struct Pass {
     view: Option<View>,
     last: Option<Revision>,
     rows: u64,
-    sum: Sum,
+    sum: Checksum,
 }
 
 struct Chunk<C> {
@@ -112,7 +112,7 @@ impl<R: Runtime, C: Collect> Pinned<R, C> {
 
 impl Pass {
     fn begin(view: Option<View>, meta: &[(MetaKey, Bytes)]) -> Self {
-        let mut sum = Sum::default();
+        let mut sum = Checksum::default();
         meta.iter().for_each(|(key, value)| sum.add(View::sum_of_meta(key, value)));
         Self { view, last: None, rows: 0, sum }
     }
@@ -123,7 +123,7 @@ impl Pass {
         let mut bytes = 0;
         let add = |revision, row: RowRef<'_>, stored: &[u8]| {
             rows.add(revision, row);
-            (revision, Sum::of(stored), stored.len())
+            (revision, Checksum::of(stored), stored.len())
         };
         let before = self.rows;
         for entry in view.map_rows(from, Bound::Unbounded, add)?.take(size.rows) {

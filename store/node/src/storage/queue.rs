@@ -9,7 +9,7 @@ use openraft_rt::Instant;
 use super::Options;
 use super::cache::{ROW_OVERHEAD, row_size};
 use super::database::Delta;
-use super::mark::Mark;
+use super::last_applied::Mark;
 
 /// The changes of one call to `stage`, which become durable together.
 #[derive(Debug)]

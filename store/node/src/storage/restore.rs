@@ -6,11 +6,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use detcd_machine::{Machine, MetaKey, RestoreError, Restorer, Revision, Row, RowHeader};
 
+use super::checksum::Checksum;
 use super::database::damaged;
 use super::error::Error;
 use super::handle::Storage;
 use super::open::STATE_FILE;
-use super::sum::Sum;
 use super::view::View;
 use crate::runtime::Runtime;
 
@@ -54,13 +54,13 @@ struct Walk<T> {
     next: Bound<Revision>,
     rows: u64,
     /// The checksum of the data read so far.
-    sum: Sum,
+    sum: Checksum,
     is_done: bool,
 }
 
 impl<T: Replay> Walk<T> {
     fn begin(view: View, mut target: T) -> Result<Self, Error> {
-        let mut sum = Sum::default();
+        let mut sum = Checksum::default();
         for entry in view.meta()? {
             let (key, value) = entry?;
             sum.add(View::sum_of_meta(&key, &value));

@@ -11,7 +11,7 @@ use super::Options;
 use super::database::{Database, Delta, Size};
 use super::error::{Error, SnapshotError};
 use super::guard::guarded;
-use super::mark::{Identity, Mark};
+use super::last_applied::{Identity, Mark};
 use super::meter::StorageMeter;
 use super::queue::Queue;
 use super::rows::Rows;

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use detcd_machine::Revision;
 
+use super::checksum::Checksum;
 use super::error::Error;
-use super::mark::Mark;
+use super::last_applied::Mark;
 use super::shared::Shared;
-use super::stream::{self, Encoder};
-use super::sum::Sum;
+use super::snapshot_format::{self, Encoder};
 use super::view::View;
 use crate::runtime::Runtime;
 
@@ -29,7 +29,7 @@ struct Source {
     view: View,
     encoder: Encoder,
     /// The checksum of the data read so far.
-    sum: Sum,
+    sum: Checksum,
     /// The position of the next row; `None` after the end frame.
     next: Option<Bound<Revision>>,
 }
@@ -67,13 +67,13 @@ impl Source {
         let view = shared.view()?;
         let mark = view.mark()?.ok_or(Error::Empty)?;
         let mut encoder = Encoder::new(shared.identity.cluster_id);
-        encoder.put(stream::MARK, &[], &mark.encode());
+        encoder.put(snapshot_format::MARK, &[], &mark.encode());
         // All metadata is encoded at once, because there are only a few small values.
-        let mut sum = Sum::default();
+        let mut sum = Checksum::default();
         for entry in view.meta()? {
             let (key, value) = entry?;
             sum.add(View::sum_of_meta(&key, &value));
-            encoder.put(stream::META, &key.encode(), &value);
+            encoder.put(snapshot_format::META, &key.encode(), &value);
         }
         Ok((mark, Self { view, encoder, sum, next: Some(Bound::Unbounded) }))
     }
@@ -88,7 +88,7 @@ impl Source {
             let (revision, row, sum) = entry?;
             self.sum.add(sum);
             let key = revision.to_bytes();
-            self.encoder.put(stream::ROW, &key, &row.encode());
+            self.encoder.put(snapshot_format::ROW, &key, &row.encode());
             self.next = Some(Bound::Excluded(revision));
             if self.encoder.len() >= bytes {
                 return Ok(());

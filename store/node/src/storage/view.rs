@@ -8,12 +8,12 @@ use bytes::Bytes;
 use detcd_machine::{MetaKey, Revision, Row, RowRef};
 use redb::{ReadOnlyTable, ReadTransaction, ReadableTableMetadata, TableError};
 
-use super::about::About;
+use super::checksum::Checksum;
 use super::codec;
 use super::database::{Database, HISTORY, META, damaged};
 use super::error::Error;
-use super::mark::Mark;
-use super::sum::Sum;
+use super::header::Header;
+use super::last_applied::Mark;
 
 /// If at most this many rows lie between two wanted rows, reading them is faster than searching for the second wanted
 /// row.
@@ -23,7 +23,7 @@ const GAP_MAX: i64 = 8;
 pub(super) struct View {
     history: ReadOnlyTable<&'static [u8; 16], &'static [u8]>,
     meta: ReadOnlyTable<&'static [u8], &'static [u8]>,
-    about: About,
+    about: Header,
     // This must be the last field, because the tables must be dropped before the database can close.
     database: Arc<Database>,
 }
@@ -37,7 +37,7 @@ impl View {
         Ok(Self {
             history: open_table(database, &read, HISTORY)?,
             meta: open_table(database, &read, META)?,
-            about: About::open(database, &read)?,
+            about: Header::open(database, &read)?,
             database: Arc::clone(database),
         })
     }
@@ -111,9 +111,10 @@ impl View {
         &self,
         from: Bound<Revision>,
         to: Bound<Revision>,
-    ) -> Result<impl Iterator<Item = Result<(Revision, Row, Sum), Error>> + '_, Error> {
-        let row =
-            |revision, row: RowRef<'_>, stored: &[u8]| (revision, row.to_row(), Sum::of(stored));
+    ) -> Result<impl Iterator<Item = Result<(Revision, Row, Checksum), Error>> + '_, Error> {
+        let row = |revision, row: RowRef<'_>, stored: &[u8]| {
+            (revision, row.to_row(), Checksum::of(stored))
+        };
         self.map_rows(from, to, row)
     }
 
@@ -163,12 +164,12 @@ impl View {
     }
 
     /// The contribution of a metadata value to the checksum of the whole state.
-    pub(super) fn sum_of_meta(key: &MetaKey, value: &[u8]) -> Sum {
-        Sum::of(&codec::seal(&key.encode(), value))
+    pub(super) fn sum_of_meta(key: &MetaKey, value: &[u8]) -> Checksum {
+        Checksum::of(&codec::seal(&key.encode(), value))
     }
 
     /// Compares the sum over all values with the stored checksum. Fails if a value is missing or outdated.
-    pub(super) fn verify_sum(&self, found: Sum) -> Result<(), Error> {
+    pub(super) fn verify_sum(&self, found: Checksum) -> Result<(), Error> {
         match self.about.sum()? {
             Some(expected) if found != expected => {
                 Err(self.damaged("its values do not come to what was written last"))

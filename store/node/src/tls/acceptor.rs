@@ -9,7 +9,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::certificate::Certificate;
 use super::credentials::Credentials;
-use super::origin;
+use super::peer_address;
 use crate::runtime::{Connection, Network, Runtime};
 
 /// Time limit of a handshake, as in etcd.
@@ -70,7 +70,7 @@ impl Acceptor {
         if let (Some(network), Some(own)) = (&self.network, &own)
             && !set.options.skip_client_san_verification
         {
-            origin::check(&**network, own, address).await.map_err(io::Error::other)?;
+            peer_address::check(&**network, own, address).await.map_err(io::Error::other)?;
         }
         let names_users = set.options.client_cert_auth;
         let user = own.as_ref().filter(|_| names_users).and_then(Certificate::common_name);

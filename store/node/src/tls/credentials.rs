@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 
 use super::file::FileError;
-use super::set::{self, Files, Set};
+use super::rustls_configs::{self, Files, RustlsConfigs};
 use crate::config::{Config, TlsOptions};
 use crate::runtime::{Disk, Runtime};
 
@@ -21,7 +21,7 @@ struct Inner {
     /// Whether the member connects to others with these options.
     dials: bool,
     /// `None` before the first handshake.
-    latest: Mutex<Option<Arc<Set>>>,
+    latest: Mutex<Option<Arc<RustlsConfigs>>>,
     /// Locked while the files are read.
     source: Mutex<Source>,
 }
@@ -56,7 +56,7 @@ impl Credentials {
     }
 
     /// Reads the files again, and returns the certificates for a handshake. Fails only if the files were never valid.
-    pub(super) async fn current<R: Runtime>(&self) -> Result<Arc<Set>, FileError> {
+    pub(super) async fn current<R: Runtime>(&self) -> Result<Arc<RustlsConfigs>, FileError> {
         let inner = lock(&self.inner).clone();
         R::blocking(move || inner.refresh::<R>()).await
     }
@@ -69,7 +69,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Inner {
     /// Keeps the previous certificates if a file is missing or broken, or if files do not fit together. This happens
     /// while an operator replaces a certificate and then its key. The current revocation list applies nevertheless.
-    fn refresh<R: Runtime>(&self) -> Result<Arc<Set>, FileError> {
+    fn refresh<R: Runtime>(&self) -> Result<Arc<RustlsConfigs>, FileError> {
         let previous = lock(&self.latest).clone();
         let mut source = match (self.source.try_lock(), previous) {
             (Ok(source), _) => source,
@@ -85,7 +85,7 @@ impl Inner {
             if source.files.as_ref() == Some(&files) && !is_outdated {
                 return Ok(None);
             }
-            let set = set::build::<R>(&self.config, &self.options, &files)?;
+            let set = rustls_configs::build::<R>(&self.config, &self.options, &files)?;
             Ok(Some((files, Arc::new(set))))
         });
         match (built, previous) {
@@ -112,7 +112,7 @@ impl Inner {
                 if kept == *old && !is_outdated {
                     return Ok(previous);
                 }
-                let Ok(set) = set::build::<R>(&self.config, &self.options, &kept) else {
+                let Ok(set) = rustls_configs::build::<R>(&self.config, &self.options, &kept) else {
                     return Ok(previous);
                 };
                 if kept != *old {

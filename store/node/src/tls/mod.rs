@@ -12,9 +12,9 @@ mod dialer;
 mod file;
 mod identity;
 mod member;
-mod origin;
+mod peer_address;
 mod revocation;
-mod set;
+mod rustls_configs;
 mod trust;
 mod verifier;
 

@@ -10,11 +10,11 @@ use openraft_rt::Watch;
 use tokio::sync::{Mutex, oneshot};
 
 use super::commit::{self, Shared};
+use super::durable_offset::Reached;
 use super::frame::{BODY_BYTES_MAX, entry_bytes};
+use super::log_ids::Installed;
 use super::meter::{LogMeter, MeteredDisk};
-use super::outline::Installed;
 use super::queue::{Done, Op};
-use super::reach::Reached;
 use super::read::Plan;
 use super::recover::{identify, recover};
 use super::state::State;
@@ -167,7 +167,7 @@ impl<R: Runtime> Log<R> {
     /// appended later. Nothing happens if `last` is beyond the end of the log.
     pub async fn truncate_after(&self, last: Option<Position>) -> Result<(), Error> {
         self.submit(|state| {
-            Ok(match state.outline.truncate(last)? {
+            Ok(match state.log_ids.truncate(last)? {
                 Some(keep) => {
                     state.truncated(keep);
                     Op::Truncate(last)
@@ -184,7 +184,7 @@ impl<R: Runtime> Log<R> {
         let (done, outcome) = waiter();
         let queued = self.queue(
             |state| {
-                Ok(if state.outline.purge(upto)? {
+                Ok(if state.log_ids.purge(upto)? {
                     state.purged();
                     Op::Purge(upto)
                 } else {
@@ -203,7 +203,7 @@ impl<R: Runtime> Log<R> {
     /// Otherwise, all entries are dropped, and the next entry follows `upto`. The change is durable when this returns.
     pub async fn install(&self, upto: Position) -> Result<(), Error> {
         self.submit(|state| {
-            Ok(match state.outline.install(upto)? {
+            Ok(match state.log_ids.install(upto)? {
                 Installed::Nothing => Op::Append(Vec::new()),
                 Installed::Purged => {
                     state.purged();
@@ -231,12 +231,12 @@ impl<R: Runtime> Log<R> {
 
     /// The last entry, or the purged position if no entry follows.
     pub fn last(&self) -> Option<Position> {
-        self.handle.shared.state().outline.last()
+        self.handle.shared.state().log_ids.last()
     }
 
     /// The last purged position.
     pub fn purged(&self) -> Option<Position> {
-        self.handle.shared.state().outline.purged()
+        self.handle.shared.state().log_ids.purged()
     }
 
     pub(crate) fn meter(&self) -> &LogMeter {
@@ -316,7 +316,7 @@ fn check_append<R: Runtime>(state: &State<R>, entries: &[Entry]) -> Result<(), E
         let (bytes, bytes_max) = (largest, PAYLOAD_BYTES_MAX);
         return Err(Refusal::TooLarge { bytes, bytes_max }.into());
     }
-    state.outline.check_append(entries.iter().map(|entry| entry.position))?;
+    state.log_ids.check_append(entries.iter().map(|entry| entry.position))?;
     Ok(())
 }
 
@@ -344,19 +344,19 @@ fn enqueue_parts<R: Runtime>(
 /// The blocking part of opening a log.
 fn open_blocking<R: Runtime>(setting: &Setting) -> Result<(State<R>, Recovered, Writer), Error> {
     let recovery = recover(&setting.disk, setting.identity, &setting.options)?;
-    let outline = &recovery.replay.outline;
+    let log_ids = &recovery.replay.log_ids;
     let recovered = Recovered {
         vote: recovery.replay.vote.clone(),
-        committed: outline.reliable_committed(),
-        purged: outline.purged(),
-        last: outline.last(),
+        committed: log_ids.reliable_committed(),
+        purged: log_ids.purged(),
+        last: log_ids.last(),
         torn_tail_bytes: recovery.torn_tail_bytes,
     };
     let written = Written {
         vote: recovered.vote.clone(),
-        committed: outline.committed(),
-        purged: outline.purged(),
-        last: outline.last(),
+        committed: log_ids.committed(),
+        purged: log_ids.purged(),
+        last: log_ids.last(),
     };
     let writer = match recovery.tail.clone() {
         Some((segment, tail)) => Writer::resume(setting.clone(), segment, tail, written),

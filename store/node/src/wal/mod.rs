@@ -47,14 +47,14 @@
 
 mod cache;
 mod commit;
+mod durable_offset;
 mod error;
 mod frame;
 mod locations;
 mod log;
+mod log_ids;
 mod meter;
-mod outline;
 mod queue;
-mod reach;
 mod read;
 mod recover;
 mod replay;
@@ -64,10 +64,10 @@ mod writer;
 
 use bytes::Bytes;
 
+pub use self::durable_offset::{Reach, Reached};
 pub use self::error::{Damage, Error, Refusal};
 pub use self::log::Log;
 pub(crate) use self::meter::LogMeter;
-pub use self::reach::{Reach, Reached};
 use crate::runtime::WAL_PREFIX;
 
 /// A position in the Raft log.

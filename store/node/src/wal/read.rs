@@ -36,12 +36,12 @@ impl Plan {
         range: Range<u64>,
         bytes_max: usize,
     ) -> Result<Self, Error> {
-        if let Some(purged) = state.outline.purged().filter(|purged| range.start <= purged.index) {
+        if let Some(purged) = state.log_ids.purged().filter(|purged| range.start <= purged.index) {
             return Err(Refusal::Purged { index: range.start, purged: purged.index }.into());
         }
         let mut plan = Self::default();
         let mut bytes = 0;
-        for index in range.start..range.end.min(state.outline.next()) {
+        for index in range.start..range.end.min(state.log_ids.next()) {
             let taken = bytes > 0 || index > range.start;
             if let Some(entry) = state.cache.get(index) {
                 bytes += entry.payload.len();

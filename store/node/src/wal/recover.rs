@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::error::failed;
 use super::frame::{self, ALIGN, Frame};
-use super::outline::next_after;
+use super::log_ids::next_after;
 use super::replay::{Misfit, Replay};
 use super::segment::{self, End, HEADER_BYTES, Header, Segment};
 use super::{Damage, Error, Identity, Options};
@@ -92,7 +92,7 @@ pub(super) fn recover(
 
 /// Fails if a segment is missing at the beginning. All entries before the oldest segment must have been purged.
 fn check_beginning(oldest: u64, replay: &Replay) -> Result<(), Error> {
-    let purged = next_after(replay.outline.purged());
+    let purged = next_after(replay.log_ids.purged());
     if oldest == 0 || (oldest > 1 && replay.locations.first() > purged) {
         return Err(Error::Missing { sequence: oldest.saturating_sub(1) });
     }

@@ -5,13 +5,13 @@ use bytes::Bytes;
 use super::cache::Cache;
 use super::frame::{Checkpoint, Frame, Record, Unreadable};
 use super::locations::{Location, Locations};
-use super::outline::{Installed, Outline, next_after};
+use super::log_ids::{Installed, LogIds, next_after};
 use super::{Damage, Entry, Error, Position, Refusal};
 
 /// The content of the log, as far as its frames have been processed.
 #[derive(Debug, Default)]
 pub(super) struct Replay {
-    pub outline: Outline,
+    pub log_ids: LogIds,
     pub vote: Option<Bytes>,
     pub locations: Locations,
     pub cache: Cache,
@@ -54,10 +54,10 @@ impl Replay {
         };
         if oldest {
             let Checkpoint { purged, last, committed, vote } = checkpoint;
-            self.outline = Outline::from_checkpoint(purged, last, committed);
+            self.log_ids = LogIds::from_checkpoint(purged, last, committed);
             self.vote = vote.map(Bytes::copy_from_slice);
-            self.locations = Locations::starting_at(self.outline.next());
-            self.cache.reset(self.outline.next());
+            self.locations = Locations::starting_at(self.log_ids.next());
+            self.cache.reset(self.log_ids.next());
         } else if checkpoint != self.checkpoint() {
             return Err(Misfit::Damage(Damage::Checkpoint));
         }
@@ -66,9 +66,9 @@ impl Replay {
 
     fn checkpoint(&self) -> Checkpoint<'_> {
         Checkpoint {
-            purged: self.outline.purged(),
-            last: self.outline.last(),
-            committed: self.outline.committed(),
+            purged: self.log_ids.purged(),
+            last: self.log_ids.last(),
+            committed: self.log_ids.committed(),
             vote: self.vote.as_deref(),
         }
     }
@@ -85,16 +85,16 @@ impl Replay {
             Record::Entry(position, payload) => self.append(position, payload, sequence, offset)?,
             Record::Vote(vote) => self.vote = Some(Bytes::copy_from_slice(vote)),
             Record::Committed(position) => {
-                self.outline.commit(position);
+                self.log_ids.commit(position);
             }
             Record::Truncate(last) => {
-                if let Some(end) = self.outline.truncate(last)? {
+                if let Some(end) = self.log_ids.truncate(last)? {
                     self.locations.truncate(end);
                     self.cache.truncate(end);
                 }
             }
             Record::Purge(upto) => {
-                self.outline.purge(upto)?;
+                self.log_ids.purge(upto)?;
                 self.drop_purged();
             }
             Record::Install(upto) => self.install(upto)?,
@@ -109,29 +109,29 @@ impl Replay {
         segment: u64,
         offset: u32,
     ) -> Result<(), Misfit> {
-        self.outline.check_append(std::iter::once(position))?;
-        self.outline.append(position);
+        self.log_ids.check_append(std::iter::once(position))?;
+        self.log_ids.append(position);
         let payload_bytes = u32::try_from(payload.len()).expect("a frame's length has 32 bits");
         self.locations.push(position.index, Location { segment, offset, payload_bytes });
         self.cache.push(Entry { position, payload: Bytes::copy_from_slice(payload) });
-        self.cache.shrink(self.outline.next());
+        self.cache.shrink(self.log_ids.next());
         Ok(())
     }
 
     fn install(&mut self, upto: Position) -> Result<(), Misfit> {
-        match self.outline.install(upto)? {
+        match self.log_ids.install(upto)? {
             Installed::Nothing => {}
             Installed::Purged => self.drop_purged(),
             Installed::Reset => {
-                self.locations = Locations::starting_at(self.outline.next());
-                self.cache.reset(self.outline.next());
+                self.locations = Locations::starting_at(self.log_ids.next());
+                self.cache.reset(self.log_ids.next());
             }
         }
         Ok(())
     }
 
     fn drop_purged(&mut self) {
-        let first = next_after(self.outline.purged());
+        let first = next_after(self.log_ids.purged());
         self.locations.purge(first);
         self.cache.purge(first);
     }

@@ -7,10 +7,10 @@ use std::io;
 use openraft_rt::{Watch, WatchSender};
 
 use super::cache::Cache;
+use super::durable_offset::Reached;
 use super::locations::Locations;
-use super::outline::{Outline, next_after};
+use super::log_ids::{LogIds, next_after};
 use super::queue::{Batch, Op, Queue, Queued};
-use super::reach::Reached;
 use super::recover::Recovery;
 use super::segment::Segment;
 use super::writer::Receipt;
@@ -26,7 +26,7 @@ pub(super) enum Ended {
 
 pub(super) struct State<R: Runtime> {
     /// The submitted log, which readers see.
-    pub outline: Outline,
+    pub log_ids: LogIds,
     /// Where the durable entries are stored.
     pub locations: Locations,
     pub cache: Cache,
@@ -97,10 +97,10 @@ impl<R: Runtime> State<R> {
     /// Starts with a recovered log.
     pub(super) fn new(recovery: Recovery) -> Self {
         let Recovery { replay, segments, .. } = recovery;
-        let next = replay.outline.next();
+        let next = replay.log_ids.next();
         let (sender, _) = R::Watch::channel(next.checked_sub(1));
         Self {
-            outline: replay.outline,
+            log_ids: replay.log_ids,
             locations: replay.locations,
             cache: replay.cache,
             segments,
@@ -128,7 +128,7 @@ impl<R: Runtime> State<R> {
     /// Makes checked entries readable.
     pub(super) fn append(&mut self, entries: &[Entry]) {
         for entry in entries {
-            self.outline.append(entry.position);
+            self.log_ids.append(entry.position);
             self.cache.push(entry.clone());
         }
     }
@@ -142,14 +142,14 @@ impl<R: Runtime> State<R> {
 
     /// Updates the state after a purge.
     pub(super) fn purged(&mut self) {
-        let first = next_after(self.outline.purged());
+        let first = next_after(self.log_ids.purged());
         self.locations.purge(first);
         self.cache.purge(first);
     }
 
     /// Updates the state after a reset.
     pub(super) fn reset(&mut self) {
-        let next = self.outline.next();
+        let next = self.log_ids.next();
         self.locations = Locations::starting_at(next);
         self.cache.reset(next);
         self.durable.cut(next);
@@ -158,7 +158,7 @@ impl<R: Runtime> State<R> {
     /// Advances the commit index. It is written together with the next operation, but never before the operations that
     /// are already queued.
     pub(super) fn commit(&mut self, position: Position) {
-        if self.outline.commit(position) {
+        if self.log_ids.commit(position) {
             self.queue.push_commit(position);
         }
     }

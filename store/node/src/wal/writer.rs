@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::durable_offset::Reach;
 use super::error::failed;
 use super::frame::{self, Checkpoint, Place, Record};
 use super::locations::Location;
-use super::outline::next_after;
+use super::log_ids::next_after;
 use super::queue::{Batch, Op};
-use super::reach::Reach;
 use super::recover::Tail;
 use super::segment::{self, Header, Segment};
 use super::{Error, Identity, Options, Position};

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use detcd_machine::Event;
 
+use super::interval_tree::IntervalTree;
 use super::range::KeyRange;
-use super::spans::Spans;
 use super::watcher::{Watcher, WatcherId};
 
 /// A watcher that gets revisions when they are published.
@@ -27,7 +27,7 @@ pub(super) type Matches = BTreeMap<WatcherId, (Arc<Watcher>, Vec<Event>)>;
 #[derive(Debug, Default)]
 pub(super) struct Index {
     keys: BTreeMap<Bytes, Bucket>,
-    spans: Spans<Bucket>,
+    spans: IntervalTree<Bucket>,
     ranges: BTreeMap<WatcherId, KeyRange>,
 }
 

@@ -31,6 +31,7 @@
 mod history;
 mod hub;
 mod index;
+mod interval_tree;
 mod meter;
 mod queue;
 mod range;
@@ -38,7 +39,6 @@ mod response;
 mod roster;
 mod service;
 mod session;
-mod spans;
 mod subscription;
 mod watcher;
 

@@ -10,13 +10,13 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::{LifeSigns, State};
+use super::{KeepAliveTimer, State};
 use crate::runtime::{Connection, Runtime};
 
 pub(super) struct Driver<R: Runtime> {
     connection: h2::client::Connection<Listened, Bytes>,
     ping_pong: Option<h2::PingPong>,
-    life_signs: LifeSigns<R>,
+    timer: KeepAliveTimer<R>,
     heard: Arc<AtomicBool>,
     state: Arc<State>,
 }
@@ -24,12 +24,12 @@ pub(super) struct Driver<R: Runtime> {
 impl<R: Runtime> Driver<R> {
     pub(super) fn new(
         mut connection: h2::client::Connection<Listened, Bytes>,
-        life_signs: LifeSigns<R>,
+        timer: KeepAliveTimer<R>,
         heard: Arc<AtomicBool>,
         state: Arc<State>,
     ) -> Self {
         let ping_pong = connection.ping_pong();
-        Self { connection, ping_pong, life_signs, heard, state }
+        Self { connection, ping_pong, timer, heard, state }
     }
 }
 
@@ -48,11 +48,11 @@ impl<R: Runtime> Future for Driver<R> {
             return Poll::Ready(());
         }
         if this.heard.swap(false, Ordering::Relaxed) {
-            this.life_signs.heard();
+            this.timer.heard();
         }
         let is_idle = this.state.running.load(Ordering::Acquire) == 0;
         let Some(pings) = &mut this.ping_pong else { return Poll::Pending };
-        this.life_signs.poll_end(task, pings, is_idle).map(|()| {
+        this.timer.poll_end(task, pings, is_idle).map(|()| {
             tracing::debug!("connection given up: no answer to a ping");
             this.state.is_silent.store(true, Ordering::Relaxed);
         })

@@ -8,7 +8,7 @@
 
 mod answer;
 mod driver;
-mod life_signs;
+mod keep_alive;
 mod request_body;
 
 use std::io;
@@ -25,7 +25,7 @@ use tower_service::Service;
 
 use self::answer::Answering;
 use self::driver::Driver;
-use self::life_signs::LifeSigns;
+use self::keep_alive::KeepAliveTimer;
 use crate::runtime::{Connection, Network, Runtime};
 
 pub use self::answer::ResponseBody;
@@ -183,7 +183,7 @@ async fn begin<R: Runtime>(
         .await
         .map_err(|source| ChannelError::Handshake { address: address.to_owned(), source })?;
     let state = Arc::<State>::default();
-    let life_signs = LifeSigns::<R>::new(keep_alive);
+    let life_signs = KeepAliveTimer::<R>::new(keep_alive);
     drop(R::spawn(Driver::new(connection, life_signs, heard, Arc::clone(&state))));
     Ok(Channel { sender, state, spawn: |task| drop(R::spawn(task)) })
 }

@@ -1,11 +1,11 @@
 //! Starts the parts of a member in order, and stops them if one fails.
 
-mod alone;
-mod follow;
+mod cluster_tasks;
+mod force_new_cluster;
 mod listen;
+mod maintenance;
 mod recover;
-mod secure;
-mod upkeep;
+mod tls;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -22,7 +22,7 @@ use crate::meter::Meter;
 use crate::node::{self, Environment, Node, Reloader, StartError};
 use crate::peer::Served;
 use crate::raft::applier::{Applier, Removal};
-use crate::raft::local::Local;
+use crate::raft::leader_ops::LeaderOps;
 use crate::raft::log_store::LogStore;
 use crate::raft::network::Links;
 use crate::raft::peers::Peers;
@@ -105,7 +105,7 @@ async fn bring_up<R: Runtime>(
     begun: &mut Begun<R>,
 ) -> Result<Node<R>, StartError> {
     config.validate().map_err(StartError::Config)?;
-    let secured = secure::load::<R>(&config, &environment).await?;
+    let secured = tls::load::<R>(&config, &environment).await?;
     let dialer = &secured.dialer;
     let origin = identify::<R>(&config, &environment, dialer).await?;
     let ids = (origin.cluster_id, origin.member_id);
@@ -145,7 +145,7 @@ async fn bring_up<R: Runtime>(
         // This must happen before other members can request a vote, which is possible as soon as `served` is set.
         initialize(&raft, founders).await?;
     }
-    upkeep::check_data(&replica, is_initialized).await?;
+    maintenance::check_data(&replica, is_initialized).await?;
     let member =
         Served { raft: raft.clone(), local, replica: replica.clone(), lessor: lessor.clone() };
     assert!(served.set(member).is_ok(), "a member starts once");
@@ -157,21 +157,21 @@ async fn bring_up<R: Runtime>(
             resume_founding(&raft, &config, &environment, dialer, &origin).await?;
         }
         let reaching = (peers, dialer.clone());
-        follow::spawn(&tasks, &replica, &raft, &environment, reaching, removed.clone());
+        cluster_tasks::spawn(&tasks, &replica, &raft, &environment, reaching, removed.clone());
         // A member serves clients only after the cluster knows its name. Otherwise, if it lost its disk, the others
         // could mistake it for a member that has never started.
         let is_known = || replica.is_founded() && (!is_new || replica.is_published());
-        follow::until::<R>(is_known, &removed).await.map_err(StartError::from)
+        cluster_tasks::until::<R>(is_known, &removed).await.map_err(StartError::from)
     };
     // If the log, the storage or Raft fails, the member would wait forever, so a failure ends the wait.
     match R::select2(Box::pin(known), Box::pin(node::failure(&raft, state.storage()))).await {
         Select2::First(known) => known?,
         Select2::Second(reason) => return Err(StartError::Failed(reason)),
     }
-    upkeep::defragment(&replica).await;
+    maintenance::defragment(&replica).await;
     let answering = (pages, &replica);
     let clients = listen::to_clients(&config, &environment, answering, &hub, serving).await?;
-    upkeep::start(&tasks, &replica, &raft, lessor, state);
+    maintenance::start(&tasks, &replica, &raft, lessor, state);
     let (Some(log), Some(storage)) = (begun.log.take(), begun.storage.take()) else {
         unreachable!("a member that was assembled has both");
     };
@@ -233,7 +233,7 @@ async fn trim<R: Runtime>(raft: &Raft<R>, catchup_entries: u64) -> Result<(), St
 struct Parts<R: Runtime> {
     raft: Raft<R>,
     memberships: LogStore<R>,
-    local: Local<R>,
+    local: LeaderOps<R>,
     lessor: Lessor<R>,
     state: Arc<State<R>>,
     hub: Hub,
@@ -261,7 +261,7 @@ async fn assemble<R: Runtime>(
     let state = State::<R>::restore(storage).await?;
     recover::tell_restored(&state, &*environment.observer);
     if config.force_new_cluster {
-        let forced = alone::force(&mut log_store, &state, member_id, config).await;
+        let forced = force_new_cluster::force(&mut log_store, &state, member_id, config).await;
         forced.map_err(|error| StartError::Raft(error.to_string()))?;
     }
     if state.with_machine(|machine| machine.removed_members().contains(&member_id)) {
@@ -303,7 +303,7 @@ async fn assemble<R: Runtime>(
     }
     let observer = environment.observer.clone();
     let patience = 2 * election_timeout;
-    let local = Local::start(raft.clone(), links, member_id, patience, observer, &begun.tasks);
+    let local = LeaderOps::start(raft.clone(), links, member_id, patience, observer, &begun.tasks);
     let lessor = Lessor::new(deadlines, state.clone(), local.clone(), election_timeout);
     Ok(Parts {
         raft,

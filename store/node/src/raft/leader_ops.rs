@@ -7,10 +7,10 @@ use std::time::Duration;
 use openraft::errors::ClientWriteError;
 
 use super::in_flight::{Admitted, Answering, InFlight};
-use super::leadership::{self, Leadership};
+use super::liveness_probe::LivenessProbe;
 use super::network::Links;
+use super::read_index::{self, ReadIndexRounds};
 use super::readers::{Readers, Unserved};
-use super::roll_call::RollCall;
 use super::{LogId, Proposal, Raft, RaftVote, Reply};
 use crate::observer::{Observation, Observer};
 use crate::runtime::Runtime;
@@ -21,7 +21,7 @@ const SETTLED_POLL: Duration = Duration::from_millis(10);
 
 /// Why a leader-only operation failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum LocalError {
+pub enum LeaderError {
     /// The member is not leader. Nothing was done.
     #[error("not the leader")]
     NotLeader,
@@ -37,7 +37,7 @@ pub enum LocalError {
     Stopped,
 }
 
-impl From<Unserved> for LocalError {
+impl From<Unserved> for LeaderError {
     fn from(unserved: Unserved) -> Self {
         match unserved {
             Unserved::TooMany => Self::TooManyRequests,
@@ -47,29 +47,29 @@ impl From<Unserved> for LocalError {
 }
 
 /// Executes operations on this member if it is the leader. Clones share all state.
-pub struct Local<R: Runtime> {
+pub struct LeaderOps<R: Runtime> {
     raft: Raft<R>,
     member_id: u64,
-    readers: Arc<Readers<Result<LogId, LocalError>>>,
+    readers: Arc<Readers<Result<LogId, LeaderError>>>,
     in_flight: InFlight,
-    roll_call: RollCall<R>,
+    liveness_probe: LivenessProbe<R>,
     observer: Arc<dyn Observer>,
 }
 
-impl<R: Runtime> Clone for Local<R> {
+impl<R: Runtime> Clone for LeaderOps<R> {
     fn clone(&self) -> Self {
         Self {
             raft: self.raft.clone(),
             member_id: self.member_id,
             readers: self.readers.clone(),
             in_flight: self.in_flight.clone(),
-            roll_call: self.roll_call.clone(),
+            liveness_probe: self.liveness_probe.clone(),
             observer: self.observer.clone(),
         }
     }
 }
 
-impl<R: Runtime> Local<R> {
+impl<R: Runtime> LeaderOps<R> {
     /// Also starts the task that confirms reads. The task runs until the member stops. `patience` is the maximum time
     /// for which a healthy member is silent.
     pub fn start(
@@ -80,15 +80,15 @@ impl<R: Runtime> Local<R> {
         observer: Arc<dyn Observer>,
         tasks: &Tasks<R>,
     ) -> Self {
-        let leadership = Leadership::new(raft.clone(), links.clone(), member_id, patience);
-        let roll_call = RollCall::new(raft.clone(), links, member_id, patience);
+        let read_index = ReadIndexRounds::new(raft.clone(), links.clone(), member_id, patience);
+        let liveness_probe = LivenessProbe::new(raft.clone(), links, member_id, patience);
         let (readers, in_flight) = (Arc::default(), InFlight::default());
-        let local = Self { raft, member_id, readers, in_flight, roll_call, observer };
+        let local = Self { raft, member_id, readers, in_flight, liveness_probe, observer };
         let (rounds, stop) = (local.clone(), tasks.stop().clone());
         let closing = local.readers.closing();
         tasks.spawn(async move {
             let _closing = closing;
-            let serving = rounds.run_rounds(leadership);
+            let serving = rounds.run_rounds(read_index);
             R::select2(Box::pin(stop.stopped()), Box::pin(serving)).await;
         });
         local
@@ -96,11 +96,11 @@ impl<R: Runtime> Local<R> {
 
     /// Replicates a proposal, and waits until this member has applied it. Works only on the leader.
     ///
-    /// After [`LocalError::NotLeader`] and [`LocalError::TooManyRequests`], the proposal was not appended anywhere.
+    /// After [`LeaderError::NotLeader`] and [`LeaderError::TooManyRequests`], the proposal was not appended anywhere.
     /// After any other error, the outcome is unknown.
-    pub async fn propose(&self, proposal: Proposal) -> Result<Reply, LocalError> {
+    pub async fn propose(&self, proposal: Proposal) -> Result<Reply, LeaderError> {
         let admitted = self.in_flight.admit(proposal.bytes().len());
-        let admitted = admitted.ok_or(LocalError::TooManyRequests)?;
+        let admitted = admitted.ok_or(LeaderError::TooManyRequests)?;
         self.write(proposal, None, Some(admitted)).await
     }
 
@@ -110,7 +110,7 @@ impl<R: Runtime> Local<R> {
         &self,
         proposal: Proposal,
         term: u64,
-    ) -> Result<Reply, LocalError> {
+    ) -> Result<Reply, LeaderError> {
         self.write(proposal, Some(term), None).await
     }
 
@@ -119,18 +119,18 @@ impl<R: Runtime> Local<R> {
         proposal: Proposal,
         term: Option<u64>,
         admitted: Option<Admitted>,
-    ) -> Result<Reply, LocalError> {
+    ) -> Result<Reply, LeaderError> {
         let (responder, answered) = Answering::<R, _>::new(admitted);
         let mut write = self.raft.write(proposal).responder(responder);
         if let Some(term) = term {
             write = write.with_leader(term);
         }
-        write.await.map_err(|_fatal| LocalError::Stopped)?;
+        write.await.map_err(|_fatal| LeaderError::Stopped)?;
         match answered.await {
             Ok(Ok(response)) => Ok(response.data),
-            Ok(Err(ClientWriteError::ForwardToLeader(_))) => Err(LocalError::NotLeader),
-            Ok(Err(_)) => Err(LocalError::LeadershipLost),
-            Err(_) => Err(LocalError::Stopped),
+            Ok(Err(ClientWriteError::ForwardToLeader(_))) => Err(LeaderError::NotLeader),
+            Ok(Err(_)) => Err(LeaderError::LeadershipLost),
+            Err(_) => Err(LeaderError::Stopped),
         }
     }
 
@@ -142,44 +142,44 @@ impl<R: Runtime> Local<R> {
     }
 
     /// Asks these members for a response, and returns those that answer in time. Works only on the leader.
-    pub async fn present(&self, members: &[u64]) -> Result<BTreeSet<u64>, LocalError> {
-        self.roll_call.call(members).await
+    pub async fn present(&self, members: &[u64]) -> Result<BTreeSet<u64>, LeaderError> {
+        self.liveness_probe.call(members).await
     }
 
     /// Like [`read_index`](Self::read_index), but fails if this member is no longer the leader of `term`.
-    pub async fn read_index_in_term(&self, term: u64) -> Result<u64, LocalError> {
+    pub async fn read_index_in_term(&self, term: u64) -> Result<u64, LeaderError> {
         let read = self.read_log_id().await?;
         // The log id has the leader's own term, because a leader confirms reads only after an entry of its term is
         // committed.
-        if read.leader_id.term == term { Ok(read.index) } else { Err(LocalError::NotLeader) }
+        if read.leader_id.term == term { Ok(read.index) } else { Err(LeaderError::NotLeader) }
     }
 
     /// Returns a read index. Any member that has applied this index may answer linearizable reads that began before the
     /// call. Works only on the leader.
-    pub async fn read_index(&self) -> Result<u64, LocalError> {
+    pub async fn read_index(&self) -> Result<u64, LeaderError> {
         self.read_log_id().await.map(|read| read.index)
     }
 
     /// Returns the read index with the leader's term.
-    pub async fn read_log_id(&self) -> Result<LogId, LocalError> {
+    pub async fn read_log_id(&self) -> Result<LogId, LeaderError> {
         self.readers.join().await.unwrap_or_else(|unserved| Err(unserved.into()))
     }
 
     /// Like [`read_log_id`](Self::read_log_id), for reads that reached `voter` before it read its `vote`. If this vote
     /// is sufficient evidence, no other voter is asked.
-    pub async fn read_log_id_for(&self, voter: u64, vote: RaftVote) -> Result<LogId, LocalError> {
-        let standing = leadership::standing(&self.raft).await?;
-        match standing.confirmed_by(self.member_id, voter, vote) {
+    pub async fn read_log_id_for(&self, voter: u64, vote: RaftVote) -> Result<LogId, LeaderError> {
+        let leader_state = read_index::leader_state(&self.raft).await?;
+        match leader_state.confirmed_by(self.member_id, voter, vote) {
             Some(read) => Ok(read),
             None => self.read_log_id().await,
         }
     }
 
-    async fn run_rounds(&self, mut leadership: Leadership<R>) {
+    async fn run_rounds(&self, mut rounds: ReadIndexRounds<R>) {
         loop {
             let round = self.readers.next_round().await;
             self.observer.observe(Observation::ReadBegun);
-            let result = leadership.confirm().await;
+            let result = rounds.confirm().await;
             if let Ok(read) = &result {
                 let (index, term) = (read.index, read.leader_id.term);
                 self.observer.observe(Observation::ReadGranted { index, term });

@@ -23,7 +23,7 @@ use crate::grpc::Channel;
 const KEPT_MAX: usize = 2;
 
 /// A stream of append requests, with one request in flight at a time.
-pub(super) struct Exchange {
+pub(super) struct AppendStream {
     requests: mpsc::Sender<peer::AppendRequest>,
     answers: Streaming<peer::AppendResponse>,
 }
@@ -32,7 +32,7 @@ fn ended() -> Status {
     Status::unavailable("the stream of appends has ended")
 }
 
-impl Exchange {
+impl AppendStream {
     /// Opens a stream and sends its first request. Call [`answer`](Self::answer) next.
     pub(super) async fn open(
         mut client: PeerClient<Channel>,
@@ -58,37 +58,37 @@ impl Exchange {
     }
 }
 
-/// Something that becomes unusable when its connection ends, such as an [`Exchange`].
+/// Something that becomes unusable when its connection ends, such as an [`AppendStream`].
 pub(super) trait Perishable {
     /// Whether the resource is unusable.
     fn is_over(&self) -> bool;
 }
 
-impl Perishable for Exchange {
+impl Perishable for AppendStream {
     fn is_over(&self) -> bool {
         self.requests.is_closed()
     }
 }
 
 /// The idle resources for each member.
-pub(super) struct Kept<T> {
+pub(super) struct Pool<T> {
     state: Mutex<State<T>>,
 }
 
 struct State<T> {
-    /// Increases with each [`Kept::give_up`]. Resources of earlier epochs are not accepted back, because their
+    /// Increases with each [`Pool::give_up`]. Resources of earlier epochs are not accepted back, because their
     /// connection may have been closed.
     epoch: u64,
     by_member: BTreeMap<u64, Vec<T>>,
 }
 
-impl<T> Default for Kept<T> {
+impl<T> Default for Pool<T> {
     fn default() -> Self {
         Self { state: Mutex::new(State { epoch: 0, by_member: BTreeMap::new() }) }
     }
 }
 
-impl<T: Perishable> Kept<T> {
+impl<T: Perishable> Pool<T> {
     fn lock(&self) -> MutexGuard<'_, State<T>> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -138,13 +138,13 @@ mod tests {
         }
     }
 
-    fn taken(kept: &Kept<Numbered>, member: u64) -> Option<u64> {
+    fn taken(kept: &Pool<Numbered>, member: u64) -> Option<u64> {
         kept.take(member).1.map(|one| one.0)
     }
 
     #[test]
     fn what_is_kept_is_given_once_and_to_the_right_member() {
-        let kept = Kept::default();
+        let kept = Pool::default();
         let (epoch, none) = kept.take(1);
         assert!(none.is_none());
         kept.put_back(1, epoch, Numbered(7, false));
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn what_is_over_is_not_given() {
-        let kept = Kept::default();
+        let kept = Pool::default();
         kept.put_back(1, 0, Numbered(7, false));
         kept.put_back(1, 0, Numbered(8, true));
         assert_eq!(taken(&kept, 1), Some(7));
@@ -164,14 +164,14 @@ mod tests {
 
     #[test]
     fn no_more_are_kept_than_are_of_use() {
-        let kept = Kept::default();
+        let kept = Pool::default();
         (0..9).for_each(|number| kept.put_back(1, 0, Numbered(number, false)));
         assert_eq!([taken(&kept, 1), taken(&kept, 1), taken(&kept, 1)], [Some(1), Some(0), None]);
     }
 
     #[test]
     fn what_was_out_when_its_connection_was_given_up_is_not_taken_back() {
-        let kept = Kept::default();
+        let kept = Pool::default();
         let (epoch, _) = kept.take(1);
         kept.put_back(2, epoch, Numbered(5, false));
         kept.give_up(|member| member == 1);

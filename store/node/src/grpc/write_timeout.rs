@@ -12,14 +12,14 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 ///
 /// A slow client is fine, because any progress restarts the time limit. The limit applies only if the client reads
 /// nothing at all from the connection. Streams that the client does not read have their own limits.
-pub(super) struct Flowing<C, S> {
+pub(super) struct WriteTimeout<C, S> {
     connection: C,
     /// Creates the timer for a write that makes no progress.
     sleep: S,
     stalled: Option<BoxFuture<'static, ()>>,
 }
 
-impl<C, S: Fn() -> BoxFuture<'static, ()>> Flowing<C, S> {
+impl<C, S: Fn() -> BoxFuture<'static, ()>> WriteTimeout<C, S> {
     pub(super) fn new(connection: C, sleep: S) -> Self {
         Self { connection, sleep, stalled: None }
     }
@@ -43,7 +43,7 @@ impl<C, S: Fn() -> BoxFuture<'static, ()>> Flowing<C, S> {
     }
 }
 
-impl<C: AsyncRead + Unpin, S: Unpin> AsyncRead for Flowing<C, S> {
+impl<C: AsyncRead + Unpin, S: Unpin> AsyncRead for WriteTimeout<C, S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -53,7 +53,7 @@ impl<C: AsyncRead + Unpin, S: Unpin> AsyncRead for Flowing<C, S> {
     }
 }
 
-impl<C, S> AsyncWrite for Flowing<C, S>
+impl<C, S> AsyncWrite for WriteTimeout<C, S>
 where
     C: AsyncWrite + Unpin,
     S: Fn() -> BoxFuture<'static, ()> + Unpin,
@@ -102,7 +102,7 @@ mod tests {
     #[tokio::test]
     async fn what_nobody_takes_ends_the_connection() {
         let (_deaf, connection) = duplex(64);
-        let mut flowing = Flowing::new(connection, || ready(()).boxed());
+        let mut flowing = WriteTimeout::new(connection, || ready(()).boxed());
         assert_eq!(flowing.write(&[0; 100]).await.unwrap(), 64);
         let error = flowing.write(&[0; 100]).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
@@ -111,7 +111,7 @@ mod tests {
     #[tokio::test]
     async fn whoever_takes_little_is_served_as_long_as_it_takes() {
         let (mut slow, connection) = duplex(64);
-        let mut flowing = Flowing::new(connection, || pending().boxed());
+        let mut flowing = WriteTimeout::new(connection, || pending().boxed());
         for _ in 0..10 {
             assert_eq!(flowing.write(&[0; 64]).await.unwrap(), 64);
             assert!(flowing.write(&[0; 64]).now_or_never().is_none());

@@ -137,7 +137,7 @@ struct Method {
 }
 
 #[derive(Debug)]
-pub(super) struct Calls {
+pub(super) struct CallMetrics {
     /// In the order of [`SERVICES`].
     methods: Vec<Method>,
     durations: Option<HistogramVec>,
@@ -178,7 +178,7 @@ impl Place {
     }
 }
 
-impl Calls {
+impl CallMetrics {
     pub(super) fn new(config: &Config) -> Self {
         let durations = config.extensive_metrics.then(|| {
             let help = "Durations of gRPC calls.";

@@ -9,9 +9,9 @@ use bytes::Buf;
 
 /// The sum of the checksums of a set of values. It does not depend on the order of the values.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Sum(u64);
+pub(super) struct Checksum(u64);
 
-impl Sum {
+impl Checksum {
     pub(super) fn of(sealed: &[u8]) -> Self {
         Self(weight(sealed))
     }
@@ -51,16 +51,16 @@ mod tests {
     #[test]
     fn a_sum_is_that_of_a_set() {
         let [a, b, old] = [("a", "1"), ("b", "2"), ("b", "1")]
-            .map(|(key, value)| Sum::of(&seal(key.as_bytes(), value.as_bytes())));
-        let mut one = Sum::default();
+            .map(|(key, value)| Checksum::of(&seal(key.as_bytes(), value.as_bytes())));
+        let mut one = Checksum::default();
         [a, old, b].into_iter().for_each(|value| one.add(value));
         one.remove(old);
-        let mut other = Sum::default();
+        let mut other = Checksum::default();
         [b, a].into_iter().for_each(|value| other.add(value));
         assert_eq!(one, other);
         other.remove(b);
         other.add(old);
         assert_ne!(one, other);
-        assert_eq!(Sum::from_bytes(one.to_bytes()), one);
+        assert_eq!(Checksum::from_bytes(one.to_bytes()), one);
     }
 }

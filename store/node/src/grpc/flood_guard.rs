@@ -20,7 +20,7 @@ use super::frames::{Frames, kind};
 const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const ENHANCE_YOUR_CALM: u32 = 0xb;
 
-pub(super) struct Calm<C, N, S> {
+pub(super) struct FloodGuard<C, N, S> {
     connection: C,
     /// Returns the time since the connection was opened.
     now: N,
@@ -66,7 +66,7 @@ impl Goaway {
     }
 }
 
-impl<C, N: Fn() -> Duration, S> Calm<C, N, S> {
+impl<C, N: Fn() -> Duration, S> FloodGuard<C, N, S> {
     pub(super) fn new(connection: C, floods: Floods, now: N, sleep: S) -> Self {
         Self {
             connection,
@@ -115,7 +115,7 @@ impl<C, N: Fn() -> Duration, S> Calm<C, N, S> {
     }
 }
 
-impl<C: AsyncWrite + Unpin, N, S> Calm<C, N, S> {
+impl<C: AsyncWrite + Unpin, N, S> FloodGuard<C, N, S> {
     /// Sends GOAWAY. Must not be called while another frame is partly sent.
     fn say_goaway(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let Some(goaway) = &mut self.goaway else { return Poll::Ready(Ok(())) };
@@ -130,7 +130,7 @@ impl<C: AsyncWrite + Unpin, N, S> Calm<C, N, S> {
     }
 }
 
-impl<C, N, S> Calm<C, N, S>
+impl<C, N, S> FloodGuard<C, N, S>
 where
     C: AsyncRead + AsyncWrite + Unpin,
     S: Fn() -> BoxFuture<'static, ()>,
@@ -158,7 +158,7 @@ where
     }
 }
 
-impl<C, N, S> AsyncRead for Calm<C, N, S>
+impl<C, N, S> AsyncRead for FloodGuard<C, N, S>
 where
     C: AsyncRead + AsyncWrite + Unpin,
     N: Fn() -> Duration + Unpin,
@@ -186,7 +186,7 @@ where
     }
 }
 
-impl<C, N, S> AsyncWrite for Calm<C, N, S>
+impl<C, N, S> AsyncWrite for FloodGuard<C, N, S>
 where
     C: AsyncWrite + Unpin,
     N: Fn() -> Duration + Unpin,
@@ -258,11 +258,11 @@ mod tests {
 
     type Sleep = fn() -> BoxFuture<'static, ()>;
 
-    fn calm() -> (DuplexStream, Calm<DuplexStream, impl Fn() -> Duration, Sleep>) {
+    fn calm() -> (DuplexStream, FloodGuard<DuplexStream, impl Fn() -> Duration, Sleep>) {
         let (client, connection) = duplex(1 << 16);
         let floods = Floods::new(Some(Duration::from_secs(5)));
         let sleep: Sleep = || Box::pin(std::future::ready(()));
-        (client, Calm::new(connection, floods, || Duration::ZERO, sleep))
+        (client, FloodGuard::new(connection, floods, || Duration::ZERO, sleep))
     }
 
     fn goaway() -> Vec<u8> {

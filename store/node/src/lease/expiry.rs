@@ -9,9 +9,9 @@ use openraft_rt::Instant;
 
 /// The deadlines of all leases, if this member is the leader. Otherwise there is no term, and the keeper is empty.
 #[derive(Debug)]
-pub(super) struct Keeper<I> {
+pub(super) struct ExpiryQueue<I> {
     term: Option<u64>,
-    leases: BTreeMap<i64, Kept<I>>,
+    leases: BTreeMap<i64, TrackedLease<I>>,
     /// The leases, sorted by the time at which they expire or the next attempt to revoke them starts.
     due: BTreeSet<(I, i64)>,
     /// The leases that need a checkpoint, sorted by the time of their next checkpoint.
@@ -20,7 +20,7 @@ pub(super) struct Keeper<I> {
 }
 
 #[derive(Debug)]
-struct Kept<I> {
+struct TrackedLease<I> {
     ttl: i64,
     expires_at: I,
     /// The time of the lease in `due`; `None` while a revocation is in progress.
@@ -48,7 +48,7 @@ fn seconds(ttl: i64) -> Duration {
     Duration::from_secs(u64::try_from(ttl).unwrap_or(0))
 }
 
-impl<I: Instant> Keeper<I> {
+impl<I: Instant> ExpiryQueue<I> {
     pub(super) fn new(checkpoint_interval: Duration) -> Self {
         Self {
             term: None,
@@ -104,7 +104,7 @@ impl<I: Instant> Keeper<I> {
     fn keep(&mut self, id: i64, ttl: i64, now: I, left: Duration) {
         self.revoked(id);
         let expires_at = now + left;
-        let kept = Kept {
+        let kept = TrackedLease {
             ttl,
             expires_at,
             due_at: Some(expires_at),
@@ -239,85 +239,85 @@ mod tests {
     }
 
     /// A leader in term 3 with lease 7 of 600 s and lease 8 of 10 s.
-    fn leading() -> (Keeper<Now>, Now) {
+    fn leading() -> (ExpiryQueue<Now>, Now) {
         let start = <Now as Instant>::now();
-        let mut keeper = Keeper::new(Duration::from_secs(300));
-        keeper.promote(3, start, []);
-        keeper.granted(7, 600, start);
-        keeper.granted(8, 10, start);
-        (keeper, start)
+        let mut expiry = ExpiryQueue::new(Duration::from_secs(300));
+        expiry.promote(3, start, []);
+        expiry.granted(7, 600, start);
+        expiry.granted(8, 10, start);
+        (expiry, start)
     }
 
     #[test]
     fn lease_expires_when_its_time_is_over_and_not_before() {
-        let (mut keeper, start) = leading();
-        assert_eq!(keeper.expire(after(start, 9), 9), [0_i64; 0]);
-        assert_eq!(keeper.expire(after(start, 10), 9), [8]);
-        assert_eq!(keeper.by_expiry(), [8, 7]);
-        keeper.revoked(8);
-        assert_eq!(keeper.expire(after(start, 599), 9), [0_i64; 0]);
+        let (mut expiry, start) = leading();
+        assert_eq!(expiry.expire(after(start, 9), 9), [0_i64; 0]);
+        assert_eq!(expiry.expire(after(start, 10), 9), [8]);
+        assert_eq!(expiry.by_expiry(), [8, 7]);
+        expiry.revoked(8);
+        assert_eq!(expiry.expire(after(start, 599), 9), [0_i64; 0]);
     }
 
     #[test]
     fn renewal_gives_the_whole_time_again() {
-        let (mut keeper, start) = leading();
-        assert_eq!(keeper.renew(3, 8, after(start, 9)), Renewal::Renewed);
-        assert_eq!(keeper.remaining(3, 8, after(start, 10)), Some(Duration::from_secs(9)));
-        assert_eq!(keeper.expire(after(start, 18), 9), [0_i64; 0]);
-        assert_eq!(keeper.renew(3, 9, start), Renewal::Unknown);
-        assert_eq!(keeper.renew(2, 8, start), Renewal::NotLeader);
+        let (mut expiry, start) = leading();
+        assert_eq!(expiry.renew(3, 8, after(start, 9)), Renewal::Renewed);
+        assert_eq!(expiry.remaining(3, 8, after(start, 10)), Some(Duration::from_secs(9)));
+        assert_eq!(expiry.expire(after(start, 18), 9), [0_i64; 0]);
+        assert_eq!(expiry.renew(3, 9, start), Renewal::Unknown);
+        assert_eq!(expiry.renew(2, 8, start), Renewal::NotLeader);
     }
 
     #[test]
     fn lease_whose_revocation_was_proposed_never_lives_again() {
-        let (mut keeper, start) = leading();
+        let (mut expiry, start) = leading();
         // An expired lease cannot be renewed, even before `expire` has returned it.
-        assert_eq!(keeper.renew(3, 8, after(start, 10)), Renewal::Wait);
-        assert_eq!(keeper.expire(after(start, 10), 9), [8]);
-        assert_eq!(keeper.renew(3, 8, start), Renewal::Wait);
-        assert_eq!(keeper.expire(after(start, 11), 9), [0_i64; 0], "it is under way");
-        keeper.retry(3, 8, after(start, 13));
-        assert_eq!(keeper.renew(3, 8, start), Renewal::Wait);
-        assert_eq!(keeper.expire(after(start, 12), 9), [0_i64; 0]);
-        assert_eq!(keeper.expire(after(start, 13), 9), [8]);
+        assert_eq!(expiry.renew(3, 8, after(start, 10)), Renewal::Wait);
+        assert_eq!(expiry.expire(after(start, 10), 9), [8]);
+        assert_eq!(expiry.renew(3, 8, start), Renewal::Wait);
+        assert_eq!(expiry.expire(after(start, 11), 9), [0_i64; 0], "it is under way");
+        expiry.retry(3, 8, after(start, 13));
+        assert_eq!(expiry.renew(3, 8, start), Renewal::Wait);
+        assert_eq!(expiry.expire(after(start, 12), 9), [0_i64; 0]);
+        assert_eq!(expiry.expire(after(start, 13), 9), [8]);
     }
 
     #[test]
     fn no_more_expire_at_once_than_asked_for() {
-        let (mut keeper, start) = leading();
-        (100..110).for_each(|id| keeper.granted(id, 5, start));
-        assert_eq!(keeper.expire(after(start, 60), 4), [100, 101, 102, 103]);
-        assert_eq!(keeper.expire(after(start, 60), 4), [104, 105, 106, 107]);
-        assert_eq!(keeper.expire(after(start, 60), 4), [108, 109, 8]);
+        let (mut expiry, start) = leading();
+        (100..110).for_each(|id| expiry.granted(id, 5, start));
+        assert_eq!(expiry.expire(after(start, 60), 4), [100, 101, 102, 103]);
+        assert_eq!(expiry.expire(after(start, 60), 4), [104, 105, 106, 107]);
+        assert_eq!(expiry.expire(after(start, 60), 4), [108, 109, 8]);
     }
 
     #[test]
     fn long_lease_is_checkpointed_and_not_renewed_meanwhile() {
-        let (mut keeper, start) = leading();
-        assert_eq!(keeper.checkpoint(after(start, 299), 9), []);
-        let made = keeper.checkpoint(after(start, 300), 9);
+        let (mut expiry, start) = leading();
+        assert_eq!(expiry.checkpoint(after(start, 299), 9), []);
+        let made = expiry.checkpoint(after(start, 300), 9);
         assert_eq!(made, [LeaseCheckpoint { id: 7, remaining_ttl: 300 }]);
-        assert_eq!(keeper.renew(3, 7, after(start, 301)), Renewal::Wait);
-        keeper.settle(3, &made, after(start, 301));
-        assert_eq!(keeper.renew(3, 7, after(start, 302)), Renewal::Renewed);
-        assert_eq!(keeper.checkpoint(after(start, 601), 9), [], "it was renewed");
-        let made = keeper.checkpoint(after(start, 602), 9);
+        assert_eq!(expiry.renew(3, 7, after(start, 301)), Renewal::Wait);
+        expiry.settle(3, &made, after(start, 301));
+        assert_eq!(expiry.renew(3, 7, after(start, 302)), Renewal::Renewed);
+        assert_eq!(expiry.checkpoint(after(start, 601), 9), [], "it was renewed");
+        let made = expiry.checkpoint(after(start, 602), 9);
         assert_eq!(made, [LeaseCheckpoint { id: 7, remaining_ttl: 300 }]);
     }
 
     #[test]
     fn member_that_does_not_lead_decides_nothing() {
-        let (mut keeper, start) = leading();
-        keeper.demote();
-        assert_eq!(keeper.expire(after(start, 1_000), 9), [0_i64; 0]);
-        assert_eq!(keeper.renew(3, 8, start), Renewal::NotLeader);
-        assert_eq!(keeper.remaining(3, 8, start), None);
-        keeper.granted(9, 5, start);
-        assert!(keeper.is_empty());
-        keeper.promote(4, start, [(8, 10, Duration::from_secs(11))]);
-        assert_eq!(keeper.expire(after(start, 10), 9), [0_i64; 0]);
-        assert_eq!(keeper.expire(after(start, 11), 9), [8]);
-        keeper.retry(3, 8, start);
-        assert_eq!(keeper.expire(after(start, 12), 9), [0_i64; 0], "a retry of a former term");
+        let (mut expiry, start) = leading();
+        expiry.demote();
+        assert_eq!(expiry.expire(after(start, 1_000), 9), [0_i64; 0]);
+        assert_eq!(expiry.renew(3, 8, start), Renewal::NotLeader);
+        assert_eq!(expiry.remaining(3, 8, start), None);
+        expiry.granted(9, 5, start);
+        assert!(expiry.is_empty());
+        expiry.promote(4, start, [(8, 10, Duration::from_secs(11))]);
+        assert_eq!(expiry.expire(after(start, 10), 9), [0_i64; 0]);
+        assert_eq!(expiry.expire(after(start, 11), 9), [8]);
+        expiry.retry(3, 8, start);
+        assert_eq!(expiry.expire(after(start, 12), 9), [0_i64; 0], "a retry of a former term");
     }
 }

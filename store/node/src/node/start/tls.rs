@@ -5,7 +5,7 @@ use crate::node::{Environment, StartError};
 use crate::runtime::Runtime;
 use crate::tls::{Acceptor, Dialer, MemberCredentials};
 
-pub(super) struct Secured {
+pub(super) struct MemberTls {
     /// Connects to other members.
     pub(super) dialer: Dialer,
     /// `None` if no URL for peers is secure.
@@ -19,12 +19,12 @@ pub(super) struct Secured {
 pub(super) async fn load<R: Runtime>(
     config: &Config,
     environment: &Environment,
-) -> Result<Secured, StartError> {
+) -> Result<MemberTls, StartError> {
     let credentials = MemberCredentials::load::<R>(config, &environment.disk).await;
     let credentials = credentials.map_err(|error| StartError::Config(vec![error.to_string()]))?;
     let MemberCredentials { peers, clients } = credentials.clone();
     let network = &environment.network;
-    Ok(Secured {
+    Ok(MemberTls {
         dialer: Dialer::new(network.clone(), peers.clone()),
         peers: config.serves_peers_over_tls().then(|| Acceptor::for_peers(peers, network.clone())),
         clients: config.serves_clients_over_tls().then(|| Acceptor::for_clients(clients)),

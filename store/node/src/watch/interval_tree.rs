@@ -11,7 +11,7 @@ use super::range::{End, Span};
 /// watcher per key. The priority of a node is a hash of the number of insertions so far. So the tree has the same shape
 /// in every run, and inserting ranges in sorted order does not unbalance it.
 #[derive(Debug)]
-pub(super) struct Spans<V> {
+pub(super) struct IntervalTree<V> {
     root: Link<V>,
     insertions: u64,
 }
@@ -28,13 +28,13 @@ struct Node<V> {
     right: Link<V>,
 }
 
-impl<V> Default for Spans<V> {
+impl<V> Default for IntervalTree<V> {
     fn default() -> Self {
         Self { root: None, insertions: 0 }
     }
 }
 
-impl<V: Default> Spans<V> {
+impl<V: Default> IntervalTree<V> {
     /// The value of `span`, created if it is missing.
     pub(super) fn entry(&mut self, span: &Span) -> &mut V {
         if self.get_mut(span).is_none() {
@@ -189,7 +189,7 @@ mod tests {
         fn finds_exactly_the_spans_around_a_key(
             steps in prop::collection::vec((0..40_u16, prop::option::of(1..40_u16), prop::bool::ANY), 1..60)
         ) {
-            let mut spans = Spans::<Vec<Span>>::default();
+            let mut spans = IntervalTree::<Vec<Span>>::default();
             let mut model = Vec::<Span>::new();
             for (start, length, insert) in steps {
                 let span = span(start, length.map(|length| start + length));
@@ -214,7 +214,7 @@ mod tests {
 
     #[test]
     fn stays_shallow_when_spans_arrive_in_order() {
-        let mut spans = Spans::<()>::default();
+        let mut spans = IntervalTree::<()>::default();
         for start in 0..10_000 {
             spans.entry(&span(start, Some(start + 1)));
         }

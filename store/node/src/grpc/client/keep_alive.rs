@@ -11,7 +11,7 @@ use super::KeepAlive;
 use crate::runtime::Runtime;
 
 /// Sends a ping after a long silence, and expects the response within a time limit.
-pub(super) struct LifeSigns<R: Runtime> {
+pub(super) struct KeepAliveTimer<R: Runtime> {
     options: KeepAlive,
     heard_at: <R as AsyncRuntime>::Instant,
     phase: Phase<R>,
@@ -26,7 +26,7 @@ enum Phase<R: Runtime> {
     Asked(Pin<Box<<R as AsyncRuntime>::Sleep>>),
 }
 
-impl<R: Runtime> LifeSigns<R> {
+impl<R: Runtime> KeepAliveTimer<R> {
     pub(super) fn new(options: KeepAlive) -> Self {
         let heard_at = <R as AsyncRuntime>::Instant::now();
         Self { options, heard_at, phase: Phase::Quiet }

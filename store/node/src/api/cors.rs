@@ -9,12 +9,12 @@ const ALL: &str = "*";
 
 /// `--cors` and `--host-whitelist`.
 #[derive(Debug)]
-pub(super) struct Access {
+pub(super) struct CorsPolicy {
     origins: Vec<String>,
     hosts: Vec<String>,
 }
 
-impl Access {
+impl CorsPolicy {
     pub(super) fn new(origins: &[String], hosts: &[String]) -> Self {
         Self { origins: origins.to_vec(), hosts: hosts.to_vec() }
     }
@@ -105,7 +105,7 @@ mod tests {
     fn only_listed_host_names_are_served() {
         let status = |allowed: &[&str], host: &str| {
             let request = Request::builder().header(header::HOST, host).body(()).unwrap();
-            let checked = Access::new(&[], &list(allowed)).refuse_host(&request);
+            let checked = CorsPolicy::new(&[], &list(allowed)).refuse_host(&request);
             checked.map_or(200, |refusal| refusal.status().as_u16())
         };
         for (allowed, host, expected) in [
@@ -126,7 +126,7 @@ mod tests {
     fn responses_name_the_origins_that_may_read_them() {
         let allowed = |origins: &[&str], origin: Option<&'static str>| {
             let origin = origin.map(|it| (header::ORIGIN, HeaderValue::from_static(it)));
-            let headers = Access::new(&list(origins), &[]).cors(&origin.into_iter().collect());
+            let headers = CorsPolicy::new(&list(origins), &[]).cors(&origin.into_iter().collect());
             headers.get(header::ACCESS_CONTROL_ALLOW_ORIGIN).cloned()
         };
         let page = "http://a.example:80";

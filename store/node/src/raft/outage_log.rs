@@ -17,7 +17,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// The members that have not answered their last request. Clones share the list.
 #[derive(Clone)]
-pub(super) struct Contacts<I> {
+pub(super) struct OutageLog<I> {
     silences: Arc<Mutex<BTreeMap<u64, Silence<I>>>>,
     /// A shorter silence is not logged.
     patience: Duration,
@@ -33,7 +33,7 @@ struct Silence<I> {
     error: Option<String>,
 }
 
-impl<I: Instant> Contacts<I> {
+impl<I: Instant> OutageLog<I> {
     pub(super) fn new(election_timeout: Duration) -> Self {
         Self {
             silences: Arc::default(),
@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn a_silence_is_logged_once_and_so_is_its_end() {
-        let contacts = Contacts::<Now>::new(Duration::ZERO);
+        let contacts = OutageLog::<Now>::new(Duration::ZERO);
         assert_eq!([1, 1, 2, 1].map(|member| contacts.asks(member)), [true, false, true, false]);
         assert_eq!([1, 1].map(|member| contacts.answers(member)), [true, false]);
         assert!(contacts.asks(1));
@@ -109,7 +109,7 @@ mod tests {
 
     #[test]
     fn a_short_silence_is_not_logged() {
-        let contacts = Contacts::<Now>::new(REMINDER);
+        let contacts = OutageLog::<Now>::new(REMINDER);
         assert!(!contacts.asks(1) && !contacts.asks(1) && !contacts.answers(1));
     }
 
@@ -118,7 +118,7 @@ mod tests {
     fn time_without_requests_is_no_silence() {
         let logs_after_pause = |pause_max| {
             let patience = Duration::from_nanos(1);
-            let contacts = Contacts::<Now> { silences: Arc::default(), patience, pause_max };
+            let contacts = OutageLog::<Now> { silences: Arc::default(), patience, pause_max };
             assert!(!contacts.asks(1));
             std::thread::sleep(Duration::from_millis(1));
             contacts.asks(1)

@@ -14,19 +14,19 @@ const PREFACE_BYTES: usize = 24;
 
 /// A connection whose reads fail if its first bytes do not arrive before a deadline. Afterwards, the time limits of
 /// the protocol apply.
-pub(super) struct Opening {
+pub(super) struct PrefaceTimeout {
     connection: Connection,
     awaited_bytes: usize,
     deadline: Option<BoxFuture<'static, ()>>,
 }
 
-impl Opening {
+impl PrefaceTimeout {
     pub(super) fn new(connection: Connection, deadline: BoxFuture<'static, ()>) -> Self {
         Self { connection, awaited_bytes: PREFACE_BYTES, deadline: Some(deadline) }
     }
 }
 
-impl AsyncRead for Opening {
+impl AsyncRead for PrefaceTimeout {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -52,7 +52,7 @@ impl AsyncRead for Opening {
     }
 }
 
-impl AsyncWrite for Opening {
+impl AsyncWrite for PrefaceTimeout {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -93,7 +93,7 @@ mod tests {
     #[tokio::test]
     async fn a_connection_that_says_nothing_ends() {
         let (_silent, connection) = duplex(64);
-        let mut opening = Opening::new(Box::new(connection), Box::pin(ready(())));
+        let mut opening = PrefaceTimeout::new(Box::new(connection), Box::pin(ready(())));
         let error = opening.read(&mut [0; 8]).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
     }
@@ -102,7 +102,7 @@ mod tests {
     async fn a_connection_that_says_too_little_ends() {
         let (mut slow, connection) = duplex(64);
         slow.write_all(b"PRI * HTTP/2.0").await.unwrap();
-        let mut opening = Opening::new(Box::new(connection), Box::pin(ready(())));
+        let mut opening = PrefaceTimeout::new(Box::new(connection), Box::pin(ready(())));
         assert_eq!(opening.read(&mut [0; 64]).await.unwrap(), 14);
         assert_eq!(opening.read(&mut [0; 64]).await.unwrap_err().kind(), io::ErrorKind::TimedOut);
     }
@@ -110,7 +110,7 @@ mod tests {
     #[tokio::test]
     async fn a_connection_that_has_begun_may_be_silent() {
         let (mut client, connection) = duplex(64);
-        let mut opening = Opening::new(Box::new(connection), Box::pin(pending()));
+        let mut opening = PrefaceTimeout::new(Box::new(connection), Box::pin(pending()));
         client.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.unwrap();
         assert_eq!(opening.read(&mut [0; 64]).await.unwrap(), PREFACE_BYTES);
         assert!(opening.deadline.is_none());

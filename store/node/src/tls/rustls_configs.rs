@@ -80,7 +80,7 @@ impl Files {
 }
 
 #[derive(Debug)]
-pub(super) struct Set {
+pub(super) struct RustlsConfigs {
     /// `None` without a certificate.
     pub(super) server: Option<Arc<ServerConfig>>,
     pub(super) client: Arc<ClientConfig>,
@@ -123,7 +123,7 @@ pub(super) fn build<R: Runtime>(
     config: &Config,
     options: &TlsOptions,
     files: &Files,
-) -> Result<Set, FileError> {
+) -> Result<RustlsConfigs, FileError> {
     let secure_random = &FromRuntime::<R>(PhantomData);
     let provider = Arc::new(CryptoProvider { secure_random, ..cipher_suites::provider(config) });
     let now = R::wall_clock();
@@ -159,7 +159,7 @@ pub(super) fn build<R: Runtime>(
     });
     let verifier = ServerVerifier::new(provider.clone(), &trust, checks, options.auto_tls);
     let client = client::<R>(config, &provider, verifier.map_err(setting)?, presented);
-    Ok(Set {
+    Ok(RustlsConfigs {
         server: server.transpose()?.map(Arc::new),
         client: Arc::new(client.map_err(setting)?),
         options: options.clone(),

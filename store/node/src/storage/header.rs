@@ -5,22 +5,22 @@ use std::sync::Arc;
 use bytes::Bytes;
 use redb::{ReadOnlyTable, ReadTransaction};
 
+use super::checksum::Checksum;
 use super::codec;
 use super::database::{
     ABOUT, Database, FORMAT, FORMAT_VERSION, IDENTITY, MARK, RECEIVED, STORED, SUM, damaged,
 };
 use super::error::Error;
-use super::mark::{Identity, Mark};
-use super::sum::Sum;
+use super::last_applied::{Identity, Mark};
 use super::view::open_table;
 
-pub(super) struct About {
+pub(super) struct Header {
     table: ReadOnlyTable<&'static str, &'static [u8]>,
     // This must be the last field, because the table must be dropped before the database can close.
     database: Arc<Database>,
 }
 
-impl About {
+impl Header {
     pub(super) fn open(database: &Arc<Database>, read: &ReadTransaction) -> Result<Self, Error> {
         let table = open_table(database, read, ABOUT)?;
         Ok(Self { table, database: Arc::clone(database) })
@@ -65,11 +65,11 @@ impl About {
     }
 
     /// The checksum of the whole state. Files of format 1 have none.
-    pub(super) fn sum(&self) -> Result<Option<Sum>, Error> {
+    pub(super) fn sum(&self) -> Result<Option<Checksum>, Error> {
         if u32::from_le_bytes(self.fixed(FORMAT)?) == 1 {
             return Ok(None);
         }
-        Ok(Some(Sum::from_bytes(self.fixed(SUM)?)))
+        Ok(Some(Checksum::from_bytes(self.fixed(SUM)?)))
     }
 
     fn get(&self, name: &'static str) -> Result<Option<Bytes>, Error> {

@@ -10,19 +10,19 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Number of unanswered vote requests for each voter. Clones share the numbers.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Ballots(Arc<Mutex<BTreeMap<u64, usize>>>);
+pub(super) struct PendingVotes(Arc<Mutex<BTreeMap<u64, usize>>>);
 
 /// Counts a vote request as unanswered until this guard is dropped.
 #[derive(Debug)]
-pub(super) struct Ballot {
-    ballots: Ballots,
+pub(super) struct PendingVote {
+    pending_votes: PendingVotes,
     voter: u64,
 }
 
-impl Ballots {
-    pub(super) fn ask(&self, voter: u64) -> Ballot {
+impl PendingVotes {
+    pub(super) fn ask(&self, voter: u64) -> PendingVote {
         *self.lock().entry(voter).or_default() += 1;
-        Ballot { ballots: self.clone(), voter }
+        PendingVote { pending_votes: self.clone(), voter }
     }
 
     pub(super) fn is_awaited(&self, voter: u64) -> bool {
@@ -34,9 +34,9 @@ impl Ballots {
     }
 }
 
-impl Drop for Ballot {
+impl Drop for PendingVote {
     fn drop(&mut self) {
-        let mut unanswered = self.ballots.lock();
+        let mut unanswered = self.pending_votes.lock();
         if let Some(count) = unanswered.get_mut(&self.voter) {
             *count -= 1;
             if *count == 0 {
@@ -52,11 +52,11 @@ mod tests {
 
     #[test]
     fn a_voter_is_awaited_until_its_last_answer() {
-        let ballots = Ballots::default();
-        let (first, second) = (ballots.ask(1), ballots.ask(1));
+        let pending_votes = PendingVotes::default();
+        let (first, second) = (pending_votes.ask(1), pending_votes.ask(1));
         drop(first);
-        assert_eq!([1, 2].map(|voter| ballots.is_awaited(voter)), [true, false]);
+        assert_eq!([1, 2].map(|voter| pending_votes.is_awaited(voter)), [true, false]);
         drop(second);
-        assert!(!ballots.is_awaited(1));
+        assert!(!pending_votes.is_awaited(1));
     }
 }

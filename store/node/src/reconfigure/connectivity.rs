@@ -14,7 +14,7 @@ type Moment<R> = <R as AsyncRuntime>::Instant;
 const STEADY_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
-pub(super) struct Contacts<R: Runtime> {
+pub(super) struct Connectivity<R: Runtime> {
     /// A contact ends when the member is silent for longer than this.
     patience: Duration,
     /// When this member started. No contact is older than that.
@@ -30,7 +30,7 @@ pub(super) struct Contacts<R: Runtime> {
     missed: BTreeMap<u64, Moment<R>>,
 }
 
-impl<R: Runtime> Contacts<R> {
+impl<R: Runtime> Connectivity<R> {
     pub(super) fn new(patience: Duration) -> Self {
         Self {
             patience,
@@ -82,7 +82,7 @@ impl<R: Runtime> Contacts<R> {
     }
 
     /// Records which of the `asked` members have answered a roll call.
-    pub(super) fn note_roll_call(&mut self, asked: &[u64], present: &BTreeSet<u64>) {
+    pub(super) fn note_probe(&mut self, asked: &[u64], present: &BTreeSet<u64>) {
         let now = Instant::now();
         self.confirmed = present.iter().map(|id| (*id, now)).collect();
         for gone in asked.iter().filter(|id| !present.contains(id)) {

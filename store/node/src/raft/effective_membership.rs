@@ -12,11 +12,11 @@ const REMEMBERED_MAX: usize = 4;
 
 /// The last memberships of a log, in order.
 #[derive(Debug, Default)]
-pub(super) struct InForce {
+pub(super) struct EffectiveMembership {
     stored: Vec<StoredMembership>,
 }
 
-impl InForce {
+impl EffectiveMembership {
     /// Starts with the memberships found at a restart: the last committed one and the last one in the log.
     pub(super) fn begin(
         &mut self,
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn what_was_committed_is_in_force_again_when_a_restart_found_more_that_is_cut() {
-        let mut in_force = InForce::default();
+        let mut in_force = EffectiveMembership::default();
         let begun = in_force.begin(stored(3, &[&[1, 2, 3]]), stored(7, &[&[1, 2, 3], &[1, 2]]));
         assert_eq!(told(&begun), (7, vec![vec![1, 2, 3], vec![1, 2]]));
         let cut = in_force.truncate(Some(log_id(5))).expect("another is in force");
@@ -108,7 +108,7 @@ mod tests {
 
     #[test]
     fn what_lies_behind_a_snapshot_stays_in_force() {
-        let mut in_force = InForce::default();
+        let mut in_force = EffectiveMembership::default();
         in_force.begin(stored(3, &[&[1, 2, 3]]), stored(7, &[&[1, 2, 3, 4]]));
         assert_eq!(told(&in_force.install(stored(3, &[&[1, 2, 3]]))).0, 7);
         assert_eq!(told(&in_force.install(stored(9, &[&[1, 2]]))), (9, vec![vec![1, 2]]));

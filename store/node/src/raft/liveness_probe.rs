@@ -11,12 +11,12 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::Raft;
-use super::leadership::{Confirmed, follows, standing};
-use super::local::LocalError;
+use super::leader_ops::LeaderError;
 use super::network::Links;
+use super::read_index::{Confirmed, follows, leader_state};
 use crate::runtime::Runtime;
 
-pub(super) struct RollCall<R: Runtime> {
+pub(super) struct LivenessProbe<R: Runtime> {
     raft: Raft<R>,
     links: Links<R>,
     member_id: u64,
@@ -24,7 +24,7 @@ pub(super) struct RollCall<R: Runtime> {
     patience: Duration,
 }
 
-impl<R: Runtime> Clone for RollCall<R> {
+impl<R: Runtime> Clone for LivenessProbe<R> {
     fn clone(&self) -> Self {
         Self {
             raft: self.raft.clone(),
@@ -35,19 +35,19 @@ impl<R: Runtime> Clone for RollCall<R> {
     }
 }
 
-impl<R: Runtime> RollCall<R> {
+impl<R: Runtime> LivenessProbe<R> {
     pub(super) fn new(raft: Raft<R>, links: Links<R>, member_id: u64, patience: Duration) -> Self {
         Self { raft, links, member_id, patience }
     }
 
     /// Returns which of these members follow this leader, including this member. Each of them is asked once, and
     /// earlier responses do not count.
-    pub(super) async fn call(&self, members: &[u64]) -> Result<BTreeSet<u64>, LocalError> {
-        let standing = standing(&self.raft).await?;
+    pub(super) async fn call(&self, members: &[u64]) -> Result<BTreeSet<u64>, LeaderError> {
+        let leader_state = leader_state(&self.raft).await?;
         let others = members.iter().filter(|member| **member != self.member_id);
         let answers = others.filter_map(|member| {
-            let node = standing.membership.get_node(member)?.clone();
-            let asking = follows::<R>(self.links.clone(), *member, node, standing.vote);
+            let node = leader_state.membership.get_node(member)?.clone();
+            let asking = follows::<R>(self.links.clone(), *member, node, leader_state.vote);
             let asked = R::spawn(R::timeout(self.patience, asking));
             Some(async move { (*member, asked.await) })
         });
@@ -55,7 +55,7 @@ impl<R: Runtime> RollCall<R> {
         for (member, answer) in join_all(answers).await {
             match answer {
                 Ok(Ok(Confirmed::Yes)) => _ = present.insert(member),
-                Ok(Ok(Confirmed::No)) => return Err(LocalError::NotLeader),
+                Ok(Ok(Confirmed::No)) => return Err(LeaderError::NotLeader),
                 Ok(Ok(Confirmed::Unknown) | Err(_)) | Err(_) => {}
             }
         }

@@ -16,7 +16,7 @@ use openraft::ServerState;
 use openraft::raft::{AppendEntriesRequest, StreamAppendError};
 use openraft_rt::{AsyncRuntime, Instant, Select2, WatchReceiver};
 
-use super::local::LocalError;
+use super::leader_ops::LeaderError;
 use super::network::Links;
 use super::{LogId, MemberNode, Membership, Raft, RaftVote, is_voter};
 use crate::runtime::Runtime;
@@ -28,7 +28,7 @@ const COMMIT_POLL: Duration = Duration::from_millis(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Asks the voters, in consecutive rounds, whether they still follow this leader.
-pub(super) struct Leadership<R: Runtime> {
+pub(super) struct ReadIndexRounds<R: Runtime> {
     raft: Raft<R>,
     links: Links<R>,
     member_id: u64,
@@ -42,7 +42,7 @@ pub(super) struct Leadership<R: Runtime> {
 }
 
 /// The state of this member as a leader.
-pub(super) struct Standing {
+pub(super) struct LeaderState {
     pub(super) vote: RaftVote,
     pub(super) membership: Membership,
     /// The last committed entry; `None` until an entry of the leader's own term is committed. From then on, all entries
@@ -66,7 +66,7 @@ pub(super) enum Confirmed {
     Unknown,
 }
 
-impl<R: Runtime> Leadership<R> {
+impl<R: Runtime> ReadIndexRounds<R> {
     pub(super) fn new(raft: Raft<R>, links: Links<R>, member_id: u64, patience: Duration) -> Self {
         let (asking, asked) = (FuturesUnordered::new(), BTreeSet::new());
         Self { raft, links, member_id, patience, round: 0, asking, asked }
@@ -74,61 +74,61 @@ impl<R: Runtime> Leadership<R> {
 
     /// Returns the log id of a committed entry. All writes acknowledged before the call are in the log up to this
     /// entry, and a quorum has confirmed the leadership after the call.
-    pub(super) async fn confirm(&mut self) -> Result<LogId, LocalError> {
+    pub(super) async fn confirm(&mut self) -> Result<LogId, LeaderError> {
         let losing = quorum_lost(self.raft.clone(), self.patience);
         match R::select2(losing, self.confirm_by_quorum()).await {
-            Select2::First(()) => Err(LocalError::NoQuorum),
+            Select2::First(()) => Err(LeaderError::NoQuorum),
             Select2::Second(confirmed) => confirmed,
         }
     }
 
     /// Asks until a quorum has confirmed, because an unreachable voter may return soon.
-    async fn confirm_by_quorum(&mut self) -> Result<LogId, LocalError> {
+    async fn confirm_by_quorum(&mut self) -> Result<LogId, LeaderError> {
         loop {
             match self.ask_voters().await {
-                Err(LocalError::NoQuorum) => R::sleep(RETRY_INTERVAL).await,
+                Err(LeaderError::NoQuorum) => R::sleep(RETRY_INTERVAL).await,
                 confirmed => return confirmed,
             }
         }
     }
 
-    async fn ask_voters(&mut self) -> Result<LogId, LocalError> {
-        let (standing, committed) = loop {
-            let standing = standing(&self.raft).await?;
-            match standing.committed {
-                Some(committed) => break (standing, committed),
+    async fn ask_voters(&mut self) -> Result<LogId, LeaderError> {
+        let (leader_state, committed) = loop {
+            let leader_state = leader_state(&self.raft).await?;
+            match leader_state.committed {
+                Some(committed) => break (leader_state, committed),
                 None => R::sleep(COMMIT_POLL).await,
             }
         };
         self.round += 1;
         let mut confirmed = BTreeSet::from([self.member_id]);
         let me = self.member_id;
-        for voter in standing.membership.voter_ids().filter(|voter| *voter != me) {
-            self.ask(voter, &standing);
+        for voter in leader_state.membership.voter_ids().filter(|voter| *voter != me) {
+            self.ask(voter, &leader_state);
         }
-        while !is_quorum(&standing.membership, &confirmed) {
+        while !is_quorum(&leader_state.membership, &confirmed) {
             let Some(Answer { round, voter, result }) = self.asking.next().await else {
-                return Err(LocalError::NoQuorum);
+                return Err(LeaderError::NoQuorum);
             };
             self.asked.remove(&voter);
             if round != self.round {
                 // The request came from an earlier round, so its answer proves nothing for the current one.
-                self.ask(voter, &standing);
+                self.ask(voter, &leader_state);
                 continue;
             }
             match result {
                 Confirmed::Yes => _ = confirmed.insert(voter),
-                Confirmed::No => return Err(LocalError::NotLeader),
+                Confirmed::No => return Err(LeaderError::NotLeader),
                 Confirmed::Unknown => {}
             }
         }
         Ok(committed)
     }
 
-    fn ask(&mut self, voter: u64, standing: &Standing) {
-        let Some(node) = standing.membership.get_node(&voter).cloned() else { return };
+    fn ask(&mut self, voter: u64, leader_state: &LeaderState) {
+        let Some(node) = leader_state.membership.get_node(&voter).cloned() else { return };
         if self.asked.insert(voter) {
-            let (links, vote, round) = (self.links.clone(), standing.vote, self.round);
+            let (links, vote, round) = (self.links.clone(), leader_state.vote, self.round);
             // Each request runs in its own task. It may have to wait, for example for a connection, and must make
             // progress between rounds.
             let asking = R::spawn(follows::<R>(links, voter, node, vote));
@@ -140,8 +140,8 @@ impl<R: Runtime> Leadership<R> {
     }
 }
 
-impl Standing {
-    /// Returns the same entry as [`Leadership::confirm`], but only with the `vote` of one follower; `None` if this vote
+impl LeaderState {
+    /// Returns the same entry as [`ReadIndexRounds::confirm`], but only with the `vote` of one follower; `None` if this vote
     /// is not sufficient evidence. The result is valid for reads that reached `voter` before it read its `vote`.
     ///
     /// When `voter` read its vote, it had not voted for a newer leader, and `leader` has not done so until now. If the
@@ -158,20 +158,20 @@ impl Standing {
 }
 
 /// Reads the state of this member as a leader. Fails if the member is not the leader.
-pub(super) async fn standing<R: Runtime>(raft: &Raft<R>) -> Result<Standing, LocalError> {
+pub(super) async fn leader_state<R: Runtime>(raft: &Raft<R>) -> Result<LeaderState, LeaderError> {
     let read = raft.with_raft_state(|state| {
         let vote = *state.vote_ref();
         let committed = state.local_committed();
         let own = committed.filter(|id| id.leader_id.term == vote.leader_id.term);
-        let standing = Standing {
+        let leader_state = LeaderState {
             vote,
             membership: state.membership_state.effective().membership().clone(),
             committed: own.copied(),
         };
         // The vote alone does not prove that this member is the leader; see `leader_of`.
-        (state.server_state == ServerState::Leader).then_some(standing)
+        (state.server_state == ServerState::Leader).then_some(leader_state)
     });
-    read.await.map_err(|_fatal| LocalError::Stopped)?.ok_or(LocalError::NotLeader)
+    read.await.map_err(|_fatal| LeaderError::Stopped)?.ok_or(LeaderError::NotLeader)
 }
 
 /// The time since this leader last heard from a quorum. `None` for a single member, for a member that is not leader,
@@ -251,9 +251,9 @@ mod tests {
     fn a_voter_that_still_follows_confirms_if_it_and_the_leader_are_a_quorum() {
         let vote = RaftVote::new_committed(3, 1);
         let committed = Some(codec::log_id(Position { term: 3, node: 0, index: 7 }));
-        let standing =
-            |configs: &[&[u64]]| Standing { vote, membership: membership(configs), committed };
-        let three = standing(&[&[1, 2, 3]]);
+        let leader_state =
+            |configs: &[&[u64]]| LeaderState { vote, membership: membership(configs), committed };
+        let three = leader_state(&[&[1, 2, 3]]);
         assert_eq!(three.confirmed_by(1, 2, vote), committed);
         assert_eq!(three.confirmed_by(1, 1, vote), None);
         // A learner has no vote.
@@ -261,10 +261,10 @@ mod tests {
         for other in [RaftVote::new(3, 1), RaftVote::new_committed(4, 2), RaftVote::new(4, 3)] {
             assert_eq!(three.confirmed_by(1, 2, other), None);
         }
-        assert_eq!(standing(&[&[1, 2, 3, 4]]).confirmed_by(1, 2, vote), None);
-        assert_eq!(standing(&[&[1, 2], &[1, 3, 4]]).confirmed_by(1, 2, vote), None);
+        assert_eq!(leader_state(&[&[1, 2, 3, 4]]).confirmed_by(1, 2, vote), None);
+        assert_eq!(leader_state(&[&[1, 2], &[1, 3, 4]]).confirmed_by(1, 2, vote), None);
         // A new leader may not know yet that entries acknowledged by the previous leader are committed.
-        let new = Standing { committed: None, ..three };
+        let new = LeaderState { committed: None, ..three };
         assert_eq!(new.confirmed_by(1, 2, vote), None);
     }
 }

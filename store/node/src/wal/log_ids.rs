@@ -7,7 +7,7 @@ use super::{Position, Refusal};
 
 /// The positions in a log. Refused requests change nothing.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Outline {
+pub(super) struct LogIds {
     purged: Option<Position>,
     last: Option<Position>,
     committed: Option<Position>,
@@ -34,16 +34,16 @@ pub(super) fn next_after(position: Option<Position>) -> u64 {
     position.map_or(0, |position| position.index.saturating_add(1))
 }
 
-impl Outline {
+impl LogIds {
     /// Starts with the positions from a checkpoint.
     pub(super) fn from_checkpoint(
         purged: Option<Position>,
         last: Option<Position>,
         committed: Option<Position>,
     ) -> Self {
-        let mut outline = Self { purged, last, committed, ..Self::default() };
-        outline.know_only(last);
-        outline
+        let mut log_ids = Self { purged, last, committed, ..Self::default() };
+        log_ids.know_only(last);
+        log_ids
     }
 
     pub(super) fn purged(&self) -> Option<Position> {

@@ -12,18 +12,18 @@ use openraft_rt::{AsyncRuntime, Instant};
 use crate::runtime::Runtime;
 
 #[derive(Debug, Clone)]
-pub struct Presence<R: Runtime> {
+pub struct LeaderContact<R: Runtime> {
     begin: <R as AsyncRuntime>::Instant,
     heard_ms: Arc<AtomicU64>,
 }
 
-impl<R: Runtime> Default for Presence<R> {
+impl<R: Runtime> Default for LeaderContact<R> {
     fn default() -> Self {
         Self { begin: Instant::now(), heard_ms: Arc::default() }
     }
 }
 
-impl<R: Runtime> Presence<R> {
+impl<R: Runtime> LeaderContact<R> {
     /// Records a message from the leader.
     pub fn heard(&self) {
         self.heard_ms.store(self.now_ms(), Ordering::Relaxed);
