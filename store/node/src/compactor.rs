@@ -13,11 +13,12 @@ use crate::raft::{Proposal, Raft, Reply, leads};
 use crate::runtime::Runtime;
 use crate::state::{Answer, State};
 
-/// Interval of compactions that keep a number of revisions.
+/// Interval between automatic compactions in `revision` mode.
 const BY_REVISION_INTERVAL: Duration = Duration::from_secs(5 * 60);
-/// Maximum interval of compactions that keep a period. A shorter period is also the interval.
+/// Maximum interval between automatic compactions in `periodic` mode. If the retention period is shorter, it is used as
+/// the interval.
 const BY_PERIOD_INTERVAL_MAX: Duration = Duration::from_secs(60 * 60);
-/// The current revision is recorded this many times per interval. A failed compaction is retried as often.
+/// How often the current revision is sampled per compaction interval. A failed compaction is retried at each sample.
 const STEPS: u32 = 10;
 
 type InstantOf<R> = <R as AsyncRuntime>::Instant;
@@ -41,7 +42,8 @@ impl<R: Runtime> Compactor<R> {
         }
     }
 
-    /// Followers record revisions too, so that a new leader knows which revision is old enough.
+    /// Compacts revisions that are older than `period`. Followers sample revisions too, so that a new leader knows
+    /// their age.
     async fn keep_period(&self, period: Duration) {
         let interval = period.min(BY_PERIOD_INTERVAL_MAX);
         let mut revisions: VecDeque<(InstantOf<R>, i64)> = VecDeque::new();

@@ -1,4 +1,4 @@
-//! Describes requests for the log in etcd's words. Values of keys are secret, so only their sizes are shown.
+//! Formats requests for log lines as etcd does. Values may be secret, so only their sizes are shown.
 
 use std::fmt::{self, Display, Formatter};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use detcd_machine::{
 /// Maximum length of a description in bytes. The rest is omitted.
 const TEXT_BYTES_MAX: usize = 4 << 10;
 
-/// A request whose description contains no values.
+/// Wraps a request so that `Display` prints it without its values.
 pub(crate) struct Loggable<T>(pub(crate) T);
 
 /// The description of `request`, shortened if it is long.
@@ -26,7 +26,7 @@ where
     text
 }
 
-/// A time since the Unix epoch as in etcd's log, such as `2026-12-23T08:00:02.919240Z`.
+/// Formats a time since the Unix epoch as in etcd's log, such as `2026-12-23T08:00:02.919240Z`.
 pub(crate) fn utc(time: Duration) -> String {
     let (days, second) = (time.as_secs() / 86_400, time.as_secs() % 86_400);
     // Years begin in March here, so that the leap day is the last day of a year. 719,468 days separate 0000-03-01 from
@@ -156,7 +156,7 @@ impl Display for Loggable<&Command> {
                 write!(f, "cluster_member_attr_set:<member_ID:{:x}>", member.id)
             }
             Command::Cluster(_) => f.write_str("cluster_version_set"),
-            // These commands contain hashes of passwords, and tokens.
+            // Auth commands contain password hashes and tokens, so their content is never logged.
             Command::Auth(_) => f.write_str("auth"),
         }
     }

@@ -1,6 +1,6 @@
-//! Instruments that measure the parts of a member for `/metrics`. Names, types, labels and buckets are etcd's.
+//! Helpers for declaring Prometheus metrics. Names, types, labels and buckets are the same as in etcd.
 //!
-//! Each part owns its instruments, which it declares with [`meter!`]. Recording a value takes no lock.
+//! Each component owns its metrics and declares them with [`meter!`]. Recording a value takes no lock.
 
 use std::array::from_fn;
 use std::borrow::Borrow;
@@ -14,12 +14,12 @@ use prometheus::{
 
 const VALID: &str = "names, labels and buckets are valid";
 
-/// The instruments of a part.
+/// The Prometheus metrics of one component.
 pub(crate) trait Meter: Sync {
     fn collectors(&self) -> Vec<Box<dyn Collector>>;
 }
 
-/// Declares the instruments of a part. Clones share them.
+/// Declares a struct with the metrics of one component. Clones share the metrics.
 macro_rules! meter {
     (
         $(#[$about:meta])*
@@ -65,7 +65,7 @@ pub(crate) fn gauges(name: &str, help: &str, labels: &[&str]) -> IntGaugeVec {
     IntGaugeVec::new(Opts::new(name, help), labels).expect(VALID)
 }
 
-/// The first bucket ends at `first`, and each further one at twice the end of the previous one.
+/// Options for a histogram with `count` exponential buckets. The upper bounds start at `first` and double each time.
 fn buckets(name: &str, help: &str, (first, count): (f64, usize)) -> HistogramOpts {
     HistogramOpts::new(name, help).buckets(exponential_buckets(first, 2.0, count).expect(VALID))
 }
@@ -87,7 +87,8 @@ pub(crate) fn histograms(
 /// Maximum number of values in a [`Few`].
 const FEW_MAX: usize = 64;
 
-/// A few values by key, such as the instruments for each member. Values are never removed, so a lookup takes no lock.
+/// A small map of fixed capacity, for example for per-member metrics. Entries are never removed, so a lookup takes no
+/// lock.
 #[derive(Debug)]
 pub(crate) struct Few<K, V> {
     slots: [OnceLock<(K, V)>; FEW_MAX],

@@ -8,9 +8,9 @@ use crate::wal::Reach;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Vote {
     pub term: u64,
-    /// 0 if the member voted for no candidate and will not vote in this term.
+    /// The id of the member that got the vote. 0 means that this member abstains for the whole term.
     pub candidate: u64,
-    /// Whether the candidate was elected. This member may have voted for another candidate then.
+    /// Whether `candidate` won the election. If so, this member's own vote may have gone to another candidate.
     pub committed: bool,
 }
 
@@ -32,7 +32,7 @@ pub enum Observation {
         committed_term: u64,
     },
     /// The member has loaded its state from the database. Reported after `Started`, unless the state contains only the
-    /// founding of the cluster.
+    /// initial membership.
     Restored { index: u64, term: u64, revision: i64, digest: u64 },
     /// The term, the role or the known leader changed.
     Role {
@@ -74,9 +74,9 @@ pub enum Observation {
     /// From now on, the member uses this membership for quorums, because it is the latest one in its log or its
     /// snapshot.
     Membership {
-        /// 0 for the founding membership.
+        /// The log index of the membership; 0 for the initial membership.
         index: u64,
-        /// One set of voters, or two that both need a majority.
+        /// The set of voters. During joint consensus there are two sets, and a quorum needs a majority of each.
         voters: Vec<Vec<u64>>,
         learners: Vec<u64>,
     },
@@ -84,18 +84,19 @@ pub enum Observation {
     /// receives the vote.
     Voted {
         term: u64,
-        /// The candidate; the member itself if it is a candidate.
+        /// The id of the member that got the vote, which may be this member.
         candidate: u64,
     },
     /// The member has stored that this leader was elected. Reported before it answers the leader.
     Acknowledged {
         term: u64,
-        /// The leader; may be the member itself.
+        /// The id of the leader, which may be this member.
         leader: u64,
     },
     /// On the leader: a round of linearizable reads begins, for all readers that are waiting.
     ReadBegun,
-    /// On the leader: the round is complete. Members that have applied `index` may answer these readers.
+    /// On the leader: a round of linearizable reads is complete. Members that have applied `index` may answer these
+    /// readers.
     ReadGranted { index: u64, term: u64 },
     /// On a follower: a round of linearizable reads begins, for all readers that are waiting.
     ReadAsked,

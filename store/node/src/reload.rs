@@ -15,8 +15,8 @@ pub struct Reloader<R: Runtime> {
 }
 
 impl<R: Runtime> Reloader<R> {
-    /// Applies the values of `new` that [`Config::reloaded`] takes. If a value or a TLS file is invalid, changes
-    /// nothing and returns one line for each problem.
+    /// Applies the reloadable settings of `new` (see [`Config::reloaded`]). If a value or a TLS file is invalid,
+    /// changes nothing and returns one line for each problem.
     pub async fn reload(&self, new: &Config) -> Result<(), Vec<String>> {
         let config = self.replica.config().reloaded(new);
         config.validate()?;

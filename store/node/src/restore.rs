@@ -65,8 +65,8 @@ pub async fn restore_log<R: Runtime>(
     disk: Arc<dyn Disk>,
     cluster: &InitialCluster,
 ) -> Result<(), RestoreError> {
-    // The log must contain a vote. A member with a database but without a vote would be taken for one that has lost its
-    // log.
+    // The log must contain a vote. A member with a database but without a vote would be mistaken for one that has lost
+    // its log.
     let identity = wal::Identity { cluster_id: cluster.id, member_id: cluster.local };
     let (log, _) = wal::Log::<R>::open(disk, identity, wal::Options::default()).await?;
     let vote = RaftVote {

@@ -67,7 +67,7 @@ impl<R: Runtime> Tasks<R> {
         }));
     }
 
-    /// Runs a task until it ends or the stop signal is raised.
+    /// Runs a task until it ends or the stop signal fires.
     pub fn until_stop(&self, task: impl Future<Output = ()> + Send + 'static) {
         let stop = self.stop.clone();
         self.spawn(async move {
@@ -84,7 +84,7 @@ impl<R: Runtime> Tasks<R> {
 
     async fn ended(&self) {
         loop {
-            // The subscription must come before the check of the count, so that the end of the last task is not missed.
+            // Subscribe before checking the count, so that the exit of the last task is not missed.
             let none = self.running.none.notified();
             if self.running.count.load(Ordering::Acquire) == 0 {
                 return;

@@ -14,7 +14,8 @@ use crate::state::State;
 use crate::wal;
 use crate::watch::{Hub, Watching};
 
-/// Access to the state of one member. It keeps parts of the member alive, so drop it when the member ends.
+/// A read-only handle to a member's internal state. It keeps parts of the member alive, so drop it when the member
+/// stops.
 pub struct Window<R: Runtime> {
     pub(crate) raft: Raft<R>,
     pub(crate) log: wal::Log<R>,
@@ -52,7 +53,7 @@ pub struct View {
     pub keys: Vec<LiveKey>,
     pub live_keys: usize,
     pub leases: usize,
-    /// Sorted by stream and `watch_id`.
+    /// All watchers, sorted by stream and `watch_id`.
     pub watchers: Vec<Watching>,
     /// Number of open watch streams.
     pub watch_streams: usize,

@@ -5,7 +5,7 @@
 use detcd_api::{authpb, mvccpb};
 use detcd_machine::{KeyValue, Permission, PermissionKind};
 
-/// The key and the value are shared, not copied.
+/// Converts a key-value to its protobuf message. The bytes of the key and the value are shared, not copied.
 pub(crate) fn key_value(kv: &KeyValue) -> mvccpb::KeyValue {
     mvccpb::KeyValue {
         key: kv.key.clone(),
@@ -41,7 +41,7 @@ pub(crate) fn permission(permission: &Permission) -> authpb::Permission {
     }
 }
 
-/// `None` for an unknown kind.
+/// Converts a permission from its protobuf message. Returns `None` if the permission type is unknown.
 pub(crate) fn permission_from(permission: authpb::Permission) -> Option<Permission> {
     let kind = match authpb::permission::Type::try_from(permission.perm_type).ok()? {
         authpb::permission::Type::Read => PermissionKind::Read,

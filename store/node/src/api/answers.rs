@@ -24,8 +24,8 @@ use crate::observer::Observer;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 
-/// Passes gRPC calls to their service. Answers all other requests with HTTP pages for probes and people. Clones share
-/// the services.
+/// Routes gRPC calls to their service, and other requests to the JSON gateway or to HTTP endpoints such as `/health`.
+/// Clones share the services.
 #[derive(Clone)]
 pub struct Answers<R: Runtime> {
     replica: Replica<R>,
@@ -33,11 +33,11 @@ pub struct Answers<R: Runtime> {
     calls: Arc<CallMetrics>,
     observer: Arc<dyn Observer>,
     http: Router,
-    /// `None` for `--listen-metrics-urls`.
+    /// The CORS policy and the JSON gateway; `None` on `--listen-metrics-urls`.
     front: Option<Arc<Front>>,
 }
 
-/// The rules for web pages and the JSON gateway, which only the client URLs have.
+/// The CORS policy and the JSON gateway. Only the client URLs have them.
 pub(super) struct Front {
     pub(super) access: CorsPolicy,
     /// `None` if `--enable-grpc-gateway` is false.
@@ -54,7 +54,7 @@ impl Front {
 }
 
 impl<R: Runtime> Answers<R> {
-    /// Answers only requests for HTTP pages.
+    /// Creates a handler that serves only the HTTP endpoints, and no gRPC calls.
     pub(super) fn new(replica: Replica<R>, monitor: Monitor, observer: Arc<dyn Observer>) -> Self {
         let calls = monitor.calls.clone();
         let http = http::router(replica.clone(), monitor);
@@ -93,7 +93,7 @@ impl<R: Runtime> Answers<R> {
         let cors = front.access.cors(request.headers());
         let gateway = front.gateway.as_ref().filter(|_| Gateway::serves(request.uri().path()));
         let mut response = match gateway {
-            // Browsers ask with this method whether a page may send a request.
+            // A browser's CORS preflight request.
             _ if request.method() == Method::OPTIONS => Response::new(Body::empty()),
             Some(_) if self.names_user(&request) => http::refuse_certificate_user(),
             Some(_) if web_socket::is_requested(&request) => {
@@ -150,8 +150,8 @@ where
     }
 }
 
-/// Answers the gRPC calls of the gateway, and ends them at their deadline. The calls of gRPC clients end there, too,
-/// because their connection watches the deadline.
+/// Serves the gateway's in-process gRPC calls and enforces their deadlines. For remote gRPC clients, the connection
+/// enforces the deadline.
 struct Local<R: Runtime>(Answers<R>);
 
 impl<R: Runtime> Service<Request<Body>> for Local<R> {

@@ -1,4 +1,4 @@
-//! Follows a gRPC call from its request to its status, for the metrics and for the log of slow calls.
+//! Tracks a gRPC call from its request to its final status, for the metrics and the log of slow calls.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -18,7 +18,7 @@ use super::slow;
 use crate::observer::{EndCall, Observer};
 use crate::runtime::Runtime;
 
-/// Larger requests are not kept for the log.
+/// Maximum size of a request that is kept for the log of slow calls.
 const KEPT_BYTES_MAX: usize = 4 << 10;
 
 /// A call in progress. It is counted as handled when this value is dropped.
@@ -26,18 +26,19 @@ pub(super) struct Call<R: Runtime> {
     calls: Arc<CallMetrics>,
     place: Place,
     begin: <R as AsyncRuntime>::Instant,
-    /// Time until the service of a unary call had its response. The client may take longer to read the response.
+    /// How long the service took to produce the response of a unary call. Excludes the time that the client takes to
+    /// read it.
     worked: Option<Duration>,
     received: Arc<Received>,
     sent: Messages,
     sent_bytes: u64,
-    /// Cancelled, until headers or trailers contain another status. In etcd, calls that exceed their deadline count as
-    /// cancelled, too.
+    /// The status of the call. It is `Cancelled` until headers or trailers contain another status. In etcd, calls that
+    /// exceed their deadline count as cancelled, too.
     code: Code,
     end: Option<EndCall>,
 }
 
-/// The request so far.
+/// The part of the request that has been received so far.
 #[derive(Debug, Default)]
 struct Received {
     bytes: AtomicU64,
@@ -84,7 +85,7 @@ impl<R: Runtime> Call<R> {
         request.map(|body| Body::new(body.map_frame(count)))
     }
 
-    /// Follows the response until its end, where its status is.
+    /// Wraps the response to count its messages and to record its final status.
     pub(super) fn follow(mut self, response: Response<Body>) -> Response<Body> {
         if self.calls.is_unary(self.place) {
             self.worked = Some(self.begin.elapsed());

@@ -1,4 +1,4 @@
-//! Counts gRPC calls and their messages by method (M107 to M111). [`call`](super::call) follows each call.
+//! Counts gRPC calls and their messages by method (M107 to M111). [`call`](super::call) tracks each call.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -121,36 +121,36 @@ const CODES: [&str; 17] = [
 
 /// The header with the version of the client's API.
 const CLIENT_VERSION: &str = "client-api-version";
-/// Longer versions count as unknown.
+/// Maximum length of a client's version string. A longer string is counted as an unknown version.
 const CLIENT_VERSION_BYTES_MAX: usize = 64;
 
 #[derive(Debug, Default)]
 struct Method {
     is_unary: bool,
     started: AtomicU64,
-    /// Ended calls by status code.
+    /// Number of completed calls, indexed by status code.
     handled: [AtomicU64; CODES.len()],
     received_messages: AtomicU64,
     sent_messages: AtomicU64,
-    /// Durations of ended calls; only with `--metrics=extensive`.
+    /// Durations of completed calls; only with `--metrics=extensive`.
     durations: Option<Histogram>,
 }
 
 #[derive(Debug)]
 pub(super) struct CallMetrics {
-    /// In the order of [`SERVICES`].
+    /// The counters of each method, in the order of [`SERVICES`].
     methods: Vec<Method>,
     durations: Option<HistogramVec>,
     received_bytes: IntCounter,
     sent_bytes: IntCounter,
     requests: IntCounterVec,
-    /// Unary calls and streams by the version of the client's API.
+    /// For each client API version, the number of unary calls and the number of streams.
     requests_by_version: Few<String, [IntCounter; 2]>,
-    /// A unary call that takes longer is logged.
+    /// A unary call that takes longer than this is logged as slow.
     pub(super) patience: Duration,
 }
 
-/// The place of a method in [`SERVICES`].
+/// The index of a method in [`SERVICES`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Place(usize);
 
@@ -163,7 +163,8 @@ fn names() -> impl Iterator<Item = [&'static str; 3]> {
     SERVICES.iter().flat_map(methods)
 }
 
-/// `None` for unknown methods, which are not counted because clients choose their names.
+/// Finds the method for a request path. Returns `None` for an unknown method, which is not counted because a client
+/// could invent any number of names.
 pub(super) fn place(path: &str) -> Option<Place> {
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;
     names().position(|[in_service, name, _]| in_service == service && name == method).map(Place)
@@ -251,7 +252,7 @@ impl CallMetrics {
         self.sent_bytes.inc_by(bytes);
     }
 
-    /// All counters, also those that are 0, as in etcd.
+    /// Returns all counters. As in etcd, this includes counters that are still 0.
     pub(super) fn collectors(&self) -> Vec<Box<dyn Collector>> {
         let labels = ["grpc_service", "grpc_method", "grpc_type", "grpc_code"];
         let by_method = |name, help, count: fn(&Method) -> &AtomicU64| -> Box<dyn Collector> {

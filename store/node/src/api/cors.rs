@@ -1,13 +1,13 @@
-//! Decides which web pages may send HTTP requests and read the responses.
+//! Protects the HTTP endpoints from untrusted web pages, with CORS and a whitelist of host names.
 
 use axum::http::header::{self, HeaderValue};
 use axum::http::{HeaderMap, Request, Response, StatusCode, Uri, uri};
 use tonic::body::Body;
 
-/// The value that allows everything.
+/// The wildcard that allows every origin or host name.
 const ALL: &str = "*";
 
-/// `--cors` and `--host-whitelist`.
+/// The allowed origins (`--cors`) and host names (`--host-whitelist`).
 #[derive(Debug)]
 pub(super) struct CorsPolicy {
     origins: Vec<String>,
@@ -19,8 +19,8 @@ impl CorsPolicy {
         Self { origins: origins.to_vec(), hosts: hosts.to_vec() }
     }
 
-    /// Refuses requests for foreign host names. The owner of a web page can make the page's host name lead to this
-    /// member, and then the browser lets the page read the member's responses (CVE-2018-5702).
+    /// Refuses a request whose host name is not in the whitelist. This prevents DNS rebinding: an attacker points a web
+    /// page's host name at this member, and the browser then lets the page read the member's responses (CVE-2018-5702).
     pub(super) fn refuse_host<B>(&self, request: &Request<B>) -> Option<Response<Body>> {
         let host = host(request.headers(), request.uri());
         if allows(&self.hosts, &host) {
@@ -38,7 +38,7 @@ impl CorsPolicy {
         is_refused.then(|| super::http::refusal(StatusCode::FORBIDDEN, text.to_owned()))
     }
 
-    /// Returns the headers that allow a web page to read the response. If its origin is not allowed, there are none.
+    /// Returns the CORS headers for the response, or no headers if the request's origin is not allowed.
     pub(super) fn cors(&self, request: &HeaderMap) -> HeaderMap {
         let origin = request.get(header::ORIGIN);
         let allowed = if allows(&self.origins, ALL) {
@@ -60,7 +60,7 @@ impl CorsPolicy {
     }
 }
 
-/// An empty list allows everything, too.
+/// Whether `item` is in the list. An empty list and the wildcard allow everything.
 fn allows(allowed: &[String], item: &str) -> bool {
     allowed.is_empty() || allowed.iter().any(|allowed| allowed == ALL || allowed == item)
 }
@@ -76,7 +76,7 @@ fn host(headers: &HeaderMap, uri: &Uri) -> String {
     name.trim_start_matches('[').trim_end_matches(']').to_owned()
 }
 
-/// etcd's text.
+/// etcd's error text for a host name that is not in the whitelist.
 fn misdirected(host: &str) -> String {
     format!(
         "

@@ -180,7 +180,7 @@ mod tests {
             vec![delete("z", "a"), put("b")],
             vec![delete("a", "\0"), put("b")],
             vec![delete("k", ""), put("k\0")],
-            // Like etcd, the check ignores that a nested transaction deletes a key that an earlier one puts.
+            // Like etcd, the check allows a nested transaction to delete a key that an earlier nested transaction puts.
             vec![txn(&[put("k")], &[]), txn(&[delete("k", "")], &[])],
         ] {
             assert_eq!(check(&ops), Ok(()), "{ops:?}");

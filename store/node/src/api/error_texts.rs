@@ -35,7 +35,7 @@ fn reworded(status: &Status, path: &str) -> Option<Status> {
         Code::Internal if text.starts_with(MALFORMED) => Some(Status::internal(
             "grpc: error unmarshalling request: proto: cannot parse invalid wire-format data",
         )),
-        // Go reports a missing request message as the end of its input.
+        // grpc-go reports a missing request message as `EOF`.
         Code::Internal if text == "Missing request message." => Some(Status::unknown("EOF")),
         Code::Unimplemented if text.is_empty() => Some(unknown_method(path)),
         Code::Unimplemented => unknown_encoding(text),

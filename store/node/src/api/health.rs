@@ -36,7 +36,8 @@ impl Health for HealthService {
         Ok(Response::new(HealthListResponse { statuses: [(String::new(), status)].into() }))
     }
 
-    /// Sends the status once. Then keeps the stream open until the client goes away, because the status never changes.
+    /// Sends the status once. Then keeps the stream open until the client disconnects, because the status never
+    /// changes.
     async fn watch(
         &self,
         request: Request<HealthCheckRequest>,

@@ -1,4 +1,4 @@
-//! HTTP pages for load balancers, probes and people (H1 to H7).
+//! The plain HTTP endpoints: health checks, metrics, version and debug variables (H1 to H7).
 
 use axum::Router;
 use axum::body::Body;
@@ -32,7 +32,7 @@ pub(super) fn refusal(status: StatusCode, text: String) -> Response<tonic::body:
     (status, TEXT, text).into_response().map(tonic::body::Body::new)
 }
 
-/// The state of the pages.
+/// The state that all HTTP handlers share.
 type Shared<R> = State<(Replica<R>, Monitor)>;
 
 pub(super) fn router<R: Runtime>(replica: Replica<R>, monitor: Monitor) -> Router {
@@ -123,7 +123,7 @@ async fn vars<R: Runtime>(State((replica, _)): Shared<R>) -> Response<Body> {
     (kind, vars::json(&replica).to_string()).into_response()
 }
 
-/// The cluster has no version until its leader has set one (H7).
+/// Serves `/version` (H7). The cluster version is `not_decided` until the leader has set it.
 async fn versions<R: Runtime>(State((replica, _)): Shared<R>, method: Method) -> Response<Body> {
     if method != Method::GET {
         return only_get();

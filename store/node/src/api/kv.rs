@@ -56,11 +56,11 @@ fn accepted(answer: Answer) -> Result<(i64, Outcome), Error> {
 /// How a transaction is executed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Path {
-    /// As an entry in the log.
+    /// The transaction is replicated through the Raft log.
     Propose,
-    /// On this member's state, after the member has caught up.
+    /// The transaction reads this member's state after the member has caught up with the leader.
     Linearizable,
-    /// On this member's state at once, even if it is outdated.
+    /// The transaction reads this member's state immediately, even if it is stale.
     Serializable,
 }
 
@@ -93,7 +93,7 @@ impl<R: Runtime> Kv for KvService<R> {
         request: Request<RangeRequest>,
     ) -> Result<Response<RangeResponse>, Status> {
         let (metadata, _, request) = request.into_parts();
-        // A learner may lag by any distance, so it refuses the read (G69).
+        // A learner may lag arbitrarily far behind the leader, so it refuses linearizable reads (G69).
         if !request.serializable && self.replica.is_learner() {
             return Err(Error::NotSupportedForLearner.into());
         }

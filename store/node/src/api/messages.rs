@@ -1,20 +1,21 @@
-//! Counts the gRPC messages in a body, however the body is divided into frames.
+//! Counts the gRPC messages in an HTTP body. A message may be split across frames.
 
-/// Length of the prefix of each message: a flag and the length of the message.
+/// Size of the prefix before each gRPC message: a compression flag and the message length.
 pub(super) const PREFIX_BYTES: usize = 5;
 
 #[derive(Debug, Default)]
 pub(super) struct Messages {
-    /// Number of bytes of the current prefix so far.
+    /// How many bytes of the current prefix have been read.
     prefix: usize,
-    /// The length in the current prefix.
+    /// The message length, decoded from the current prefix.
     length: u32,
     /// Number of bytes of the current message that are still to come.
     rest: usize,
 }
 
 impl Messages {
-    /// Returns how many messages begin in the next part of the body, and how many bytes of it belong to messages.
+    /// Consumes the next part of the body. Returns the number of messages that start in it, and its size without
+    /// prefixes.
     pub(super) fn add(&mut self, mut data: &[u8]) -> (u64, u64) {
         let (mut count, mut bytes) = (0, 0);
         while let Some((first, others)) = data.split_first() {
@@ -25,7 +26,7 @@ impl Messages {
                 data = &data[part..];
                 continue;
             }
-            // The first byte of the prefix is the flag.
+            // The first byte of the prefix is the compression flag.
             self.length = if self.prefix == 0 { 0 } else { self.length << 8 | u32::from(*first) };
             self.prefix += 1;
             if self.prefix == PREFIX_BYTES {

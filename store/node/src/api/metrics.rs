@@ -1,5 +1,5 @@
-//! The page `/metrics` in Prometheus's text format (H8). It contains the instruments of all parts of the member, and
-//! values that are read when the page is requested. Names, types and labels are etcd's.
+//! Serves `/metrics` in Prometheus's text format (H8). The response combines the metrics that each component records
+//! with values that are read at scrape time. Names, types and labels are the same as in etcd.
 
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ impl Page {
         self.add(IntCounter::new(name, help).inspect(|counter| counter.inc_by(value)));
     }
 
-    /// A metric whose information is in its label.
+    /// Adds an info metric: its value is always 1, and its label carries the information.
     fn label(&self, name: &str, help: &str, label: &str, value: String) {
         let options = Opts::new(name, help).const_label(label, value);
         self.add(IntGauge::with_opts(options).inspect(|gauge| gauge.set(1)));
@@ -102,7 +102,7 @@ fn cluster<R: Runtime>(page: &Page, replica: &Replica<R>, status: &MemberStatus)
     page.register(Box::new(alarms));
 }
 
-/// Lists only the feature gates that detcd can switch.
+/// Reports whether each feature gate is enabled. Lists only the gates that are configurable in detcd.
 fn features(page: &Page, config: &Config) {
     let help = "Whether a feature gate is on.";
     let enabled = gauges("etcd_server_feature_enabled", help, &["name", "stage"]);

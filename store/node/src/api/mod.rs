@@ -1,7 +1,8 @@
 //! The client API: etcd's gRPC services and plain HTTP.
 //!
 //! Pure functions validate each request and convert it to a command. The [`Replica`] executes the command, and the
-//! outcome is converted to a response. This module must not know Raft, the log, the storage or the transport.
+//! outcome is converted to a response. Raft and the storage are reached only through the replica, and `grpc` provides
+//! the transport.
 
 mod answers;
 mod auth;
@@ -73,8 +74,8 @@ pub use self::answers::Answers;
 pub(crate) use self::lease::TTL_MAX as LEASE_TTL_MAX;
 pub use self::validate::Limits;
 
-/// Returns the handler for `--listen-metrics-urls`, which serves no gRPC calls (H12). `meters` are the
-/// instruments of the log and of watches, to which the replica has no access.
+/// Returns the handler for `--listen-metrics-urls`, which serves no gRPC calls (H12). `meters` are the metrics of the
+/// log and of watches, to which the replica has no access.
 pub(crate) fn pages<R: Runtime>(
     replica: Replica<R>,
     meters: &[&dyn Meter],

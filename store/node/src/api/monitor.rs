@@ -1,4 +1,4 @@
-//! The instruments that the pages for metrics and health read and write.
+//! The metrics registry, and the metrics about health checks.
 
 use std::sync::Arc;
 
@@ -48,12 +48,12 @@ impl HealthMeter {
 pub(super) struct Monitor {
     pub(super) calls: Arc<CallMetrics>,
     pub(super) health: HealthMeter,
-    /// The instruments of all parts of the member.
+    /// The metrics of all components of the member.
     pub(super) registry: Registry,
 }
 
 impl Monitor {
-    /// `meters` are the instruments of the other parts.
+    /// Creates the registry and registers `meters`, the metrics of the other components.
     pub(super) fn new(calls: CallMetrics, meters: &[&dyn Meter]) -> Self {
         let (registry, health) = (Registry::new(), HealthMeter::default());
         let own: [&dyn Meter; 1] = [&health];

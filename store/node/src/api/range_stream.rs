@@ -21,8 +21,8 @@ use crate::runtime::Runtime;
 /// Number of keys in the first chunk, as in etcd. Later chunks adapt to the size of the values.
 const FIRST_CHUNK_KEYS: i64 = 10;
 
-/// Checks that need no state. The stream returns keys in ascending order, so requests for another order (E76) or for a
-/// revision filter (E77) are refused. A sort target without an order is accepted, as in etcd.
+/// Validates a request without reading the store. The stream returns keys in ascending order, so requests for another
+/// order (E76) or for a revision filter (E77) are refused. A sort target without an order is accepted, as in etcd.
 pub(super) fn check(request: &RangeRequest) -> Result<(), Error> {
     validate::range(request)?;
     let in_key_order = match request.sort_order() {

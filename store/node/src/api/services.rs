@@ -3,7 +3,7 @@
 //! A simple lookup by name suffices. An HTTP router would match patterns and wrap each request and response several
 //! times.
 //!
-//! This module must not know the conditions under which a service may answer a call.
+//! This module only routes calls; `guard` decides whether a call is allowed.
 
 use std::convert::Infallible;
 
@@ -24,7 +24,7 @@ pub(super) struct Services {
 }
 
 impl Services {
-    /// `service` is called for each request, so that reloaded limits apply.
+    /// Adds a service. The closure builds it anew for each request, so that reloaded limits take effect.
     pub(super) fn with<S>(mut self, service: impl Fn() -> S + Send + Sync + 'static) -> Self
     where
         S: Service<

@@ -1,4 +1,4 @@
-//! Logs slow calls and reads with etcd's keys. At level `debug`, logs all unary calls.
+//! Logs slow calls and reads with the same log fields as etcd. At level `debug`, logs all unary calls.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use crate::loggable::{Loggable, describe, utc};
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 
-/// A unary call that has ended.
+/// A completed unary call.
 pub(super) struct Ended<'a> {
     pub(super) path: String,
-    /// Time since the Unix epoch.
+    /// When the call started, measured from the Unix epoch.
     pub(super) started: Duration,
     pub(super) duration: Duration,
     pub(super) is_slow: bool,
@@ -71,7 +71,7 @@ pub(super) fn log(call: &Ended<'_>) {
     if call.is_slow { log!(warn) } else { log!(debug) }
 }
 
-/// Describes a request for keys. `None` for other requests, and for those that are compressed or incomplete.
+/// Describes a KV request for the log. Returns `None` for other services, and for compressed or incomplete requests.
 fn content(path: &str, request: &Bytes) -> Option<String> {
     let (prefix, message) = request.split_at_checked(PREFIX_BYTES)?;
     if prefix[0] != 0 {

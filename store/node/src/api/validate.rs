@@ -14,8 +14,8 @@ use super::duplicate_keys;
 use crate::config::Config;
 use crate::convert::TXN_DEPTH_MAX;
 
-/// etcd compares its limit with the size of the `InternalRaftRequest` that contains the request. This message adds at
-/// most 15 bytes, besides the length prefix of the request. Adding them here allows values of the same size as in etcd.
+/// Maximum size that etcd's `InternalRaftRequest` wrapper adds to a request, not counting the length prefix. etcd
+/// applies its size limit to the wrapped request, so detcd adds the same amount to accept the same values.
 const ENVELOPE_BYTES: usize = 15;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! The page `/debug/vars` (H9).
+//! Serves `/debug/vars` (H9).
 
 use serde_json::{Value, json};
 

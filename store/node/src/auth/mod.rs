@@ -1,7 +1,7 @@
 //! Authenticates users by their passwords and tokens.
 //!
-//! Permissions are not checked here: they are part of the replicated state machine. This module must not know the gRPC
-//! services, Raft or permissions.
+//! Permissions are not checked here: they are part of the replicated state machine. This module is independent of the
+//! gRPC services and of Raft.
 
 mod jwt;
 pub mod password;
@@ -16,7 +16,7 @@ pub use self::simple::SimpleTokens;
 use crate::config::{AuthToken, Config};
 use crate::runtime::Runtime;
 
-/// The metadata keys that may contain a token: first etcd's own, then the one of HTTP (G80).
+/// The metadata keys that may contain a token, in order of precedence (G80).
 const TOKEN_KEYS: [&str; 2] = ["token", "authorization"];
 
 /// HTTP clients put this scheme before a token. etcd accepts it under both metadata keys, but only in this exact
@@ -50,10 +50,11 @@ impl Credential {
     }
 }
 
-/// Adds the user in the client's certificate to the headers of a call. Removes a user that the client has sent itself.
+/// Stores the user from the client's certificate in a request header. Removes any value that the client sent in this
+/// header, so the user cannot be forged.
 pub fn certify(headers: &mut HeaderMap, user: Option<&str>) {
     headers.remove(CERTIFICATE_KEY);
-    // A name with control characters is no header, and no user has such a name.
+    // A name with control characters is not a valid header value. It is dropped, because no user has such a name.
     if let Some(Ok(user)) = user.map(|user| HeaderValue::from_bytes(user.as_bytes())) {
         headers.insert(CERTIFICATE_KEY, user);
     }
@@ -105,8 +106,8 @@ impl<R: Runtime> Tokens<R> {
         })
     }
 
-    /// Draws the random part of a simple token; empty for signed tokens. The proposed command must contain this part,
-    /// so that all members create the same token.
+    /// Generates the random part of a simple token; empty for signed tokens. The proposed command must contain this
+    /// part, so that all members create the same token.
     pub fn draw(&self) -> String {
         match self {
             Self::Simple(_) => simple::random_part::<R>(),

@@ -17,7 +17,7 @@ const LETTERS: &[u8; 52] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXY
 const LENGTH: usize = 16;
 /// Maximum number of tokens on a member. At this limit, the member drops the half that would expire first.
 const TOKENS_MAX: usize = 100_000;
-/// A member with fewer tokens than this does not remove expired ones.
+/// Expired tokens are not removed until the member holds at least this many tokens.
 const TOKENS_SWEPT_MIN: usize = 64;
 
 pub(super) fn random_part<R: Runtime>() -> String {

@@ -21,7 +21,7 @@ use crate::tls::{Credentials, Dialer};
 
 /// Interval between two reads of the registered members.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// The pause after a failure doubles up to this limit.
+/// Upper limit of the exponential backoff after failures.
 const PAUSE_MAX: Duration = Duration::from_secs(8);
 
 enum Failure {
@@ -178,7 +178,7 @@ impl Registry {
 
     /// The valid registrations, oldest first.
     async fn members<R: Runtime>(&self) -> Result<Vec<KeyValue>, Status> {
-        // `0` is the character after `/`.
+        // The range ends at `members0`, because `0` follows `/` in ASCII.
         let [key, end] = ['/', '0'].map(|last| format!("{}/members{last}", self.prefix));
         let mut members = self.range::<R>(key, end).await?;
         members.retain(|member| member.value.contains(&b'='));

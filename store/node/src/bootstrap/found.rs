@@ -1,5 +1,5 @@
-//! Checks that a member without data may found the cluster. It may if the cluster does not exist yet, or if this member
-//! has never started in it.
+//! Checks that a member without data may bootstrap the cluster. This is allowed if the cluster does not exist yet, or
+//! if this member has never started in it.
 
 use detcd_api::peer;
 use futures_util::future::join_all;
@@ -9,8 +9,8 @@ use crate::config::{Config, InitialCluster};
 use crate::runtime::Runtime;
 use crate::tls::Dialer;
 
-/// Waits until it is certain that this member may vote although its log is empty. Returns the highest term that an
-/// asked member has reached. This member may have voted in that term or an earlier one before it lost its disk.
+/// Waits until it is certain that this member may vote although its log is empty. Returns the highest term reported by
+/// the other members. This member may have voted in that term or an earlier one before it lost its disk.
 pub async fn confirm_new<R: Runtime>(
     config: &Config,
     flags: &InitialCluster,
@@ -38,8 +38,8 @@ pub async fn confirm_new<R: Runtime>(
     }
 }
 
-/// Adds the current members of the cluster to those that are asked. The leader may be a member that was added later,
-/// which the flags do not name.
+/// Adds the cluster's current members to the list of members to query. The leader may have joined later and so be
+/// missing from `--initial-cluster`.
 fn learn(flags: &InitialCluster, replies: &[peer::DescribeReply], others: &mut Vec<Vec<String>>) {
     for reply in replies.iter().filter(|reply| reply.cluster_id == flags.id && reply.established) {
         for member in reply.members.iter().filter(|member| member.id != flags.local) {
@@ -73,9 +73,8 @@ fn judge(flags: &InitialCluster, replies: &[peer::DescribeReply]) -> Result<bool
             };
         }
     }
-    // A cluster starts with a quorum, which may have included this member before it lost its disk. Only the current
-    // leader can rule that out. Therefore, as soon as one member is established, the number of founding members proves
-    // nothing.
+    // If any member reports an established cluster, a majority of bootstrapping members is not enough. This member may
+    // have been part of the first quorum before it lost its disk, and only the current leader can rule that out.
     Ok(!has_begun && founding > flags.members.len() / 2)
 }
 

@@ -9,7 +9,8 @@ use crate::config::{Config, InitialCluster};
 use crate::runtime::Runtime;
 use crate::tls::Dialer;
 
-/// Asks the other members in the flags for the current member list, and finds this member in the list by its peer URLs.
+/// Asks the other members in `--initial-cluster` for the current member list, and finds this member in the list by its
+/// peer URLs.
 pub(super) async fn join<R: Runtime>(
     config: &Config,
     flags: &InitialCluster,

@@ -1,14 +1,14 @@
 //! Determines the identity of a starting member: from its data, from its flags, or from the cluster that it joins.
 //!
-//! A member with data keeps the identity in its data, whatever its flags say (K2). A member without data founds a
-//! cluster with the other members in its flags, or joins an existing cluster.
+//! A member with data keeps the identity in its data, whatever its flags say (K2). A member without data bootstraps a
+//! cluster with the other members in `--initial-cluster` (the founders), or joins an existing cluster.
 //!
 //! A voter that has lost its disk must not start again under its old id. It no longer knows how it voted and which
 //! entries it acknowledged, so it could help to undo a decision of a quorum. Therefore a founder first asks the other
 //! members. It may start if a quorum is founding the cluster too, or if the leader confirms that this member has never
 //! started. A member that has lost its disk must be removed and added again, which gives it a new id.
 //!
-//! This module must not know Raft or the storage.
+//! These steps run before Raft and the storage are started, so they use neither.
 
 mod ask;
 mod discovery;
@@ -25,7 +25,7 @@ pub use self::ask::describe;
 pub(crate) use self::discovery::discover;
 pub use self::found::confirm_new;
 
-/// Pause between two attempts to ask the other members.
+/// Delay between two attempts to ask the other members.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The identity of a member without data.
@@ -77,13 +77,13 @@ pub async fn without_data<R: Runtime>(
     }
 }
 
-/// The peer URLs of each other member in the flags.
+/// The peer URLs of each other member in `--initial-cluster`.
 fn others(flags: &InitialCluster) -> Vec<Vec<String>> {
     let others = flags.members.values().filter(|member| member.id != flags.local);
     others.map(|member| member.peer_urls.clone()).collect()
 }
 
-/// Time limit for a response from one URL.
+/// Timeout for a response from one URL.
 fn patience(config: &Config) -> Duration {
     2 * config.election_timeout()
 }

@@ -9,7 +9,7 @@ use detcd_api::Error;
 
 use super::duration;
 
-/// Default validity of a signed token.
+/// Default lifetime of a signed token.
 const JWT_TTL_DEFAULT: Duration = Duration::from_secs(5 * 60);
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -23,7 +23,7 @@ pub enum AuthToken {
 
 #[derive(Clone, PartialEq, Eq)]
 pub struct JwtOptions {
-    /// `sign-method`, such as `RS256`.
+    /// The signing algorithm from the option `sign-method`, such as `RS256`.
     pub method: String,
     /// The content of the file in the option `pub-key`; empty without this option.
     pub public_key: Vec<u8>,
@@ -33,7 +33,7 @@ pub struct JwtOptions {
     pub ttl: Duration,
 }
 
-/// Hides the keys.
+/// Omits the keys, so that they never appear in logs.
 impl fmt::Debug for JwtOptions {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { method, ttl, .. } = self;

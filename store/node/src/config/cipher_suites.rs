@@ -42,7 +42,7 @@ fn means(given: &str, suite: &str) -> bool {
         || (given.ends_with("_CHACHA20_POLY1305") && suite.strip_suffix("_SHA256") == Some(given))
 }
 
-/// The problems of `--cipher-suites`.
+/// Validates `--cipher-suites` and returns one error message per problem.
 pub(super) fn problems(given: &[String], highest: TlsVersion) -> Vec<String> {
     let is_known =
         |given: &str| WEAK.contains(&given) || suites().any(|(suite, _)| means(given, &suite));

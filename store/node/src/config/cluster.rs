@@ -1,4 +1,4 @@
-//! The members in the flags, and the ids derived from them (G64).
+//! Parses `--initial-cluster`, and derives the member ids and the cluster id from it (G64).
 
 use std::collections::BTreeMap;
 
@@ -6,17 +6,17 @@ use sha1::{Digest, Sha1};
 
 use super::Config;
 
-/// A member in the flags.
+/// A member listed in `--initial-cluster`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BootstrapMember {
     /// Derived from the member's peer URLs and the cluster token.
     pub id: u64,
     pub name: String,
-    /// Sorted.
+    /// The member's peer URLs in sorted order.
     pub peer_urls: Vec<String>,
 }
 
-/// The cluster in the flags.
+/// The cluster that `--initial-cluster` describes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InitialCluster {
     /// Derived from the members' ids.

@@ -7,7 +7,7 @@ use super::{Config, TlsOptions, Url, UrlError};
 /// The fields are named after etcd's flags, without the prefix `--discovery-`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Discovery {
-    /// URLs or `host:port`; empty if discovery is off.
+    /// The endpoints of the discovery cluster, as URLs or `host:port`; empty if discovery is off.
     pub endpoints: Vec<String>,
     pub token: String,
     pub dial_timeout: Duration,
@@ -19,7 +19,7 @@ pub struct Discovery {
     pub cert: String,
     pub key: String,
     pub cacert: String,
-    /// `name` or `name:password`.
+    /// The login for the discovery cluster, as `name` or `name:password`.
     pub user: String,
     pub password: String,
 }
@@ -100,7 +100,7 @@ pub(super) fn problems(config: &Config) -> Vec<String> {
     failed.chain(url).collect()
 }
 
-/// etcd's error text.
+/// etcd's error text for conflicting bootstrap flags.
 pub const SEVERAL_BOOTSTRAP_FLAGS: &str = "multiple discovery or bootstrap flags are set. Choose one of \
     \"initial-cluster\", \"discovery-endpoints\" or \"discovery-srv\"";
 

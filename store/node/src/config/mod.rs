@@ -29,7 +29,7 @@ pub struct Config {
     pub name: String,
     /// `--listen-client-urls`: the member serves clients here.
     pub listen_client_urls: Vec<String>,
-    /// `--listen-client-http-urls`: the member serves HTTP only here, and only gRPC on the client URLs.
+    /// `--listen-client-http-urls`: if set, these URLs serve plain HTTP, and the client URLs serve only gRPC.
     pub listen_client_http_urls: Vec<String>,
     /// `--advertise-client-urls`: clients connect here.
     pub advertise_client_urls: Vec<String>,
@@ -41,7 +41,7 @@ pub struct Config {
     pub initial_advertise_peer_urls: Vec<String>,
     /// `--initial-cluster`: `name=url` pairs; empty for a cluster of only this member.
     pub initial_cluster: String,
-    /// `--initial-cluster-state`: whether the member founds the cluster or joins it.
+    /// `--initial-cluster-state`: whether the member bootstraps the cluster or joins it.
     pub initial_cluster_state: ClusterState,
     /// `--initial-cluster-token`: the ids of the cluster and its members are derived from this text.
     pub initial_cluster_token: String,
@@ -82,7 +82,7 @@ pub struct Config {
     pub quota_backend_bytes: i64,
     /// `--auto-disarm-no-space`: whether the member clears its NOSPACE alarm when a tenth of the quota is free again.
     pub auto_disarm_no_space: bool,
-    /// `--auto-compaction-retention` and `--auto-compaction-mode`.
+    /// How much history automatic compaction keeps (`--auto-compaction-retention` and `--auto-compaction-mode`).
     pub auto_compaction: Retention,
     /// `--watch-progress-notify-interval`: interval of progress notifications to idle watchers.
     pub watch_progress_notify_interval: Duration,
@@ -114,7 +114,7 @@ pub struct Config {
     pub corrupt_check_time: Duration,
     /// The feature gate `CompactHashCheck`: the leader compares the hashes of compactions.
     pub compact_hash_check: bool,
-    /// `--compact-hash-check-time`: interval of these comparisons.
+    /// `--compact-hash-check-time`: interval at which the leader compares the hashes of compactions.
     pub compact_hash_check_time: Duration,
     /// A starting member defragments its database if this much of it is unused; 0 for never.
     pub bootstrap_defrag_threshold_megabytes: u64,
@@ -122,9 +122,10 @@ pub struct Config {
     pub wal_segment_bytes: u64,
     /// Maximum time until an applied change is committed to the database; not a flag.
     pub flush_interval: Duration,
-    /// Interval at which the leader saves the remaining time of each lease that lives longer than that; not a flag.
+    /// Interval at which the leader checkpoints the remaining TTL of leases. Leases that expire sooner are skipped. Not
+    /// a flag.
     pub lease_checkpoint_interval: Duration,
-    /// Sizes that matter only for large stores.
+    /// Sizes of batches and caches.
     pub sizes: Sizes,
 }
 
@@ -133,7 +134,7 @@ const REQUEST_BYTES_LIMIT: usize = 64 << 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ClusterState {
-    /// The members in the flags found a new cluster.
+    /// The members in `--initial-cluster` bootstrap a new cluster.
     #[default]
     New,
     /// The member joins an existing cluster.
@@ -199,7 +200,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Time limit of a client request: etcd's 5 s plus two election timeouts (G18).
+    /// Timeout of a client request: etcd's 5 s plus two election timeouts (G18).
     pub fn request_timeout(&self) -> Duration {
         Duration::from_secs(5) + 2 * self.election_timeout()
     }
@@ -221,19 +222,19 @@ impl Config {
         i64::try_from((ticks * heartbeat).div_ceil(1000)).unwrap_or(i64::MAX)
     }
 
-    /// The members in the flags, including this one.
+    /// Parses `--initial-cluster`, which must include this member.
     pub fn cluster(&self) -> Result<InitialCluster, String> {
         InitialCluster::new(self)
     }
 
-    /// One list of peer URLs for every other member in the flags. The flags may omit this member. Empty if the flags
-    /// are invalid.
+    /// The peer URLs of each other member in `--initial-cluster`, which need not list this member. Empty if the flag is
+    /// invalid.
     pub fn others(&self) -> Vec<Vec<String>> {
         cluster::others(self)
     }
 
-    /// Fails with all problems, one line each. If etcd reports the same problem, the text is the same. The member list
-    /// is not checked, because only a member without data uses it (K2).
+    /// Validates the settings and returns one error message per problem. If etcd reports the same problem, the text is
+    /// the same. The member list is not checked, because only a member without data uses it (K2).
     pub fn validate(&self) -> Result<(), Vec<String>> {
         let mut problems = Vec::new();
         let (heartbeat, election) = (self.heartbeat_interval_ms, self.election_timeout_ms);

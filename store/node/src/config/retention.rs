@@ -1,4 +1,4 @@
-//! `--auto-compaction-retention` and `--auto-compaction-mode` (K16, K17).
+//! Parses `--auto-compaction-retention` and `--auto-compaction-mode` (K16, K17).
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ pub enum Retention {
     /// There is no automatic compaction.
     Everything,
     Period(Duration),
-    /// A number of revisions.
+    /// Keeps this many of the newest revisions.
     Revisions(i64),
 }
 

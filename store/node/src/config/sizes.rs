@@ -1,4 +1,4 @@
-//! Sizes that matter only for large stores.
+//! Tuning parameters for batches and caches. They matter only for large stores.
 
 use std::time::Duration;
 
@@ -21,7 +21,8 @@ pub struct Sizes {
     pub chunk_bytes: usize,
     /// `--compaction-batch-limit`: maximum number of rows in one step of a compaction. 0 means `chunk_rows`.
     pub compaction_rows: usize,
-    /// `--compaction-sleep-interval`: pause between two steps, so that a large compaction does not block other work.
+    /// `--compaction-sleep-interval`: pause between two compaction steps, so that a large compaction does not block
+    /// other work.
     pub compaction_pause: Duration,
     /// Number of attempts to read the rows of a read-only transaction while other requests write its keys. After the
     /// last attempt, the transaction goes through the log like a write.
@@ -35,11 +36,11 @@ pub struct Sizes {
     /// Size of the cache for durable log entries in bytes. 0 means no cache, so lagging followers are served from the
     /// disk.
     pub log_cache_bytes: usize,
-    /// When this many applied changes wait for their database commit, they are committed at once, without waiting for
-    /// [`flush_interval`](super::Config::flush_interval); at least 1.
+    /// Number of pending changes that triggers a database commit before
+    /// [`flush_interval`](super::Config::flush_interval) has elapsed; at least 1.
     pub flush_changes: usize,
-    /// If the applied changes that wait for their database commit are larger than this, in bytes, the member applies no
-    /// further entries until some of them are committed.
+    /// Maximum size in bytes of the changes that wait for a database commit. Above it, the member stops applying
+    /// entries until some changes are committed.
     pub pending_bytes: usize,
 }
 
@@ -62,7 +63,7 @@ impl Default for Sizes {
 }
 
 impl Sizes {
-    /// All problems, one line each.
+    /// Returns an error message for each invalid size.
     pub(super) fn problems(&self) -> impl Iterator<Item = String> {
         [("chunk_rows", self.chunk_rows), ("flush_changes", self.flush_changes)]
             .into_iter()

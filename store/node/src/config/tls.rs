@@ -43,7 +43,7 @@ impl TlsOptions {
         self.client_cert_auth || !self.trusted_ca_file.is_empty()
     }
 
-    /// `prefix` is `--` or `--peer-`.
+    /// Returns an error message for each invalid setting. `prefix` is the prefix of the flag names: `--` or `--peer-`.
     fn problems(&self, prefix: &str) -> Vec<String> {
         let mut problems = Vec::new();
         for (name, cert, key) in [
@@ -79,7 +79,7 @@ fn plain(urls: &[String]) -> impl Iterator<Item = &String> {
     urls.iter().filter(|url| Url::parse(url).is_ok_and(|url| !url.is_secure()))
 }
 
-/// All problems of the TLS settings, with etcd's texts where it reports the same problem.
+/// Returns an error message for each invalid TLS setting. Where etcd reports the same error, the text is the same.
 pub(super) fn problems(config: &Config) -> Vec<String> {
     let (client, peer) = (&config.client_tls, &config.peer_tls);
     let mut problems = Vec::new();
@@ -129,14 +129,14 @@ impl Config {
         secure(&self.listen_peer_urls).next().is_some()
     }
 
-    /// Also true if only the URLs for metrics and health checks are secure.
+    /// Whether any client URL or metrics URL uses TLS.
     pub(crate) fn serves_clients_over_tls(&self) -> bool {
         [&self.listen_client_urls, &self.listen_client_http_urls, &self.listen_metrics_urls]
             .into_iter()
             .any(|urls| secure(urls).next().is_some())
     }
 
-    /// Whether the member needs the files of `peer_tls`. Other members can have secure URLs even if this one has none.
+    /// Whether the member needs the files of `peer_tls`. Other members may listen with TLS even if this one does not.
     pub(crate) fn uses_peer_tls(&self) -> bool {
         self.serves_peers_over_tls() || self.peer_tls.can_listen()
     }
@@ -148,7 +148,7 @@ impl Config {
         peer.into_iter().chain(client)
     }
 
-    /// Returns a warning for each TLS setting without effect on a URL that is not secure, as in etcd.
+    /// Like etcd, warns about each TLS setting that has no effect because a URL does not use TLS.
     pub fn tls_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
         for (prefix, options, urls) in [
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn secure_urls_need_a_certificate() {
-        // F59, F60, F68, H12
+        // Covers F59, F60, F68, H12.
         let mut config = Config {
             listen_client_urls: urls("https://127.0.0.1:1"),
             listen_metrics_urls: urls("https://127.0.0.1:2"),
@@ -238,7 +238,7 @@ mod tests {
 
     #[test]
     fn versions_and_suites_must_fit_together() {
-        // F80 to F82
+        // Covers F80 to F82.
         let mut config = Config { tls_min_version: TlsVersion::V1_3, ..Config::default() };
         config.tls_max_version = TlsVersion::V1_2;
         let problems = config.validate().expect_err("no version is left");

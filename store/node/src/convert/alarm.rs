@@ -4,7 +4,7 @@ use detcd_api::etcdserverpb as rpc;
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_machine::{Alarm, AlarmCommand, AlarmKind};
 
-/// `None` if the request means all kinds of alarms, or names an unknown kind.
+/// Decodes the alarm type of a request. `None` if the request means all kinds of alarms, or names an unknown kind.
 pub(crate) fn kind_of(alarm: i32) -> Option<AlarmKind> {
     match rpc::AlarmType::try_from(alarm) {
         Ok(rpc::AlarmType::Nospace) => Some(AlarmKind::NoSpace),
@@ -13,7 +13,7 @@ pub(crate) fn kind_of(alarm: i32) -> Option<AlarmKind> {
     }
 }
 
-/// The name in etcd's messages.
+/// The name of the alarm type as etcd prints it.
 pub(crate) fn kind_name(kind: AlarmKind) -> &'static str {
     match kind {
         AlarmKind::NoSpace => "NOSPACE",

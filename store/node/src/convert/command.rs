@@ -9,7 +9,6 @@ use prost::Message;
 
 use super::{alarm, auth, cluster, lease, request};
 
-/// Why a command cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     #[error("malformed: {0}")]

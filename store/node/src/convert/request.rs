@@ -127,12 +127,12 @@ fn compare_target(target: compare::CompareTarget, union: Option<TargetUnion>) ->
     }
 }
 
-/// The machine does not need the field `physical`, because the API waits for the removal of the rows.
+/// Drops the request's `physical` flag. The API layer implements that flag by waiting until the rows are removed.
 pub(crate) fn compact(request: &rpc::CompactionRequest) -> Compact {
     Compact { revision: request.revision }
 }
 
-/// A read within a transaction, as stored in the log.
+/// Converts a range within a transaction to the message that the log stores.
 pub(super) fn range_request(range: &Range) -> rpc::RangeRequest {
     rpc::RangeRequest {
         key: range.key.clone(),
@@ -163,7 +163,7 @@ pub(super) fn range_request(range: &Range) -> rpc::RangeRequest {
     }
 }
 
-/// A write, as stored in the log.
+/// Converts a put to the message that the log stores.
 pub(super) fn put_request(put: &Put) -> rpc::PutRequest {
     rpc::PutRequest {
         key: put.key.clone(),
@@ -175,7 +175,7 @@ pub(super) fn put_request(put: &Put) -> rpc::PutRequest {
     }
 }
 
-/// A deletion, as stored in the log.
+/// Converts a deletion to the message that the log stores.
 pub(super) fn delete_range_request(delete: &DeleteRange) -> rpc::DeleteRangeRequest {
     rpc::DeleteRangeRequest {
         key: delete.key.clone(),
@@ -184,7 +184,7 @@ pub(super) fn delete_range_request(delete: &DeleteRange) -> rpc::DeleteRangeRequ
     }
 }
 
-/// A transaction, as stored in the log.
+/// Converts a transaction to the message that the log stores.
 pub(super) fn txn_request(txn: &Txn) -> rpc::TxnRequest {
     rpc::TxnRequest {
         compare: txn.compare.iter().map(compare_request).collect(),

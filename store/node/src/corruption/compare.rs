@@ -18,8 +18,9 @@ pub(super) fn unequal(local: &HashAnswer, peers: &[PeerHash]) -> Vec<u64> {
     peers.iter().filter(differs).map(|peer| peer.member_id).collect()
 }
 
-/// Compares the leader with its followers (K21). The leader computed `before` before it asked the followers, and
-/// `after` when it had applied every entry that they could have applied. Returns the first member with wrong data.
+/// Compares the leader's hash with those of its followers, and returns the first corrupt member (K21). `before` is the
+/// leader's hash from before it queried the followers. `after` is its hash once it had applied every entry that they
+/// could have applied.
 pub(super) fn damaged(
     leader: u64,
     (before, after): (&HashAnswer, &HashAnswer),
@@ -44,7 +45,7 @@ pub(super) enum Verdict {
     Equal,
     /// Some members did not answer or compacted differently; the others are equal.
     Unknown,
-    /// These members differ from the majority. 0 if there is no majority.
+    /// The ids of the members that differ from the majority. Contains only id 0 if there is no majority.
     Damaged(Vec<u64>),
 }
 

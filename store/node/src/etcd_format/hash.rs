@@ -5,7 +5,7 @@ use detcd_machine::{HashSpan, Machine, Revision, Row};
 
 use super::{RowKey, encode_row};
 
-/// Whether a row is visible at the two revisions that limit the hash.
+/// Whether a row is visible at the compacted revision and at the hashed revision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RowSeen {
     /// The row is visible at the compacted revision. Always true for later rows.
@@ -19,8 +19,8 @@ pub struct RowSeen {
 pub struct RowHasher {
     span: HashSpan,
     crc: u32,
-    /// The hash for the case that no key exists at the hashed revision: etcd then includes superseded rows by mistake.
-    /// `None` as soon as a live key was found.
+    /// A second hash that also covers superseded rows. etcd returns this one by mistake if no key exists at the hashed
+    /// revision. `None` once a live key has been found.
     crc_of_nothing: Option<u32>,
     buffer: Vec<u8>,
 }

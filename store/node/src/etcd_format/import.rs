@@ -216,7 +216,7 @@ impl<'a> SnapshotContent<'a> {
         Ok(found)
     }
 
-    /// Does nothing if the bucket does not exist.
+    /// Calls `take` for each entry of a bucket. Does nothing if the bucket does not exist.
     pub(super) fn each(
         &self,
         bucket: &'static str,

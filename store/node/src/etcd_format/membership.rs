@@ -7,12 +7,12 @@ use serde::Deserialize;
 use super::import::{ImportError, SnapshotContent, broken};
 use super::metadata::FileMember;
 
-/// The cluster to which a database belongs, after its last applied entry.
+/// The cluster membership stored in an etcd database, as of its last applied entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct FileMembership {
     /// The index of the last applied entry; 0 if there was none.
     pub applied: u64,
-    /// The term of this entry. Files of etcd 3.4 do not contain it.
+    /// The term of the last applied entry. Files of etcd 3.4 do not contain it.
     pub term: Option<u64>,
     pub members: Vec<FileMember>,
     pub removed: Vec<u64>,

@@ -1,4 +1,4 @@
-//! Encodes the small buckets of a database file, which contain everything except the rows.
+//! Encodes the metadata buckets of an etcd database file: all buckets except `key`, which holds the rows.
 
 use detcd_api::{authpb, etcdserverpb as rpc, leasepb};
 use detcd_machine::{Alarm, AlarmKind, Auth, Machine};
@@ -30,7 +30,7 @@ fn or_default<'de, D: serde::Deserializer<'de>>(urls: D) -> Result<Vec<String>, 
     Ok(Option::deserialize(urls)?.unwrap_or_default())
 }
 
-/// The parts of a database file that the state machine does not know.
+/// The Raft state that a database file needs in addition to the state machine's data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileState {
     pub index: u64,
@@ -109,7 +109,7 @@ fn leases(machine: &Machine) -> Entries {
         (id.to_be_bytes().to_vec(), message.encode_to_vec())
     });
     let mut leases: Entries = leases.collect();
-    // In byte order, negative ids come last.
+    // Buckets are sorted by key bytes, which puts negative lease ids last.
     leases.sort();
     leases
 }

@@ -1,7 +1,7 @@
 //! Encodes and decodes the state in the format of etcd's database files. The maintenance API uses this format for
 //! hashes and snapshots.
 //!
-//! This module does no I/O, and must not know where the state comes from or goes to.
+//! This module does no I/O; its callers read and write the bytes.
 
 mod hash;
 mod import;

@@ -34,7 +34,7 @@ impl RowKey {
         }
     }
 
-    /// `None` for invalid bytes.
+    /// Returns `None` if the bytes are not a valid row key.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (revision, mark) = bytes.split_at_checked(REVISION_BYTES)?;
         let (main, rest) = revision.split_first_chunk()?;

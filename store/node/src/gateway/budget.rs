@@ -1,16 +1,17 @@
-//! Limits the memory that the incomplete request bodies of all clients take together.
+//! Limits the total memory used by partially received request bodies.
 
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
-/// Bodies are counted in whole units. A smaller body is free, so large bodies cannot lock out ordinary requests.
+/// Bodies are charged in multiples of this size, rounded down. Small requests therefore cost nothing, and large ones
+/// cannot lock them out.
 const UNIT_BYTES: usize = 64 << 10;
-/// This is more than the largest body that `--max-request-bytes` can allow.
+/// The memory budget for all request bodies. It exceeds the largest body that `--max-request-bytes` can allow.
 const TOTAL_BYTES: usize = 256 << 20;
 
-/// Clones share the budget.
+/// The memory available for request bodies. Clones share the budget.
 #[derive(Debug, Clone)]
 pub(super) struct Budget(Arc<Semaphore>);
 
@@ -34,7 +35,8 @@ pub(super) struct Share {
 }
 
 impl Share {
-    /// Fails if `bytes` exceeds the limit for one body or the rest of the budget.
+    /// Reserves memory for a body of `bytes` bytes. Fails if `bytes` exceeds the limit for one body or the rest of the
+    /// budget.
     pub(super) fn resize(&mut self, bytes: usize) -> Result<(), Status> {
         let bytes_max = self.bytes_max;
         if bytes > bytes_max {

@@ -1,11 +1,11 @@
-//! Encodes and decodes messages that are known only by their descriptor.
+//! A gRPC codec for dynamic protobuf messages, whose types are given by descriptors at run time.
 
 use prost::Message;
 use prost_reflect::{DynamicMessage, MessageDescriptor};
 use tonic::Status;
 use tonic::codec::{DecodeBuf, Decoder, EncodeBuf, Encoder};
 
-/// Decodes responses of one type. A request contains its own descriptor.
+/// Holds the descriptor for decoding responses. Encoding needs none, because each request carries its own descriptor.
 #[derive(Debug, Clone)]
 pub(super) struct Codec {
     output: MessageDescriptor,

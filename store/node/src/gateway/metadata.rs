@@ -10,7 +10,7 @@ const PREFIX: &str = "grpc-metadata-";
 /// gRPC itself uses metadata with this prefix, so clients cannot set it.
 const RESERVED: &str = "grpc-";
 
-/// Returns the metadata for the call: the token in `Authorization`, the time limit in `Grpc-Timeout`, and all headers
+/// Returns the metadata for the call: the token in `Authorization`, the timeout in `Grpc-Timeout`, and all headers
 /// whose names begin with `Grpc-Metadata-`, without this prefix.
 pub(super) fn of_request(headers: &HeaderMap) -> Result<MetadataMap, Status> {
     let mut metadata = HeaderMap::new();
@@ -29,7 +29,7 @@ pub(super) fn of_request(headers: &HeaderMap) -> Result<MetadataMap, Status> {
             let text = String::from_utf8_lossy(text.as_bytes());
             Status::invalid_argument(format!("invalid grpc-timeout: {text}"))
         })?;
-        // For the gateway, zero means that there is no limit.
+        // The gateway treats a timeout of zero as no timeout.
         if timeout.is_some_and(|timeout| !timeout.is_zero()) {
             metadata.insert(grpc::TIMEOUT, text.clone());
         }
@@ -37,7 +37,7 @@ pub(super) fn of_request(headers: &HeaderMap) -> Result<MetadataMap, Status> {
     Ok(MetadataMap::from_headers(metadata))
 }
 
-/// Returns the headers that show the metadata of a response.
+/// Converts the gRPC metadata of a response to `Grpc-Metadata-` headers.
 pub(super) fn of_response(metadata: &MetadataMap) -> HeaderMap {
     let metadata = metadata.clone().into_headers();
     let shown = metadata.iter().filter(|(name, _)| !name.as_str().starts_with(RESERVED));

@@ -8,7 +8,7 @@ use tonic::Status;
 
 use super::json;
 
-/// Each path below `/v3` with its method.
+/// Maps each URL path under `/v3` to its gRPC method.
 const METHODS: [(&str, &str); 51] = [
     ("/kv/range", "/etcdserverpb.KV/Range"),
     ("/kv/put", "/etcdserverpb.KV/Put"),

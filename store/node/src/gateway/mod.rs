@@ -1,8 +1,8 @@
 //! etcd's JSON gateway, which lets HTTP clients call gRPC methods with JSON.
 //!
 //! The gateway is a gRPC client of its own member. It converts the request, calls the method, and converts the
-//! response. So authentication, limits and errors are those of gRPC calls. This module must not know what the methods
-//! do.
+//! response. So authentication, limits and errors are those of gRPC calls. The gateway has no logic that is specific to
+//! a method.
 
 mod budget;
 mod codec;
@@ -34,7 +34,7 @@ use crate::runtime::Runtime;
 /// Maximum number of open streams of all clients. Like a stream of a gRPC client, each one needs memory in the member.
 const STREAMS_MAX: usize = 10_000;
 
-/// Clones share the limits.
+/// The gateway's limits on open streams and on memory for request bodies. Clones share the limits.
 #[derive(Debug, Clone)]
 pub(crate) struct Gateway {
     streams: Arc<Semaphore>,
@@ -47,7 +47,8 @@ impl Default for Gateway {
     }
 }
 
-/// Base64 needs a third more than the bytes of a message. The rest is for names and whitespace.
+/// Maximum size of a JSON body: twice the gRPC limit. Base64 adds a third, and the rest allows for field names and
+/// whitespace.
 fn body_bytes_max(config: &Config) -> usize {
     config.message_bytes_max().saturating_mul(2)
 }
@@ -133,8 +134,8 @@ impl Gateway {
     }
 }
 
-/// Returns the messages of a client that sends a stream. Reads the first message before the call begins, because only
-/// then the response can describe an error in the message. As in etcd, a malformed later message ends the stream.
+/// Parses the messages of a streaming request. The first message is parsed before the call starts, so that a parse
+/// error can still be returned to the client. As in etcd, a malformed later message ends the stream.
 async fn messages(
     method: &'static Method,
     mut values: Values,

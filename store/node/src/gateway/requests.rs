@@ -10,7 +10,7 @@ use tonic::body::Body;
 use super::budget::Share;
 use crate::runtime::Runtime;
 
-/// Time limit for the arrival of a body that is not a stream.
+/// Timeout for receiving the body of a non-streaming request.
 const ARRIVAL_LIMIT: Duration = Duration::from_secs(60);
 
 /// Returns the whole body.
@@ -34,16 +34,16 @@ pub(super) async fn whole<R: Runtime>(mut body: Body, mut share: Share) -> Resul
     })
 }
 
-/// The JSON values in a body, each of which is returned as soon as it is complete.
+/// Splits a streaming body into JSON values, and yields each one as soon as it is complete.
 pub(super) struct Values {
     body: Body,
     share: Share,
-    /// The received part after the last returned value.
+    /// Bytes that were received but not yet returned as a value.
     buffer: BytesMut,
     object: Object,
 }
 
-/// How far the current object has been received.
+/// The state of the scanner that finds the end of the current JSON object.
 #[derive(Debug, Default)]
 struct Object {
     bytes: usize,
@@ -52,7 +52,7 @@ struct Object {
     is_escaped: bool,
 }
 
-/// What a byte means for the current object.
+/// Whether a byte continues the current JSON object, ends it, or shows that the input is not an object.
 #[derive(Debug, PartialEq, Eq)]
 enum Part {
     Inner,
@@ -88,8 +88,8 @@ impl Values {
         Self { body, share, buffer: BytesMut::new(), object: Object::default() }
     }
 
-    /// Returns the next value, or `None` after the last one. Also returns text that is no object, because an attempt to
-    /// read it gives the right error message.
+    /// Returns the next JSON value, or `None` at the end of the body. Input that is not an object is returned too, so
+    /// that the parser reports the right error for it.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, Status> {
         loop {
             while let Some(byte) = self.buffer.get(self.object.bytes) {

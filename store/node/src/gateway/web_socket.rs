@@ -28,9 +28,9 @@ use super::{body_bytes_max, methods};
 use crate::config::Config;
 use crate::grpc::AfterUpgrade;
 
-/// RFC 6455 appends this text to the client's key.
+/// The fixed GUID that the handshake appends to the client's key (RFC 6455).
 const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-/// The library's default of 128 KiB is too much for thousands of idle watches.
+/// Size of each socket's read buffer. The library's default of 128 KiB is too much for thousands of idle watches.
 const READ_BUFFER_BYTES: usize = 4 << 10;
 
 type Socket = WebSocketStream<TokioIo<Upgraded>>;
@@ -117,7 +117,7 @@ async fn receive(mut stream: SplitStream<Socket>, messages: mpsc::Sender<Bytes>)
     }
 }
 
-/// The gateway puts each line into a frame of its own.
+/// Sends each frame of the response body as one web socket message. Each frame holds exactly one line.
 async fn send(mut body: Body, sink: &mut SplitSink<Socket, Message>) {
     while let Some(Ok(frame)) = body.frame().await {
         let Ok(line) = frame.into_data() else { continue };

@@ -27,7 +27,7 @@ struct Unused {
     connections: BTreeMap<u64, Stop>,
 }
 
-/// The place of a connection; dropping it frees the place.
+/// A connection's slot within the connection limit. Dropping it frees the slot.
 #[derive(Debug)]
 pub(super) struct Place {
     number: u64,
@@ -48,7 +48,8 @@ impl Admission {
         }
     }
 
-    /// Returns a place for a new connection; `None` if all other connections have carried a request.
+    /// Returns a slot for a new connection, and evicts an unused connection if necessary. `None` if all slots hold
+    /// connections that have carried a request.
     pub(super) async fn enter(&self) -> Option<Place> {
         let permit = match self.places.clone().try_acquire_owned() {
             Ok(permit) => permit,

@@ -20,7 +20,8 @@ fn content_type<B>(request: &Request<B>) -> &[u8] {
     request.headers().get(header::CONTENT_TYPE).map_or(b"", HeaderValue::as_bytes)
 }
 
-/// `application/grpc`, also with a subtype or with parameters, but not `application/grpc-web`.
+/// Whether the content type is `application/grpc`, optionally with a subtype or parameters. `application/grpc-web` does
+/// not match.
 fn is_grpc(content_type: &[u8]) -> bool {
     let rest = content_type.strip_prefix(b"application/grpc");
     rest.is_some_and(|rest| matches!(rest.first(), None | Some(b'+' | b';')))

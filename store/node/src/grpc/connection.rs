@@ -28,17 +28,16 @@ use super::{call, deadline};
 use crate::runtime::{Connection, Runtime};
 use crate::stop::Stop;
 
-/// An extension of requests: the common name in the client's certificate. Requests lack this extension if the
-/// certificate names no user.
+/// A request extension with the common name from the client's certificate. Absent if the certificate names no user.
 #[derive(Debug, Clone)]
 pub struct CertificateUser(pub Arc<str>);
 
-/// An extension of all requests that came over TLS.
+/// A request extension that marks requests received over TLS.
 #[derive(Debug, Clone, Copy)]
 pub struct Secured;
 
-/// An extension of HTTP/1 requests that ask for another protocol. The connection's own task runs that protocol, so the
-/// connection still counts towards the server's limit and ends when the server stops.
+/// A request extension for HTTP/1 protocol upgrades, such as web sockets. The connection's own task runs the new
+/// protocol, so the connection still counts towards the server's limit and ends when the server stops.
 #[derive(Clone, Default)]
 pub(crate) struct AfterUpgrade(Arc<Mutex<Option<BoxFuture<'static, ()>>>>);
 
@@ -115,7 +114,7 @@ fn builder<R: Runtime>(options: &ServerOptions) -> auto::Builder<Executor<R>> {
         .max_headers(HTTP1_HEADERS_MAX);
     builder
         .http2()
-        // gRPC responses have no date.
+        // gRPC responses have no `Date` header.
         .auto_date_header(false)
         .timer(Timer::<R>::default())
         .keep_alive_interval(Some(options.keep_alive_interval))
@@ -186,8 +185,7 @@ pub(super) async fn serve<R: Runtime>(
     }
 }
 
-/// Resolves if the connection has carried no request and must be closed: either a new connection replaces it, or the
-/// time for its first request is over.
+/// Resolves when a connection that has never carried a request must be closed, because it was evicted or has timed out.
 async fn given_up<R: Runtime>(place: &Place, options: &ServerOptions) {
     R::select2(place.evicted(), R::sleep(options.unused_timeout)).await;
     if place.is_used() {

@@ -1,4 +1,4 @@
-//! Ends calls at the deadline set by their client.
+//! Enforces the deadline that a client sets with `grpc-timeout`.
 
 use std::future::{Future, poll_fn, ready};
 use std::pin::Pin;
@@ -16,13 +16,13 @@ use super::handler::Answering;
 use crate::runtime::Runtime;
 
 pub const TIMEOUT: &str = "grpc-timeout";
-/// Longer timeouts are shortened to this value, because the clock cannot represent all of them.
+/// Maximum timeout of a call. Longer timeouts are clamped, because they could overflow the clock.
 const TIMEOUT_MAX: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-/// Answers a gRPC call. If the call has a deadline, the response ends there.
+/// Runs a gRPC call, and cancels it when its deadline expires.
 ///
-/// At the deadline, the future and the body of the response are dropped. This also gives up what the request waits for,
-/// such as a place in the queue for a lock.
+/// At the deadline, the future and the body of the response are dropped. This also cancels any wait of the request,
+/// such as for a lock.
 pub fn within_deadline<R: Runtime, B>(
     request: Request<B>,
     answer: impl FnOnce(Request<B>) -> Answering,
@@ -91,7 +91,7 @@ async fn until(mut deadline: Deadline, mut answering: Answering) -> <Answering a
 /// A response body with a deadline.
 struct Limited {
     body: Body,
-    /// `None` after the deadline.
+    /// The timer for the deadline; `None` after it has fired.
     deadline: Option<Deadline>,
 }
 

@@ -26,7 +26,7 @@ pub(super) struct FloodGuard<C, N, S> {
     now: N,
     /// Creates the timer that limits the wait after GOAWAY.
     sleep: S,
-    /// The timer of the wait after GOAWAY; `None` before the wait.
+    /// Limits how long the server waits for the client to close after GOAWAY; `None` until that wait starts.
     parting: Option<BoxFuture<'static, ()>>,
     protocol: Protocol,
     received: Frames,
@@ -40,7 +40,7 @@ pub(super) struct FloodGuard<C, N, S> {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Protocol {
-    /// All bytes so far match the beginning of the HTTP/2 preface. The value is their number.
+    /// The protocol is not known yet. Holds the number of bytes received, all of which match the HTTP/2 preface.
     Unknown(usize),
     Http2,
     /// The connection does not use HTTP/2.
@@ -50,7 +50,7 @@ enum Protocol {
 #[derive(Debug)]
 struct Goaway {
     frame: Vec<u8>,
-    /// Number of sent bytes.
+    /// How many bytes of `frame` have been sent.
     sent: usize,
 }
 
@@ -82,7 +82,7 @@ impl<C, N: Fn() -> Duration, S> FloodGuard<C, N, S> {
         }
     }
 
-    /// Looks for floods in data from the client.
+    /// Scans data from the client for floods of control frames.
     fn look(&mut self, mut bytes: &[u8]) {
         if let Protocol::Unknown(known) = self.protocol {
             let (begin, rest) = bytes.split_at(bytes.len().min(PREFACE.len() - known));
@@ -97,8 +97,8 @@ impl<C, N: Fn() -> Duration, S> FloodGuard<C, N, S> {
         if self.protocol != Protocol::Http2 {
             return;
         }
-        // If these bytes complete a flood, they are dropped. GOAWAY then names the last stream before them, so the
-        // client knows that it can repeat the later requests on another connection.
+        // If these bytes exceed a rate limit, they are dropped. GOAWAY then names the last stream before them, so the
+        // client knows that it can retry the later requests on another connection.
         let latest = self.floods.latest_stream();
         let (at, floods) = ((self.now)(), &mut self.floods);
         let mut flood = None;

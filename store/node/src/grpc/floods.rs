@@ -1,7 +1,7 @@
-//! Limits control frames of clients.
+//! Rate-limits the HTTP/2 control frames of clients.
 //!
-//! Control frames cost the server work without requesting anything. Honest clients need some of them, so each kind of
-//! frame has an allowance that only a flood exceeds. Requests are not limited here.
+//! Control frames cause work for the server but carry no request. Well-behaved clients need some of them, so the limit
+//! for each frame type is high enough that only a flood exceeds it. Requests are not limited here.
 
 use std::time::Duration;
 
@@ -38,8 +38,8 @@ impl Floods {
         self.pings.sent(frame);
     }
 
-    /// Records a frame from the client. `at` is the time since the connection was opened. If the frame exceeds its
-    /// allowance, returns the reason for closing the connection.
+    /// Records a frame from the client. `at` is the time since the connection was opened. If the frame exceeds its rate
+    /// limit, returns the reason for closing the connection.
     pub(super) fn received(&mut self, frame: Frame, at: Duration) -> Option<&'static str> {
         let is_ack = frame.flags & ACK != 0;
         let (is_too_many, reason) = match frame.kind {
@@ -56,7 +56,7 @@ impl Floods {
     }
 }
 
-/// Allows a burst of frames, and after that one frame per interval.
+/// A rate limiter that allows a burst of frames, and then one frame per interval.
 #[derive(Debug)]
 pub(super) struct Allowance {
     at_once: Duration,
@@ -70,7 +70,7 @@ impl Allowance {
         Self { at_once: interval * frames, interval, whole_at: Duration::ZERO }
     }
 
-    /// Counts a frame and returns whether it exceeds the allowance.
+    /// Counts a frame and returns whether it exceeds the rate limit.
     pub(super) fn is_exceeded(&mut self, at: Duration) -> bool {
         self.whole_at = self.whole_at.max(at) + self.interval;
         self.whole_at > at + self.at_once

@@ -1,6 +1,6 @@
 //! Finds HTTP/2 frame headers in the data that one side of a connection sends.
 //!
-//! The reader stores at most one incomplete header, and no content.
+//! The reader stores at most one incomplete header, and no payload.
 
 const HEADER_BYTES: usize = 9;
 
@@ -31,7 +31,7 @@ pub(super) struct Frame {
     pub(super) stream: u32,
 }
 
-/// Finds frames in data that is split at any position.
+/// An incremental parser for frame headers. Its input may be split at any byte.
 #[derive(Debug, Default)]
 pub(super) struct Frames {
     header: [u8; HEADER_BYTES],
@@ -73,8 +73,8 @@ impl Frames {
         self.header_bytes > 0 || self.content_bytes > 0 || self.in_headers
     }
 
-    /// Number of bytes that are missing in the content of the current frame, or in the next header if no content is
-    /// missing.
+    /// Number of bytes left in the current frame's payload. If the payload is complete, the number left in the next
+    /// header.
     pub(super) fn rest_bytes(&self) -> usize {
         if self.content_bytes > 0 { self.content_bytes } else { HEADER_BYTES - self.header_bytes }
     }

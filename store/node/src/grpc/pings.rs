@@ -1,8 +1,8 @@
 //! Limits the pings of clients (G96).
 //!
 //! The rules are those of gRPC's Go servers, because clients are configured for them. Pings must keep a minimum
-//! interval, which is longer while no stream is open. The first ping after a response is always allowed. The third
-//! early ping since then is too many.
+//! interval, which is longer while no stream is open. The first ping after a response is always allowed. After that,
+//! the third ping that comes too early closes the connection.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::frames::{ACK, END_STREAM, Frame, kind};
 
 /// Minimum interval between pings without open streams.
 const IDLE_DISTANCE: Duration = Duration::from_secs(2 * 60 * 60);
-/// Number of tolerated early pings.
+/// How many pings may violate the minimum interval before the connection is closed.
 const STRIKES_MAX: u32 = 2;
 
 /// The pings and the open streams of one connection.
@@ -30,9 +30,9 @@ pub(super) struct Pings {
 
 #[derive(Debug)]
 enum Policy {
-    /// Pings must keep this interval.
+    /// Pings must be at least this far apart.
     Distance(Duration),
-    /// Only floods are refused.
+    /// Pings have no minimum interval, only a generous rate limit.
     Flood(Allowance),
 }
 

@@ -1,4 +1,4 @@
-//! Closes connections whose client does not start to send in time.
+//! Closes a connection if the client does not send its first bytes in time.
 
 use std::io;
 use std::pin::Pin;
@@ -12,8 +12,8 @@ use crate::runtime::Connection;
 /// Length of the HTTP/2 preface. After this many bytes, HTTP/1 and HTTP/2 are distinguishable.
 const PREFACE_BYTES: usize = 24;
 
-/// A connection whose reads fail if its first bytes do not arrive before a deadline. Afterwards, the time limits of
-/// the protocol apply.
+/// A connection whose reads fail if its first bytes do not arrive before a deadline. Afterwards, the timeouts of the
+/// protocol apply.
 pub(super) struct PrefaceTimeout {
     connection: Connection,
     awaited_bytes: usize,

@@ -30,13 +30,13 @@ pub struct ServerOptions {
     /// Minimum interval between pings of a client. A client that pings more often is disconnected (G96). `None` for no
     /// minimum.
     pub ping_distance: Option<Duration>,
-    /// Time limit for the HTTP/2 preface or the HTTP/1 request line after the connection is opened.
+    /// Timeout for the HTTP/2 preface or the HTTP/1 request line after the connection is opened.
     pub opening_timeout: Duration,
-    /// Time limit for the first request after the connection is opened.
+    /// Timeout for the first request after the connection is opened.
     pub unused_timeout: Duration,
     /// The server closes a connection if the client accepts no data for this time.
     pub write_timeout: Duration,
-    /// Time limit for the headers of an HTTP/1 request.
+    /// Timeout for the headers of an HTTP/1 request.
     pub header_read_timeout: Duration,
 }
 
@@ -187,7 +187,7 @@ impl Server {
     }
 }
 
-/// The pause between failed attempts to accept a connection, which doubles each time.
+/// Exponential backoff between failed attempts to accept a connection.
 struct Pause(Duration);
 
 impl Default for Pause {
@@ -234,7 +234,7 @@ mod tests {
     use crate::runtime::Connection;
     use crate::runtime::tokio::TokioRuntime;
 
-    /// A listener of a process without free file descriptors.
+    /// A listener that always fails as if the process had run out of file descriptors.
     struct Exhausted(Arc<AtomicUsize>);
 
     impl Listener for Exhausted {

@@ -10,8 +10,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// A connection whose writes fail if the client accepts no data for too long. Otherwise a client could open streams,
 /// read nothing, and keep all queued data in memory.
 ///
-/// A slow client is fine, because any progress restarts the time limit. The limit applies only if the client reads
-/// nothing at all from the connection. Streams that the client does not read have their own limits.
+/// A slow client is fine, because any progress restarts the timeout. The limit applies only if the client reads nothing
+/// at all from the connection. Streams that the client does not read have their own limits.
 pub(super) struct WriteTimeout<C, S> {
     connection: C,
     /// Creates the timer for a write that makes no progress.
@@ -24,7 +24,8 @@ impl<C, S: Fn() -> BoxFuture<'static, ()>> WriteTimeout<C, S> {
         Self { connection, sleep, stalled: None }
     }
 
-    /// Updates the timer after an attempt to write, and fails when the timer has ended.
+    /// Resets the timer if a write made progress. Returns an error if the write is still blocked when the timer
+    /// expires.
     fn moved<T>(
         &mut self,
         attempt: Poll<io::Result<T>>,

@@ -1,5 +1,5 @@
-//! Keeps the deadlines of a leader's leases, and decides which leases to revoke, renew or checkpoint. Nothing in this
-//! module waits.
+//! Tracks when leases expire on the leader, and decides which leases to revoke, renew or checkpoint. This module is
+//! synchronous and does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use detcd_machine::LeaseCheckpoint;
 use openraft_rt::Instant;
 
-/// The deadlines of all leases, if this member is the leader. Otherwise there is no term, and the keeper is empty.
+/// The deadlines of all leases. Empty, and without a term, unless this member is the leader.
 #[derive(Debug)]
 pub(super) struct ExpiryQueue<I> {
     term: Option<u64>,
@@ -23,7 +23,7 @@ pub(super) struct ExpiryQueue<I> {
 struct TrackedLease<I> {
     ttl: i64,
     expires_at: I,
-    /// The time of the lease in `due`; `None` while a revocation is in progress.
+    /// The time under which the lease is listed in `due`; `None` while a revocation is in progress.
     due_at: Option<I>,
     /// Whether a revocation of the lease was proposed. After that, the lease can never be renewed.
     ending: bool,
@@ -36,11 +36,11 @@ struct TrackedLease<I> {
 pub(super) enum Renewal {
     /// The lease has its full TTL again.
     Renewed,
-    /// The lease is ending, or a checkpoint is in progress: try again later.
+    /// The lease has expired, or a checkpoint is in progress: try again later.
     Wait,
-    /// The keeper does not know the lease.
+    /// The lease has no deadline in the expiry queue.
     Unknown,
-    /// The member does not lead in that term.
+    /// This member is not the leader in the given term.
     NotLeader,
 }
 
@@ -68,8 +68,8 @@ impl<I: Instant> ExpiryQueue<I> {
         self.leases.is_empty()
     }
 
-    /// Starts the deadlines of a new leader. `leases` contains the id, the granted TTL in seconds and the remaining
-    /// time of each lease.
+    /// Sets the deadlines of all leases when this member becomes leader. `leases` contains the id, the granted TTL in
+    /// seconds and the remaining time of each lease.
     pub(super) fn promote(
         &mut self,
         term: u64,
@@ -83,7 +83,7 @@ impl<I: Instant> ExpiryQueue<I> {
         }
     }
 
-    /// Drops all deadlines after the end of leadership, because the next leader has its own.
+    /// Drops all deadlines when this member loses leadership. The next leader sets its own.
     pub(super) fn demote(&mut self) {
         *self = Self::new(self.checkpoint_interval);
     }
@@ -135,8 +135,7 @@ impl<I: Instant> ExpiryQueue<I> {
         Renewal::Renewed
     }
 
-    /// The remaining time of the lease; `None` if the keeper does not know the lease or the member does not lead in
-    /// `term`.
+    /// The remaining time of the lease; `None` if the lease is unknown or the member does not lead in `term`.
     pub(super) fn remaining(&self, term: u64, id: i64, now: I) -> Option<Duration> {
         let kept = self.leases.get(&id).filter(|_| self.term == Some(term))?;
         Some(if kept.expires_at > now { kept.expires_at - now } else { Duration::ZERO })

@@ -14,7 +14,7 @@ use crate::raft::{Proposal, Raft, Reply, leads};
 use crate::runtime::Runtime;
 use crate::state::{Answer, State};
 
-/// Pause before a new leader checks again whether it has applied all earlier entries.
+/// Delay before a new leader checks again whether it has applied all earlier entries.
 const PROMOTION_RETRY: Duration = Duration::from_millis(50);
 
 /// Manages the leases of a leader. Clones share the deadlines and the state.
@@ -102,13 +102,13 @@ impl<R: Runtime> Lessor<R> {
         }
     }
 
-    /// Starts the deadlines after this leader has applied all entries of earlier terms, including revocations by former
-    /// leaders.
+    /// Sets the lease deadlines after this leader has applied all entries of earlier terms, including revocations by
+    /// former leaders.
     async fn promote(&self, term: u64) -> Result<(), LeaderError> {
         let index = self.local.read_index_in_term(term).await?;
         let applied = self.state.wait(|progress| progress.index >= index).await;
         applied.map_err(|_stopped| LeaderError::Stopped)?;
-        // The keeper is locked before the leases are read. Otherwise a grant in between could be lost.
+        // The expiry queue is locked before the leases are read. Otherwise a grant in between could be lost.
         let mut expiry = self.deadlines.expiry();
         let leases: Vec<(i64, i64, i64)> = self.state.with_machine(|machine| {
             machine.leases().iter().map(|(id, lease)| (id, lease.ttl, lease.time_left())).collect()
@@ -143,7 +143,7 @@ impl<R: Runtime> Lessor<R> {
                 tracing::warn!(lease = format!("{id:016x}"), %rejection, "revoking a lease was refused");
                 self.retry(term, id);
             }
-            // The applier has already informed the keeper.
+            // The applier has already removed the lease from the expiry queue.
             Ok(_) => {
                 self.state.meter().lease_expired();
                 tracing::debug!(lease = format!("{id:016x}"), "lease expired");

@@ -1,18 +1,18 @@
-//! Ends leases when their time is over.
+//! Expires and renews leases.
 //!
 //! The set of leases is replicated ([`detcd_machine`]), but only the leader measures their remaining time. It uses its
 //! monotonic clock, and proposes to revoke expired leases. `ExpiryQueue` holds the deadlines and decides what to do.
-//! [`Deadlines`] shares the keeper with the applier, which reports grants and revocations. [`Lessor`] carries out the
-//! decisions: it revokes leases, makes checkpoints and renews leases.
+//! [`Deadlines`] shares the expiry queue with the applier, which reports grants and revocations. [`Lessor`] carries out
+//! the decisions: it revokes leases, makes checkpoints and renews leases.
 //!
 //! An acknowledged renewal survives a change of the leader. The leader acknowledges a renewal only after a quorum has
-//! confirmed its leadership, and the next leader restarts the time of every lease. If a checkpoint has reduced this
-//! time, the leader withdraws the checkpoint before it acknowledges the renewal.
+//! confirmed its leadership, and the next leader restarts the TTL of every lease. If a checkpoint has reduced the TTL,
+//! the leader clears the checkpoint before it acknowledges the renewal.
 //!
 //! A revocation is only proposed in the term in which it was decided, so a decision of a former leader is never
 //! executed.
 //!
-//! This module must not know gRPC or who sent a request.
+//! Callers handle gRPC and check permissions.
 
 mod deadlines;
 mod expiry;

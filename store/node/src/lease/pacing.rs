@@ -1,4 +1,4 @@
-//! Limits the rate at which leases end.
+//! Limits the rate at which expired leases are revoked.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ pub(super) const REVOKES_PER_TICK_MAX: usize = 500;
 /// Maximum number of concurrent revocations (G60), so that they do not block client requests.
 pub(super) const REVOKES_IN_FLIGHT_MAX: usize = 16;
 
-/// Pause before a failed revocation is proposed again.
+/// Delay before a failed revocation is proposed again.
 pub(super) const REVOKE_RETRY: Duration = Duration::from_secs(3);
 
 /// Maximum number of leases in one checkpoint command (G61).
@@ -20,7 +20,7 @@ pub(super) const CHECKPOINT_LEASES_MAX: usize = 1000;
 /// With at least this many leases, a new leader spreads their deadlines over time.
 const CROWD: usize = 1000;
 
-/// Maximum number of deadlines per second after spreading. This is a quarter less than the leader can revoke.
+/// Maximum number of deadlines per second after spreading. This is 75 percent of the maximum revocation rate.
 const CROWD_PER_SECOND: u32 = 750;
 
 /// Returns the deadlines of a new leader's leases, relative to now: the remaining time of each lease plus `extension`.

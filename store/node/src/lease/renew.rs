@@ -13,12 +13,12 @@ use crate::raft::Proposal;
 use crate::raft::leader_ops::LeaderError;
 use crate::runtime::Runtime;
 
-/// Interval between checks whether a lease has ended or its checkpoint is complete.
+/// How often a waiting renewal checks whether the lease's revocation or checkpoint has finished.
 const SETTLING_POLL: Duration = Duration::from_millis(10);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TimeToLive {
-    /// Remaining whole seconds.
+    /// The remaining TTL in whole seconds.
     pub ttl: i64,
     /// The TTL that was granted, in seconds.
     pub granted_ttl: i64,
@@ -30,7 +30,7 @@ impl<R: Runtime> Lessor<R> {
     /// Renews a lease and returns its TTL in seconds; `None` if the lease does not exist. Works only on the leader.
     ///
     /// The new deadline is set before a quorum confirms the leadership. Any later leader starts after this confirmation
-    /// and restarts the time of the lease, so the lease never ends before the new deadline.
+    /// and restarts the TTL of the lease, so the lease never ends before the new deadline.
     pub async fn renew(&self, id: i64) -> Result<Option<i64>, LeaderError> {
         let term = self.term()?;
         loop {
@@ -46,7 +46,7 @@ impl<R: Runtime> Lessor<R> {
                     match renewal {
                         Renewal::Renewed => return self.make_it_hold(term, id).await,
                         Renewal::NotLeader => return Err(LeaderError::NotLeader),
-                        // `Unknown`: the grant is applied, but the keeper does not know it yet.
+                        // `Unknown` means that the grant is applied but has not reached the expiry queue yet.
                         Renewal::Wait | Renewal::Unknown => {}
                     }
                 }
@@ -75,7 +75,7 @@ impl<R: Runtime> Lessor<R> {
         if expiry.term() != Some(term) {
             return Err(LeaderError::NotLeader);
         }
-        // A lease that the keeper does not know was just granted or has just ended.
+        // The expiry queue lacks the lease only if it was just granted or revoked.
         if let Some(left) = expiry.remaining(term, id, InstantOf::<R>::now()) {
             lease.ttl = i64::try_from(left.as_secs()).unwrap_or(i64::MAX);
         }
@@ -115,8 +115,8 @@ impl<R: Runtime> Lessor<R> {
 
     /// Ensures that the renewal survives a change of the leader. Returns `None` if the lease was revoked meanwhile.
     async fn make_it_hold(&self, term: u64, id: i64) -> Result<Option<i64>, LeaderError> {
-        // The keeper allows a renewal only while no checkpoint is in progress, so the remaining time in the state is
-        // now up to date.
+        // The expiry queue allows a renewal only while no checkpoint is in progress, so the remaining time in the state
+        // is now up to date.
         let Some((_, remaining_ttl)) = self.known(id) else { return Ok(None) };
         self.take_back_checkpoint(term, id, remaining_ttl).await?;
         // Another member may already have applied a revocation and answered a client, before this leader has applied
@@ -129,8 +129,8 @@ impl<R: Runtime> Lessor<R> {
         Ok(ttl)
     }
 
-    /// Withdraws the last checkpoint of a lease. Otherwise a new leader would give the lease only the time that
-    /// remained at the checkpoint.
+    /// Clears the last checkpoint of a lease. Otherwise a new leader would give the lease only the time that remained
+    /// at the checkpoint.
     async fn take_back_checkpoint(
         &self,
         term: u64,

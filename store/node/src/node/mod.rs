@@ -31,7 +31,6 @@ pub struct Environment {
     pub observer: Arc<dyn Observer>,
 }
 
-/// Why a member does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The settings are invalid; one line for each problem.
@@ -75,7 +74,7 @@ pub enum StartError {
     /// An error after the start of Raft and before the member served clients.
     #[error("the member failed while it was starting: {0}")]
     Failed(String),
-    /// A member without data could not found or join a cluster.
+    /// A member without data could not bootstrap or join a cluster.
     #[error(transparent)]
     Bootstrap(#[from] BootstrapError),
 }
@@ -96,7 +95,7 @@ pub struct Node<R: Runtime> {
     pub(crate) clients: Clients<R>,
     pub(crate) hub: Hub,
     pub(crate) reloader: Reloader<R>,
-    /// Raised after the cluster has removed the member.
+    /// Signals that the cluster has removed this member.
     pub(crate) removed: Stop,
 }
 
@@ -107,7 +106,7 @@ pub(crate) struct Clients<R: Runtime> {
     pub(crate) tasks: Tasks<R>,
 }
 
-/// Why a member ends.
+/// Why a running member has to stop.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Ending {
     /// The cluster has removed the member, which is not an error.
@@ -115,14 +114,14 @@ pub enum Ending {
     Failed(String),
 }
 
-/// A removed member continues for this time, so that other members receive its last messages, as in etcd.
+/// A removed member keeps running for this time, so that other members receive its last messages, as in etcd.
 const REMOVED_GRACE: Duration = Duration::from_secs(1);
-/// Time limit for serving existing clients during shutdown. A request ends after
+/// Timeout for serving existing clients during shutdown. A request ends after
 /// [`Config::request_timeout`](crate::config::Config::request_timeout), which can be longer.
 const CLIENTS_LIMIT: Duration = Duration::from_secs(8);
-/// Time limit for the transfer of leadership, and for answering requests from other members.
+/// Timeout for the transfer of leadership, and for answering requests from other members.
 const HAND_OVER_LIMIT: Duration = Duration::from_secs(3);
-/// Time limit for the end of the member's tasks.
+/// How long shutdown waits for the member's background tasks to finish.
 const TASKS_LIMIT: Duration = Duration::from_secs(1);
 
 impl<R: Runtime> Node<R> {
@@ -140,7 +139,7 @@ impl<R: Runtime> Node<R> {
         Window { raft: self.raft.clone(), log: self.log.clone(), state, hub: self.hub.clone() }
     }
 
-    /// The client addresses with their real ports.
+    /// The bound client addresses. If a URL has port 0, its address has the port that was assigned.
     pub fn client_addresses(&self) -> &[String] {
         &self.clients.addresses
     }
@@ -167,8 +166,8 @@ impl<R: Runtime> Node<R> {
     /// streams, and answers all accepted requests while it is still part of the cluster. Then it transfers leadership,
     /// stops Raft and makes all data durable.
     ///
-    /// A hanging disk can delay this forever, so callers must set a time limit. Dropping the future loses no data,
-    /// because the next start replays the log.
+    /// A hanging disk can delay this forever, so callers must set a timeout. Dropping the future loses no data, because
+    /// the next start replays the log.
     pub async fn stop(self) {
         if !self.clients.tasks.end(CLIENTS_LIMIT).await {
             tracing::warn!("some requests of clients were not answered in time");
@@ -226,8 +225,8 @@ impl<R: Runtime> Node<R> {
 
 /// Waits until the log, Raft or the database fails, and returns the reason.
 pub(crate) async fn failure<R: Runtime>(raft: &Raft<R>, storage: &Storage<R>) -> String {
-    // The full metrics change with every request and would wake this task each time. Therefore the task waits for the
-    // end of the server metrics, and only then looks for an error.
+    // The full metrics change with every request and would wake this task each time. Therefore the task waits until the
+    // server metrics channel closes, and only then looks for an error.
     let mut told = raft.server_metrics();
     let raft = async {
         while told.changed().await.is_ok() {}

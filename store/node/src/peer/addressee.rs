@@ -1,7 +1,7 @@
 //! Checks that a request is meant for this member.
 //!
 //! Another member may have taken over the address of the intended recipient. If it answered, the sender could count one
-//! log twice.
+//! member twice towards a quorum.
 
 use tonic::Status;
 

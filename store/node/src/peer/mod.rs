@@ -1,8 +1,8 @@
 //! The gRPC service for other members, on the peer address.
 //!
 //! The service checks the sender and the recipient of each request. Then it passes the request to Raft
-//! ([`raft::inbound`](crate::raft::inbound)), to the parts that work only on the leader, or to the replica. This module
-//! must not know openraft or clients.
+//! ([`raft::inbound`](crate::raft::inbound)), to the leader-only components, or to the replica. It never calls openraft
+//! directly and serves no clients.
 
 mod addressee;
 mod service;

@@ -26,7 +26,7 @@ use crate::runtime::Runtime;
 pub struct PeerService<R: Runtime> {
     member: Arc<OnceLock<Served<R>>>,
     pub(super) local_ids: Addressee,
-    /// Whether the member has no data and founds its cluster.
+    /// Whether the member has no data and is bootstrapping a new cluster.
     is_founding: bool,
     /// Only one snapshot is received at a time.
     pub(super) receiving: Arc<Semaphore>,

@@ -48,7 +48,7 @@ pub struct Applier<R: Runtime> {
     observer: Arc<dyn Observer>,
     log_store: LogStore<R>,
     removal: Removal,
-    /// `--warning-apply-duration`.
+    /// Applying a command is logged as slow if it takes longer than this (`--warning-apply-duration`).
     patience: Duration,
 }
 
@@ -56,7 +56,7 @@ pub struct Applier<R: Runtime> {
 #[derive(Debug, Clone)]
 pub struct Removal {
     pub member_id: u64,
-    /// Raised after the cluster has removed the member.
+    /// Signals that the cluster has removed this member.
     pub noticed: Stop,
 }
 
@@ -188,7 +188,7 @@ impl<R: Runtime> Applier<R> {
         Ok(gone.collect())
     }
 
-    /// Raises the signal if the cluster has removed this member.
+    /// Triggers the removal signal if the cluster has removed this member.
     fn notice_removal(&self) {
         let (id, removed) = (&self.removal.member_id, &self.removal.noticed);
         if !removed.is_stopped()

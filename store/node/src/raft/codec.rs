@@ -29,7 +29,7 @@ pub enum DecodeError {
     /// A required field is missing.
     #[error("{0} is missing")]
     Missing(&'static str),
-    /// For example, the membership has no voters.
+    /// The membership is invalid, for example because it has no voters.
     #[error("impossible membership: {0}")]
     Membership(String),
     /// This version does not know the command.

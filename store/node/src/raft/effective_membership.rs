@@ -29,7 +29,7 @@ impl EffectiveMembership {
         observation
     }
 
-    /// Adds the membership of a snapshot, which is committed. A membership in a later log entry stays in force.
+    /// Adds the membership of a snapshot, which is committed. A membership in a later log entry stays effective.
     pub(super) fn install(&mut self, snapshot: StoredMembership) -> Observation {
         self.stored.retain(|stored| stored.log_id() > snapshot.log_id());
         self.stored.insert(0, snapshot);
@@ -48,8 +48,8 @@ impl EffectiveMembership {
         Some(observation)
     }
 
-    /// Forgets the memberships after `last`, the new end of the log. If that changes the membership in force, returns
-    /// the one that is in force again.
+    /// Forgets the memberships after `last`, the new end of the log. If that changes the effective membership, returns
+    /// the new effective one.
     pub(super) fn truncate(&mut self, last: Option<LogId>) -> Option<Observation> {
         let before = self.stored.len();
         self.stored.retain(|stored| *stored.log_id() <= last);

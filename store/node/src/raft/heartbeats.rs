@@ -1,10 +1,10 @@
 //! Sends heartbeats to one follower.
 //!
 //! Heartbeats are sent at fixed intervals, without waiting for responses: a follower must hear from its leader often,
-//! even if a round trip takes longer than the interval. openraft expects only one heartbeat in flight, so it takes the
-//! next response for the response to the latest heartbeat. If the response belongs to an earlier heartbeat, openraft
-//! assumes a more recent contact with the follower than there was, by at most one round trip. This does not affect
-//! reads, which [`leadership`](super::read_index) confirms with its own requests.
+//! even if a round trip takes longer than the interval. openraft expects only one heartbeat in flight, so it attributes
+//! the next response to the latest heartbeat. If the response belongs to an earlier heartbeat, openraft assumes a more
+//! recent contact with the follower than there was, by at most one round trip. This does not affect reads, which
+//! [`read_index`](super::read_index) confirms with its own requests.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};

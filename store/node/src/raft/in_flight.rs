@@ -14,7 +14,7 @@ use openraft_rt::OneshotSender as _;
 use super::TypeConfig;
 use crate::runtime::Runtime;
 
-/// Maximum number of proposals in flight: etcd's largest gap between commit index and applied index.
+/// Maximum number of proposals in flight. etcd has the same limit on entries that are committed but not yet applied.
 const PROPOSALS_MAX: usize = 5000;
 /// Maximum total size of the proposals in flight, in bytes.
 const BYTES_MAX: usize = 256 << 20;
@@ -88,7 +88,7 @@ impl<R: Runtime, T: Send + 'static> Answering<R, T> {
 impl<R: Runtime, T: Send + 'static> Responder<TypeConfig<R>, T> for Answering<R, T> {
     fn on_complete(self, result: T) {
         drop(self.admitted);
-        // The proposer may have given up.
+        // Sending fails if the proposer has stopped waiting.
         let _ = self.answer.send(result);
     }
 }

@@ -1,6 +1,6 @@
 //! Passes requests from other members to openraft, and returns its responses.
 //!
-//! This module must not know which senders and recipients are allowed.
+//! The peer service has already checked the sender and the recipient.
 
 use detcd_api::peer;
 use futures_util::stream::BoxStream;

@@ -29,7 +29,7 @@ impl<R: Runtime> LeaderContact<R> {
         self.heard_ms.store(self.now_ms(), Ordering::Relaxed);
     }
 
-    /// The time since the last message, or since the start if there was none.
+    /// The time since the leader's last message, or since this member started if there was none.
     pub fn silence(&self) -> Duration {
         let heard = self.heard_ms.load(Ordering::Relaxed);
         Duration::from_millis(self.now_ms().saturating_sub(heard))

@@ -70,8 +70,8 @@ impl<R: Runtime> Clone for LeaderOps<R> {
 }
 
 impl<R: Runtime> LeaderOps<R> {
-    /// Also starts the task that confirms reads. The task runs until the member stops. `patience` is the maximum time
-    /// for which a healthy member is silent.
+    /// Creates the handle and starts the task that confirms reads, which runs until the member stops. A member that
+    /// does not respond within `patience` counts as unreachable.
     pub fn start(
         raft: Raft<R>,
         links: Links<R>,
@@ -141,7 +141,7 @@ impl<R: Runtime> LeaderOps<R> {
         }
     }
 
-    /// Asks these members for a response, and returns those that answer in time. Works only on the leader.
+    /// Probes these members, and returns those that respond in time. Works only on the leader.
     pub async fn present(&self, members: &[u64]) -> Result<BTreeSet<u64>, LeaderError> {
         self.liveness_probe.call(members).await
     }
@@ -165,8 +165,8 @@ impl<R: Runtime> LeaderOps<R> {
         self.readers.join().await.unwrap_or_else(|unserved| Err(unserved.into()))
     }
 
-    /// Like [`read_log_id`](Self::read_log_id), for reads that reached `voter` before it read its `vote`. If this vote
-    /// is sufficient evidence, no other voter is asked.
+    /// Like [`read_log_id`](Self::read_log_id), for reads on the follower `voter`. The follower must have read its
+    /// `vote` after those reads arrived. If this vote completes a quorum, no other voter is asked.
     pub async fn read_log_id_for(&self, voter: u64, vote: RaftVote) -> Result<LogId, LeaderError> {
         let leader_state = read_index::leader_state(&self.raft).await?;
         match leader_state.confirmed_by(self.member_id, voter, vote) {

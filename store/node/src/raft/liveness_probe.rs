@@ -1,9 +1,7 @@
-//! Asks members whether they follow this leader now.
+//! Probes which members are alive and follow this leader.
 //!
-//! A killed member looks alive until its last response is too old. Decisions that must not rely on old responses ask
-//! all members again.
-//!
-//! This module must not know what the answers are used for.
+//! A member that was just killed still looks alive, because its last response is recent. Decisions that need current
+//! information, such as membership changes, therefore probe all members first.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,7 +18,8 @@ pub(super) struct LivenessProbe<R: Runtime> {
     raft: Raft<R>,
     links: Links<R>,
     member_id: u64,
-    /// Time limit for a response. If only the process of a member is dead, its closed port is noticed earlier.
+    /// Timeout of a probe. If a member's process is dead but its host is up, the probe fails sooner because the port is
+    /// closed.
     patience: Duration,
 }
 

@@ -19,7 +19,7 @@ use crate::observer::{Observation, Observer, Vote};
 use crate::runtime::Runtime;
 use crate::wal;
 
-/// No member has this id.
+/// The candidate id in a vote for nobody. No member has this id.
 const NOBODY: u64 = 0;
 /// Maximum number of decoded entries in memory. The applier and the replication streams usually read these newest
 /// entries.
@@ -29,7 +29,7 @@ const RECENT_BYTES_MAX: usize = 16 << 20;
 /// Maximum size of the entries that one read returns, in bytes. A single larger entry is still returned.
 const READ_BYTES_MAX: usize = 1 << 20;
 
-/// Clones share the log.
+/// openraft's log storage. Clones share the log.
 #[derive(Clone)]
 pub struct LogStore<R: Runtime> {
     log: wal::Log<R>,
@@ -84,7 +84,7 @@ impl<R: Runtime> LogStore<R> {
         Some(Vote { term: vote.term, candidate: vote.node_id, committed: vote.committed })
     }
 
-    /// Sets the memberships at the start: the last committed one and the one in force.
+    /// Sets the last committed membership and the effective membership at startup.
     pub fn begin_with(&self, committed: StoredMembership, effective: StoredMembership) {
         let observation = self.shared().effective.begin(committed, effective);
         self.observer.observe(observation);
@@ -96,9 +96,10 @@ impl<R: Runtime> LogStore<R> {
         self.observer.observe(observation);
     }
 
-    /// Starts the log of a founder that starts after other members have already reached the term `reached`. The log
-    /// gets the same first entry as the logs of the other founders. It also gets a vote for no candidate in that term:
-    /// this member may have voted there before it lost its disk, and must not vote again.
+    /// Initializes the log of a founding member that starts after other members have already reached the term
+    /// `reached`. The log gets the same first entry as the logs of the other founders. It also gets a vote for no
+    /// candidate in that term: this member may have voted in that term before it lost its disk, and must not vote
+    /// again.
     ///
     /// Must be called before Raft uses the log.
     pub async fn begin_late(

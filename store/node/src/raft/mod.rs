@@ -5,7 +5,7 @@
 //! with gRPC on the peer address). [`codec`] defines all messages and stored formats. openraft's own types are never
 //! serialised, because they change between its releases.
 //!
-//! This module must not know the client API.
+//! The client API is built on top of this module and is never used here.
 
 pub mod applier;
 pub mod codec;
@@ -54,8 +54,8 @@ pub use timing::config;
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MemberNode {
     pub peer_urls: Vec<String>,
-    /// Whether the member was added as a voter but has to receive the log before it may vote. Irrelevant if it already
-    /// votes.
+    /// Whether the member was added as a voter but has to receive the log before it may vote. Ignored once the member
+    /// is a voter.
     pub awaits_vote: bool,
 }
 

@@ -35,7 +35,7 @@ use crate::wal;
 
 type C<R> = TypeConfig<R>;
 
-/// Creates links to other members.
+/// Creates the clients through which openraft reaches other members.
 #[derive(Clone)]
 pub struct Links<R: Runtime> {
     peers: Peers<R>,
@@ -48,10 +48,10 @@ pub struct Links<R: Runtime> {
 /// Time limits for requests to other members.
 #[derive(Debug, Clone, Copy)]
 struct Limits {
-    /// Time limit for opening a connection. Responses to heartbeats may take twice as long.
+    /// Timeout for opening a connection. Responses to heartbeats may take twice as long.
     election_timeout: Duration,
-    /// Time limit for all other responses. It is long, because a healthy member may have to wait for its disk. Pings
-    /// detect a member that has vanished (see [`peers`](super::peers)).
+    /// Timeout for responses, except those to heartbeats. It is long, because a healthy member may have to wait for its
+    /// disk. Pings detect a dead member (see [`peers`](super::peers)).
     answer: Duration,
 }
 
@@ -187,7 +187,7 @@ impl<R: Runtime> Link<R> {
         result
     }
 
-    /// Records whether the member has answered, for the metrics and the log lines about silent members.
+    /// Records whether the member has answered, for the metrics and the log lines about unresponsive members.
     fn note<T>(&self, result: &Result<T, RPCError<C<R>>>) {
         match result {
             Ok(_) => _ = self.outages.answers(self.target),
@@ -220,8 +220,8 @@ impl<R: Runtime> Link<R> {
         let meter = self.peers.meters().of(self.target);
         meter.round_trips.observe(answer.round_trip.as_secs_f64());
         match append_result::<R>(answer.response)? {
-            // openraft would take this conflict for the response to the latest heartbeat, so the conflict is not
-            // reported.
+            // The conflict belongs to an earlier heartbeat. It is dropped, because openraft would attribute it to the
+            // latest one.
             Err(StreamAppendError::Conflict(_)) if !answer.is_to_last => Ok(Ok(None)),
             result => Ok(result),
         }
@@ -264,7 +264,7 @@ impl<R: Runtime> Link<R> {
         Ok(result)
     }
 
-    /// Limits the time of a call. If there is no response in time, the connection is closed.
+    /// Runs a call with a timeout. If there is no response in time, the connection is closed.
     async fn bounded<T>(
         &self,
         purpose: Purpose,
@@ -283,7 +283,7 @@ impl<R: Runtime> Link<R> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum VoteKind {
     Vote,
-    /// A question whether the candidate would get the vote.
+    /// Asks whether the candidate would get the vote, without starting a new term.
     PreVote,
 }
 
@@ -388,8 +388,8 @@ impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
         S: Stream<Item = AppendEntriesRequest<C<R>>> + Send + Unpin + 'static,
     {
         Box::pin(async move {
-            // openraft's pause between two attempts takes place while the first request is read. Connecting before that
-            // would retry an unreachable member without a pause.
+            // openraft applies its retry backoff while the first request is read from `input`. Connecting before that
+            // would retry an unreachable member without any delay.
             let Some(first) = input.next().await else {
                 return Ok(futures_util::stream::empty().boxed());
             };

@@ -9,19 +9,20 @@ use std::time::Duration;
 
 use openraft_rt::Instant;
 
-/// Interval between log lines about the same silent member.
+/// Interval between repeated warnings about the same unresponsive member.
 const REMINDER: Duration = Duration::from_secs(600);
 
-/// Longer than openraft's longest pause between two attempts (`backoff` in `timing.rs`).
+/// The longest expected gap between two requests to an unresponsive member. Must exceed openraft's longest retry delay
+/// (`backoff` in `timing.rs`).
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// The members that have not answered their last request. Clones share the list.
 #[derive(Clone)]
 pub(super) struct OutageLog<I> {
     silences: Arc<Mutex<BTreeMap<u64, Silence<I>>>>,
-    /// A shorter silence is not logged.
+    /// An outage is logged only after it has lasted this long.
     patience: Duration,
-    /// If no request was sent for this time, the next request starts a new silence.
+    /// If no request was sent for this long, the outage is timed again from the next request.
     pause_max: Duration,
 }
 
@@ -42,7 +43,7 @@ impl<I: Instant> OutageLog<I> {
         }
     }
 
-    /// Records a request to `member`. Returns whether a line about its silence was logged.
+    /// Records a request to `member`. Returns true if this call logged that the member is unresponsive.
     pub(super) fn asks(&self, member: u64) -> bool {
         let mut silences = self.lock();
         let now = I::now();
@@ -74,8 +75,7 @@ impl<I: Instant> OutageLog<I> {
         }
     }
 
-    /// Records a response from `member`. Returns true if the silence before it was logged, in which case its end is
-    /// also logged.
+    /// Records a response from `member`. If its outage was logged, also logs the recovery and returns true.
     pub(super) fn answers(&self, member: u64) -> bool {
         let Some(silence) = self.lock().remove(&member) else { return false };
         if silence.last_line.is_some() {

@@ -1,4 +1,4 @@
-//! Measures the traffic with other members.
+//! Metrics for the traffic with other members.
 
 use std::sync::Arc;
 
@@ -40,7 +40,7 @@ meter! {
     }
 }
 
-/// The instruments for one other member.
+/// The metrics for one other member.
 #[derive(Debug, Clone)]
 pub(crate) struct PeerMeter {
     pub(crate) sent_bytes: IntCounter,
@@ -63,7 +63,7 @@ impl Families {
     }
 }
 
-/// The instruments for all other members. Clones share them.
+/// The metrics for all other members. Clones share them.
 #[derive(Debug, Clone)]
 pub(crate) struct PeerMeters {
     families: Families,
@@ -84,7 +84,7 @@ impl Default for PeerMeters {
 }
 
 impl PeerMeters {
-    /// The instruments for `member`. Members beyond the limit of [`Few`] share the instruments of member 0.
+    /// The metrics for `member`. Members beyond the limit of [`Few`] share the metrics of member 0.
     pub(crate) fn of(&self, member: u64) -> PeerMeter {
         let known = self.members.get(&member, || self.families.of(member));
         known.cloned().unwrap_or_else(|| self.families.of(0))
@@ -99,7 +99,7 @@ impl Meter for PeerMeters {
     }
 }
 
-/// Measures the snapshots that are sent to other members or received from them.
+/// Metrics for the snapshots that are sent to other members or received from them.
 #[derive(Debug, Clone)]
 pub(crate) struct Transfers {
     successes: IntCounterVec,
@@ -126,7 +126,7 @@ impl Transfers {
         }
     }
 
-    /// Measures one transfer. It has failed if `transfer` fails or is dropped.
+    /// Records the metrics of one snapshot transfer. It counts as failed if `transfer` returns an error or is dropped.
     pub(crate) async fn measure<R: Runtime, T, E>(
         &self,
         member: u64,

@@ -64,8 +64,8 @@ impl<R: Runtime> Clone for Peers<R> {
 }
 
 impl<R: Runtime> Peers<R> {
-    /// Detects a dead connection within two election timeouts. A round trip on a healthy connection may take one
-    /// election timeout.
+    /// Configures keep-alive pings to detect a dead connection within two election timeouts. This allows a healthy
+    /// connection a round-trip time of one election timeout.
     pub fn new(dialer: Dialer, cluster_id: u64, election_timeout: Duration) -> Self {
         let keep_alive = KeepAlive {
             interval: election_timeout / 2,
@@ -103,7 +103,7 @@ impl<R: Runtime> Peers<R> {
         of_member.any(|(_, slot)| slot.try_lock().is_ok_and(|channel| living(&channel).is_some()))
     }
 
-    /// Updates the addresses, and closes connections to moved and removed members.
+    /// Updates the addresses, and closes connections to members that were removed or have new URLs.
     pub fn set_members(&self, members: BTreeMap<u64, MemberNode>) {
         let mut addresses = self.inner.addresses.lock().expect("no panic happens under the lock");
         let mut slots = self.inner.slots.lock().expect("no panic happens under the lock");
@@ -125,8 +125,8 @@ impl<R: Runtime> Peers<R> {
 
     /// Returns a client for member `id` and connects if necessary.
     ///
-    /// The connection attempt continues if the caller gives up. A heartbeat's time limit may be shorter than the
-    /// handshake on a slow link, and the next heartbeat must find the connection.
+    /// The connection attempt continues if the caller gives up. A heartbeat's timeout may be shorter than the handshake
+    /// on a slow link, and the next heartbeat must find the connection.
     pub async fn client(
         &self,
         id: u64,

@@ -3,8 +3,6 @@
 //! openraft has its own check, but it credits a response to all requests that end at the same log id, even to requests
 //! that were sent after the response. After a pause of seconds, a leader would consider itself confirmed by old
 //! responses and serve a stale read. Here, a response confirms only its own request.
-//!
-//! This module must not know what is read.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,7 +22,7 @@ use crate::runtime::Runtime;
 /// Interval at which a new leader checks whether an entry of its term is committed.
 const COMMIT_POLL: Duration = Duration::from_millis(5);
 
-/// Pause before voters are asked again if there was no quorum.
+/// Delay before voters are asked again if there was no quorum.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Asks the voters, in consecutive rounds, whether they still follow this leader.
@@ -36,8 +34,8 @@ pub(super) struct ReadIndexRounds<R: Runtime> {
     patience: Duration,
     round: u64,
     asking: FuturesUnordered<BoxFuture<'static, Answer>>,
-    /// Voters with a pending answer. Each voter gets one request at a time, so an unresponsive voter costs no more
-    /// than that.
+    /// Voters with a request in flight. Each voter gets one request at a time, so requests to an unresponsive voter do
+    /// not pile up.
     asked: BTreeSet<u64>,
 }
 
@@ -57,7 +55,7 @@ struct Answer {
     result: Confirmed,
 }
 
-/// What an answer says about the leadership.
+/// Whether a voter has confirmed this member's leadership.
 pub(super) enum Confirmed {
     /// The voter followed this leader when it answered.
     Yes,
@@ -72,8 +70,8 @@ impl<R: Runtime> ReadIndexRounds<R> {
         Self { raft, links, member_id, patience, round: 0, asking, asked }
     }
 
-    /// Returns the log id of a committed entry. All writes acknowledged before the call are in the log up to this
-    /// entry, and a quorum has confirmed the leadership after the call.
+    /// Returns the log id for a read index, once a quorum has confirmed this member's leadership. The entry is
+    /// committed, and the log up to it contains every write that was acknowledged before the call.
     pub(super) async fn confirm(&mut self) -> Result<LogId, LeaderError> {
         let losing = quorum_lost(self.raft.clone(), self.patience);
         match R::select2(losing, self.confirm_by_quorum()).await {

@@ -1,9 +1,8 @@
-//! Lets many linearizable reads share one round of confirmation.
+//! Lets many linearizable reads share one round of leadership confirmation (ReadIndex).
 //!
 //! A round serves all readers that were waiting when it began. It proves nothing for a reader that arrives later (etcd
-//! #20418). A member runs one round at a time, whatever the number of readers.
-//!
-//! This module must not know what happens in a round.
+//! #20418). A member runs one round at a time, whatever the number of readers. The caller runs the rounds; this module
+//! only batches the readers.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -14,7 +13,7 @@ const READERS_MAX: usize = 100_000;
 
 /// Readers that wait for the next round.
 pub(crate) struct Readers<T> {
-    /// `None` if there will be no more rounds.
+    /// The waiting readers; `None` after the task that runs the rounds has stopped.
     waiting: Mutex<Option<Vec<oneshot::Sender<T>>>>,
     arrived: Notify,
 }
@@ -31,7 +30,7 @@ pub(crate) struct Round<T>(Vec<oneshot::Sender<T>>);
 pub(crate) enum Unserved {
     /// Too many readers are waiting.
     TooMany,
-    /// There are no more rounds.
+    /// The task that runs the rounds has stopped.
     Closed,
 }
 
@@ -91,7 +90,7 @@ impl<T: Clone> Round<T> {
     /// Sends the result to all readers of the round.
     pub(crate) fn answer(self, answer: &T) {
         for reader in self.0 {
-            // The reader may have given up.
+            // Sending fails if the reader has stopped waiting.
             _ = reader.send(answer.clone());
         }
     }

@@ -1,9 +1,9 @@
-//! Lends a stream that can be taken back.
+//! Wraps a stream so that its owner can revoke the reader's access.
 //!
 //! openraft has one source of requests for a follower, and uses it again when it abandons a stream of appends and opens
 //! another. The transport may still read from the source for the abandoned stream. The next request would then be sent
-//! on that stream, where the response is ignored, and would be missing on the new stream. Taking the source back
-//! prevents this.
+//! on that stream, where the response is ignored, and would be missing on the new stream. Revoking the transport's
+//! access prevents this.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,15 +12,15 @@ use std::task::{Context, Poll, Waker};
 use futures_util::{Stream, StreamExt};
 
 struct Shared<S> {
-    /// `None` after it was taken back.
+    /// The wrapped stream; `None` after access was revoked.
     stream: Option<S>,
     waiting: Option<Waker>,
 }
 
-/// The lent stream. It ends when its [`Lender`] is dropped.
+/// The reader's handle to the stream. It ends when its [`Lender`] is dropped.
 pub(super) struct Lent<S>(Arc<Mutex<Shared<S>>>);
 
-/// Takes the stream back when dropped. No item is read after that.
+/// Revokes access to the stream when dropped. No item is read after that.
 pub(super) struct Lender<S>(Arc<Mutex<Shared<S>>>);
 
 pub(super) fn lend<S>(stream: S) -> (Lent<S>, Lender<S>) {

@@ -1,4 +1,4 @@
-//! The runtime for openraft. It extends openraft's time limits for calls to other members, which are too short.
+//! The runtime for openraft. It extends openraft's timeouts for calls to other members, which are too short.
 //!
 //! openraft abandons a heartbeat after one heartbeat interval and a vote request after its shortest election timeout,
 //! which is a fraction of `--election-timeout`. A voter answers only after its vote is durable. On slow disks, every
@@ -14,7 +14,7 @@ use openraft_rt::{Mpsc, Select2, TryRecvError};
 
 use crate::runtime::Runtime;
 
-/// openraft's time limits are extended to at least this value, which is longer than all limits in
+/// openraft's timeouts are extended to at least this value, which is longer than all limits in
 /// [`network`](super::network). openraft also waits this long for its core to stop.
 const TIMEOUT_MIN: Duration = Duration::from_secs(120);
 

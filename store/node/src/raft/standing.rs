@@ -1,4 +1,4 @@
-//! Describes the state of a member's Raft at one moment.
+//! A point-in-time view of a member's Raft state: role, vote, log indexes and membership.
 
 use std::collections::BTreeSet;
 
@@ -34,22 +34,22 @@ impl Role {
 pub struct Standing {
     pub role: Role,
     pub term: u64,
-    /// The candidate for which the member has voted in that term.
+    /// The candidate for which the member has voted in its current term.
     pub voted_for: u64,
-    /// Whether that candidate was elected.
+    /// Whether the candidate in `voted_for` was elected.
     pub is_vote_committed: bool,
     pub leader: Option<u64>,
     pub last: Option<u64>,
     /// The commit index.
     pub committed: Option<u64>,
     pub applied: Option<u64>,
-    /// The last index of its newest snapshot.
+    /// The last log index that the newest snapshot covers.
     pub snapshot: Option<u64>,
     /// The last purged index.
     pub purged: Option<u64>,
     /// The log index of the current membership.
     pub membership_index: Option<u64>,
-    /// One set of voters, or two that both need a majority.
+    /// The set of voters. During joint consensus there are two sets, and a quorum needs a majority of each.
     pub voters: Vec<BTreeSet<u64>>,
     pub learners: BTreeSet<u64>,
 }

@@ -2,10 +2,8 @@
 //! follows this leader.
 //!
 //! Opening a stream costs several times as much as such a request, so idle streams are kept. A stream has one user at a
-//! time. The user returns the stream only after all responses have arrived, because a response belongs to the request
-//! before it.
-//!
-//! This module must not know what a response means for Raft.
+//! time. The user returns the stream only after all responses have arrived, because responses are matched to requests
+//! by their order. The caller interprets the responses.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -19,7 +17,7 @@ use tonic::{Status, Streaming};
 use crate::grpc::Channel;
 
 /// Maximum number of idle streams for each member. At most two are in use at the same time: one for a heartbeat, and
-/// one for the question whether the member still follows this leader.
+/// one for confirming leadership.
 const KEPT_MAX: usize = 2;
 
 /// A stream of append requests, with one request in flight at a time.
@@ -58,7 +56,7 @@ impl AppendStream {
     }
 }
 
-/// Something that becomes unusable when its connection ends, such as an [`AppendStream`].
+/// A pooled resource that becomes unusable when its connection ends, such as an [`AppendStream`].
 pub(super) trait Perishable {
     /// Whether the resource is unusable.
     fn is_over(&self) -> bool;
@@ -70,7 +68,7 @@ impl Perishable for AppendStream {
     }
 }
 
-/// The idle resources for each member.
+/// A pool of idle resources, such as streams, for each member.
 pub(super) struct Pool<T> {
     state: Mutex<State<T>>,
 }

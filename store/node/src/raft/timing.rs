@@ -1,4 +1,4 @@
-//! Derives openraft's timers from etcd's two flags.
+//! Derives openraft's timers from `--heartbeat-interval` and `--election-timeout`.
 
 use openraft::{Config, SnapshotPolicy};
 
@@ -18,8 +18,8 @@ pub fn config(member: &MemberConfig) -> Config {
     let heartbeat = member.heartbeat_interval_ms;
     let min = (member.election_timeout_ms * 3 / 10).max(2 * heartbeat + 1);
     let max = (member.election_timeout_ms * 6 / 10).max(min + heartbeat);
-    // openraft requires that a follower hears from its leader within `election_timeout_min`. 0 means that no heartbeat
-    // is skipped.
+    // openraft requires that a follower hears from its leader within `election_timeout_min`. If `spared` is 0, no
+    // heartbeat is skipped.
     let tick = (heartbeat * 13 / 64).max(1);
     let spared = heartbeat.min((min - heartbeat).saturating_sub(tick + 1));
     Config {

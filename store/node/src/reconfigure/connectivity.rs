@@ -1,4 +1,4 @@
-//! How long a leader has been in contact with each member.
+//! Tracks how long each member has been continuously connected to the leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,23 +10,22 @@ use crate::runtime::Runtime;
 
 type Moment<R> = <R as AsyncRuntime>::Instant;
 
-/// Minimum time of contact for a healthy member (etcd's health interval).
+/// A member counts as healthy after it has been connected for this long (etcd's health interval).
 const STEADY_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(super) struct Connectivity<R: Runtime> {
-    /// A contact ends when the member is silent for longer than this.
+    /// A member counts as disconnected if it has not responded for this long.
     patience: Duration,
-    /// When this member started. No contact is older than that.
+    /// When this member started. No connection can be older than that.
     started: Moment<R>,
-    /// The term in which this leader has collected the contacts below, and the time at which it noticed that term.
+    /// The leader's term to which the maps below belong, and when the leader first saw this term.
     term: Option<(u64, Moment<R>)>,
-    /// The start of each contact.
+    /// For each connected member, the time since which it has been connected.
     since: BTreeMap<u64, Moment<R>>,
-    /// The members that answered the last roll call, and the time of that call.
+    /// The members that responded to the last liveness probe, with the time of that probe.
     confirmed: BTreeMap<u64, Moment<R>>,
-    /// The members that did not answer when they were asked, and the time of that failure. Earlier responses no longer
-    /// count.
+    /// The members that failed a liveness probe, with the time of the failure. Their earlier responses are ignored.
     missed: BTreeMap<u64, Moment<R>>,
 }
 
@@ -42,7 +41,8 @@ impl<R: Runtime> Connectivity<R> {
         }
     }
 
-    /// Updates the contacts. `answered` contains the time of each member's last response to the leader of `term`.
+    /// Updates which members are connected. `answered` contains the time of each member's last response to the leader
+    /// of `term`.
     pub(super) fn note(
         &mut self,
         term: u64,
@@ -59,8 +59,8 @@ impl<R: Runtime> Connectivity<R> {
                 now
             }
         };
-        // A new leader does not know earlier contacts, so a member that answers at once counts as connected since this
-        // member started.
+        // A new leader has no record of earlier connections, so a member that answers at once counts as connected since
+        // this member started.
         let is_new = now.saturating_duration_since(begin) < self.patience;
         let counts = |(id, at): &(u64, Moment<R>)| {
             let is_fresh = now.saturating_duration_since(*at) < self.patience;
@@ -81,7 +81,7 @@ impl<R: Runtime> Connectivity<R> {
         is_new || self.since.contains_key(&id)
     }
 
-    /// Records which of the `asked` members have answered a roll call.
+    /// Records which of the `asked` members have answered a liveness probe.
     pub(super) fn note_probe(&mut self, asked: &[u64], present: &BTreeSet<u64>) {
         let now = Instant::now();
         self.confirmed = present.iter().map(|id| (*id, now)).collect();

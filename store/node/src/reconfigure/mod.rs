@@ -2,7 +2,7 @@
 //!
 //! The leader makes one change at a time, by joint consensus. Before each change, it confirms its leadership and checks
 //! the request with etcd's rules (see `rules`). If a leader fails during a change, the next leader completes the change
-//! (see `steward`).
+//! (see `reconcile`).
 //!
 //! Unlike etcd, detcd gives an added voter its vote only after the new member has caught up with the log. Until then,
 //! clients see a voter, and the rules count the member as a voter, but quorums do not need it. So a single member can
@@ -43,7 +43,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 pub enum ChangeError {
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The change failed for another reason, for example because this member is not the leader.
+    /// The change was not refused by the rules but failed, for example because this member is not the leader.
     #[error(transparent)]
     Local(#[from] LeaderError),
 }
@@ -106,7 +106,7 @@ impl<R: Runtime> Reconfigurer<R> {
             return Err(LeaderError::TooManyRequests.into());
         }
         let this = self.clone();
-        // The change runs in its own task, so that its second step follows even if the requester gives up.
+        // The change runs in its own task, so that joint consensus completes even if the request is cancelled.
         let changing = R::spawn(async move {
             let changed = this.change_in_turn(&change).await;
             this.waiting.fetch_sub(1, Ordering::Relaxed);
@@ -130,7 +130,7 @@ impl<R: Runtime> Reconfigurer<R> {
         Ok(index)
     }
 
-    /// Asks all members that may be connected to respond now, and updates their contacts.
+    /// Probes all members that may be connected, and records which of them respond.
     async fn probe_members(&self) -> Result<(), LeaderError> {
         self.note_contacts();
         let stored = self.raft.server_metrics().borrow_watched().membership_config.clone();

@@ -1,5 +1,5 @@
-//! Background work of the leader on the membership: completes changes that earlier leaders began, gives added voters
-//! their vote once they have caught up, and records which members respond.
+//! The leader's background task for membership. It completes changes that earlier leaders began, lets new voters vote
+//! once they have caught up, and records which members respond.
 
 use std::collections::BTreeSet;
 

@@ -1,13 +1,13 @@
 //! Accepts or refuses membership changes by etcd's rules, which are checked in the same order as in etcd.
 //!
-//! This module must not depend on Raft, clocks or requesters.
+//! The rules are pure functions of a [`View`]; they use neither Raft nor clocks.
 
 use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     Add {
-        /// Computed by the member that received the request.
+        /// The id of the new member, computed by the member that received the request.
         id: u64,
         peer_urls: Vec<String>,
         /// Whether the member stays a learner until it is promoted.
@@ -48,7 +48,7 @@ pub enum Refusal {
     LearnerNotReady,
     #[error("too many learners")]
     TooManyLearners,
-    /// Too few voters are in steady contact with the leader.
+    /// Too few voters have been connected to the leader for long enough.
     #[error("unhealthy cluster")]
     Unhealthy,
 }
@@ -58,7 +58,7 @@ pub enum Refusal {
 pub enum Contact {
     Lost,
     Recent,
-    /// The contact has lasted long enough for the member to count as healthy.
+    /// The member has been connected long enough to count as healthy.
     Steady,
 }
 
@@ -69,9 +69,9 @@ pub struct MemberState {
     pub peer_urls: Vec<String>,
     /// Whether the member has ever started.
     pub is_started: bool,
-    /// An added voter counts as a voter even before it has received its vote.
+    /// Whether the member is a learner. False for a member that was added as a voter and is still catching up.
     pub is_learner: bool,
-    /// Always [`Contact::Steady`] for the leader itself.
+    /// The member's connection to the leader. Always [`Contact::Steady`] for the leader itself.
     pub contact: Contact,
     /// Index of the last log entry that the member is known to have. 0 means that none is known.
     pub matched: u64,
@@ -127,8 +127,8 @@ impl View {
         if self.is_strict && !is_learner && !grows_from_one && started < quorum(voters + 1) {
             return Err(Refusal::NotEnoughStarted);
         }
-        // If a voter is not in steady contact, the others must form a quorum of the new membership by themselves,
-        // because the new member may never start.
+        // If a voter is unhealthy, the others must form a quorum of the new membership by themselves, because the new
+        // member may never start.
         let steady = self.steady_voters();
         if self.is_strict && steady < voters && steady < quorum(voters + 1) {
             return Err(Refusal::Unhealthy);
@@ -176,7 +176,7 @@ impl View {
         self.check_urls(id, peer_urls)
     }
 
-    /// No other member may have one of these URLs.
+    /// Fails if another member already has one of these URLs.
     fn check_urls(&self, id: u64, peer_urls: &[String]) -> Result<(), Refusal> {
         let mut taken = self.members.iter().filter(|member| member.id != id);
         if taken.any(|member| member.peer_urls.iter().any(|url| peer_urls.contains(url))) {

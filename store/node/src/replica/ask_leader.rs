@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn a_leader_without_a_quorum_is_not_asked_again() {
-        // The client can try another member, which may have contact with a quorum.
+        // The error is returned without a retry, so that the client can try another member that may reach a quorum.
         for twice in [Twice::Harmless, Twice::Harmful] {
             assert_eq!(failure(&LeaderError::NoQuorum, twice), Some(Unavailable::NoQuorum));
         }

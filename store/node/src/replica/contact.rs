@@ -1,4 +1,4 @@
-//! Tells whether this member has contact with a leader or, as the leader, with a quorum.
+//! Determines whether this member has contact with a leader or, as the leader, with a quorum.
 //!
 //! openraft keeps reporting a lost leader until there is a new one, and a leader without a quorum stays leader until it
 //! hears of a new one. Clients must learn earlier that there is no leader. etcd's members notice this within two
@@ -33,8 +33,7 @@ impl<R: Runtime> Replica<R> {
         is_present.then_some(leader)
     }
 
-    /// Waits for a leader for at most two election timeouts. etcd lets such a request fail only after the whole request
-    /// timeout.
+    /// Waits for a leader for at most two election timeouts. etcd instead waits for the whole request timeout.
     pub(super) async fn await_leader(&self) -> Result<u64, Unavailable> {
         let waiting = async {
             loop {

@@ -12,7 +12,7 @@ use crate::state::HashAnswer;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PeerHash {
     pub(crate) member_id: u64,
-    /// `None` if the member is unreachable or does not know the revision.
+    /// The member's hash; `None` if the member is unreachable or does not have the revision.
     pub(crate) answer: Option<HashAnswer>,
 }
 

@@ -1,4 +1,4 @@
-//! Ends streams that require a leader after there has been no leader for some time (G52).
+//! When the cluster has had no leader for some time, closes the client streams that require one (G52).
 //!
 //! One task checks for all streams, because thousands of separate timers would be expensive.
 
@@ -10,13 +10,13 @@ use super::Replica;
 use crate::runtime::Runtime;
 use crate::stop::Stop;
 
-/// Number of election timeouts without a leader after which streams that require a leader end.
+/// Streams that require a leader are closed after this many election timeouts without one.
 const PATIENCE: u32 = 3;
 
-/// Number of checks per election timeout.
+/// How often per election timeout the task checks for a leader.
 const LOOKS: u32 = 4;
 
-/// The signal that ends the current streams. Once there is a leader again, a new signal replaces a raised one.
+/// Holds the signal that closes the streams. A signal fires only once, so it is replaced when there is a leader again.
 #[derive(Debug, Default)]
 pub(super) struct Leaderless {
     told: Mutex<Stop>,

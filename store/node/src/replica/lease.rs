@@ -32,7 +32,7 @@ impl<R: Runtime> Replica<R> {
         self.bounded(asking).await
     }
 
-    /// The ids of all leases in this member's applied state, sorted by expiry as far as known (G58).
+    /// The ids of all leases in this member's applied state (G58). On the leader, they are sorted by expiry.
     pub fn leases(&self) -> Vec<i64> {
         self.inner.lessor.ids()
     }

@@ -27,7 +27,7 @@ pub struct Member {
 pub enum MembershipError {
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The change failed for another reason, such as a missing leader or a timeout.
+    /// The change was not refused by the rules but failed, for example because there is no leader or it timed out.
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
 }

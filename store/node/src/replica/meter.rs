@@ -1,4 +1,4 @@
-//! Measures proposals and linearizable reads.
+//! Metrics for proposals and linearizable reads.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use prometheus::{IntCounter, IntCounterVec, IntGauge};
 
 use crate::meter::{counter, counters, gauge, meter};
 
-/// A read index that takes longer than this is slow, as in etcd.
+/// A ReadIndex request that takes longer than this is counted as slow, as in etcd.
 pub(super) const SLOW_READ_INDEX: Duration = Duration::from_millis(500);
 
 meter! {
@@ -39,7 +39,7 @@ meter! {
     }
 }
 
-/// A proposal in progress. It has failed if this value is dropped before [`done`](Self::done) is called.
+/// Counts a proposal as pending. Dropping it without calling [`done`](Self::done) counts the proposal as failed.
 pub(super) struct Pending<'a> {
     meter: &'a ReplicaMeter,
     is_done: bool,

@@ -1,7 +1,7 @@
 //! Executes client requests on any member: proposals, reads and requests for information about the cluster.
 //!
-//! Leader-only requests are forwarded to the leader. Apart from `watching`, this module must not depend on the gRPC
-//! messages of clients or on error texts.
+//! Leader-only requests are forwarded to the leader. The gRPC messages and error texts for clients belong to `api`, not
+//! here.
 
 mod applied_membership;
 mod ask_leader;
@@ -129,7 +129,7 @@ pub struct Header {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct MemberStatus {
-    /// 0 means that there is no leader.
+    /// The id of the leader; 0 if there is none.
     pub leader: u64,
     pub raft_index: u64,
     pub raft_applied_index: u64,
@@ -144,7 +144,6 @@ pub struct MemberStatus {
 }
 
 impl<R: Runtime> Replica<R> {
-    /// Combines the parts of a started member.
     pub fn new(
         raft: Raft<R>,
         lessor: Lessor<R>,
@@ -268,7 +267,7 @@ impl<R: Runtime> Replica<R> {
             .map_err(|_stopped: io::Error| Unavailable::Stopped)
     }
 
-    /// Ends a request after the request timeout (G18).
+    /// Fails a request that does not finish within the request timeout (G18).
     async fn bounded<T>(
         &self,
         request: impl Future<Output = Result<T, Unavailable>> + Send,

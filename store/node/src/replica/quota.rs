@@ -1,4 +1,4 @@
-//! The quota of the database, and the alarm for space.
+//! Enforces the database quota, and raises and clears the NOSPACE alarm.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::runtime::Runtime;
 /// etcd's default quota. It applies if the configured quota is 0.
 const DEFAULT_QUOTA_BYTES: i64 = 2 << 30;
 
-/// How often a member checks whether it can clear its alarm for space.
+/// How often a member checks whether it can clear its NOSPACE alarm.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 impl<R: Runtime> Replica<R> {
@@ -38,7 +38,7 @@ impl<R: Runtime> Replica<R> {
         false
     }
 
-    /// Clears this member's alarm for space when enough space is free again. Runs until the member stops.
+    /// Clears this member's NOSPACE alarm when enough space is free again. Runs until the member stops.
     pub(crate) async fn clear_no_space_alarm(&self) {
         let alarm = self.no_space_alarm();
         loop {

@@ -32,7 +32,7 @@ impl<R: Runtime> Replica<R> {
 
     pub(crate) async fn wait_for_config(&self, is_wanted: impl Fn(&Config) -> bool) {
         loop {
-            // The subscription must come before the check, so that no reload is missed.
+            // Subscribe before checking, so that a reload in between is not missed.
             let replaced = self.inner.settings.replaced.notified();
             if is_wanted(&self.config()) {
                 return;

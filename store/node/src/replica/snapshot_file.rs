@@ -67,8 +67,8 @@ struct Rows {
 }
 
 impl Rows {
-    /// The key of an empty row that records the store's revision. `None` if a real row has this revision, as usual.
-    /// Only `--bump-revision` raises the store's revision without a row.
+    /// Returns the key of an empty placeholder row that records the store's revision. It is needed only after
+    /// `--bump-revision`. Otherwise a real row has this revision, and the result is `None`.
     fn marker(&self) -> Option<Vec<u8>> {
         let newest = self.last.map_or(1, |last| last.main);
         let place = Revision { main: self.revision, sub: 0 };
@@ -83,7 +83,7 @@ impl Rows {
 struct Encoded {
     /// Each key, followed by its value.
     bytes: Vec<u8>,
-    /// For each row, where its key and its value end.
+    /// For each row, the end offsets of its key and its value in `bytes`.
     ends: Vec<(usize, usize)>,
     last: Option<Revision>,
 }

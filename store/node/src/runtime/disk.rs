@@ -24,7 +24,8 @@ pub trait Disk: Send + Sync + Debug + 'static {
     fn list(&self) -> io::Result<Vec<String>>;
     /// Makes all creations, renames and removals durable.
     fn sync_dir(&self) -> io::Result<()>;
-    /// Reads a file that a setting names, such as a certificate. The path is not relative to the directory.
+    /// Reads a file whose path is given in the configuration, such as a certificate. The path is not relative to the
+    /// data directory.
     fn read_outside(&self, path: &str) -> io::Result<Vec<u8>> {
         let _ = path;
         Err(io::ErrorKind::Unsupported.into())

@@ -43,7 +43,7 @@ pub trait Runtime:
     /// Lets other tasks run between two chunks of long work.
     fn yield_now() -> impl Future<Output = ()> + Send;
 
-    /// Describes the process of the member. `None` if the runtime does not know it.
+    /// Returns the resource usage of this process, or `None` if the runtime cannot measure it.
     fn process() -> Option<Process> {
         None
     }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use ::tokio::io::{AsyncRead, AsyncWrite};
 use futures_util::future::{BoxFuture, ready};
 
-/// An address is either `host:port`, or this prefix and the path of a Unix socket.
+/// Marks an address as the path of a Unix socket. All other addresses have the form `host:port`.
 pub const UNIX_PREFIX: &str = "unix://";
 
 /// An ordered and reliable byte stream in both directions.
@@ -23,12 +23,12 @@ pub type Connection = Box<dyn ByteStream>;
 pub trait Network: Send + Sync + 'static {
     fn listen<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>>;
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Connection>>;
-    /// Returns the names that the DNS knows for an address.
+    /// Looks up the host names of an IP address (reverse DNS).
     fn names_of(&self, address: IpAddr) -> BoxFuture<'_, io::Result<Vec<String>>> {
         let _ = address;
         Box::pin(ready(Err(io::ErrorKind::Unsupported.into())))
     }
-    /// Returns the addresses of a host name.
+    /// Resolves a host name to its IP addresses.
     fn addresses_of<'a>(&'a self, name: &'a str) -> BoxFuture<'a, io::Result<Vec<IpAddr>>> {
         let _ = name;
         Box::pin(ready(Err(io::ErrorKind::Unsupported.into())))

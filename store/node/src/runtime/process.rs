@@ -1,4 +1,4 @@
-//! What the operating system knows about the process of a member.
+//! The command line, start time and resource usage of a member's process.
 
 use std::time::Duration;
 
@@ -6,9 +6,9 @@ use std::time::Duration;
 pub struct Process {
     /// Program and arguments.
     pub command: Vec<String>,
-    /// Time since the Unix epoch.
+    /// When the process started, measured from the Unix epoch.
     pub started_at: Duration,
-    /// Used processor time of all threads.
+    /// CPU time used by all threads.
     pub cpu_time: Duration,
     pub resident_bytes: u64,
     pub virtual_bytes: u64,

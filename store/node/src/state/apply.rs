@@ -1,4 +1,4 @@
-//! Applies log entries in order, and replaces the state by received snapshots.
+//! Applies log entries in order, and replaces the state with received snapshots.
 
 use std::collections::BTreeMap;
 

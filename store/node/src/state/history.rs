@@ -128,8 +128,7 @@ impl<R: Runtime> State<R> {
             .scan(from, end, rows_max, bytes_max)
             .await
             .map_err(|_failed| HistoryError::Stopped)?;
-        // The result does not show whether a limit ended the scan. If there is another row after the last one, a limit
-        // did.
+        // The scan does not report whether it hit a limit, so check whether more rows follow.
         let cut = match list.last() {
             Some((last, _)) if self.has_rows(*last, end).await? => Some(last.main),
             _ => None,

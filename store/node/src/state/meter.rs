@@ -1,4 +1,4 @@
-//! Measures applied commands and reads of the local state.
+//! Metrics for applied commands and reads of the local state.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -86,13 +86,13 @@ meter! {
     }
 }
 
-/// Clones share the instruments.
+/// Metrics about applied commands and local reads. Clones share the metrics.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StateMeter {
     instruments: Instruments,
-    /// By operation, and by whether it succeeded.
+    /// Histograms of apply durations, keyed by operation name and success.
     operations: Arc<Few<(&'static str, bool), Histogram>>,
-    /// By whether the read succeeded.
+    /// Histograms of read durations, keyed by success.
     reads: Arc<Few<bool, Histogram>>,
 }
 

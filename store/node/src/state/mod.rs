@@ -1,9 +1,9 @@
 //! The applied state of a member: the machine's index in memory and its rows in storage.
 //!
-//! Only the applier adds rows; readers share the state. The applier stages new rows in storage before it releases the
-//! lock on the index. So a reader that finds a revision in the index also finds its row.
+//! Only the applier adds rows; readers share the state. No lock is held across an await. The applier stages new rows in
+//! storage before it releases the lock on the index. So a reader that finds a revision in the index also finds its row.
 //!
-//! This module must not depend on Raft messages or gRPC.
+//! Log entries arrive here already decoded, so this module is independent of Raft and gRPC.
 
 mod apply;
 mod compaction;
@@ -35,7 +35,7 @@ pub use read::{RangeAnswer, ReadError};
 type Sender<R, T> = <<R as openraft_rt::AsyncRuntime>::Watch as Watch>::Sender<T>;
 type Receiver<R, T> = <<R as openraft_rt::AsyncRuntime>::Watch as Watch>::Receiver<T>;
 
-/// Interval between checks whether a received snapshot is in place.
+/// How often a waiting reader checks whether a snapshot installation has finished.
 const REPLACING_POLL: Duration = Duration::from_millis(10);
 
 /// How far this member has applied the log. Tasks can wait for progress with [`State::wait`].
@@ -64,7 +64,7 @@ struct Core {
     mark: Mark,
     /// Incremented when a snapshot begins to replace the state.
     epoch: u64,
-    /// `true` while a snapshot is installed. `machine` and the storage may then contain different states.
+    /// `true` while a snapshot is being installed. `machine` and the storage may then contain different states.
     replacing: bool,
 }
 
@@ -93,7 +93,7 @@ impl<R: Runtime> State<R> {
         &self.storage
     }
 
-    /// Number of reads that keep rows from being compacted.
+    /// Number of running reads that have pinned a revision against compaction.
     pub(crate) fn reader_count(&self) -> usize {
         self.pins.lock().expect("no panic happens while the lock is held").values().sum()
     }
@@ -120,7 +120,7 @@ impl<R: Runtime> State<R> {
         read(&self.read_core().machine)
     }
 
-    /// Reads the machine and the matching mark under one lock.
+    /// Calls `read` with the state machine and its last applied entry, both read under one lock.
     pub fn with_mark<T>(&self, read: impl FnOnce(&Machine, &Mark) -> T) -> T {
         let core = self.read_core();
         read(&core.machine, &core.mark)

@@ -72,7 +72,7 @@ impl<R: Runtime> State<R> {
         Err(ReadError::Replaced)
     }
 
-    /// `None` if a snapshot replaced the state during the read.
+    /// Makes one attempt to read the range. `None` if a snapshot replaced the state during the read.
     async fn try_range(&self, range: &Range) -> Result<Option<RangeAnswer>, ReadError> {
         let epoch = self.settled().await;
         let (mut reader, pin, revision) = {
@@ -112,7 +112,7 @@ impl<R: Runtime> State<R> {
     }
 
     /// Executes a read-only transaction and returns the result with its revision. `None` if writes to the transaction's
-    /// keys disturbed every attempt to fetch their rows.
+    /// keys invalidated every attempt to fetch their rows.
     pub async fn read_txn(&self, txn: &Txn) -> Result<Option<Answer>, ReadError> {
         let command = Command::Txn(txn.clone());
         let mut rows = BTreeMap::new();

@@ -10,8 +10,8 @@ use super::last_applied::{Identity, Mark};
 use super::open::{STATE_FILE, new_name, publish};
 use crate::runtime::Disk;
 
-/// Maximum size of the rows between two syncs. The limit saves memory, because the database keeps a record of every
-/// page that was written since the last sync.
+/// Maximum number of row bytes written between two syncs. The limit saves memory, because the database keeps a record
+/// of every page that was written since the last sync.
 const UNSYNCED_BYTES_MAX: usize = 32 << 20;
 /// Size of the database cache in bytes.
 const CACHE_BYTES: usize = 64 << 20;

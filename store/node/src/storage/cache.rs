@@ -35,12 +35,13 @@ fn slot_size(row: &Row) -> usize {
     SLOT_BYTES + content_size(row)
 }
 
-/// A cache with a limit in bytes, which evicts rows by the clock algorithm: if a row was read since the clock hand last
-/// passed it, the hand spares it once. The same calls always leave the same rows in the cache.
+/// A size-limited row cache with clock (second-chance) eviction. A row that was read since the clock hand last passed
+/// it survives one more round. Eviction is deterministic.
 #[derive(Debug)]
 pub(super) struct Cache {
     rows: BTreeMap<Revision, Slot>,
-    /// The revisions of the cached rows, in the order in which the hand passes them. May also contain removed rows.
+    /// The revisions of the cached rows, in the order in which the clock hand passes them. May also contain removed
+    /// rows.
     ring: VecDeque<Revision>,
     bytes: usize,
     bytes_max: usize,
@@ -79,7 +80,8 @@ impl Cache {
     pub(super) fn remove(&mut self, revision: Revision) {
         let Some(slot) = self.rows.remove(&revision) else { return };
         self.bytes -= slot_size(&slot.row);
-        // Entries of removed rows stay in the ring until the hand passes them, or until they become the majority.
+        // Removed rows leave stale entries in the ring until the clock hand reaches them. Drop them early if they
+        // become the majority.
         if self.ring.len() > 2 * self.rows.len() + 64 {
             self.ring.retain(|revision| self.rows.contains_key(revision));
         }
@@ -89,7 +91,7 @@ impl Cache {
         *self = Self::new(self.bytes_max);
     }
 
-    /// Moves the hand by one entry.
+    /// Advances the clock hand by one entry, and evicts that row unless it was read recently.
     fn advance(&mut self) {
         let revision = self.ring.pop_front().expect("every cached row stands in the ring");
         let Some(slot) = self.rows.get_mut(&revision) else { return };

@@ -1,4 +1,4 @@
-//! A checksum of the whole state. It detects outdated and missing values that are valid by themselves.
+//! A checksum of the whole state. It detects stale and missing values, which the checksums of single values cannot.
 //!
 //! redb verifies the checksums of its pages only when it opens a file that was not closed properly. If the last write
 //! of a page was lost, the page still contains valid values, but from an earlier commit. The sum of the checksums of

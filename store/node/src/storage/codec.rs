@@ -26,7 +26,7 @@ fn checksum(key: &[u8], payload: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(key), payload)
 }
 
-/// The lowest revision, from `revision` on, that a row can have. No row has a negative revision.
+/// Rounds `revision` up to the nearest revision that a row can have. No row has a negative revision.
 pub(super) fn first_from(revision: Revision) -> Revision {
     match revision.main {
         0.. => Revision { main: revision.main, sub: revision.sub.max(0) },

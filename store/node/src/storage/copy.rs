@@ -27,9 +27,9 @@ pub(super) enum Left {
     Nothing,
 }
 
-/// The permit to make a copy, with the name of the copy's file. While the permit exists, the storage records which rows
-/// are removed, so that the copy can remove them as well. The task that works on the copy owns the permit, so an
-/// abandoned copy ends before the next one begins.
+/// The exclusive permit to copy the database, with the name of the copy's file. While the permit exists, the storage
+/// records which rows are removed, so that the copy can remove them as well. The task that works on the copy owns the
+/// permit, so an abandoned copy ends before the next one begins.
 pub(super) struct Ticket<R: Runtime> {
     shared: Arc<Shared<R>>,
     number: u64,

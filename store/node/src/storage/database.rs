@@ -1,8 +1,7 @@
 //! Stores a state in the tables of one redb file.
 //!
-//! - `history`: revision → row.
-//! - `meta`: the machine's metadata.
-//! - `about`: the storage's own metadata: format, owner, mark, size and checksum.
+//! - `history`: revision → row. - `meta`: the machine's metadata. - `about`: the storage's own metadata: format, owner,
+//! last applied entry (the mark), size and checksum.
 //!
 //! Each commit contains rows, metadata, removals and the mark together. A commit has two phases: redb syncs the pages
 //! before it writes the header that refers to them. Commits do not store the list of used pages, because this would
@@ -39,10 +38,10 @@ pub(super) const ABOUT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new(
 pub(super) const FORMAT: &str = "format";
 pub(super) const IDENTITY: &str = "identity";
 pub(super) const MARK: &str = "mark";
-/// Key of the last log index of the received snapshot from which the state was installed.
+/// Header key for the last log index of the snapshot from which this database was installed.
 pub(super) const RECEIVED: &str = "received";
 pub(super) const STORED: &str = "stored";
-/// Key of the checksum of the whole state.
+/// Header key for the checksum of the whole state.
 pub(super) const SUM: &str = "sum";
 
 /// The format of new files, and the newest format that this version can read. Files of format 1 have no checksum of the
@@ -51,7 +50,7 @@ pub(super) const FORMAT_VERSION: u32 = 2;
 
 #[derive(Debug)]
 pub(super) struct Database {
-    /// `None` while being dropped.
+    /// The open database; `None` only while it is being closed.
     redb: Option<redb::Database>,
     /// `true` after an error. From then on, nothing may be written.
     doomed: AtomicBool,
@@ -62,9 +61,9 @@ pub(super) struct Database {
 /// The changes of one commit. Only the last change of each item is kept.
 #[derive(Debug, Default)]
 pub(super) struct Delta {
-    /// `None` removes the row.
+    /// The rows to write. `None` removes the row.
     pub(super) rows: BTreeMap<Revision, Option<Row>>,
-    /// `None` removes the value.
+    /// The metadata values to write. `None` removes the value.
     pub(super) meta: BTreeMap<MetaKey, Option<Bytes>>,
 }
 
@@ -81,7 +80,7 @@ impl Database {
     pub(super) fn open(disk: &dyn Disk, name: &str, cache_bytes: usize) -> Result<Self, Error> {
         let file = disk.open(name, false).map_err(io_error(name, "open the file"))?;
         if file.len().map_err(io_error(name, "read the length"))? == 0 {
-            // redb would take an empty file for a new database and initialize it.
+            // redb would treat an empty file as a new database and initialize it.
             return Err(damaged(name, "the file is empty"));
         }
         Self::with_file(file, name, cache_bytes)

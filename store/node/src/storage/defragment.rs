@@ -21,7 +21,7 @@ use super::shared::Shared;
 use crate::runtime::Runtime;
 
 /// Maximum number of rounds that copy newly committed rows. After that, commits pause while the remaining rows are
-/// copied, however many there are.
+/// copied, no matter how many remain.
 const CATCH_UP_ROUNDS_MAX: usize = 10;
 
 /// Measures a defragmentation until this value is dropped.
@@ -45,8 +45,9 @@ impl<R: Runtime> Drop for Running<'_, R> {
 }
 
 impl<R: Runtime> Storage<R> {
-    /// Copies the state to a file without unused pages, and replaces the current file by the copy. Concurrent calls run
-    /// one after the other. If a complete copy was made while a call was waiting for its turn, the call does nothing.
+    /// Copies the state to a file without unused pages, and replaces the current file with the copy. Concurrent calls
+    /// run one after the other. If a complete copy was made while a call was waiting for its turn, the call does
+    /// nothing.
     ///
     /// [`Error::Full`] means that the disk has no room for the copy. The state is then unchanged.
     pub async fn defragment(&self) -> Result<(), Error> {

@@ -96,7 +96,7 @@ pub enum SnapshotError {
     /// The stream ended without an end frame.
     #[error("ends after {bytes} bytes without an end frame")]
     Torn { bytes: u64 },
-    /// A frame at an invalid position.
+    /// A frame of this kind is not allowed at this point in the stream.
     #[error("unexpected frame of kind {kind} at byte {offset}")]
     Frame { kind: u8, offset: u64 },
     /// A frame with undecodable content.

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use crate::runtime::File;
 
-/// A file as redb needs it. It implements no locks, because the member has exclusive access to its data directory.
+/// redb's storage backend for a file. It implements no locks, because the member has exclusive access to its data
+/// directory.
 #[derive(Debug)]
 pub(super) struct RedbFile(pub(super) Arc<dyn File>);
 

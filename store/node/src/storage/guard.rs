@@ -1,4 +1,4 @@
-//! Runs blocking work on a database that may be damaged.
+//! Catches the panics that redb raises on a corrupt database, and turns them into errors.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};

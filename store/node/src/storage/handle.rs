@@ -24,7 +24,7 @@ use super::shared::{Receiver, Shared};
 use super::snapshot::SnapshotReader;
 use crate::runtime::{Disk, Runtime};
 
-/// Maximum number of rows in a read that fills the cache.
+/// A read that returns more rows than this does not add them to the cache.
 const KEPT_ROWS_MAX: usize = 500;
 
 /// A handle to the durable state of a member. All clones refer to the same state.
@@ -99,7 +99,7 @@ impl<R: Runtime> Storage<R> {
         }
     }
 
-    /// Waits until the staged changes that are not durable yet are below their size limit. Also returns after the
+    /// Applies backpressure: waits until the uncommitted changes fit within their size limit. Also returns after the
     /// storage has failed or stopped.
     pub async fn room(&self) {
         let mut progress = self.shared.progress();
@@ -127,7 +127,7 @@ impl<R: Runtime> Storage<R> {
         }
     }
 
-    /// Returns the rows at `revisions`. The result lacks rows that do not exist.
+    /// Returns the rows at `revisions`. The result omits rows that do not exist.
     pub async fn fetch(&self, revisions: Vec<Revision>) -> Result<BTreeMap<Revision, Row>, Error> {
         self.shared.check()?;
         let (mut found, missing, epoch) = self.lookup(revisions);
@@ -164,9 +164,8 @@ impl<R: Runtime> Storage<R> {
         Ok(found.remove(&revision))
     }
 
-    /// Returns the rows from `from` up to but excluding `to`, in the order of revisions, including staged changes.
-    /// Returns at most `rows_max` rows and stops after `bytes_max` bytes. The result is empty only if the range
-    /// contains no rows.
+    /// Returns the rows from `from` up to but excluding `to`, in revision order, including staged changes. Returns at
+    /// most `rows_max` rows and stops after `bytes_max` bytes. The result is empty only if the range contains no rows.
     pub async fn scan(
         &self,
         from: Revision,
@@ -179,8 +178,8 @@ impl<R: Runtime> Storage<R> {
         R::blocking(move || shared.guard(|| scan(&shared, from, to, budget))).await
     }
 
-    /// Makes all staged changes durable. Returns the mark of the durable state, which may include changes that were
-    /// staged later.
+    /// Makes all staged changes durable. Returns the last applied entry of the durable state, which may include changes
+    /// that were staged later.
     pub async fn flush(&self) -> Result<Mark, Error> {
         let wanted = self.shared.state().queue.want();
         self.shared.wake.notify_one();
@@ -197,7 +196,7 @@ impl<R: Runtime> Storage<R> {
         }
     }
 
-    /// The mark of the durable state.
+    /// The last applied entry and the membership, as of the last durable commit.
     pub fn durable(&self) -> Option<Mark> {
         self.shared.now().mark
     }
@@ -244,7 +243,7 @@ impl<R: Runtime> Storage<R> {
         }
     }
 
-    /// Commits staged changes that the log covers, ends the flusher and closes the database.
+    /// Commits the staged changes whose log entries are durable, stops the flusher and closes the database.
     pub async fn stop(&self) {
         let flusher = {
             let mut state = self.shared.state();
@@ -290,7 +289,7 @@ impl<R: Runtime> Storage<R> {
         epoch: u64,
     ) -> Result<BTreeMap<Revision, Row>, Error> {
         let found = self.shared.guard(|| self.shared.view()?.select(revisions))?;
-        // The rows of a larger read would evict most of the cache.
+        // Large reads are not cached, because they would evict most other rows.
         if found.len() <= KEPT_ROWS_MAX {
             let rows = found.iter().map(|(revision, row)| (*revision, row.clone()));
             self.shared.state().rows.keep(epoch, rows);

@@ -1,4 +1,4 @@
-//! Reads the storage's own metadata about a state, such as its owner and its last applied entry.
+//! Reads the database header (the `about` table): format version, owning member, last applied entry, size and checksum.
 
 use std::sync::Arc;
 
@@ -45,14 +45,13 @@ impl Header {
         Ok(())
     }
 
-    /// `None` means that no entry was ever applied.
+    /// The last applied entry and the membership; `None` if no entry was ever applied.
     pub(super) fn mark(&self) -> Result<Option<Mark>, Error> {
         let Some(bytes) = self.get(MARK)? else { return Ok(None) };
         Mark::decode(&bytes).map(Some).ok_or_else(|| self.damaged("the mark does not decode"))
     }
 
-    /// The last log index of the received snapshot from which this state was installed. `None` if there was no
-    /// snapshot.
+    /// If this database was installed from a snapshot, returns the snapshot's last log index.
     pub(super) fn received(&self) -> Result<Option<u64>, Error> {
         let Some(bytes) = self.get(RECEIVED)? else { return Ok(None) };
         let index = bytes[..].try_into().map(u64::from_le_bytes);

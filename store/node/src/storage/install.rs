@@ -1,4 +1,4 @@
-//! Receives a snapshot from another member and replaces the state by it.
+//! Receives a snapshot from another member and replaces the state with it.
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -80,7 +80,8 @@ impl<R: Runtime> SnapshotWriter<R> {
         Ok(())
     }
 
-    /// Replaces the state by the snapshot, after [completing](Self::complete) it if necessary. Returns the new mark.
+    /// Replaces the state with the snapshot, after [completing](Self::complete) it if necessary. Returns the snapshot's
+    /// last applied entry.
     ///
     /// The applier must not stage changes during this call.
     ///
@@ -152,7 +153,7 @@ impl<R: Runtime> Drop for SnapshotWriter<R> {
     }
 }
 
-/// Replaces the state's file by the snapshot and opens it. These steps cannot be cancelled.
+/// Replaces the state's file with the snapshot and opens it. These steps cannot be cancelled.
 fn swap<R: Runtime>(shared: &Shared<R>, name: &str, mark: Mark) -> Result<Mark, Error> {
     let disk = &*shared.disk;
     open::publish(disk, name)?;
@@ -200,7 +201,7 @@ impl Target {
         Ok(())
     }
 
-    /// Adds one frame to the delta.
+    /// Decodes one snapshot frame and adds its content to `delta`.
     fn take(&mut self, frame: &Frame, delta: &mut Delta) -> Result<(), SnapshotError> {
         let undecodable = || frame.content_error();
         match frame.kind {

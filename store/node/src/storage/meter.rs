@@ -1,4 +1,4 @@
-//! Measures the database's commits and defragmentations.
+//! Metrics for the database's commits and defragmentations.
 
 use prometheus::{Histogram, IntGauge};
 

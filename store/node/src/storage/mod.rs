@@ -1,6 +1,6 @@
 //! The durable state of a member: history rows and metadata of the machine, and the last applied entry.
 //!
-//! This module must not depend on the meaning of rows, on requesters, or on how the Raft log is stored.
+//! The storage does not interpret rows or requests. All it needs from the Raft log is the last durable index.
 //!
 //! The applier [stages](Storage::stage) the changes of each applied entry. Staged changes are readable at once from
 //! memory, and the flusher task writes them in batches. One durable commit contains the rows, the metadata, the

@@ -8,25 +8,25 @@ use super::header::Header;
 use super::last_applied::{Identity, Mark};
 use crate::runtime::Disk;
 
-/// The name of the database.
+/// The file name of the database.
 pub const STATE_FILE: &str = "state.redb";
 
-/// Prefix of the names of files under construction.
+/// The name prefix of temporary database files.
 const NEW_PREFIX: &str = "state.redb.new-";
 
 /// The result of opening the storage.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Recovered {
-    /// `None` if no entry was ever applied.
+    /// The last applied entry and the membership; `None` if no entry was ever applied.
     pub mark: Option<Mark>,
-    /// The last log index of the received snapshot from which the state was installed. Only a state that ends at
-    /// exactly this index may be ahead of the log: the member then lost power before the log could restart after the
-    /// snapshot.
+    /// If the database was installed from a snapshot, the snapshot's last log index. The database may be ahead of the
+    /// log only if it ends at exactly this index. That happens if power fails after the installation but before the log
+    /// is reset.
     pub received: Option<u64>,
     /// Whether an empty state was created, because there was none. If the log is not empty, the member has lost its
     /// state.
     pub created: bool,
-    /// Names of the unfinished files that a crash had left and that were removed now.
+    /// Names of the temporary files that a crash left behind. Opening the storage has removed them.
     pub removed: Vec<String>,
 }
 
@@ -36,7 +36,7 @@ pub(super) struct Opened {
     pub(super) recovered: Recovered,
 }
 
-/// The name of the `n`th file under construction.
+/// The name of temporary database file number `n`.
 pub(super) fn new_name(n: u64) -> String {
     format!("{NEW_PREFIX}{n}")
 }
@@ -53,7 +53,7 @@ pub(super) fn open(disk: &dyn Disk, identity: Identity, cache: usize) -> Result<
     Ok(Opened { database, size, recovered: Recovered { mark, received, created, removed } })
 }
 
-/// Removes files under construction that are not in use, and returns their names.
+/// Removes temporary database files that are not in use, and returns their names.
 pub(super) fn remove_unfinished(
     disk: &dyn Disk,
     is_in_use: impl Fn(&str) -> bool,
@@ -89,7 +89,7 @@ pub(super) fn open_existing(
     Ok((database, size, mark))
 }
 
-/// Replaces `state.redb` by the finished and closed database `name`.
+/// Replaces `state.redb` with the finished and closed database `name`.
 pub(super) fn publish(disk: &dyn Disk, name: &str) -> Result<(), Error> {
     disk.rename(name, STATE_FILE).map_err(io_error(name, "rename the file"))?;
     disk.sync_dir().map_err(io_error(STATE_FILE, "sync the directory"))

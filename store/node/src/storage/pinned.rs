@@ -14,7 +14,7 @@ use super::shared::Shared;
 use super::view::View;
 use crate::runtime::Runtime;
 
-/// Receives the rows of a chunk in the order of revisions.
+/// Receives the rows of a chunk in revision order.
 pub trait Collect: Default + Send + 'static {
     fn add(&mut self, revision: Revision, row: RowRef<'_>);
 }
@@ -40,9 +40,9 @@ pub struct Pinned<R: Runtime, C: Collect> {
 
 type Reading<R, C> = <R as AsyncRuntime>::JoinHandle<Result<Chunk<C>, Error>>;
 
-/// A pass over all rows.
+/// The progress of one scan over all rows.
 struct Pass {
-    /// `None` while a chunk is being read.
+    /// The read transaction; `None` while a background task is using it to read a chunk.
     view: Option<View>,
     last: Option<Revision>,
     rows: u64,
@@ -51,7 +51,7 @@ struct Pass {
 
 struct Chunk<C> {
     pass: Pass,
-    /// `None` if the pass is complete.
+    /// The rows of this chunk; `None` if the scan is complete.
     rows: Option<C>,
 }
 

@@ -24,14 +24,14 @@ pub(super) struct Batch {
 #[derive(Debug)]
 pub(super) struct Queue<I> {
     batches: VecDeque<Batch>,
-    /// The number of the last batch.
+    /// The sequence number of the last staged batch.
     sequence: u64,
-    /// Batches up to this number must be written without waiting for the interval.
+    /// Batches up to this sequence number must be written without waiting for the flush interval.
     wanted: u64,
     changes: usize,
     bytes: usize,
     flushing_bytes: usize,
-    /// When the oldest batch is due; `None` if the queue is empty.
+    /// When the oldest batch must be committed; `None` if the queue is empty.
     due_at: Option<I>,
 }
 
@@ -80,7 +80,7 @@ impl<I: Instant> Queue<I> {
         }
     }
 
-    /// Adds a batch and returns its number.
+    /// Adds a batch and returns its sequence number.
     pub(super) fn push(&mut self, mark: Mark, changes: Vec<Change>, interval: Duration) -> u64 {
         if let Some(last) = self.batches.back() {
             let (last, next) = (last.mark.position.index, mark.position.index);
@@ -103,7 +103,7 @@ impl<I: Instant> Queue<I> {
         self.sequence
     }
 
-    /// The number of the last batch.
+    /// The sequence number of the last staged batch.
     pub(super) fn sequence(&self) -> u64 {
         self.sequence
     }
@@ -113,7 +113,7 @@ impl<I: Instant> Queue<I> {
         self.batches.front().map(|batch| batch.mark.position.index)
     }
 
-    /// Whether batches must be written before the interval is over.
+    /// Whether batches must be written before the flush interval has elapsed.
     pub(super) fn is_urgent(&self, options: &Options) -> bool {
         self.batches.front().is_some_and(|batch| batch.sequence <= self.wanted)
             || self.changes >= options.sizes.flush_changes
@@ -144,7 +144,7 @@ impl<I: Instant> Queue<I> {
         Some(Flush { sequence, mark, batches })
     }
 
-    /// Records that the taken batches are durable.
+    /// Records that the batches returned by `take` are durable.
     pub(super) fn settle(&mut self) {
         self.flushing_bytes = 0;
     }

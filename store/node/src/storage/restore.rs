@@ -14,11 +14,11 @@ use super::open::STATE_FILE;
 use super::view::View;
 use crate::runtime::Runtime;
 
-/// A receiver of a stored state.
+/// A visitor that receives all metadata and rows of the database.
 pub trait Replay: Send + 'static {
     /// Receives a metadata value. All metadata comes before the first row.
     fn meta(&mut self, key: MetaKey, value: Bytes) -> Result<(), String>;
-    /// Receives the next row, in the order of revisions.
+    /// Receives the next row, in revision order.
     fn row(&mut self, revision: Revision, row: Row) -> Result<(), String>;
 }
 
@@ -33,7 +33,8 @@ impl<R: Runtime> Storage<R> {
         .await
     }
 
-    /// Passes the durable state to `target` from one consistent view. Data that `target` refuses counts as damaged.
+    /// Passes the durable state to `target` from one consistent view. Data that `target` refuses is reported as
+    /// corruption.
     pub async fn replay<T: Replay>(&self, target: T) -> Result<T, Error> {
         let shared = Arc::clone(&self.shared);
         let mut walk =
@@ -47,7 +48,7 @@ impl<R: Runtime> Storage<R> {
     }
 }
 
-/// A pass over the whole state.
+/// The progress of one scan over the whole database.
 struct Walk<T> {
     view: View,
     target: T,

@@ -32,7 +32,7 @@ pub(super) struct Rows {
 
 #[derive(Debug)]
 struct Pending {
-    /// The last batch that changed the row.
+    /// The sequence number of the last batch that changed the row.
     sequence: u64,
     row: Option<Row>,
 }
@@ -58,7 +58,8 @@ impl Rows {
         }
     }
 
-    /// Records that the batches up to `sequence`, which changed the items of `delta`, are durable.
+    /// Records that the batches up to `sequence` are durable, and moves their rows (`delta`) from `pending` to the
+    /// cache.
     pub(super) fn settle(&mut self, sequence: u64, delta: Delta) {
         for (revision, row) in delta.rows {
             let pending = self.pending.get(&revision);
@@ -98,7 +99,7 @@ impl Rows {
         }
     }
 
-    /// Pending changes from `from` up to but excluding `to`, until `full` returns true after a row.
+    /// Returns the pending changes in `from..to`. Stops after the first row for which `full` returns true.
     pub(super) fn pending(
         &self,
         from: Revision,

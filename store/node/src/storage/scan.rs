@@ -36,7 +36,7 @@ pub(super) fn scan<R: Runtime>(
     merge(stored, pending, budget)
 }
 
-/// The remaining budget of a scan.
+/// How many more rows and bytes a scan may return.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Budget {
     pub(super) rows: usize,
@@ -44,7 +44,7 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    /// Charges a row and returns whether the budget is exhausted.
+    /// Subtracts a row from the budget, and returns whether the budget is exhausted.
     fn spend(&mut self, row: &Row) -> bool {
         self.rows = self.rows.saturating_sub(1);
         self.bytes = self.bytes.saturating_sub(row_size(row));

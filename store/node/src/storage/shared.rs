@@ -47,7 +47,7 @@ pub(super) struct Shared<R: Runtime> {
 }
 
 pub(super) struct State<R: Runtime> {
-    /// `None` after the storage has stopped.
+    /// The open database; `None` after the storage has stopped.
     pub(super) database: Option<Arc<Database>>,
     pub(super) rows: Rows,
     pub(super) queue: Queue<R::Instant>,
@@ -59,7 +59,7 @@ pub(super) struct State<R: Runtime> {
     /// Names of the files into which snapshots or copies are being written.
     pub(super) installing: BTreeSet<String>,
     pub(super) defragments: Defragments,
-    /// The last staged or installed index.
+    /// The log index of the last staged entry or installed snapshot.
     pub(super) applied: Option<u64>,
     progress: Sender<R, Progress>,
 }
@@ -67,11 +67,12 @@ pub(super) struct State<R: Runtime> {
 /// The state of defragmentation.
 #[derive(Debug, Default)]
 pub(super) struct Defragments {
-    /// Number of started copies.
+    /// Number of defragmentations started so far.
     pub(super) begun: u64,
-    /// The number of the last copy that replaced the state.
+    /// The sequence number of the last completed defragmentation.
     pub(super) done: u64,
-    /// Revisions whose rows were removed by commits since the current copy last checked. `None` while there is no copy.
+    /// Revisions of removed rows that the running defragmentation still has to remove from its copy. `None` if none is
+    /// running.
     pub(super) removed: Option<Vec<Revision>>,
 }
 
@@ -142,12 +143,12 @@ impl<R: Runtime> Shared<R> {
         database.ok_or(Error::Stopped)?.view()
     }
 
-    /// Runs blocking work on the open database. A fatal error ends this storage.
+    /// Runs blocking work on the open database. A fatal error marks the storage as failed.
     pub(super) fn guard<T>(&self, work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
         self.note(guarded(work))
     }
 
-    /// Returns `result` unchanged. A fatal error ends this storage.
+    /// Returns `result` unchanged. A fatal error marks the storage as failed.
     pub(super) fn note<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
         if let Err(error @ (Error::Io { .. } | Error::Database { .. } | Error::Damaged { .. })) =
             &result
@@ -176,7 +177,7 @@ impl<R: Runtime> Shared<R> {
         }
     }
 
-    /// Records that the batches up to `sequence` are durable. They end with the entry of `mark`.
+    /// Records that the batches up to `sequence` are durable. `mark` is the last log entry that they contain.
     pub(super) fn settle(&self, sequence: u64, mark: Mark, delta: Delta, size: Size) {
         let mut state = self.state();
         if let Some(removed) = &mut state.defragments.removed {
@@ -189,7 +190,7 @@ impl<R: Runtime> Shared<R> {
         state.advance(sequence, mark);
     }
 
-    /// Replaces the database by a received snapshot. Returns the old database, which readers may still use. Staged
+    /// Replaces the database with a received snapshot. Returns the old database, which readers may still use. Staged
     /// changes are dropped, because the snapshot contains them.
     pub(super) fn replace(
         &self,
@@ -208,7 +209,8 @@ impl<R: Runtime> Shared<R> {
         old
     }
 
-    /// Replaces the database by the copy `number`. Returns the old database, which readers may still use.
+    /// Replaces the database with the copy from defragmentation `number`. Returns the old database, which readers may
+    /// still use.
     pub(super) fn exchange(
         &self,
         database: Arc<Database>,

@@ -21,7 +21,7 @@ use crate::runtime::Runtime;
 pub struct SnapshotReader<R: Runtime> {
     shared: Arc<Shared<R>>,
     mark: Mark,
-    /// `None` while a chunk is being created, and after a failed or cancelled call.
+    /// The database view and the encoder. `None` while a chunk is being created, and after a failed or cancelled call.
     source: Option<Source>,
 }
 
@@ -41,7 +41,7 @@ impl<R: Runtime> SnapshotReader<R> {
         Ok(Self { shared, mark, source: Some(source) })
     }
 
-    /// The mark of exactly the state that the chunks contain.
+    /// The last applied entry and the membership of this snapshot.
     pub fn mark(&self) -> &Mark {
         &self.mark
     }

@@ -2,9 +2,9 @@
 //!
 //! A snapshot is a sequence of frames. Each frame consists of a kind (1 byte), the lengths of the key and the value (4
 //! bytes each, little-endian), the key and the value. There is one `HEADER`, one `MARK`, any number of `META`, any
-//! number of `ROW` in the order of revisions, and one `END`. The header contains the format version and the cluster id.
-//! The end frame contains the number of rows and of metadata values, and a CRC32C of all bytes before it. Chunks may
-//! split the stream anywhere.
+//! number of `ROW` in revision order, and one `END`. The header contains the format version and the cluster id. The end
+//! frame contains the number of rows and of metadata values, and a CRC32C of all bytes before it. Chunks may split the
+//! stream anywhere.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -159,8 +159,8 @@ impl Decoder {
         Ok(())
     }
 
-    /// Takes the next complete frame from the buffer. Also returns the checksum of the stream up to the last 4 bytes of
-    /// this frame, where an end frame contains the expected checksum.
+    /// Takes the next complete frame from the buffer. Also returns the checksum of the stream so far without the
+    /// frame's last 4 bytes, because an end frame stores the expected checksum there.
     fn split(&mut self) -> Result<Option<(Frame, u32)>, SnapshotError> {
         let offset = self.offset;
         let Some(mut prefix) = self.buffer.get(..PREFIX_BYTES) else { return Ok(None) };

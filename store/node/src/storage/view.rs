@@ -15,8 +15,7 @@ use super::error::Error;
 use super::header::Header;
 use super::last_applied::Mark;
 
-/// If at most this many rows lie between two wanted rows, reading them is faster than searching for the second wanted
-/// row.
+/// Maximum number of unwanted rows that a read scans past. For larger gaps, a new lookup is faster.
 const GAP_MAX: i64 = 8;
 
 /// A read transaction with open tables. It keeps the database open.
@@ -42,13 +41,12 @@ impl View {
         })
     }
 
-    /// `None` means that no entry was ever applied.
+    /// The last applied entry and the membership; `None` if no entry was ever applied.
     pub(super) fn mark(&self) -> Result<Option<Mark>, Error> {
         self.about.mark()
     }
 
-    /// The last log index of the received snapshot from which this state was installed. `None` if there was no
-    /// snapshot.
+    /// If this database was installed from a snapshot, returns the snapshot's last log index.
     pub(super) fn received(&self) -> Result<Option<u64>, Error> {
         self.about.received()
     }
@@ -64,7 +62,7 @@ impl View {
         stored.map(|stored| Ok(self.decode_row(&key, stored.value())?.to_row())).transpose()
     }
 
-    /// The rows at `revisions`. The result lacks rows that do not exist.
+    /// The rows at `revisions`. The result omits rows that do not exist.
     pub(super) fn select(
         &self,
         mut revisions: Vec<Revision>,
@@ -97,7 +95,7 @@ impl View {
         Ok(found.into_iter().collect())
     }
 
-    /// Rows in the order of revisions.
+    /// Rows in revision order.
     pub(super) fn rows(
         &self,
         from: Bound<Revision>,
@@ -106,7 +104,7 @@ impl View {
         self.map_rows(from, to, |revision, row, _| (revision, row.to_row()))
     }
 
-    /// Rows in the order of revisions, each with its contribution to the checksum of the whole state.
+    /// Rows in revision order, each with its contribution to the checksum of the whole state.
     pub(super) fn rows_summed(
         &self,
         from: Bound<Revision>,
@@ -118,8 +116,7 @@ impl View {
         self.map_rows(from, to, row)
     }
 
-    /// The result of `map` for each row, in the order of revisions. The last argument of `map` contains the stored
-    /// bytes.
+    /// The result of `map` for each row, in revision order. The last argument of `map` contains the stored bytes.
     pub(super) fn map_rows<'a, T>(
         &'a self,
         from: Bound<Revision>,

@@ -1,4 +1,4 @@
-//! The members of etcd's cluster, which change with the entries of its log.
+//! Tracks the membership of the etcd cluster while the membership changes in its log are replayed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -73,7 +73,7 @@ impl Members {
         Membership::new(vec![voters], nodes).map_err(|error| error.to_string())
     }
 
-    /// Applies a change. Returns false if etcd refuses it when it applies the entry.
+    /// Applies a membership change. Returns false if etcd would reject the change.
     pub(super) fn apply(&mut self, change: &ConfChange) -> Result<bool, serde_json::Error> {
         let id = change.node_id;
         if self.removed.contains(&id) {

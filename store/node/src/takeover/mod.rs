@@ -2,8 +2,9 @@
 //!
 //! The new member continues etcd's Raft log. It keeps the term, the vote and the commit index. Each entry that etcd's
 //! database does not contain yet becomes a command with the same effect and the same log id. So the members of a
-//! cluster need not have applied the same entries: Raft chooses a leader that has all committed entries, and the others
-//! follow it, as if all members had restarted.
+//! cluster need not have applied the same entries, and a follower may hold acknowledged entries that it has not
+//! applied. Raft chooses a leader that has all committed entries, and the others follow it, as if all members had
+//! restarted.
 //!
 //! etcd's files are only read.
 
@@ -58,7 +59,7 @@ pub enum TakeoverError {
     NoLog,
     #[error("etcd's log is there, but not its database snap/db")]
     NoDatabase,
-    /// The member stopped after it had received a snapshot from its leader, but before it used the snapshot.
+    /// The member stopped after it had received a snapshot from its leader, but before it installed the snapshot.
     #[error("etcd has not installed its last snapshot")]
     PendingSnapshot,
     #[error("etcd has never finished its first start")]
@@ -74,7 +75,7 @@ pub enum TakeoverError {
 }
 
 impl TakeoverError {
-    /// Whether etcd repairs the cause if it starts and stops once more.
+    /// Whether starting and stopping etcd once more would fix this error.
     pub fn etcd_can_repair(&self) -> bool {
         match self {
             Self::PendingSnapshot | Self::NeverStarted => true,
@@ -84,7 +85,7 @@ impl TakeoverError {
     }
 }
 
-/// What was taken over.
+/// A summary of a completed takeover.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TakenOver {
     pub cluster_id: u64,
@@ -92,7 +93,7 @@ pub struct TakenOver {
     pub revision: i64,
     /// Index of the last entry that etcd had applied.
     pub applied: u64,
-    /// Number of later entries in etcd's log.
+    /// Number of entries in etcd's log that etcd had not applied yet.
     pub entries: usize,
 }
 
@@ -144,7 +145,7 @@ async fn try_stage<R: Runtime>(
     log.save_vote(vote).await?;
     let (done, appended) = oneshot::channel();
     log.append(entries, move |result| {
-        // The receiver waits below.
+        // Sending succeeds, because the receiver is awaited below.
         let _ = done.send(result);
     });
     appended.await.map_err(io::Error::other)??;
@@ -224,7 +225,7 @@ fn convert_entry<R: Runtime>(
     let index = entry.index;
     let failed = |source| TakeoverError::Entry { index, source };
     let payload = match entry.r#type() {
-        // A new leader begins with an empty entry.
+        // A new leader's no-op entry.
         EntryType::EntryNormal if entry.data.is_empty() => EntryPayload::Blank,
         EntryType::EntryNormal => {
             match request::command(&entry.data, lease_ttl_min).map_err(failed)? {

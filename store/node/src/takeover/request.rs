@@ -24,7 +24,7 @@ pub enum RequestError {
     Unknown(&'static str),
 }
 
-/// A write to the store of etcd 2, where members of etcd 3.5 publish their attributes and the cluster version.
+/// A write to etcd's v2 store. etcd 3.5 uses it to publish member attributes and the cluster version.
 #[derive(Clone, PartialEq, prost::Message)]
 struct LegacyRequest {
     #[prost(string, tag = "2")]
@@ -40,8 +40,8 @@ pub(super) fn command(
 ) -> Result<Option<(Requester, Command)>, RequestError> {
     let request = match rpc::InternalRaftRequest::decode(data.clone()) {
         Ok(request) => request,
-        // Such a write can be skipped: members publish their attributes at each start, and the leader sets the version
-        // again.
+        // A write to the v2 store can be skipped: members publish their attributes at each start, and the leader sets
+        // the version again.
         Err(error) => match LegacyRequest::decode(data.clone()) {
             Ok(legacy) if legacy.path.starts_with('/') => return Ok(None),
             _ => return Err(error.into()),
@@ -85,7 +85,7 @@ fn upkeep_command(
     }
     if let Some(grant) = &request.lease_grant {
         let ttl = grant.ttl.max(lease_ttl_min);
-        // etcd refuses such a lease when it applies the entry.
+        // etcd rejects a lease with id 0 or an excessive TTL when it applies the entry.
         let is_valid = grant.id != 0 && ttl <= api::LEASE_TTL_MAX;
         let grant = Command::Lease(LeaseCommand::Grant(LeaseGrant { id: grant.id, ttl }));
         return Ok(is_valid.then_some(grant));

@@ -1,4 +1,4 @@
-//! Puts new files into a directory all at once.
+//! Adds several files to a directory atomically.
 //!
 //! The files are written under temporary names. A marker file is created when they are complete. From then on, every
 //! start gives them their final names, until the marker is removed.
@@ -9,8 +9,8 @@ use std::sync::Arc;
 use crate::runtime::{Disk, File};
 use crate::storage;
 
-/// Suffix of the temporary names. It is no prefix, because the beginning of a name can decide in which directory the
-/// file lies.
+/// The suffix of temporary file names. A prefix would not work, because the start of a name selects the directory if
+/// `--wal-dir` is set.
 const SUFFIX: &str = ".taken-over";
 const MARKER: &str = "takeover";
 
@@ -47,7 +47,7 @@ pub(super) fn discard(disk: &dyn Disk) -> io::Result<()> {
     disk.sync_dir()
 }
 
-/// Declares the files complete. They must be durable.
+/// Creates the marker file, which declares the staged files complete. They must already be durable.
 pub(super) fn complete(disk: &dyn Disk) -> io::Result<()> {
     disk.sync_dir()?;
     disk.open(MARKER, true)?.sync()?;
@@ -62,7 +62,7 @@ pub fn publish(disk: &dyn Disk) -> io::Result<()> {
     disk.sync_dir()
 }
 
-/// Ends the takeover.
+/// Completes the takeover by removing the marker file.
 pub fn conclude(disk: &dyn Disk) -> io::Result<()> {
     disk.remove(MARKER)?;
     disk.sync_dir()

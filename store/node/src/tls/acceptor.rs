@@ -1,4 +1,4 @@
-//! The server's side of a handshake.
+//! The server side of the TLS handshake.
 
 use std::io;
 use std::sync::Arc;
@@ -12,22 +12,23 @@ use super::credentials::Credentials;
 use super::peer_address;
 use crate::runtime::{Connection, Network, Runtime};
 
-/// Time limit of a handshake, as in etcd.
+/// Timeout of a handshake, as in etcd.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
 
 /// Accepts TLS connections. Clones share the certificates.
 #[derive(Clone)]
 pub struct Acceptor {
     credentials: Credentials,
-    /// Looks up the names of peers. `None` for clients, whose addresses are not compared with their certificates.
+    /// Used for DNS lookups that match a peer's address against its certificate. `None` for clients, whose addresses
+    /// are not checked.
     network: Option<Arc<dyn Network>>,
 }
 
 /// A connection after its handshake.
 pub struct Accepted {
     pub connection: Connection,
-    /// The common name in the client's certificate; empty if the certificate names no user. Never `None`, which the
-    /// server uses for connections without TLS.
+    /// The common name in the client's certificate; empty if the certificate names no user. Always `Some`, because the
+    /// server reserves `None` for connections without TLS.
     pub user: Option<String>,
 }
 

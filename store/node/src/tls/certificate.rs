@@ -1,16 +1,16 @@
-//! Reads the names, times and usages in a certificate.
+//! Parses the names, validity period and key usages of an X.509 certificate.
 
 use std::net::IpAddr;
 
 use super::der::{self, Reader, Time};
 
-/// Common name, RFC 5280 appendix A: 2.5.4.3.
+/// The DER encoding of OID 2.5.4.3 (RFC 5280, appendix A).
 const COMMON_NAME: &[u8] = &[0x55, 4, 3];
-/// 2.5.29.17
+/// The DER encoding of OID 2.5.29.17.
 const SUBJECT_ALT_NAME: &[u8] = &[0x55, 0x1d, 17];
-/// 2.5.29.37
+/// The DER encoding of OID 2.5.29.37.
 const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 0x1d, 37];
-/// 2.5.29.37.0
+/// The DER encoding of OID 2.5.29.37.0 (`anyExtendedKeyUsage`).
 const ANY_USAGE: &[u8] = &[0x55, 0x1d, 37, 0];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub(super) enum Usage {
 }
 
 impl Usage {
-    /// 1.3.6.1.5.5.7.3.1 and 2
+    /// The DER-encoded OID: 1.3.6.1.5.5.7.3.1 (`serverAuth`) or 1.3.6.1.5.5.7.3.2 (`clientAuth`).
     fn object_id(self) -> &'static [u8] {
         match self {
             Self::Server => &[0x2b, 6, 1, 5, 5, 7, 3, 1],
@@ -40,7 +40,7 @@ pub(super) struct Certificate<'a> {
     pub(super) end: Time,
     pub(super) dns_names: Vec<&'a str>,
     pub(super) ip_addresses: Vec<IpAddr>,
-    /// Empty if the certificate is for any use.
+    /// The OIDs of the extended key usages; empty if the certificate allows any usage.
     usages: Vec<&'a [u8]>,
 }
 

@@ -1,4 +1,5 @@
-//! Conditions for certificates that etcd has in addition to the usual verification.
+//! The certificate checks that etcd adds to standard verification: revocation, allowed common names and allowed host
+//! names.
 
 use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -13,14 +14,14 @@ pub(super) struct Checks {
     pub(super) revoked: Revoked,
     /// The allowed common names; empty for all.
     pub(super) common_names: Vec<String>,
-    /// The certificate must be valid for one of these names, if there are any.
+    /// The allowed host names. If the list is not empty, the certificate must be valid for one of them.
     pub(super) host_names: Vec<ServerName<'static>>,
 }
 
 pub(super) const OLD_VERSION: &str = "the certificate has X.509 version 1, but version 3 is needed; create it \
                                       with an extension, such as a subject alternative name";
 
-/// Reasons to refuse a certificate for which rustls has no error.
+/// Certificate errors that rustls has no variant for.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Refusal {
     #[error("client certificate authentication failed: the common name {0:?} is not allowed")]
@@ -40,7 +41,7 @@ impl From<Refusal> for Error {
 }
 
 impl Checks {
-    /// `own` is the certificate of the other side, and `others` are the further certificates that it has sent.
+    /// Checks the remote side's leaf certificate (`own`) and the rest of its chain (`others`).
     pub(super) fn check(
         &self,
         own: &CertificateDer<'_>,

@@ -1,4 +1,4 @@
-//! The certificates for one kind of connection, as they are in the files now.
+//! Loads the certificates for client or peer connections, and reloads them when their files change.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 
@@ -7,7 +7,7 @@ use super::rustls_configs::{self, Files, RustlsConfigs};
 use crate::config::{Config, TlsOptions};
 use crate::runtime::{Disk, Runtime};
 
-/// Clones share the certificates.
+/// The current certificates for either client or peer connections. Clones share them.
 #[derive(Debug, Clone)]
 pub struct Credentials {
     inner: Arc<Mutex<Arc<Inner>>>,
@@ -18,9 +18,9 @@ struct Inner {
     disk: Arc<dyn Disk>,
     config: Config,
     options: TlsOptions,
-    /// Whether the member connects to others with these options.
+    /// Whether these options are also used for outgoing connections.
     dials: bool,
-    /// `None` before the first handshake.
+    /// The most recently built rustls configurations; `None` until the files are first read.
     latest: Mutex<Option<Arc<RustlsConfigs>>>,
     /// Locked while the files are read.
     source: Mutex<Source>,
@@ -28,16 +28,16 @@ struct Inner {
 
 #[derive(Debug, Default)]
 struct Source {
-    /// What the latest set was built from.
+    /// The file contents from which the latest configurations were built.
     files: Option<Files>,
-    /// Why the current files are not used.
+    /// The error that prevents the current files from being used, if any.
     problem: Option<FileError>,
 }
 
 impl Credentials {
     /// `options` are part of `config`. The files are read at the first handshake, or by [`Credentials::check`].
     pub fn new(disk: Arc<dyn Disk>, config: &Config, options: &TlsOptions) -> Self {
-        // A member uses the options for clients only to accept connections.
+        // The client TLS options are used only for incoming connections.
         let dials = *options != config.client_tls || *options == config.peer_tls;
         let (config, options) = (config.clone(), options.clone());
         let (latest, source) = (Mutex::default(), Mutex::default());
@@ -67,8 +67,9 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Inner {
-    /// Keeps the previous certificates if a file is missing or broken, or if files do not fit together. This happens
-    /// while an operator replaces a certificate and then its key. The current revocation list applies nevertheless.
+    /// Reloads the files. Keeps the previous certificates if a file is missing or broken, or if the certificate and key
+    /// do not match. This happens while an operator replaces a certificate and then its key. The current revocation
+    /// list applies nevertheless.
     fn refresh<R: Runtime>(&self) -> Result<Arc<RustlsConfigs>, FileError> {
         let previous = lock(&self.latest).clone();
         let mut source = match (self.source.try_lock(), previous) {

@@ -13,7 +13,7 @@ const GENERALIZED_TIME: u8 = 0x18;
 pub(super) const SEQUENCE: u8 = 0x30;
 pub(super) const SET: u8 = 0x31;
 
-/// The unread rest of a value.
+/// A cursor over DER input. Holds the bytes that have not been read yet.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reader<'a>(&'a [u8]);
 
@@ -73,7 +73,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// A time in a certificate.
+/// A UTC timestamp from a certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Time {
     year: u64,

@@ -22,7 +22,7 @@ impl Dialer {
         Self { network, credentials }
     }
 
-    /// Connects, and verifies the server if the URL is secure. The caller sets the time limit.
+    /// Connects, and verifies the server if the URL uses TLS. The caller sets the timeout.
     pub async fn connect<R: Runtime>(&self, url: &Url) -> io::Result<Connection> {
         let connecting = async {
             let connection = self.network.connect(&url.address()).await?;

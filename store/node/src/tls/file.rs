@@ -1,4 +1,4 @@
-//! Reads certificates and keys from files, also if an editor has changed their encoding or line ends.
+//! Reads certificate and key files. Tolerates text encodings and line endings that an editor may have introduced.
 
 use std::io;
 
@@ -14,7 +14,7 @@ pub struct FileError {
     pub problem: String,
 }
 
-/// A file that was read.
+/// The path and the content of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct File {
     path: String,
@@ -52,10 +52,10 @@ impl File {
         matches!(*self.content, [0x30, 0x80..=0xff, ..])
     }
 
-    /// The content as text: without a byte-order mark, without indentation, with the line ends of Unix.
+    /// Returns the content as text, with Unix line endings and without a byte-order mark or indentation.
     pub(super) fn text(&self) -> String {
         let text = match &*self.content {
-            // PowerShell saves UTF-16.
+            // A UTF-16 byte-order mark, as in files written by PowerShell.
             [0xff, 0xfe, rest @ ..] => {
                 let units = rest.chunks_exact(2).map(|pair| u16::from_le_bytes([pair[0], pair[1]]));
                 String::from_utf16_lossy(&units.collect::<Vec<_>>())
@@ -66,7 +66,7 @@ impl File {
         lines.map(str::trim).collect::<Vec<_>>().join("\n")
     }
 
-    /// The objects of one type in the PEM blocks; at least one. `what` is their name in errors.
+    /// Parses all PEM blocks of type `T`, and fails if there are none. `what` names the type in error messages.
     pub(super) fn objects<T: PemObject>(&self, what: &str) -> Result<Vec<T>, FileError> {
         let text = self.text();
         let (mut wanted, mut others) = (Vec::new(), 0);

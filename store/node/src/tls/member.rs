@@ -13,7 +13,7 @@ pub(crate) struct MemberCredentials {
 }
 
 impl MemberCredentials {
-    /// Fails if a file that the member needs cannot be used.
+    /// Loads the peer and client certificates. Fails if a required file is missing or invalid.
     pub(crate) async fn load<R: Runtime>(
         config: &Config,
         disk: &Arc<dyn Disk>,

@@ -1,7 +1,8 @@
-//! TLS above the [`Network`](crate::runtime::Network) trait, so that production and simulation run the same code.
+//! TLS on top of the [`Network`](crate::runtime::Network) trait, so that production and simulation run the same code.
 //!
-//! The files are read again for every handshake, as in etcd. If one of the files for a kind of connection is broken,
-//! the previous content of all of them stays in use. Only a new revocation list applies nevertheless.
+//! As in etcd, the files are read again for every handshake. The client files and the peer files each form a group. If
+//! one file is invalid, its whole group keeps its previous content, except that a new revocation list still takes
+//! effect.
 
 mod acceptor;
 mod certificate;

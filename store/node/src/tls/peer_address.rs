@@ -5,8 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use super::certificate::Certificate;
 use crate::runtime::{Network, UNIX_PREFIX};
 
-/// Fails if the certificate has names, but none for the address that the peer connects from. The rules are etcd's: an
-/// IP address must be in the certificate, or else a DNS name must belong to it.
+/// Checks that the peer connects from an address that its certificate covers. As in etcd, the certificate must list the
+/// IP address or a DNS name of that address. A certificate without any such names is accepted.
 pub(super) async fn check(
     network: &dyn Network,
     certificate: &Certificate<'_>,
@@ -30,7 +30,8 @@ async fn has_name(network: &dyn Network, names: &[&str], ip: IpAddr) -> bool {
     if names.is_empty() {
         return false;
     }
-    // Many networks have no reverse DNS, so that such a lookup can take longer than a handshake may.
+    // Forward lookups come first. Many networks have no reverse DNS, and a reverse lookup there can exceed the
+    // handshake timeout.
     for name in names.iter().filter(|name| !name.starts_with("*.")) {
         let addresses = network.addresses_of(name).await.unwrap_or_default();
         if addresses.iter().any(|address| address.to_canonical() == ip) {
@@ -58,8 +59,8 @@ mod tests {
     use super::*;
     use crate::runtime::{Connection, Listener};
 
-    /// A network with two hosts: `n1.peers.example` at 10.0.0.1, and `forward.example` at 10.0.0.4, for which no reverse
-    /// lookup ends.
+    /// A network with two hosts: `n1.peers.example` at 10.0.0.1, and `forward.example` at 10.0.0.4, whose reverse
+    /// lookup hangs.
     struct Hosts;
 
     impl Network for Hosts {

@@ -15,7 +15,7 @@ use super::file::{File, FileError};
 pub(super) struct Revoked(BTreeSet<Vec<u8>>);
 
 impl Revoked {
-    /// Reads lists in PEM, or one list in DER, the only format that etcd reads.
+    /// Reads revocation lists in PEM format, or a single list in DER format. etcd accepts only DER.
     pub(super) fn read(file: &File) -> Result<Self, FileError> {
         let mut serials = BTreeSet::new();
         let lists = match file.is_der() {

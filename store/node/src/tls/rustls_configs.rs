@@ -1,4 +1,4 @@
-//! Builds the rustls configurations for handshakes from the files.
+//! Builds the rustls configurations from the certificate, key and CA files.
 
 use std::fmt::{self, Display};
 use std::marker::PhantomData;
@@ -31,7 +31,7 @@ const SYSTEM_BUNDLES: [&str; 5] = [
     "/etc/ssl/cert.pem",
 ];
 
-/// The files of one kind of connection, all read at the same time.
+/// The TLS files for either client or peer connections, all read at the same time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Files {
     /// The certificate for accepted connections, and its key.
@@ -43,7 +43,7 @@ pub(super) struct Files {
 }
 
 impl Files {
-    /// `dials` tells whether the member connects to others with these files.
+    /// Reads the files that `options` names. `dials` is true if they are also used for outgoing connections.
     pub(super) fn read(
         disk: &dyn Disk,
         options: &TlsOptions,
@@ -67,7 +67,7 @@ impl Files {
         })
     }
 
-    /// The same files with the current revocation list, if it can be read.
+    /// Returns a copy with the revocation list read again. Keeps the old list if the file is unreadable.
     pub(super) fn with_current_list(&self, disk: &dyn Disk, options: &TlsOptions) -> Self {
         let mut files = self.clone();
         if files.revoked.is_some()
@@ -81,11 +81,11 @@ impl Files {
 
 #[derive(Debug)]
 pub(super) struct RustlsConfigs {
-    /// `None` without a certificate.
+    /// The configuration for incoming connections; `None` if the member has no certificate.
     pub(super) server: Option<Arc<ServerConfig>>,
     pub(super) client: Arc<ClientConfig>,
     pub(super) options: TlsOptions,
-    /// When this set must be built again, because a CA certificate expires or becomes valid.
+    /// When these configurations must be rebuilt, because a CA certificate expires or becomes valid.
     pub(super) until: Option<Duration>,
 }
 
@@ -118,7 +118,7 @@ fn setting(problem: impl Display) -> FileError {
     FileError { path: "TLS settings".to_owned(), problem: problem.to_string() }
 }
 
-/// Builds the set for `options`, which are part of `config`.
+/// Builds the server and client configurations. `options` is either the client or the peer TLS options of `config`.
 pub(super) fn build<R: Runtime>(
     config: &Config,
     options: &TlsOptions,

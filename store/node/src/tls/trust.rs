@@ -14,8 +14,8 @@ use super::file::{File, FileError};
 pub(super) struct Trust {
     pub(super) certificates: Vec<CertificateDer<'static>>,
     pub(super) store: Arc<RootCertStore>,
-    /// When the next certificate expires or becomes valid. The trust must then be built again, because webpki does not
-    /// check the times of CA certificates.
+    /// When the next certificate expires or becomes valid. The trust store must then be rebuilt, because webpki does
+    /// not check the validity period of CA certificates.
     pub(super) until: Option<Duration>,
 }
 
@@ -24,12 +24,12 @@ impl Trust {
         Self { certificates: Vec::new(), store: Arc::new(RootCertStore::empty()), until: None }
     }
 
-    /// Fails if a certificate cannot be used.
+    /// Reads a CA file. Fails if any certificate in it is unusable.
     pub(super) fn read(file: &File, now: Duration) -> Result<Self, FileError> {
         Self::collect(file, now, Err)
     }
 
-    /// Skips certificates that cannot be used. The operating system's bundle may contain some that nobody needs.
+    /// Reads a CA file and skips unusable certificates, which the operating system's bundle may contain.
     pub(super) fn read_usable(file: &File, now: Duration) -> Self {
         let skip = |problem: FileError| {
             tracing::warn!("{problem}; the member goes on without it");
@@ -41,7 +41,7 @@ impl Trust {
         })
     }
 
-    /// `refused` decides whether a certificate that cannot be used is an error.
+    /// Builds the trust store. Calls `refused` for each unusable certificate, and fails if it returns an error.
     fn collect(
         file: &File,
         now: Duration,

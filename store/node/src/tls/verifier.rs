@@ -1,4 +1,4 @@
-//! Verifies the certificate of the other side.
+//! Verifies the certificate of the remote client or server.
 
 use std::sync::Arc;
 
@@ -19,12 +19,12 @@ use super::trust::Trust;
 /// Verifies clients if `V` is a [`ClientCertVerifier`], and servers if it is a [`ServerCertVerifier`].
 #[derive(Debug)]
 pub(super) struct Verifier<V: ?Sized> {
-    /// `None` if no CA certificate is valid.
+    /// The standard webpki verifier; `None` if no CA certificate is valid.
     inner: Option<Arc<V>>,
     algorithms: WebPkiSupportedAlgorithms,
     trusted: Vec<CertificateDer<'static>>,
     checks: Arc<Checks>,
-    /// Accepts every certificate, because servers with `--auto-tls` create their certificates themselves.
+    /// Whether to skip verification, because servers with `--auto-tls` have self-signed certificates.
     is_blind: bool,
 }
 
@@ -61,9 +61,8 @@ impl ServerVerifier {
 }
 
 impl<V: ?Sized> Verifier<V> {
-    /// Decides about a certificate that webpki has refused with `error`. webpki refuses every CA certificate as the
-    /// certificate of a server or client, such as one from `openssl req -x509`. Like Go, this accepts the certificate
-    /// if the CA file contains it.
+    /// Re-examines a certificate that webpki has rejected with `error`. webpki rejects a CA certificate that is used as
+    /// a leaf, such as one from `openssl req -x509`. Like Go, this function accepts it if the CA file contains it.
     fn reconsider(
         &self,
         error: Error,

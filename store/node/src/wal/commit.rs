@@ -30,12 +30,12 @@ impl<R: Runtime> Shared<R> {
         self.state.lock().expect("nobody panics while holding the state")
     }
 
-    /// Locks the state to end the log, even if another task panicked while it held the lock.
+    /// Locks the state to shut the log down, even if another task panicked while it held the lock.
     fn state_to_end(&self) -> MutexGuard<'_, State<R>> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Ends the log after all queued operations are written.
+    /// Closes the log after all queued operations are written.
     pub(super) fn begin_stop(&self) {
         self.state_to_end().ended.get_or_insert(Ended::Stopped);
         self.wake.notify_one();
@@ -51,7 +51,7 @@ impl<R: Runtime> Shared<R> {
         self.end(&Ended::Failed { kind, reason: error.to_string() }, batch);
     }
 
-    /// Ends the log at once, and reports `ended` to everyone who waits for an operation.
+    /// Closes the log immediately, and fails all pending operations with `ended`.
     fn end(&self, ended: &Ended, batch: Vec<Queued>) {
         let waiting = self.state_to_end().fail(ended.clone());
         for queued in batch.into_iter().chain(waiting) {
@@ -61,7 +61,7 @@ impl<R: Runtime> Shared<R> {
     }
 }
 
-/// Ends the log if the writing task panics, so that nobody waits forever.
+/// Marks the log as failed if the writing task panics, so that nobody waits forever.
 struct EndOnPanic<R: Runtime>(Arc<Shared<R>>);
 
 impl<R: Runtime> Drop for EndOnPanic<R> {
@@ -109,7 +109,7 @@ pub(super) async fn run<R: Runtime>(shared: Arc<Shared<R>>, mut writer: Writer, 
     }
 }
 
-/// Removes segments that no longer contain any entry of the log. The frames that dropped their entries are already
+/// Removes segments that no longer contain any entry of the log. The purge or truncation that emptied them is already
 /// durable.
 async fn remove_empty<R: Runtime>(
     shared: &Shared<R>,

@@ -1,16 +1,17 @@
-//! Reports up to which position on the disk a log is durable. Observers compare this with the disk's content.
+//! Reports the file and offset up to which the log is durable. The simulator's checkers compare this with the disk's
+//! content.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// All bytes before this position, and all earlier files of the log, are durable.
+/// The durable end of the log. All earlier bytes of this file, and all earlier files, are durable.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Reach {
     pub file: Arc<str>,
-    /// The end of the last durable batch.
+    /// The file offset at which the last durable batch ends.
     pub bytes: u64,
 }
 
-/// Gives access to the current position without keeping the log open.
+/// A handle for reading the durable end of the log. It does not keep the log open.
 #[derive(Debug, Clone, Default)]
 pub struct Reached(Arc<Mutex<Reach>>);
 

@@ -29,7 +29,7 @@ pub enum Error {
     Kind { segment: String, offset: u64, kind: u32 },
     #[error("write-ahead log segment with sequence {sequence:x} is missing")]
     Missing { sequence: u64 },
-    /// The request does not fit the log. Nothing was changed.
+    /// The request is inconsistent with the log's content. Nothing was changed.
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// An earlier write or sync failed. The log is unusable until the member restarts.
@@ -47,19 +47,19 @@ pub enum Damage {
     Header,
     #[error("the file is larger than a segment can be")]
     Length,
-    /// The file contains another segment.
+    /// The segment's header does not match its file name.
     #[error("the header is that of another file")]
     Name,
     /// The checkpoint is missing or damaged, or contradicts earlier segments.
     #[error("the checkpoint is damaged or contradicts the segments before")]
     Checkpoint,
-    /// The frame had been synced, because later batches exist.
+    /// A frame is corrupt. It cannot be a torn write, because later batches prove that it was synced.
     #[error("a frame is damaged although later ones were written after it was durable")]
     Frame,
     /// The checksum matches, but the content is invalid.
     #[error("the content of a frame cannot be decoded")]
     Content,
-    /// The entry was valid when it was written or recovered.
+    /// An entry is corrupt when it is read back, although it was valid when it was written or recovered.
     #[error("the entry that is read is not the one that was written")]
     Entry,
     /// The frame is valid by itself, but contradicts the log before it.
@@ -67,7 +67,7 @@ pub enum Damage {
     Order(Refusal),
 }
 
-/// Why a request does not fit the log.
+/// Why a request is inconsistent with the log's content.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// Entries must be consecutive. Only an installed snapshot may leave a gap.

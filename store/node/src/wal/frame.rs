@@ -10,7 +10,8 @@ pub(super) const ALIGN: usize = 8;
 pub(super) const HEAD_BYTES: usize = 20;
 /// Size of an entry's position, which precedes the payload.
 const POSITION_BYTES: usize = 24;
-/// Maximum size of a body. A segment of 1 GiB with such a frame at its end still has 32-bit offsets.
+/// Maximum size of a frame's body. With this limit, offsets fit into 32 bits even if the frame is appended to a 1 GiB
+/// segment.
 pub(super) const BODY_BYTES_MAX: usize = 512 << 20;
 
 /// The state of the log at the end of the previous segment. Each new segment begins with this state.
@@ -37,7 +38,7 @@ pub(super) enum Record<'a> {
     Install(Position),
 }
 
-/// The place where a frame is written.
+/// The position of a frame in its segment, and the inputs of its checksum.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Place {
     pub seed: u32,
@@ -47,7 +48,7 @@ pub(super) struct Place {
     pub previous: u32,
 }
 
-/// A frame whose checksum is valid for the place where the frame was found.
+/// A frame whose checksum is valid for the segment and offset where the frame was found.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Frame<'a> {
     pub end: u32,

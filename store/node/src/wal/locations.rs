@@ -9,7 +9,7 @@ pub(super) struct Location {
     pub payload_bytes: u32,
 }
 
-/// Locations of consecutive entries. They increase, because entries are written in order.
+/// The file locations of consecutive entries, in ascending order.
 #[derive(Debug, Default)]
 pub(super) struct Locations {
     first: u64,
@@ -21,12 +21,12 @@ impl Locations {
         Self { first, entries: VecDeque::new() }
     }
 
-    /// The first index with a location. If there are no locations, the index that comes next.
+    /// The log index of the first stored location, or of the next entry if none is stored.
     pub(super) fn first(&self) -> u64 {
         self.first
     }
 
-    /// The index after the last entry with a location.
+    /// The log index after the last entry whose location is stored.
     pub(super) fn next(&self) -> u64 {
         self.first + self.entries.len() as u64
     }

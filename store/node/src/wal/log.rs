@@ -75,7 +75,7 @@ fn vote_op(vote: Bytes) -> Result<Op, Refusal> {
 }
 
 impl<R: Runtime> Log<R> {
-    /// The owner of the log on `disk`; `None` if there is no log.
+    /// The cluster id and member id stored in the log on `disk`; `None` if there is no log.
     pub async fn identify(disk: Arc<dyn Disk>) -> Result<Option<Identity>, Error> {
         R::blocking(move || identify(&*disk)).await
     }
@@ -126,7 +126,7 @@ impl<R: Runtime> Log<R> {
         }
     }
 
-    /// Waits until the queue is below its limit or the log has ended.
+    /// Waits until the queue is below its limit or the log is closed.
     pub async fn room(&self) {
         let shared = &self.handle.shared;
         loop {
@@ -303,7 +303,7 @@ impl<R: Runtime> Log<R> {
     async fn written(&self, outcome: Outcome) -> Result<(), Error> {
         match outcome.await {
             Ok(Ok(())) => Ok(()),
-            // The log has ended before anyone is notified of a failure, so the state contains the reason.
+            // The log is marked as failed before any waiter is notified, so the state already contains the reason.
             Ok(Err(_)) | Err(_) => self.handle.shared.state().check_open().and(Err(Error::Stopped)),
         }
     }

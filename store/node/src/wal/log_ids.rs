@@ -1,17 +1,17 @@
-//! Tracks the positions in a log, and decides whether a request fits the log. The same code checks new requests and the
-//! frames that recovery reads.
+//! Tracks the log ids (term and index) of the entries, and checks that appends, truncations and purges are consistent
+//! with them. The same checks apply to new requests and during recovery.
 
 use std::collections::BTreeMap;
 
 use super::{Position, Refusal};
 
-/// The positions in a log. Refused requests change nothing.
+/// The log ids of all entries, without their payloads. A refused request leaves them unchanged.
 #[derive(Debug, Clone, Default)]
 pub(super) struct LogIds {
     purged: Option<Position>,
     last: Option<Position>,
     committed: Option<Position>,
-    /// For each run of entries from the same leader, the first index of the run with the leader's term and node id.
+    /// Maps the first index of each run of entries from one leader to that leader's term and node id.
     runs: BTreeMap<u64, (u64, u64)>,
     /// `runs` is valid from this index on. During the recovery of a log whose older segments were removed, earlier
     /// entries are unknown.
@@ -76,7 +76,7 @@ impl LogIds {
         self.known = last.map_or(0, |at| at.index);
     }
 
-    /// The position at an index, if it is known.
+    /// The log id of the entry at `index`, if it is known.
     fn at(&self, index: u64) -> Option<Position> {
         if let Some(purged) = self.purged.filter(|purged| purged.index == index) {
             return Some(purged);
@@ -128,7 +128,7 @@ impl LogIds {
         Ok(())
     }
 
-    /// Adds a checked entry.
+    /// Appends an entry that has passed `check_append`.
     pub(super) fn append(&mut self, position: Position) {
         let leader = (position.term, position.node);
         let expected = self.next();
@@ -139,8 +139,7 @@ impl LogIds {
         self.last = Some(position);
     }
 
-    /// Drops all entries after `last`. Returns the number of remaining entries, counted from index 0; `None` if
-    /// nothing was dropped.
+    /// Drops all entries after `last`. Returns the index of the first dropped entry, or `None` if nothing was dropped.
     pub(super) fn truncate(&mut self, last: Option<Position>) -> Result<Option<u64>, Refusal> {
         let keep = next_after(last);
         if keep > self.next() {

@@ -1,4 +1,4 @@
-//! Measures the log's writes and syncs.
+//! Metrics for the log's writes and syncs.
 
 use std::io;
 use std::marker::PhantomData;

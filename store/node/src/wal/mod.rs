@@ -1,6 +1,6 @@
 //! The write-ahead log of a member: it stores Raft's entries, the vote and the commit index durably.
 //!
-//! This module must not depend on the meaning of payloads and votes, on replication, or on the state machine.
+//! Payloads and votes are opaque bytes here, so the log is independent of replication and of the state machine.
 //!
 //! # Format
 //!
@@ -83,7 +83,7 @@ pub fn owns(name: &str) -> bool {
     name.starts_with(WAL_PREFIX)
 }
 
-/// Whether a file is a complete part of the log.
+/// Whether a file name is that of a log segment, as opposed to a temporary file.
 pub fn is_segment(name: &str) -> bool {
     segment::sequence_of(name).is_some()
 }

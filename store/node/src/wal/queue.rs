@@ -20,7 +20,7 @@ pub(super) enum Op {
     Truncate(Option<Position>),
     Purge(Position),
     Install(Position),
-    /// Stores the commit index. This waits until another operation must be written.
+    /// Stores the commit index. It causes no write by itself, but is written with the next operation.
     Commit(Position),
 }
 
@@ -43,7 +43,7 @@ pub(super) struct Queue {
     ops: VecDeque<Queued>,
     /// Size of the operations that are queued or being written.
     bytes: usize,
-    /// Number of operations that drop entries and are queued or being written.
+    /// Number of truncations, purges and snapshot installations that are not durable yet.
     drops: usize,
 }
 
@@ -71,7 +71,7 @@ impl Queue {
         self.bytes
     }
 
-    /// Whether an operation that drops entries is not durable yet.
+    /// Whether a truncation, purge or snapshot installation is still waiting to become durable.
     pub(super) fn has_drops(&self) -> bool {
         self.drops > 0
     }
@@ -109,7 +109,7 @@ impl Queue {
         (!batch.ops.is_empty()).then_some(batch)
     }
 
-    /// Records that a taken operation is durable.
+    /// Records that an operation returned by `take` is durable.
     pub(super) fn written(&mut self, queued: &Queued) {
         self.bytes -= queued.bytes;
         self.drops -= usize::from(queued.op.drops());

@@ -39,7 +39,7 @@ struct Scanned {
     batch: u32,
 }
 
-/// The owner of the log on the disk. `None` if there is no log. This does not change the disk.
+/// Reads the cluster id and member id from the log. `None` if there is no log. This does not change the disk.
 pub(super) fn identify(disk: &dyn Disk) -> Result<Option<Identity>, Error> {
     let listed = disk.list().map_err(failed("list", "wal-*"))?;
     let oldest = listed.iter().filter(|name| segment::sequence_of(name).is_some()).min();
@@ -140,7 +140,7 @@ fn header_end() -> u32 {
     u32::try_from(HEADER_BYTES).expect("a header is small")
 }
 
-/// The next frame of the chain, if there is one.
+/// Parses the frame at `end`. Returns `None` unless it is valid and contains the checksum of the previous frame.
 fn next_frame(bytes: &[u8], seed: u32, end: End) -> Option<Frame<'_>> {
     frame::parse(bytes, seed, end.offset as usize).filter(|frame| frame.previous == end.chain)
 }
@@ -167,7 +167,8 @@ impl Scanned {
         Misfit::Damage(Damage::Frame).at(&self.segment.name, self.end.offset as usize)
     }
 
-    /// Returns the end of the torn tail, or the end of the valid frames if there is no torn tail. A hole is an error.
+    /// Returns the end of the torn tail, or the end of the valid frames if there is no torn tail. Fails on a hole,
+    /// which is damage to data that had been synced.
     fn judge_tail(&self) -> Result<usize, Error> {
         let damage = self.end.offset as usize;
         let rest = &self.bytes[damage..];
@@ -185,8 +186,8 @@ impl Scanned {
         Ok(torn_end)
     }
 
-    /// Writes the last batch again, and zeros over the torn tail. After a failed sync, data may be readable although it
-    /// never reached the disk. Writing the data again makes sure that the next sync really stores it.
+    /// Rewrites the last batch, and overwrites the torn tail with zeros. After a failed sync, data may be readable
+    /// although it never reached the disk. Writing the data again makes sure that the next sync really stores it.
     fn mend(&self, torn_end: usize) -> Result<(), Error> {
         let (batch, end) = (self.batch as usize, self.end.offset as usize);
         let name = &self.segment.name;

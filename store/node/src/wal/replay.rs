@@ -73,7 +73,7 @@ impl Replay {
         }
     }
 
-    /// Processes any other frame, at `offset` of segment `sequence`.
+    /// Replays a frame other than a checkpoint. The frame is at `offset` in segment `sequence`.
     pub(super) fn apply(
         &mut self,
         frame: &Frame<'_>,

@@ -1,5 +1,5 @@
-//! The state shared by callers and the writing task: the submitted log, the durable log, and the queue between them.
-//! Nothing here waits or accesses the disk.
+//! The state shared by callers and the writing task: the log as readers see it, its durable part, and the queue of
+//! pending writes. Nothing here waits or accesses the disk.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -17,7 +17,7 @@ use super::writer::Receipt;
 use super::{Entry, Error, Position};
 use crate::runtime::Runtime;
 
-/// Why a log has ended.
+/// Why the log accepts no more operations.
 #[derive(Debug, Clone)]
 pub(super) enum Ended {
     Stopped,
@@ -25,7 +25,7 @@ pub(super) enum Ended {
 }
 
 pub(super) struct State<R: Runtime> {
-    /// The submitted log, which readers see.
+    /// The log ids as readers see them, including changes that are not durable yet.
     pub log_ids: LogIds,
     /// Where the durable entries are stored.
     pub locations: Locations,
@@ -51,13 +51,13 @@ struct Durable<R: Runtime> {
 }
 
 impl<R: Runtime> Durable<R> {
-    /// The index after the last entry that is durable and stays.
+    /// The index after the last durable entry that no pending truncation removes.
     fn end(&self) -> u64 {
         self.cuts.iter().copied().fold(self.next, u64::min)
     }
 
-    /// The index of the last entry that is durable and stays. `None` if there is no such entry, because 0 is a valid
-    /// index.
+    /// The index of the last durable entry that no pending truncation removes; `None` if there is no such entry. 0 is a
+    /// valid index.
     fn last(&self) -> Option<u64> {
         self.end().checked_sub(1)
     }
@@ -112,7 +112,7 @@ impl<R: Runtime> State<R> {
         }
     }
 
-    /// Fails if the log has ended.
+    /// Fails if the log has stopped or failed.
     pub(super) fn check_open(&self) -> Result<(), Error> {
         self.ended.as_ref().map_or(Ok(()), |ended| Err(ended.error()))
     }
@@ -125,7 +125,7 @@ impl<R: Runtime> State<R> {
         self.durable.sender.subscribe()
     }
 
-    /// Makes checked entries readable.
+    /// Makes entries visible to readers. They must have passed `check_append`.
     pub(super) fn append(&mut self, entries: &[Entry]) {
         for entry in entries {
             self.log_ids.append(entry.position);
@@ -147,7 +147,7 @@ impl<R: Runtime> State<R> {
         self.cache.purge(first);
     }
 
-    /// Updates the state after a reset.
+    /// Updates the state after a snapshot has replaced all entries.
     pub(super) fn reset(&mut self) {
         let next = self.log_ids.next();
         self.locations = Locations::starting_at(next);
@@ -204,9 +204,9 @@ impl<R: Runtime> State<R> {
         self.durable.publish();
     }
 
-    /// Takes the segments that no longer contain any entry of the log, oldest first, except `current`, which is being
-    /// written. Takes none while an operation that drops entries is not durable yet: the dropped entries no longer have
-    /// a location, but a crash would bring them back.
+    /// Returns the segments that can be deleted because they hold no live entry, oldest first. Never returns `current`,
+    /// which is being written. Returns nothing while a truncation or purge is not durable yet, because a crash would
+    /// bring its entries back.
     pub(super) fn take_empty_segments(&mut self, current: u64) -> Vec<Segment> {
         if !self.sweep_due || self.queue.has_drops() {
             return Vec::new();
@@ -217,7 +217,7 @@ impl<R: Runtime> State<R> {
         std::mem::replace(&mut self.segments, kept).into_values().collect()
     }
 
-    /// Ends the log and returns all waiting operations, whose callers must be notified.
+    /// Closes the log and returns all waiting operations, whose callers must be notified.
     pub(super) fn fail(&mut self, ended: Ended) -> VecDeque<Queued> {
         self.ended = Some(ended);
         self.queue.give_up()

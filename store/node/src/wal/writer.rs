@@ -16,14 +16,14 @@ use super::segment::{self, Header, Segment};
 use super::{Error, Identity, Options, Position};
 use crate::runtime::Disk;
 
-/// Files grow in steps of the maximum segment size divided by this number, so that most syncs do not change the file's
+/// A segment is preallocated in this many steps up to its maximum size, so that most syncs do not change the file's
 /// metadata.
 const GROWTH_DIVISOR: u64 = 64;
 const GROWTH_BYTES_MIN: u64 = 4 << 10;
 /// A buffer that has grown beyond this size is released after its batch.
 const BUFFER_BYTES_KEPT: usize = 16 << 20;
 
-/// The state after the written frames, for the checkpoint of the next segment.
+/// The log's state as of the last written frame. It becomes the checkpoint of the next segment.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Written {
     pub purged: Option<Position>,
@@ -41,7 +41,7 @@ pub(super) struct Setting {
     pub random: fn() -> u64,
 }
 
-/// The end of the log, owned by the writing task.
+/// Appends batches to the last segment. Only the writing task uses it.
 pub(super) struct Writer {
     setting: Setting,
     segment: Segment,
@@ -157,7 +157,7 @@ impl Writer {
         }
     }
 
-    /// Adds a frame to the buffer and returns its future location.
+    /// Adds a frame to the buffer and returns the location at which it will be written.
     fn push(&mut self, record: &Record<'_>) -> Location {
         let batch = self.tail.end.offset;
         let written = u32::try_from(self.buffer.len()).expect("a batch is below 1 GiB");

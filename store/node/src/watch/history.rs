@@ -6,20 +6,21 @@ use std::sync::Arc;
 use detcd_machine::{Event, KeyValue, Revision};
 use futures_util::future::BoxFuture;
 
-/// The applied state for watchers.
+/// Gives watchers read access to past revisions.
 ///
 /// It may be ahead of the [published](super::Hub::publish) revision, never behind it.
 pub trait History: Send + Sync + 'static {
     fn revision(&self) -> i64;
 
-    /// The oldest complete revision; -1 before the first compaction.
+    /// The revision of the last compaction, which is the oldest one with all its events; -1 before the first
+    /// compaction.
     fn compact_revision(&self) -> i64;
 
     /// All events from revision `from` up to and including `to`, or until a limit is reached. Returns at least one
     /// revision, whatever its size, and only complete revisions.
     ///
-    /// If a compaction overtakes the read, the whole read fails, so that no event is missing. `from` must not be lower
-    /// than the compacted revision.
+    /// If a compaction removes revisions during the read, the whole read fails, so that no event is missing. `from`
+    /// must not be lower than the compacted revision.
     fn events(
         &self,
         from: i64,
@@ -28,19 +29,19 @@ pub trait History: Send + Sync + 'static {
         bytes_max: usize,
     ) -> BoxFuture<'static, Result<Batch, HistoryError>>;
 
-    /// The key-values at these revisions. The result lacks those that compaction has removed.
+    /// The key-values at these revisions. The result omits those that compaction has removed.
     fn previous(
         &self,
         revisions: Vec<Revision>,
     ) -> BoxFuture<'static, Result<BTreeMap<Revision, Arc<KeyValue>>, HistoryError>>;
 }
 
-/// A part of the history without gaps.
+/// The events of a contiguous range of revisions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Batch {
     /// Revisions with events, in ascending order.
     pub revisions: Vec<(i64, Vec<Event>)>,
-    /// The last covered revision.
+    /// The last revision that this batch covers.
     pub through: i64,
 }
 
@@ -48,7 +49,8 @@ pub struct Batch {
 pub enum HistoryError {
     #[error("the history before revision {compact_revision} is compacted")]
     Compacted {
-        /// The oldest complete revision; -1 before the first compaction.
+        /// The revision of the last compaction, which is the oldest one with all its events; -1 before the first
+        /// compaction.
         compact_revision: i64,
     },
     #[error("the member is stopping")]

@@ -40,9 +40,9 @@ impl Default for Limits {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Counts {
     pub streams: usize,
-    /// Watchers that get each revision when it is published.
+    /// Number of watchers that are up to date and get each revision when it is published.
     pub synced: usize,
-    /// Watchers that are served from the history.
+    /// Number of lagging watchers, which are served from the history.
     pub unsynced: usize,
 }
 
@@ -50,7 +50,7 @@ pub struct Counts {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Watching {
     pub watcher: Arc<Watcher>,
-    /// The next revision of a lagging watcher; `None` if it gets published revisions.
+    /// The next revision that a lagging watcher needs; `None` if the watcher is synced.
     pub lags_at: Option<i64>,
 }
 
@@ -94,7 +94,7 @@ impl Hub {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // Assertions come before the changes that they guard, so the state is valid after a panic.
+        // A poisoned lock is safe to use: all assertions run before the state is changed.
         self.shared.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -184,7 +184,7 @@ impl Hub {
         }
     }
 
-    /// Starts a watcher. The confirmation precedes all other messages of the watcher.
+    /// Registers a watcher. Its `created` response is queued before any of its events.
     pub(super) fn start(&self, watcher: Arc<Watcher>) {
         let mut state = self.state();
         let (revision, watch_id) = (state.revision, watcher.id.watch);
@@ -193,7 +193,7 @@ impl Hub {
         state.resume(watcher, if start == 0 { revision + 1 } else { start });
     }
 
-    /// Ends a watcher. The cancellation message follows all other messages of the watcher.
+    /// Cancels a watcher. Its `canceled` response is queued after all its other messages.
     pub(super) fn cancel(&self, id: WatcherId) {
         let mut state = self.state();
         let revision = state.revision;

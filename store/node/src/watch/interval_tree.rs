@@ -1,4 +1,4 @@
-//! A map from key ranges to values that finds all ranges that contain a key.
+//! An interval tree: it maps key ranges to values, and finds all ranges that contain a given key.
 
 use std::cmp::Ordering;
 

@@ -1,4 +1,4 @@
-//! Measures watches.
+//! Metrics for watches.
 
 use prometheus::PullingGauge;
 use prometheus::core::Collector;
@@ -10,7 +10,7 @@ impl Meter for Hub {
     fn collectors(&self) -> Vec<Box<dyn Collector>> {
         let count = |name: &str, help: &str, read: fn(Counts) -> usize| -> Box<dyn Collector> {
             let hub = self.clone();
-            // Counts are far below 2^32.
+            // The count is far below 2^32, so the conversion loses nothing.
             let read = move || f64::from(u32::try_from(read(hub.counts())).unwrap_or(u32::MAX));
             let gauge = PullingGauge::new(name, help, Box::new(read));
             Box::new(gauge.expect("the name is valid"))

@@ -1,7 +1,7 @@
 //! Watches: every client gets each change that it requested exactly once and in order.
 //!
-//! This module must not know where revisions come from (Raft, the machine) or how they are stored. The applier passes
-//! each applied revision to this module. Older revisions are read through [`History`].
+//! This module is independent of Raft and of the storage. The applier passes each applied revision to this module.
+//! Older revisions are read through [`History`].
 //!
 //! # Design
 //!

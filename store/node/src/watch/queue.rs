@@ -28,7 +28,7 @@ pub enum Output {
     Events(Delivery),
     /// A progress notification: the client has already been sent all events up to `revision`.
     Progress {
-        /// -1 means all watchers of the stream.
+        /// The watcher to notify; -1 means all watchers of the stream.
         watch_id: i64,
         revision: i64,
     },
@@ -45,13 +45,12 @@ pub enum Output {
     },
 }
 
-/// Events for one watcher, in ascending order of their revisions. All its events of a revision are in the same
-/// delivery.
+/// Events for one watcher, in ascending order of their revisions. A revision is never split across deliveries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Delivery {
     pub watcher: Arc<Watcher>,
-    /// The published revision when the events were selected, for the response header. It may be higher than the
-    /// revision of the last event.
+    /// The revision for the response header: the latest published revision when the events were selected. It may be
+    /// higher than that of the last event.
     pub revision: i64,
     pub events: Vec<Event>,
 }
@@ -120,7 +119,7 @@ impl Queue {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // No method panics during a change, so the state is always valid.
+        // A poisoned lock is safe to use: no method panics in the middle of a change.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -161,7 +160,8 @@ impl Queue {
         self.changed.notify_one();
     }
 
-    /// Removes a watcher that has caught up or ended from the lagging watchers. Returns `None` if it did not lag.
+    /// Removes a watcher from the lagging set after it has caught up or was cancelled. Returns `None` if it was not
+    /// lagging.
     pub(super) fn unlag(&self, watch_id: i64) -> Option<Lagging> {
         self.state().lagging.remove(&watch_id)
     }

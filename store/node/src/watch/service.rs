@@ -68,7 +68,7 @@ impl Options {
         self.max_request_bytes.saturating_add(GRPC_OVERHEAD_BYTES)
     }
 
-    /// The configured interval plus a new random part.
+    /// The progress notification interval with up to 10 percent of random jitter added.
     pub(super) fn interval<R: Runtime>(&self) -> Duration {
         let interval = self.progress_notify_interval.max(PROGRESS_NOTIFY_INTERVAL_MIN);
         let tenth = u64::try_from(interval.as_nanos() / 10).unwrap_or(u64::MAX);
@@ -115,7 +115,7 @@ impl<R: Runtime> WatchService<R> {
         // This slot is reserved for the final status, which must reach the client even if the channel is full.
         let last_word = responses.clone().try_reserve_owned().expect("the channel is new");
         let session = Session::new(self.clone(), metadata);
-        // The task ends when the client leaves or the member stops.
+        // The task ends when the client disconnects or the member stops.
         drop(R::spawn(async move {
             if let Err(status) = session.run(requests, responses).await {
                 last_word.send(Err(status));

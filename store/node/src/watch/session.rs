@@ -27,7 +27,7 @@ use super::watcher::Interest;
 use crate::runtime::Runtime;
 use crate::stop::Stop;
 
-/// While this many messages without events wait in the queue, the task reads no further request.
+/// The task stops reading requests while this many control messages (those without events) are queued.
 const CONTROL_COUNT_MAX: usize = 16;
 
 /// Maximum number of responses that are sent before the task looks at requests and other events again.

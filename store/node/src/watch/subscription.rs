@@ -23,8 +23,8 @@ pub struct Subscription {
     stream: u64,
     queue: Arc<Queue>,
     watchers: Roster,
-    /// Ids of watchers that a compaction has ended. As in etcd, such an id becomes free only when the client cancels
-    /// the watcher.
+    /// Ids of watchers that were cancelled because of a compaction. As in etcd, such an id becomes free only when the
+    /// client cancels the watcher.
     ended: BTreeSet<i64>,
     /// Where the server starts to search for a free id (G38).
     next_id: i64,
@@ -153,7 +153,7 @@ impl Subscription {
     }
 
     /// Chooses the next read for a lagging watcher. Returns `None` if no watcher lags or the queue is full. Watchers
-    /// whose next revision is compacted end here (G42).
+    /// whose next revision is compacted are cancelled here (G42).
     pub fn next_reading(&mut self) -> Option<Reading> {
         while self.queue.has_room() {
             let Lagging { watcher, next } = self.queue.lagging_from(self.turn, 1).pop()?;

@@ -139,7 +139,7 @@ async fn resign<R: Runtime>(
 
 type Observed = mpsc::Sender<Result<LeaderResponse, Status>>;
 
-/// Reports each leader and each proclaimed value until the client leaves.
+/// Reports each leader and each proclaimed value until the client disconnects.
 async fn observe<R: Runtime>(
     client: &Client<R>,
     name: &[u8],

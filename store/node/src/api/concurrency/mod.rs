@@ -1,5 +1,4 @@
-//! Locks and elections. As in etcd, a client within this member builds them from keys with leases, transactions and
-//! watches.
+//! Locks and elections. As in etcd, an in-process client builds them from keys with leases, transactions and watches.
 //!
 //! A caller that wants a lock creates the key `NAME/LEASE`, with the id of its lease in hexadecimal, and attaches the
 //! key to the lease. The oldest key holds the lock. Every other caller waits until all older keys are deleted.
@@ -48,7 +47,7 @@ const SESSION_TTL: i64 = 60;
 /// The method that grants leases. A caller that names no lease needs the permission to call it.
 const GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
 
-/// A client within this member that acts for a caller.
+/// An in-process client that sends requests with the caller's credentials.
 pub(super) struct Client<R: Runtime> {
     replica: Replica<R>,
     kv: KvService<R>,
@@ -108,7 +107,8 @@ impl<R: Runtime> Client<R> {
         self.kv.delete_range(self.request(delete)).await.map(Response::into_inner)
     }
 
-    /// Runs a call to its end, even if the caller goes away. The [`Stop`] signal tells the call when that happens.
+    /// Runs a call to completion, even if the caller disconnects. The [`Stop`] signal notifies the call of the
+    /// disconnect.
     async fn attend<T, F>(&self, call: impl FnOnce(Stop) -> F) -> Result<Response<T>, Status>
     where
         T: Send + 'static,
@@ -124,7 +124,7 @@ impl<R: Runtime> Client<R> {
         let call = call(caller.0.clone());
         let (answer, answered) = oneshot::channel();
         self.tasks.spawn(async move {
-            // A caller that has gone needs no answer.
+            // Sending fails only if the caller has disconnected.
             let _ = answer.send(call.await);
         });
         let answer = answered.await.unwrap_or_else(|_| Err(Error::Stopped.into()));
@@ -197,7 +197,7 @@ fn op(request: Op) -> RequestOp {
     RequestOp { request: Some(request) }
 }
 
-/// The first key-value that the range at position `at` in a transaction has found.
+/// The first key-value returned by operation number `at` of a transaction, if that operation is a range.
 fn found(response: &TxnResponse, at: usize) -> Option<&KeyValue> {
     match response.responses.get(at)?.response.as_ref()? {
         Answer::ResponseRange(range) => range.kvs.first(),
@@ -210,7 +210,7 @@ fn revision(response: &TxnResponse) -> i64 {
 }
 
 /// Converts the error of a request to the error of the whole call. Like etcd, keeps only the text. The only exception
-/// is the error of a member that is stopping: clients need its code to go on with another member.
+/// is the error of a member that is stopping: clients need its code to fail over to another member.
 fn error(status: Status) -> Status {
     if status.message() == Error::Stopped.message() {
         return Error::Stopped.into();

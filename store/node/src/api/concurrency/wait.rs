@@ -46,14 +46,14 @@ impl<R: Runtime> Client<R> {
     ) -> Result<Changes, Status> {
         let create = WatchCreateRequest { key, range_end, start_revision, ..Default::default() };
         let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-        // The request stream stays open, because its end could end the watch.
+        // The request stream is kept open, because closing it could cancel the watch.
         let requests = stream::iter([Ok(request)]).chain(stream::pending());
         let responses = self.watch.open(self.caller.clone(), requests)?;
         Ok(Changes { responses })
     }
 
-    /// Waits until all keys with `prefix` that were created at or before `newest` are deleted. Fails if the caller goes
-    /// away. Watches only the newest of these keys, so each deletion wakes only one waiter.
+    /// Waits until all keys with `prefix` that were created at or before `newest` are deleted. Fails if the caller
+    /// disconnects. Watches only the newest of these keys, so each deletion wakes only one waiter.
     pub(super) async fn wait_for_predecessors(
         &self,
         prefix: &Bytes,

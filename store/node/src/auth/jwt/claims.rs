@@ -1,5 +1,5 @@
-//! The claims of a token as etcd reads them: every JSON number is a float, so `4`, `4.0` and `4.5` all
-//! mean revision 4.
+//! Parses JWT claims as etcd does. etcd reads every JSON number as a float, so `4`, `4.0` and `4.5` all mean revision
+//! 4.
 
 use serde::Deserialize;
 use serde_json::{Map, Value};

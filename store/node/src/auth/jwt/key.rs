@@ -3,7 +3,7 @@
 use jsonwebtoken::jwk::Jwk;
 use jsonwebtoken::{Algorithm, AlgorithmFamily, DecodingKey, EncodingKey};
 
-/// Why the keys are unusable. Errors that etcd also reports have its text.
+/// Why the JWT keys are unusable. Where etcd reports the same error, the text is the same.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
     /// The signing method is unknown, or the `jsonwebtoken` library does not support it.
@@ -20,7 +20,7 @@ pub enum KeyError {
     Unusable(&'static str, String),
 }
 
-/// Parses the name of a signing method, as in etcd's flag.
+/// Parses the name of a signing method, as given in `--auth-token`.
 pub(super) fn algorithm(method: &str) -> Result<Algorithm, KeyError> {
     Ok(match method {
         "HS256" => Algorithm::HS256,

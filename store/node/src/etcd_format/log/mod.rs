@@ -1,7 +1,7 @@
 //! Reads etcd's write-ahead log (K24).
 //!
-//! The log is a chain of files, `<sequence>-<first index>.wal`. An entry replaces all earlier ones from its index on.
-//! etcd removes old files, so the chain can begin anywhere.
+//! The log is a chain of files, `<sequence>-<first index>.wal`. An entry overwrites any previously written entries with
+//! the same or a higher index. etcd removes old files, so the chain can begin anywhere.
 
 mod record;
 
@@ -26,15 +26,14 @@ pub enum LogError {
     TwoOwners,
 }
 
-/// The content of a log after the entry `applied`, which a database already contains.
+/// The part of etcd's log that follows `applied`, the last entry that etcd's database contains.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct EtcdLog {
     pub owner: walpb::Metadata,
     pub state: HardState,
     /// The term of the entry `applied`, if the log still contains it.
     pub applied_term: Option<u64>,
-    /// The members that may vote, and the learners, after the entry `applied`. `None` if the log does not reach back far
-    /// enough.
+    /// The voters and learners as of the last applied entry. `None` if the log files that would show them were purged.
     pub members: Option<Voting>,
     /// Index of the last snapshot that the member has received or made.
     pub snapshot: u64,
@@ -56,7 +55,7 @@ pub struct LogReader {
     owner: Option<walpb::Metadata>,
     state: HardState,
     applied_term: Option<u64>,
-    /// The newest known members and the index at which they were known.
+    /// The latest membership found so far, with its log index.
     members: Option<(u64, Voting)>,
     changes: Vec<(u64, ConfChange)>,
     snapshots: Vec<u64>,
@@ -113,7 +112,7 @@ impl LogReader {
                     self.members = Some((snapshot.index, state.into()));
                 }
             }
-            // `Records` has already used the checksum records.
+            // Checksum records were already verified by `Records`.
             _ => {}
         }
         Ok(())
@@ -154,7 +153,7 @@ impl LogReader {
             state: self.state,
             applied_term: self.applied_term,
             members,
-            // etcd ignores a snapshot behind the commit index, because it was not received completely.
+            // etcd ignores a snapshot beyond the commit index, because it was not received completely.
             snapshot: self.snapshots.into_iter().filter(is_taken).max().unwrap_or(0),
             entries: self.entries,
         })
@@ -248,7 +247,7 @@ mod tests {
         let log = read(1, &files).expect("it is intact");
         assert_eq!(ids(&log), [(2, 2)]);
         assert_eq!((log.applied_term, log.state.commit), (Some(1), 2));
-        // The replaced entries must also go if the database contains the new ones.
+        // Overwritten entries must be dropped even if the entries that replace them are already applied.
         assert_eq!(ids(&read(2, &files).expect("it is intact")), []);
     }
 

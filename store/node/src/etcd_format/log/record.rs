@@ -55,7 +55,7 @@ impl<'a> Records<'a> {
             return self.torn_or("a record does not decode", self.has_unwritten_sector(data));
         };
         if record.r#type == CRC {
-            // 0 means that nothing was read before.
+            // A running checksum of 0 means that this is the first file, so there is nothing to compare.
             if self.crc != 0 && self.crc != record.crc {
                 return Err(self.damaged("a file does not continue the previous one"));
             }
@@ -100,8 +100,8 @@ impl<'a> Records<'a> {
     }
 }
 
-/// The size of a record and of its padding. If there is padding, the highest bit is set, and the lowest three bits of
-/// the highest byte are the padding's size.
+/// Decodes a record's length field into the record size and the padding size. If the top bit is set, the lowest three
+/// bits of the top byte hold the padding size.
 fn sizes(length: u64) -> (usize, usize) {
     let record = length & !(0xff << 56);
     let padding = if length >> 63 == 1 { (length >> 56) & 7 } else { 0 };

@@ -1,4 +1,4 @@
-//! Follows the tokens of a JSON text whose syntax has already been checked.
+//! A tokenizer for JSON text whose syntax has already been validated.
 
 use serde::de::IgnoredAny;
 
@@ -9,7 +9,7 @@ pub(super) struct Cursor<'a> {
     at: usize,
 }
 
-/// A brace, a bracket, or a value without parts.
+/// A brace, a bracket, or a scalar value.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Token<'a> {
     pub(super) text: &'a str,
@@ -27,7 +27,7 @@ impl<'a> Cursor<'a> {
         rest
     }
 
-    /// Passes the next character if it is `expected`.
+    /// Consumes the next character if it is `expected`.
     pub(super) fn take(&mut self, expected: char) -> bool {
         let is_next = self.rest().starts_with(expected);
         if is_next {
@@ -36,7 +36,7 @@ impl<'a> Cursor<'a> {
         is_next
     }
 
-    /// Passes the next value if it is `null`.
+    /// Consumes the next value if it is `null`.
     pub(super) fn take_null(&mut self) -> bool {
         let is_next = self.rest().starts_with("null");
         if is_next {
@@ -45,7 +45,7 @@ impl<'a> Cursor<'a> {
         is_next
     }
 
-    /// Passes the next value with all its parts.
+    /// Skips the next value, including nested values.
     pub(super) fn skip(&mut self) {
         let mut values = serde_json::Deserializer::from_str(self.rest()).into_iter::<IgnoredAny>();
         values.next();

@@ -1,4 +1,4 @@
-//! Reads messages. The rules and the error texts are those of Go's `protojson`.
+//! Parses JSON into protobuf messages. The rules and the error texts are those of Go's `protojson`.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,10 @@ use serde::de::IgnoredAny;
 use super::cursor::{Cursor, Token};
 use super::{scalar, syntax};
 
-/// Maximum number of nested messages. The gRPC services accept no more.
+/// Maximum nesting depth of messages, the same as in the gRPC services.
 const DEPTH_MAX: usize = 100;
 
-/// Reads the first JSON value. Like etcd, ignores text after it, and takes an empty text for an empty message.
+/// Reads the first JSON value. Like etcd, ignores text after it, and treats empty input as an empty message.
 pub(in crate::gateway) fn read(
     descriptor: &MessageDescriptor,
     json: &[u8],
@@ -32,7 +32,7 @@ pub(in crate::gateway) fn read(
 struct Reader<'a>(Cursor<'a>);
 
 impl Reader<'_> {
-    /// Reads a message. `depth` is the number of levels that it may have, including its own.
+    /// Parses a message. `depth` is the remaining nesting depth, including this message.
     fn message(
         &mut self,
         descriptor: &MessageDescriptor,
@@ -133,7 +133,7 @@ impl Reader<'_> {
     }
 }
 
-/// What has been read of a message. Nothing may occur twice.
+/// The fields and oneofs of a message that have been parsed so far, to detect duplicates.
 #[derive(Default)]
 struct Seen {
     fields: BTreeSet<u32>,

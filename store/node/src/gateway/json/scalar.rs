@@ -1,4 +1,4 @@
-//! Reads all values except messages and lists.
+//! Parses JSON scalars into protobuf field values.
 
 use std::str::FromStr;
 
@@ -6,14 +6,14 @@ use base64::alphabet::{STANDARD, URL_SAFE};
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use prost_reflect::{Kind, Value};
 
-/// Go ignores surplus bits of the last character.
+/// Base64 settings that match Go, which ignores unused bits in the last character.
 const LENIENT: GeneralPurposeConfig = GeneralPurposeConfig::new()
     .with_decode_padding_mode(DecodePaddingMode::Indifferent)
     .with_decode_allow_trailing_bits(true);
 const BASE64: GeneralPurpose = GeneralPurpose::new(&STANDARD, LENIENT);
 const BASE64_URL: GeneralPurpose = GeneralPurpose::new(&URL_SAFE, LENIENT);
 
-/// Numbers above this one may have lost digits.
+/// 2^53. An `f64` cannot represent every integer above this value.
 const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
 
 #[derive(Debug, PartialEq)]
@@ -50,7 +50,7 @@ pub(super) fn string(token: &str) -> Option<String> {
 }
 
 fn bytes(text: &str) -> Option<Vec<u8>> {
-    // Some encoders add line ends, which Go ignores.
+    // Some encoders add line breaks, which Go ignores.
     let text = text.replace(['\r', '\n'], "");
     // Padding is optional, but it must be complete.
     if text.ends_with('=') && !text.len().is_multiple_of(4) {
@@ -61,7 +61,7 @@ fn bytes(text: &str) -> Option<Vec<u8>> {
     base64::Engine::decode(&base64, &text).ok()
 }
 
-/// Reads a whole number, which may be in a string, and may be written like `1e3`.
+/// Parses an integer. It may be quoted, and may use an exponent such as `1e3`.
 fn integer<N: FromStr + TryFrom<i64>>(token: &str) -> Option<N> {
     let unquoted = string(token);
     let text = unquoted.as_deref().unwrap_or(token);
@@ -74,7 +74,7 @@ fn integer<N: FromStr + TryFrom<i64>>(token: &str) -> Option<N> {
     text.parse().ok().or_else(|| {
         let number: f64 = text.parse().ok()?;
         let is_exact = number.fract() == 0.0 && number.abs() < EXACT_MAX;
-        // The text of a whole number has no fraction.
+        // Converts the float to an integer by formatting it without decimals.
         let number: i64 = format!("{number:.0}").parse().ok().filter(|_| is_exact)?;
         N::try_from(number).ok()
     })

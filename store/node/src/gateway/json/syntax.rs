@@ -1,6 +1,6 @@
 //! Replaces the texts of syntax errors with those of Go's JSON parser, which etcd's clients know.
 
-/// How error messages of `serde_json` begin, and how Go describes the same place in the text.
+/// Maps the prefix of a `serde_json` error message to Go's wording for the same error.
 const PLACES: [(&str, &str); 9] = [
     ("expected value", "looking for beginning of value"),
     ("trailing comma", "looking for beginning of value"),
@@ -13,7 +13,7 @@ const PLACES: [(&str, &str); 9] = [
     ("invalid number", "in numeric literal"),
 ];
 
-/// Describes an error in `text`.
+/// Formats a JSON syntax error in `text` as Go would.
 pub(super) fn like_go(text: &str, error: &serde_json::Error) -> String {
     if error.is_eof() {
         return "unexpected EOF".to_owned();
@@ -28,7 +28,7 @@ pub(super) fn like_go(text: &str, error: &serde_json::Error) -> String {
     let place = PLACES.iter().find(|(known, _)| own.starts_with(known));
     match (character, place) {
         (Some(character), Some((_, place))) => {
-            // Like Go, shows a byte as the character with its number.
+            // Like Go, prints the byte as the Unicode character with the same code.
             let character = char::from(*character);
             let is_in_object = character == '}' && own.starts_with("trailing comma");
             let place =

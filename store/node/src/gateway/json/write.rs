@@ -1,4 +1,4 @@
-//! Writes messages with the original field names and without zero values.
+//! Serializes messages to JSON. Uses the field names from the `.proto` files and omits default values.
 
 use base64::display::Base64Display;
 use base64::engine::general_purpose::STANDARD;
@@ -38,7 +38,7 @@ impl Serialize for Field<'_> {
             Value::Bool(value) => serializer.serialize_bool(*value),
             Value::I32(value) => serializer.serialize_i32(*value),
             Value::U32(value) => serializer.serialize_u32(*value),
-            // JavaScript would round these numbers.
+            // 64-bit integers are written as strings, because JavaScript would round them.
             Value::I64(value) => serializer.collect_str(value),
             Value::U64(value) => serializer.collect_str(value),
             Value::EnumNumber(number) => match kind {

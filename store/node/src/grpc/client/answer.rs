@@ -24,7 +24,7 @@ pub struct Answering {
     open: Option<Open>,
 }
 
-/// What must live until the response is complete or dropped.
+/// Guards that are held until the response is complete or dropped.
 struct Open {
     running: Running,
     /// Dropping this sender stops the task that sends the rest of the request body.

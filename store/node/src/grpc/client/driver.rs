@@ -1,4 +1,4 @@
-//! The task of a connection: it transfers frames and detects a vanished peer.
+//! The background task of a connection. It sends and receives frames, and detects a dead peer.
 
 use std::future::Future;
 use std::io;
@@ -39,8 +39,8 @@ impl<R: Runtime> Future for Driver<R> {
     fn poll(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<()> {
         let this = &mut *self;
         this.state.driver.register(task.waker());
-        // Read incoming data before checking for silence: if this process was paused, the response to a ping may
-        // already have arrived.
+        // Read incoming data before checking the keep-alive timeout: if this process was paused, the response to a ping
+        // may already have arrived.
         if let Poll::Ready(result) = Pin::new(&mut this.connection).poll(task) {
             if let Err(error) = result {
                 tracing::debug!(%error, "connection ended");
@@ -65,7 +65,7 @@ impl<R: Runtime> Drop for Driver<R> {
     }
 }
 
-/// A byte stream that records incoming data.
+/// A byte stream that sets a flag whenever data arrives.
 pub(super) struct Listened {
     stream: Connection,
     heard: Arc<AtomicBool>,

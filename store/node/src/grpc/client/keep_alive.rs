@@ -1,4 +1,4 @@
-//! Detects that the peer of a connection has vanished.
+//! Detects a dead peer with HTTP/2 keep-alive pings.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -10,7 +10,7 @@ use openraft_rt::{AsyncRuntime, Instant};
 use super::KeepAlive;
 use crate::runtime::Runtime;
 
-/// Sends a ping after a long silence, and expects the response within a time limit.
+/// Sends a ping when no data has arrived for a while, and times out if the peer does not respond.
 pub(super) struct KeepAliveTimer<R: Runtime> {
     options: KeepAlive,
     heard_at: <R as AsyncRuntime>::Instant,

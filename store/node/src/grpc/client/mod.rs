@@ -3,8 +3,6 @@
 //! This client uses h2 directly instead of hyper's client. hyper passes each request through three tasks, sends the
 //! headers before it reads the body, and polls each message of a stream twice. Here, the caller hands all available
 //! data to the connection at once, and only an unfinished body gets a task.
-//!
-//! This module must not know the called services.
 
 mod answer;
 mod driver;
@@ -30,14 +28,14 @@ use crate::runtime::{Connection, Network, Runtime};
 
 pub use self::answer::ResponseBody;
 
-/// How a connection detects that its peer has vanished. After `interval` without traffic, it sends a ping. If there is
-/// no response within `timeout`, the connection ends.
+/// Keep-alive settings for detecting a dead peer. After `interval` without traffic, it sends a ping. If there is no
+/// response within `timeout`, the connection ends.
 #[derive(Debug, Clone, Copy)]
 pub struct KeepAlive {
     pub interval: Duration,
     pub timeout: Duration,
-    /// Whether to send pings while no request is running. Only other members accept such pings: servers for clients
-    /// limit them (G96).
+    /// Whether to send pings while no request is running. Use this only for peer URLs, because client URLs rate-limit
+    /// such pings (G96).
     pub while_idle: bool,
 }
 
@@ -74,8 +72,8 @@ pub struct Channel {
 struct State {
     /// Number of requests without a complete response.
     running: AtomicUsize,
-    /// Wakes the driver when a request starts on an idle connection, so that it checks for silence. h2 also wakes the
-    /// driver for a new request, but not while the connection cannot send.
+    /// Wakes the driver when a request starts on an idle connection, so that it starts the keep-alive timer. h2 also
+    /// wakes the driver for a new request, but not while the connection cannot send.
     driver: AtomicWaker,
     /// The connection accepts no more requests.
     is_closed: AtomicBool,
@@ -204,8 +202,8 @@ impl Service<http::Request<Body>> for Channel {
     fn call(&mut self, request: http::Request<Body>) -> Answering {
         let (head, body) = request.into_parts();
         let request = http::Request::from_parts(head, ());
-        // The request is counted before it is sent, because the driver checks for silence only while a request is
-        // running.
+        // The request is counted before it is sent, because the driver runs the keep-alive timer only while a request
+        // is running.
         let running = Running::new(&self.state);
         let begun = self.sender.send_request(request, false);
         Answering::new(begun, body, running, self.spawn)

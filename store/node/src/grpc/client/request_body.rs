@@ -50,8 +50,8 @@ impl Sending {
         }
     }
 
-    /// Waits until the flow-control window has room. While the server reads slowly, memory therefore contains only
-    /// `chunk`, `next` and the chunk inside h2.
+    /// Waits until the flow-control window has room. This bounds memory if the server reads slowly: only `chunk`,
+    /// `next` and one chunk inside h2 are buffered.
     fn poll_window(&mut self, task: &mut Context<'_>) -> Poll<Result<(), Over>> {
         self.stream.reserve_capacity(1);
         while self.stream.capacity() == 0 {

@@ -1,4 +1,4 @@
-//! Starts the background tasks that run until the member stops.
+//! Background tasks that publish this member's attributes and track its role, its peers and its own removal.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -87,7 +87,7 @@ async fn follow_members<R: Runtime>(raft: Raft<R>, peers: Peers<R>) {
 }
 
 /// Detects that this member was removed while it was unreachable, by asking other members (K2). It also asks the
-/// members that its flags name, because the members in its own data may all have been replaced.
+/// members in `--initial-cluster`, because the members in its own data may all have been replaced.
 async fn notice_removal<R: Runtime>(replica: Replica<R>, dialer: Dialer, removed: Stop) {
     let patience = replica.config().election_timeout();
     loop {
@@ -133,7 +133,7 @@ async fn follow_role<R: Runtime>(raft: Raft<R>, replica: Replica<R>, observer: A
             } else {
                 tracing::debug!(term, leader = leader.map(|id| format!("{id:x}")), "follows");
             }
-            // A leader that returns after an election counts again.
+            // A re-elected leader also counts as a leader change.
             if leader.is_some() && last_led != Some((term, leader)) {
                 last_led = Some((term, leader));
                 replica.count_leader_change();

@@ -1,4 +1,4 @@
-//! Makes a member the only one of its cluster, for the case that all others are lost (K9).
+//! Implements `--force-new-cluster`, which makes this member the only one after all others were lost (K9).
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,7 +11,7 @@ use crate::raft::{MemberNode, Membership, codec};
 use crate::runtime::Runtime;
 use crate::state::State;
 
-/// Does nothing if the member has no cluster yet, or is its only member.
+/// Removes all other members from the cluster. Does nothing if the member has no cluster yet, or is its only member.
 ///
 /// Unlike etcd, this keeps all entries of the log, even if this member does not know whether they are committed. The
 /// lost members may have committed them, and clients may have seen the result.

@@ -18,8 +18,8 @@ use crate::tasks::Tasks;
 use crate::tls::Acceptor;
 use crate::watch::{self, Hub, WatchService};
 
-/// Maximum number of connections from peers. Each peer opens one connection per purpose, and a few short ones to ask
-/// about the members of the cluster.
+/// Maximum number of connections from peers. Each peer opens one connection for each kind of traffic, and a few
+/// short-lived ones to query the member list.
 const PEER_CONNECTIONS_MAX: usize = 128;
 
 /// Maximum number of connections for metrics and health checks. A few monitoring systems and probes use them.
@@ -64,7 +64,7 @@ pub(super) async fn to_peers<R: Runtime>(
     let handler = Handler::of_calls(service);
     let options = ServerOptions {
         connections_max: PEER_CONNECTIONS_MAX,
-        // Detects a vanished peer, so that the member does not keep the data of an incomplete snapshot.
+        // Detects a dead peer, so that the member does not keep the data of an incomplete snapshot.
         keep_alive_interval: 2 * config.election_timeout(),
         keep_alive_timeout: 2 * config.election_timeout(),
         ..ServerOptions::default()
@@ -74,7 +74,7 @@ pub(super) async fn to_peers<R: Runtime>(
     Ok(())
 }
 
-/// Serves metrics and health checks on their own URLs, already while the member joins its cluster (H12).
+/// Serves `--listen-metrics-urls`. These endpoints are available even before the member has joined its cluster (H12).
 pub(super) async fn to_monitors<R: Runtime>(
     config: &Config,
     environment: &Environment,

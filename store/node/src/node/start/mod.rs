@@ -39,7 +39,7 @@ use crate::watch::{self, Hub};
 
 use self::recover::Recovered;
 
-/// How long the tasks of a member that failed to start may take to end.
+/// How long a failed start waits for its tasks to stop.
 const ABANDON_LIMIT: Duration = Duration::from_secs(1);
 
 /// Starts a member: recovers its state, joins its cluster, serves peers and clients.
@@ -119,7 +119,7 @@ async fn bring_up<R: Runtime>(
         Some(founders) => bootstrap::confirm_new::<R>(&config, founders, dialer).await?,
         None => 0,
     };
-    // Normally, openraft founds the cluster with an election in the first term. But if other members have already
+    // Normally, openraft bootstraps the cluster with an election in the first term. But if other members have already
     // reached a term, this member may have voted in it before it lost its disk. It must then start with a stored vote,
     // so that it cannot vote again in that term.
     let late = origin.founders.as_ref().filter(|_| reached > 0);
@@ -204,7 +204,7 @@ async fn identify<R: Runtime>(
     }
 }
 
-/// Tells the log store which membership is in force. The membership comes from openraft's state, because the metrics
+/// Tells the log store which membership is effective. The membership comes from openraft's state, because the metrics
 /// are empty until openraft's core first reports.
 async fn begin_memberships<R: Runtime>(
     raft: &Raft<R>,
@@ -319,7 +319,7 @@ async fn assemble<R: Runtime>(
     })
 }
 
-/// Continues to found the cluster if an earlier start was interrupted. The member still has its disk and therefore
+/// Resumes bootstrapping the cluster if an earlier start was interrupted. The member still has its disk and therefore
 /// knows its votes. A member that joins an existing cluster has nothing to do here.
 async fn resume_founding<R: Runtime>(
     raft: &Raft<R>,

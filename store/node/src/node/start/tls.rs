@@ -8,14 +8,14 @@ use crate::tls::{Acceptor, Dialer, MemberCredentials};
 pub(super) struct MemberTls {
     /// Connects to other members.
     pub(super) dialer: Dialer,
-    /// `None` if no URL for peers is secure.
+    /// Accepts TLS connections from peers; `None` if no peer URL uses TLS.
     pub(super) peers: Option<Acceptor>,
-    /// `None` if no URL for clients, metrics and health checks is secure.
+    /// Accepts TLS connections from clients; `None` if no client URL or metrics URL uses TLS.
     pub(super) clients: Option<Acceptor>,
     pub(super) credentials: MemberCredentials,
 }
 
-/// Fails if a file that the member needs cannot be used.
+/// Loads the certificates and keys. Fails if a required file is missing or invalid.
 pub(super) async fn load<R: Runtime>(
     config: &Config,
     environment: &Environment,

@@ -15,7 +15,7 @@ const LOCK_FILE: &str = "lock";
 const DIRECTORY_MODE: u32 = 0o700;
 const FILE_MODE: u32 = 0o600;
 
-/// Maximum size of a file that a setting names. The largest such files are lists of revoked certificates.
+/// Maximum size of a file that `read_outside` accepts. The largest such files are certificate revocation lists.
 const OUTSIDE_BYTES_MAX: u64 = 64 << 20;
 
 /// A directory that only one process can use at a time.

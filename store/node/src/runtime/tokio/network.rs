@@ -1,4 +1,4 @@
-//! Implements [`Network`] with TCP. Addresses of Unix sockets go to `unix_socket`.
+//! Implements [`Network`] with TCP. The module `unix_socket` handles Unix sockets.
 
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
@@ -14,7 +14,7 @@ use crate::runtime::{Connection, Listener, Network, UNIX_PREFIX};
 
 /// Maximum number of established connections that wait to be accepted. Linux lowers it to `net.core.somaxconn`.
 const BACKLOG: u32 = 4096;
-/// Idle time before the kernel probes a client, and pause between probes.
+/// The idle time before the first TCP keep-alive probe, and the interval between probes.
 const KEEP_ALIVE: Duration = Duration::from_secs(30);
 /// How long sent data may remain unacknowledged before the kernel closes the connection.
 #[cfg(target_os = "linux")]
@@ -74,7 +74,8 @@ async fn bind(address: &str) -> io::Result<TcpListener> {
     for address in ipv4_first(lookup_host(address).await?) {
         let bound = match bind_every_address(address) {
             Ok(Some(listener)) => return Ok(listener),
-            // This is a specific address, the machine has no IPv6, or the port is taken on IPv6.
+            // Falls back to a plain bind if the address is not a wildcard, the machine has no IPv6, or the IPv6 port is
+            // taken.
             Ok(None) | Err(_) => TcpListener::bind(address).await,
         };
         match bound {
@@ -91,7 +92,8 @@ fn ipv4_first(addresses: impl Iterator<Item = SocketAddr>) -> Vec<SocketAddr> {
     addresses
 }
 
-/// Binds `0.0.0.0` and `[::]` for both IPv4 and IPv6, as Go does. Returns `None` for any other address.
+/// Binds a wildcard address (`0.0.0.0` or `[::]`) as a dual-stack socket, as Go does. Returns `None` for any other
+/// address.
 fn bind_every_address(address: SocketAddr) -> io::Result<Option<TcpListener>> {
     if !address.ip().is_unspecified() {
         return Ok(None);
@@ -103,7 +105,7 @@ fn bind_every_address(address: SocketAddr) -> io::Result<Option<TcpListener>> {
     socket.listen(BACKLOG).map(Some)
 }
 
-/// Configures an accepted connection, so that the kernel detects a vanished client within two minutes. Until then, the
+/// Configures an accepted connection, so that the kernel detects a dead client within two minutes. Until then, the
 /// client still occupies a file descriptor, its watches and its place in the queue for a lock.
 fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;

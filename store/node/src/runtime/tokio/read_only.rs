@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::disk::{DirectoryFile, file_names};
 use crate::runtime::{Disk, File};
 
-/// A missing directory counts as empty.
+/// A directory that refuses all writes. A missing directory counts as empty.
 #[derive(Debug)]
 pub struct ReadOnlyDirectory {
     path: PathBuf,

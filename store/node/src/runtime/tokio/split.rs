@@ -1,4 +1,4 @@
-//! Puts the write-ahead log into a directory of its own, which can lie on another disk.
+//! Stores the write-ahead log in a separate directory (`--wal-dir`), which may be on another disk.
 
 use std::io;
 use std::sync::Arc;

@@ -12,7 +12,8 @@ pub(super) async fn connect(path: &str) -> io::Result<Connection> {
     Ok(Box::new(UnixStream::connect(path).await?))
 }
 
-/// Replaces a socket that a killed process has left. Fails if `path` is a socket in use or another kind of file.
+/// Listens on `path`, replacing a stale socket file from a killed process. Fails if `path` is a socket in use or
+/// another kind of file.
 pub(super) async fn listen(path: &str) -> io::Result<Box<dyn Listener>> {
     let is_socket = fs::symlink_metadata(path).is_ok_and(|found| found.file_type().is_socket());
     let is_refusal = |error: io::Error| error.kind() == io::ErrorKind::ConnectionRefused;

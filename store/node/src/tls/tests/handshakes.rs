@@ -39,7 +39,7 @@ impl World {
 
 #[tokio::test]
 async fn only_certificates_of_the_ca_are_accepted_and_name_the_user() {
-    // F63, F66, K30
+    // Covers F63, F66, K30.
     let world = World::new();
     let alice = world.ca.issue("alice", &[]);
     assert_eq!(world.connect(&alice).await, Ok(Some("alice".to_owned())));
@@ -71,7 +71,7 @@ async fn a_certificate_names_no_user_without_client_cert_auth() {
 
 #[tokio::test]
 async fn revoked_certificates_are_refused_as_soon_as_the_list_says_so() {
-    // F64, K33
+    // Covers F64, K33.
     let mut world = World::new();
     world.server.crl_file = "crl.der".to_owned();
     world.files.write("crl.der", world.ca.revoke(7));
@@ -98,7 +98,7 @@ async fn revoked_certificates_are_refused_as_soon_as_the_list_says_so() {
 
 #[tokio::test]
 async fn names_can_be_restricted() {
-    // F65, F74, F75
+    // Covers F65, F74, F75.
     let mut world = World::new();
     world.server.allowed_cn = vec!["alice".to_owned(), "bob".to_owned()];
     assert!(world.connect(&world.ca.issue("bob", &[])).await.is_ok());
@@ -117,7 +117,7 @@ async fn names_can_be_restricted() {
 
 #[tokio::test]
 async fn clients_refuse_a_server_with_another_name() {
-    // F73, K31
+    // Covers F73, K31.
     let world = World::new();
     let client = world.ca.issue("client", &[]);
     for hosts in [&["10.0.0.9"][..], &["a.example"], &[]] {
@@ -129,7 +129,7 @@ async fn clients_refuse_a_server_with_another_name() {
 
 #[tokio::test]
 async fn the_address_of_a_peer_must_be_in_its_certificate() {
-    // F78, K31. The client has the address 10.0.0.2.
+    // Covers F78, K31. The client has the address 10.0.0.2.
     let mut world = World::new();
     for (hosts, skips, is_accepted) in [
         (&[][..], false, true),
@@ -179,7 +179,7 @@ async fn an_unusable_ca_of_the_operating_system_is_skipped() {
 
 #[tokio::test]
 async fn versions_and_cipher_suites_are_limited() {
-    // F80 to F82
+    // Covers F80 to F82.
     let mut world = World::new();
     world.config.tls_min_version = TlsVersion::V1_3;
     let client = world.ca.issue("client", &[]);
@@ -198,7 +198,7 @@ async fn versions_and_cipher_suites_are_limited() {
 
 #[tokio::test]
 async fn files_are_replaced_together_or_not_at_all() {
-    // K34
+    // Covers K34.
     let world = World::new();
     let acceptor = world.acceptor();
     let client = world.ca.issue("client", &[]);

@@ -17,7 +17,7 @@ use crate::config::{Config, TlsOptions, Url};
 use crate::runtime::tokio::TokioRuntime;
 use crate::runtime::{Connection, Disk, File, Listener, Network};
 
-/// Files of the settings, by path.
+/// An in-memory disk with TLS files, keyed by path.
 #[derive(Debug, Default)]
 struct Files(Mutex<BTreeMap<String, Vec<u8>>>);
 
@@ -74,7 +74,7 @@ impl Network for Wire {
     }
 }
 
-/// The options with the certificate that [`Files::write_pair`] has written.
+/// TLS options that use the files written by [`Files::write_pair`].
 fn options(name: &str) -> TlsOptions {
     TlsOptions {
         cert_file: format!("{name}.crt"),

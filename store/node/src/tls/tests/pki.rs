@@ -7,7 +7,7 @@ use rcgen::{
     IsCa, KeyIdMethod, KeyPair, PKCS_ED25519, RevokedCertParams, SerialNumber, date_time_ymd,
 };
 
-/// Ed25519, because all its signatures have the same length. Simulations need that.
+/// Generates an Ed25519 key. Its signatures have a fixed length, which keeps simulations deterministic.
 fn new_key() -> KeyPair {
     KeyPair::generate_for(&PKCS_ED25519).unwrap()
 }
