@@ -26,7 +26,7 @@ impl CorsPolicy {
         if allows(&self.hosts, &host) {
             return None;
         }
-        tracing::warn!(host, "refusing an HTTP request for a foreign host name");
+        tracing::warn!(host, "refusing an HTTP request whose host is not in --host-whitelist");
         Some(super::http::refusal(StatusCode::MISDIRECTED_REQUEST, misdirected(&host)))
     }
 

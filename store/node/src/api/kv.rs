@@ -216,7 +216,7 @@ impl<R: Runtime> Kv for KvService<R> {
 /// The error for an outcome that does not match its command. The reason is a bug, or a leader with a newer version.
 /// This member does not know what effect the command has had.
 fn mismatch(command: &str, outcome: &Outcome) -> Status {
-    Status::internal(format!("the outcome of {command} is of another kind: {outcome:?}"))
+    Status::internal(format!("unexpected outcome of {command}: {outcome:?}"))
 }
 
 #[cfg(test)]

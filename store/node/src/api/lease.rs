@@ -75,7 +75,9 @@ impl<R: Runtime> LeaseService<R> {
         let answer = answer.map_err(status::unavailable)?;
         match answer.outcome.map_err(status::rejection)? {
             Outcome::Lease(outcome) => Ok((answer.revision, outcome)),
-            other => Err(Status::internal(format!("the outcome is of another kind: {other:?}"))),
+            other => {
+                Err(Status::internal(format!("unexpected outcome of a lease command: {other:?}")))
+            }
         }
     }
 
@@ -132,7 +134,9 @@ impl<R: Runtime> Lease for LeaseService<R> {
         }
         let (revision, outcome) = self.propose(by, LeaseCommand::Grant(grant)).await?;
         let LeaseOutcome::Granted(LeaseGrant { id, ttl }) = outcome else {
-            return Err(Status::internal(format!("a grant came to {outcome:?}")));
+            return Err(Status::internal(format!(
+                "unexpected outcome of a lease grant: {outcome:?}"
+            )));
         };
         let header = header::at(&self.replica, revision);
         Ok(Response::new(LeaseGrantResponse { header, id, ttl, error: String::new() }))

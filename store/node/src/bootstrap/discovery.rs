@@ -105,7 +105,7 @@ impl Registry {
             channel.map_err(|error| error.to_string())
         };
         let channel = R::timeout(settings.dial_timeout, connecting).await;
-        let channel = channel.unwrap_or_else(|_| Err("no connection in time".to_owned()));
+        let channel = channel.unwrap_or_else(|_| Err("connecting timed out".to_owned()));
         let origin = url.to_string().parse().unwrap_or(http::Uri::from_static("http://localhost"));
         let mut registry = Self {
             client: Client::new(channel.map_err(Failure::Temporary)?, origin),
@@ -205,7 +205,7 @@ impl Registry {
         call: impl Future<Output = Result<Response<T>, Status>> + Send,
     ) -> Result<T, Status> {
         let response = R::timeout(self.request_timeout, call).await;
-        Ok(response.map_err(|_| Status::deadline_exceeded("no response in time"))??.into_inner())
+        Ok(response.map_err(|_| Status::deadline_exceeded("the request timed out"))??.into_inner())
     }
 }
 

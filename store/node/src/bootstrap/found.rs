@@ -32,7 +32,7 @@ pub async fn confirm_new<R: Runtime>(
         tracing::info!(
             answered = replies.len(),
             of = others.len(),
-            "waiting for a quorum of the members that found the cluster, or for the leader of those that have"
+            "waiting for a quorum of --initial-cluster, or for the leader if the cluster already exists"
         );
         R::sleep(RETRY_INTERVAL).await;
     }

@@ -59,7 +59,7 @@ pub(super) fn problems(given: &[String], highest: TlsVersion) -> Vec<String> {
         let possible: Vec<String> =
             suites().filter(|(_, is_new)| !is_new).map(|(suite, _)| suite).collect();
         problems.push(format!(
-            "--cipher-suites contains only weak suites, which are never used; possible are {}",
+            "--cipher-suites contains only weak suites, which are never used; the supported suites are {}",
             possible.join(", ")
         ));
     }

@@ -16,7 +16,7 @@ const UNITS: [(&str, f64); 8] = [
 
 /// Parses a duration, which must not be negative.
 pub fn parse(text: &str) -> Result<Duration, String> {
-    let bad = || format!("{text:?} is not a time such as 300s or 1h30m");
+    let bad = || format!("{text:?} is not a duration such as 300s or 1h30m");
     if text == "0" {
         return Ok(Duration::ZERO);
     }

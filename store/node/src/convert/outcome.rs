@@ -33,7 +33,7 @@ pub(crate) fn outcome_to_peer(answer: &Answer) -> peer::Outcome {
         Ok(Outcome::Alarm(changed)) => Sent::Alarm(alarm::alarm_response(*changed, None)),
         Ok(Outcome::Lease(outcome)) => lease::outcome_to_peer(*outcome),
         Ok(Outcome::Cluster) => Sent::Cluster(peer::Empty {}),
-        Ok(Outcome::Range(_)) => unreachable!("a range is no command of its own"),
+        Ok(Outcome::Range(_)) => unreachable!("a range is proposed only inside a transaction"),
         Err(rejection) => Sent::Rejection(rejection_to_peer(*rejection).into()),
     };
     peer::Outcome { revision: answer.revision, result: Some(result) }

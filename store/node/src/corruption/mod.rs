@@ -105,7 +105,7 @@ impl<R: Runtime> Checker<R> {
         let alarm = Alarm { kind: AlarmKind::Corrupt, member };
         let raise = Command::Alarm(AlarmCommand::Activate(alarm));
         if let Err(error) = self.replica.propose(Requester::Member, raise).await {
-            tracing::warn!(%error, "the alarm for damaged data was not raised");
+            tracing::warn!(%error, "failed to raise the CORRUPT alarm");
         }
     }
 }

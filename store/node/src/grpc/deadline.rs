@@ -46,7 +46,9 @@ pub fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
     let Some(value) = headers.get(TIMEOUT) else { return Ok(None) };
     let parsed = value.to_str().ok().and_then(parse);
     let timeout = parsed.ok_or_else(|| {
-        Status::internal(format!("malformed grpc-timeout: {value:?} is not, say, 500m or 2S"))
+        Status::internal(format!(
+            "malformed grpc-timeout: {value:?} is not a timeout such as 500m or 2S"
+        ))
     })?;
     Ok(Some(timeout.min(TIMEOUT_MAX)))
 }

@@ -172,7 +172,7 @@ impl Server {
         let accepting = Box::pin(tls.accept::<R>(connection, client));
         match R::select2(Box::pin(place.evicted()), accepting).await {
             Select2::First(()) => {
-                tracing::debug!(client, "gave up a TLS handshake, because there are too many");
+                tracing::debug!(client, "aborted a TLS handshake: too many are in progress");
                 None
             }
             Select2::Second(Err(error)) => {

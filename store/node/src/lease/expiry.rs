@@ -157,7 +157,7 @@ impl<I: Instant> ExpiryQueue<I> {
                 break;
             };
             self.due.pop_first();
-            let kept = self.leases.get_mut(&id).expect("what is due is kept");
+            let kept = self.leases.get_mut(&id).expect("every lease in `due` is tracked");
             kept.due_at = None;
             kept.ending = true;
             expired.push(id);
@@ -184,7 +184,7 @@ impl<I: Instant> ExpiryQueue<I> {
                 break;
             };
             self.checkpoints.pop_first();
-            let kept = self.leases.get_mut(&id).expect("what has a checkpoint is kept");
+            let kept = self.leases.get_mut(&id).expect("every lease in `checkpoints` is tracked");
             kept.checkpoint_at = None;
             if kept.ending || kept.expires_at <= now {
                 continue;

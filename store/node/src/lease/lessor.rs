@@ -171,7 +171,7 @@ impl<R: Runtime> Lessor<R> {
             if let Err(error) =
                 self.local.propose_in_term(Proposal::new(&Requester::Member, &command), term).await
             {
-                tracing::warn!(%error, "keeping what is left of leases failed");
+                tracing::warn!(%error, "checkpointing leases failed");
             }
             self.deadlines.expiry().settle(term, &due, InstantOf::<R>::now());
         }

@@ -170,7 +170,7 @@ impl<R: Runtime> Node<R> {
     /// the next start replays the log.
     pub async fn stop(self) {
         if !self.clients.tasks.end(CLIENTS_LIMIT).await {
-            tracing::warn!("some requests of clients were not answered in time");
+            tracing::warn!("shutdown timed out waiting for client requests");
         }
         self.hand_over().await;
         self.tasks.stop().stop();
@@ -215,10 +215,7 @@ impl<R: Runtime> Node<R> {
             // can still answer their clients.
             let _ = R::timeout(HAND_OVER_LIMIT, self.replica.settled()).await;
         } else {
-            tracing::warn!(
-                successor = format!("{successor:x}"),
-                "leadership was not taken over in time"
-            );
+            tracing::warn!(successor = format!("{successor:x}"), "leadership transfer timed out");
         }
     }
 }

@@ -42,7 +42,7 @@ async fn receive<R: Runtime>(
     let mut offset = 0;
     loop {
         if chunk.offset != offset || crc32c::crc32c(&chunk.data) != chunk.crc {
-            return Err(Status::data_loss("a snapshot chunk was damaged on the way"));
+            return Err(Status::data_loss("a snapshot chunk was corrupted in transit"));
         }
         offset += chunk.data.len() as u64;
         meter.received_bytes.inc_by(chunk.data.len() as u64);

@@ -237,7 +237,7 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for Applier<R> {
         // The snapshot is written, synced, renamed and in use before openraft may purge the log that it replaces.
         let advanced = self.state.replace(writer.finish()).await.map_err(fatal)?;
         if Some(codec::log_id(advanced.position)) != meta.last_log_id {
-            return Err(io::Error::other("the snapshot does not cover what its sender said"));
+            return Err(io::Error::other("the snapshot's last log id differs from its metadata"));
         }
         self.tokens.replaced();
         self.hub.reset(advanced.revision);

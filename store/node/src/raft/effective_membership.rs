@@ -33,7 +33,7 @@ impl EffectiveMembership {
     pub(super) fn install(&mut self, snapshot: StoredMembership) -> Observation {
         self.stored.retain(|stored| stored.log_id() > snapshot.log_id());
         self.stored.insert(0, snapshot);
-        observation(self.stored.last().expect("one was put in"))
+        observation(self.stored.last().expect("a membership was just inserted"))
     }
 
     /// Remembers the membership in the next log entry, if the entry contains one.

@@ -65,7 +65,7 @@ impl<R: Runtime> Heartbeats<R> {
             let answers = Mutex::new(open(ReceiverStream::new(receiver)));
             self.stream = Some(Opened { requests, answers, unanswered: VecDeque::new() });
         }
-        let stream = self.stream.as_mut().expect("it was opened where there was none");
+        let stream = self.stream.as_mut().expect("the stream was opened above");
         if stream.unanswered.len() < UNANSWERED_MAX && stream.requests.try_send(request).is_ok() {
             stream.unanswered.push_back(Instant::now());
         }

@@ -147,7 +147,7 @@ impl<R: Runtime> Link<R> {
         request: &VoteRequest<C<R>>,
     ) -> Result<VoteResponse<C<R>>, RPCError<C<R>>> {
         if kind == VoteKind::PreVote && self.pending_votes.is_awaited(self.target) {
-            return Err(unreachable::<R>("it has not answered a vote request yet").into());
+            return Err(unreachable::<R>("an earlier vote request is still pending").into());
         }
         self.outages.asks(self.target);
         let response = self.send_vote_request(kind, request).await;
@@ -162,7 +162,7 @@ impl<R: Runtime> Link<R> {
     ) -> Result<VoteResponse<C<R>>, RPCError<C<R>>> {
         let connecting = self.client(Purpose::Control);
         let connected = <R as AsyncRuntime>::timeout(self.limits.election_timeout, connecting);
-        let connected = connected.await.map_err(|_| unreachable::<R>("no connection in time"))?;
+        let connected = connected.await.map_err(|_| unreachable::<R>("connecting timed out"))?;
         let (mut client, request) = (connected?, self.vote_request(request));
         let _unanswered = (kind == VoteKind::Vote).then(|| self.pending_votes.ask(self.target));
         let call = async {
@@ -215,7 +215,7 @@ impl<R: Runtime> Link<R> {
             opening.try_flatten_stream().boxed()
         });
         let answer = <R as AsyncRuntime>::timeout(interval, heartbeats.answer()).await;
-        let answer = answer.map_err(|_| unreachable::<R>("no heartbeat was answered in time"))?;
+        let answer = answer.map_err(|_| unreachable::<R>("the heartbeat timed out"))?;
         let answer = answer.map_err(unreachable::<R>)?;
         let meter = self.peers.meters().of(self.target);
         meter.round_trips.observe(answer.round_trip.as_secs_f64());
@@ -264,7 +264,7 @@ impl<R: Runtime> Link<R> {
         Ok(result)
     }
 
-    /// Runs a call with a timeout. If there is no response in time, the connection is closed.
+    /// Runs a call with a timeout. If there is the request timed out, the connection is closed.
     async fn bounded<T>(
         &self,
         purpose: Purpose,
@@ -274,7 +274,7 @@ impl<R: Runtime> Link<R> {
             Ok(result) => result,
             Err(_) => {
                 self.peers.forget(self.target, purpose);
-                Err(unreachable::<R>("no answer in time").into())
+                Err(unreachable::<R>("the request timed out").into())
             }
         }
     }

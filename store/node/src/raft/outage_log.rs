@@ -59,7 +59,7 @@ impl<I: Instant> OutageLog<I> {
             return false;
         }
         silence.last_line = Some(now);
-        let error = silence.error.as_deref().unwrap_or("no response in time");
+        let error = silence.error.as_deref().unwrap_or("the request timed out");
         tracing::warn!(
             member = format!("{member:x}"),
             ?silent_for,

@@ -33,7 +33,7 @@ impl<R: Runtime> Replica<R> {
         let activate = Command::Alarm(AlarmCommand::Activate(self.no_space_alarm()));
         let told = self.propose(Requester::Member, activate).await;
         if let Err(error @ (Unavailable::TooManyRequests | Unavailable::Stopped)) = told {
-            tracing::warn!(%error, "the alarm for space was not raised");
+            tracing::warn!(%error, "failed to raise the NOSPACE alarm");
         }
         false
     }
@@ -51,8 +51,8 @@ impl<R: Runtime> Replica<R> {
             }
             let deactivate = Command::Alarm(AlarmCommand::Deactivate(alarm));
             match self.propose(Requester::Member, deactivate).await {
-                Ok(_) => tracing::info!(used, quota, "cleared the alarm for space"),
-                Err(error) => tracing::debug!(%error, "the alarm for space was not cleared"),
+                Ok(_) => tracing::info!(used, quota, "cleared the NOSPACE alarm"),
+                Err(error) => tracing::debug!(%error, "failed to clear the NOSPACE alarm"),
             }
         }
     }

@@ -115,7 +115,7 @@ impl<R: Runtime> Replica<R> {
         let permit = Arc::clone(&self.inner.snapshots).try_acquire_owned();
         let permit = permit.map_err(|_| Unavailable::TooManyRequests)?;
         self.lay_out(permit).await.map_err(|error| {
-            tracing::debug!(%error, "no snapshot was made");
+            tracing::debug!(%error, "creating a snapshot failed");
             Unavailable::Stopped
         })
     }
@@ -223,7 +223,7 @@ impl<R: Runtime> SnapshotFile<R> {
         self.hash.update(&bytes);
         self.remaining -= bytes.len() as u64;
         if self.progress == Progress::Bytes && self.writer.ready_bytes() == 0 {
-            assert_eq!(self.remaining, 0, "the size was known before");
+            assert_eq!(self.remaining, 0, "the file has its precomputed size");
             self.progress = Progress::Hash;
         }
         Ok(Some(Piece { bytes, remaining: self.remaining }))

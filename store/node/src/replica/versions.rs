@@ -53,7 +53,7 @@ impl<R: Runtime> Replica<R> {
             {
                 let command = Command::Cluster(ClusterCommand::SetVersion(version));
                 if let Err(error) = self.propose(Requester::Member, command).await {
-                    tracing::debug!(%error, "the cluster version was not set");
+                    tracing::debug!(%error, "failed to set the cluster version");
                 }
             }
             // A new cluster needs its first version quickly, so the leader checks more often until there is one.

@@ -10,7 +10,7 @@ impl<R: Runtime> State<R> {
         loop {
             loop {
                 if let Err(error) = self.settle_hashes().await {
-                    tracing::debug!(%error, "compaction ends");
+                    tracing::debug!(%error, "compaction stopped");
                     return;
                 }
                 if !self.compact_step() {

@@ -30,7 +30,7 @@ impl<'a> StateBuilder<'a> {
     pub fn new(disk: &'a dyn Disk, identity: Identity) -> Result<Self, Error> {
         let names = disk.list().map_err(super::database::io_error(STATE_FILE, "list"))?;
         if names.iter().any(|name| name == STATE_FILE) {
-            return Err(damaged(STATE_FILE, "there is a state already"));
+            return Err(damaged(STATE_FILE, "a database already exists"));
         }
         let database = Database::create(disk, &new_name(0), CACHE_BYTES)?;
         database.initialize(identity)?;

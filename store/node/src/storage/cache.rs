@@ -93,7 +93,7 @@ impl Cache {
 
     /// Advances the clock hand by one entry, and evicts that row unless it was read recently.
     fn advance(&mut self) {
-        let revision = self.ring.pop_front().expect("every cached row stands in the ring");
+        let revision = self.ring.pop_front().expect("every cached row is in the ring");
         let Some(slot) = self.rows.get_mut(&revision) else { return };
         if slot.touched {
             slot.touched = false;

@@ -175,10 +175,12 @@ impl Database {
 
     pub(super) fn sum(&self) -> Result<Checksum, Error> {
         let read = self.begin_read()?;
-        let about = read.open_table(ABOUT).map_err(self.error("read the sum"))?;
-        let sum = about.get(SUM).map_err(self.error("read the sum"))?;
+        let about = read.open_table(ABOUT).map_err(self.error("read the checksum"))?;
+        let sum = about.get(SUM).map_err(self.error("read the checksum"))?;
         let bytes = sum.and_then(|sum| codec::unseal(SUM.as_bytes(), sum.value())?.try_into().ok());
-        bytes.map(Checksum::from_bytes).ok_or_else(|| damaged(&self.name, "it has no sum"))
+        bytes
+            .map(Checksum::from_bytes)
+            .ok_or_else(|| damaged(&self.name, "the checksum is missing"))
     }
 
     pub(super) fn len(&self) -> Result<u64, Error> {
@@ -248,7 +250,7 @@ impl Drop for Database {
             drop(redb);
             Ok(())
         }) {
-            tracing::error!(%error, "the database closed badly");
+            tracing::error!(%error, "closing the database failed");
         }
     }
 }
@@ -319,7 +321,7 @@ impl Content {
             let bytes = bytes.and_then(|bytes| bytes.try_into().ok());
             bytes
                 .map(Some)
-                .ok_or_else(|| redb::Error::Corrupted(format!("the {name} is no number")))
+                .ok_or_else(|| redb::Error::Corrupted(format!("the {name} is not a number")))
         };
         let stored = number(STORED)?.map(u64::from_le_bytes);
         let stored =

@@ -111,7 +111,7 @@ impl<R: Runtime> Storage<R> {
             assert_eq!(
                 found.as_ref(),
                 Some(&mark),
-                "the mark that was copied is the mark that is read"
+                "the copy keeps its last applied entry when reopened"
             );
             // If readers still use the old database, the last of them closes it.
             drop(shared.exchange(database, size, ticket.number()));

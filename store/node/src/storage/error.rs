@@ -102,13 +102,13 @@ pub enum SnapshotError {
     /// A frame with undecodable content.
     #[error("undecodable frame of kind {kind} at byte {offset}")]
     Content { kind: u8, offset: u64 },
-    #[error("frame of {len} bytes at byte {offset}, the most is {max}")]
+    #[error("frame of {len} bytes at byte {offset}, the limit is {max}")]
     TooLong { len: u64, offset: u64, max: u64 },
     #[error("checksum {found:08x}, computed {expected:08x}")]
     Checksum { found: u32, expected: u32 },
     /// The counts in the end frame differ from the number of received rows and metadata values.
     #[error(
-        "holds {rows} rows and {meta} named values, its end frame says {rows_said} and {meta_said}"
+        "holds {rows} rows and {meta} metadata values, its end frame says {rows_said} and {meta_said}"
     )]
     Counts { rows: u64, meta: u64, rows_said: u64, meta_said: u64 },
     /// The snapshot is older than the applied state.

@@ -22,7 +22,7 @@ pub(super) async fn blocking<R: Runtime, T: Send + 'static>(
 /// not use the database after the error, so no partial change becomes visible.
 pub(super) fn guarded<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
-        Err(damaged(STATE_FILE, &format!("the database engine gave up: {}", message(&*panic))))
+        Err(damaged(STATE_FILE, &format!("the database engine panicked: {}", message(&*panic))))
     })
 }
 

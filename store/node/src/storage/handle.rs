@@ -253,7 +253,7 @@ impl<R: Runtime> Storage<R> {
         self.shared.wake.notify_one();
         if let Some(flusher) = flusher {
             if let Err(error) = flusher.await {
-                tracing::error!(%error, "the flusher ended badly");
+                tracing::error!(%error, "the flusher task failed");
             }
             let _turn = self.shared.turn.lock().await;
             let database = self.shared.finish();

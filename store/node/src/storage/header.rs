@@ -48,7 +48,9 @@ impl Header {
     /// The last applied entry and the membership; `None` if no entry was ever applied.
     pub(super) fn mark(&self) -> Result<Option<Mark>, Error> {
         let Some(bytes) = self.get(MARK)? else { return Ok(None) };
-        Mark::decode(&bytes).map(Some).ok_or_else(|| self.damaged("the mark does not decode"))
+        Mark::decode(&bytes)
+            .map(Some)
+            .ok_or_else(|| self.damaged("the last applied entry cannot be decoded"))
     }
 
     /// If this database was installed from a snapshot, returns the snapshot's last log index.
@@ -72,7 +74,7 @@ impl Header {
     }
 
     fn get(&self, name: &'static str) -> Result<Option<Bytes>, Error> {
-        let stored = self.table.get(name).map_err(self.database.error("read about the state"))?;
+        let stored = self.table.get(name).map_err(self.database.error("read the header"))?;
         let Some(stored) = stored else { return Ok(None) };
         let payload = codec::unseal(name.as_bytes(), stored.value())
             .ok_or_else(|| self.damaged(&format!("the {name} has a wrong checksum")))?;

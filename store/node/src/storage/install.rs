@@ -159,7 +159,11 @@ fn swap<R: Runtime>(shared: &Shared<R>, name: &str, mark: Mark) -> Result<Mark, 
     open::publish(disk, name)?;
     let cache = shared.options.sizes.page_cache_bytes;
     let (database, size, found) = open::open_existing(disk, shared.identity, cache)?;
-    assert_eq!(found.as_ref(), Some(&mark), "the mark that was received is the mark that is read");
+    assert_eq!(
+        found.as_ref(),
+        Some(&mark),
+        "the snapshot keeps its last applied entry when reopened"
+    );
     // If readers still use the old database, the last of them closes it.
     drop(shared.replace(database, mark.clone(), size));
     Ok(mark)

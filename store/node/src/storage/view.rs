@@ -140,13 +140,15 @@ impl View {
         &self,
     ) -> Result<impl Iterator<Item = Result<(MetaKey, Bytes), Error>> + '_, Error> {
         let range =
-            self.meta.range::<&[u8]>(..).map_err(self.database.error("scan named values"))?;
+            self.meta.range::<&[u8]>(..).map_err(self.database.error("scan metadata values"))?;
         Ok(range.map(|entry| {
-            let (key, stored) = entry.map_err(self.database.error("scan named values"))?;
+            let (key, stored) = entry.map_err(self.database.error("scan metadata values"))?;
             let value = codec::unseal(key.value(), stored.value());
-            let value = value.ok_or_else(|| self.damaged("a named value has a wrong checksum"))?;
-            let key = MetaKey::decode(key.value())
-                .map_err(|error| self.damaged(&format!("a name does not decode: {error}")))?;
+            let value =
+                value.ok_or_else(|| self.damaged("a metadata value has a wrong checksum"))?;
+            let key = MetaKey::decode(key.value()).map_err(|error| {
+                self.damaged(&format!("a metadata key cannot be decoded: {error}"))
+            })?;
             Ok((key, Bytes::copy_from_slice(value)))
         }))
     }
@@ -155,7 +157,7 @@ impl View {
     pub(super) fn verify_count(&self, found: u64) -> Result<(), Error> {
         let expected = self.history.len().map_err(self.database.error("count rows"))?;
         if found != expected {
-            return Err(self.damaged(&format!("{found} rows are left of {expected}")));
+            return Err(self.damaged(&format!("found {found} rows, expected {expected}")));
         }
         Ok(())
     }
@@ -169,7 +171,7 @@ impl View {
     pub(super) fn verify_sum(&self, found: Checksum) -> Result<(), Error> {
         match self.about.sum()? {
             Some(expected) if found != expected => {
-                Err(self.damaged("its values do not come to what was written last"))
+                Err(self.damaged("the content does not match the checksum of the last commit"))
             }
             Some(_) | None => Ok(()),
         }

@@ -55,9 +55,9 @@ pub enum TakeoverError {
     Database(#[from] ImportError),
     #[error("etcd's log: {0}")]
     Log(#[from] LogError),
-    #[error("etcd's database is there, but not its log: set --wal-dir as for etcd")]
+    #[error("found etcd's database, but not its log: set --wal-dir as for etcd")]
     NoLog,
-    #[error("etcd's log is there, but not its database snap/db")]
+    #[error("found etcd's log, but not its database snap/db")]
     NoDatabase,
     /// The member stopped after it had received a snapshot from its leader, but before it installed the snapshot.
     #[error("etcd has not installed its last snapshot")]

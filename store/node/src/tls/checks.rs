@@ -30,7 +30,7 @@ pub(super) enum Refusal {
     HostName,
     #[error("{}", OLD_VERSION)]
     OldVersion,
-    #[error("no CA certificate is valid that could have issued the certificate")]
+    #[error("there is no valid CA certificate to verify the certificate with")]
     NoTrust,
 }
 

@@ -126,7 +126,7 @@ impl Inner {
                 Ok(set)
             }
             (Err(problem), None) => Err(problem),
-            (Ok(None), None) => unreachable!("known files have a set"),
+            (Ok(None), None) => unreachable!("unchanged files were loaded before"),
         }
     }
 }

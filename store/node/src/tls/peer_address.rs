@@ -16,7 +16,8 @@ pub(super) async fn check(
     if (names.is_empty() && addresses.is_empty()) || address.starts_with(UNIX_PREFIX) {
         return Ok(());
     }
-    let address: SocketAddr = address.parse().map_err(|_| format!("{address:?} is no address"))?;
+    let address: SocketAddr =
+        address.parse().map_err(|_| format!("{address:?} is not an address"))?;
     let ip = address.ip().to_canonical();
     if addresses.contains(&ip) || has_name(network, names, ip).await {
         return Ok(());

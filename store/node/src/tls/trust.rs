@@ -32,7 +32,7 @@ impl Trust {
     /// Reads a CA file and skips unusable certificates, which the operating system's bundle may contain.
     pub(super) fn read_usable(file: &File, now: Duration) -> Self {
         let skip = |problem: FileError| {
-            tracing::warn!("{problem}; the member goes on without it");
+            tracing::warn!("{problem}; skipping this certificate");
             Ok(())
         };
         Self::collect(file, now, skip).unwrap_or_else(|problem| {

@@ -40,7 +40,7 @@ impl Cache {
     /// Drops the entries from `end` on.
     pub(super) fn truncate(&mut self, end: u64) {
         while self.entries.back().is_some_and(|entry| entry.position.index >= end) {
-            let entry = self.entries.pop_back().expect("just seen");
+            let entry = self.entries.pop_back().expect("the cache is not empty");
             self.bytes -= cost(&entry);
         }
         if self.entries.is_empty() {
@@ -70,7 +70,7 @@ impl Cache {
     }
 
     fn pop(&mut self) {
-        let entry = self.entries.pop_front().expect("the caller saw one");
+        let entry = self.entries.pop_front().expect("the cache is not empty");
         self.bytes -= cost(&entry);
         self.first += 1;
     }

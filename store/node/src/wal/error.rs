@@ -48,7 +48,7 @@ pub enum Damage {
     #[error("the file is larger than a segment can be")]
     Length,
     /// The segment's header does not match its file name.
-    #[error("the header is that of another file")]
+    #[error("the header does not match the file name")]
     Name,
     /// The checkpoint is missing or damaged, or contradicts earlier segments.
     #[error("the checkpoint is damaged or contradicts the segments before")]
@@ -60,10 +60,10 @@ pub enum Damage {
     #[error("the content of a frame cannot be decoded")]
     Content,
     /// An entry is corrupt when it is read back, although it was valid when it was written or recovered.
-    #[error("the entry that is read is not the one that was written")]
+    #[error("an entry has changed since it was written")]
     Entry,
     /// The frame is valid by itself, but contradicts the log before it.
-    #[error("a frame does not fit the log before it: {0}")]
+    #[error("a frame is inconsistent with the preceding log: {0}")]
     Order(Refusal),
 }
 
@@ -71,7 +71,7 @@ pub enum Damage {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// Entries must be consecutive. Only an installed snapshot may leave a gap.
-    #[error("entry {found} cannot follow, the next entry must be {expected}")]
+    #[error("cannot append entry {found}: the next entry must be {expected}")]
     Gap { expected: u64, found: u64 },
     /// Terms never decrease along a log.
     #[error("entry {index} has term {found}, less than term {before} before it")]
@@ -86,7 +86,7 @@ pub enum Refusal {
     #[error("entry {} has term {} here, not {}", found.index, found.term, expected.term)]
     Conflict { found: Position, expected: Position },
     /// Committed entries cannot be truncated.
-    #[error("entry {index} cannot go, {committed} is committed")]
+    #[error("cannot remove entry {index}: entry {committed} is committed")]
     Committed { index: u64, committed: u64 },
     /// The entry is larger than a frame can be.
     #[error("{bytes} bytes are more than the {bytes_max} that a frame can hold")]

@@ -77,7 +77,7 @@ pub(super) fn encode(buffer: &mut Vec<u8>, place: Place, record: &Record<'_>) ->
     buffer.put_bytes(0, HEAD_BYTES);
     let kind = put_body(buffer, record);
     let body_bytes = buffer.len() - start - HEAD_BYTES;
-    assert!(body_bytes <= BODY_BYTES_MAX, "a body of {body_bytes} bytes was let through");
+    assert!(body_bytes <= BODY_BYTES_MAX, "a body of {body_bytes} bytes exceeds the frame limit");
     let framed = HEAD_BYTES + body_bytes;
     buffer.put_bytes(0, framed.next_multiple_of(ALIGN) - framed);
 

@@ -45,7 +45,7 @@ pub(super) fn identify(disk: &dyn Disk) -> Result<Option<Identity>, Error> {
     let oldest = listed.iter().filter(|name| segment::sequence_of(name).is_some()).min();
     let Some(name) = oldest else { return Ok(None) };
     let file = disk.open(name, false).map_err(failed("open", name))?;
-    let length = file.len().map_err(failed("measure", name))?;
+    let length = file.len().map_err(failed("read the length of", name))?;
     let mut bytes = vec![0; HEADER_BYTES.min(usize::try_from(length).unwrap_or(HEADER_BYTES))];
     file.read_at(0, &mut bytes).map_err(failed("read", name))?;
     let (header, _) = Header::read(&bytes, name)?;
@@ -108,7 +108,7 @@ fn scan(
     replay: &mut Replay,
 ) -> Result<Scanned, Error> {
     let file = disk.open(name, false).map_err(failed("open", name))?;
-    let length = file.len().map_err(failed("measure", name))?;
+    let length = file.len().map_err(failed("read the length of", name))?;
     let Ok(length) = u32::try_from(length) else {
         return Err(Misfit::Damage(Damage::Length).at(name, u32::MAX as usize));
     };
@@ -194,7 +194,7 @@ impl Scanned {
         let mut rewritten = self.bytes[batch..end].to_vec();
         rewritten.resize(torn_end - batch, 0);
         if !rewritten.is_empty() {
-            self.segment.file.write_at(batch as u64, &rewritten).map_err(failed("mend", name))?;
+            self.segment.file.write_at(batch as u64, &rewritten).map_err(failed("repair", name))?;
         }
         self.segment.file.sync().map_err(failed("sync", name))
     }

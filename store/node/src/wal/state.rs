@@ -72,7 +72,7 @@ impl<R: Runtime> Durable<R> {
     }
 
     fn cut_written(&mut self) {
-        let keep = self.cuts.pop_front().expect("every cut was announced when it was queued");
+        let keep = self.cuts.pop_front().expect("every truncation is recorded when it is queued");
         self.next = self.next.min(keep);
     }
 }

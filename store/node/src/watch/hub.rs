@@ -229,7 +229,11 @@ impl Hub {
         for (lagging, delivery) in caught_up {
             let queue = Arc::clone(state.queue(lagging.watcher.id));
             let known = queue.unlag(lagging.watcher.id.watch);
-            assert!(known.is_some(), "watcher {:?} is fed but does not lag", lagging.watcher.id);
+            assert!(
+                known.is_some(),
+                "watcher {:?} got past events but is not lagging",
+                lagging.watcher.id
+            );
             if let Some(delivery) = delivery {
                 queue.push_past(delivery);
             }

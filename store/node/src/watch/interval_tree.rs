@@ -99,7 +99,11 @@ impl<V: Default> IntervalTree<V> {
 impl<V> Node<V> {
     fn refresh(&mut self) {
         let below = [&self.left, &self.right].into_iter().flatten().map(|node| &node.end_max);
-        self.end_max = below.chain([&self.span.end]).max().expect("its own end is there").clone();
+        self.end_max = below
+            .chain([&self.span.end])
+            .max()
+            .expect("the iterator contains the node's own end")
+            .clone();
     }
 }
 

@@ -125,7 +125,7 @@ impl Queue {
 
     /// Adds a message that is not an event.
     pub(super) fn push(&self, output: Output) {
-        assert!(!output.is_events(), "events only enter where there is room for them");
+        assert!(!output.is_events(), "events must be queued with `offer` or `push_past`");
         self.state().push(output);
         self.changed.notify_one();
     }

@@ -113,7 +113,9 @@ impl<R: Runtime> AuthService<R> {
                 let token = issued.map_err(|error| Status::unknown(error.to_string()))?;
                 Ok(Some(Answered { revision: answer.revision, token }))
             }
-            Ok(other) => Err(Status::internal(format!("no outcome of Authenticate: {other:?}"))),
+            Ok(other) => {
+                Err(Status::internal(format!("unexpected outcome of Authenticate: {other:?}")))
+            }
             Err(Rejection::Auth(AuthRejection::AuthOldRevision)) => Ok(None),
             Err(rejection) => Err(status::rejection(rejection).into()),
         }

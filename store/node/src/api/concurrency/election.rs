@@ -244,7 +244,7 @@ impl<R: Runtime> Election for ElectionService<R> {
             let gone = observed.closed();
             let observing = observe(&client, &name, &observed);
             if let Select2::Second(Err(status)) = R::select2(gone, observing).await {
-                tracing::debug!(%status, "an election is not observed any more");
+                tracing::debug!(%status, "stopped observing an election");
                 let status = match error(status) {
                     stopped if stopped.code() == Code::Unavailable => stopped,
                     _ => Status::unknown(OBSERVE_CLOSED),

@@ -151,7 +151,7 @@ impl<R: Runtime> Client<R> {
 
     async fn give_up<T>(&self, removing: impl Future<Output = Result<T, Status>>) {
         if let Err(error) = removing.await {
-            tracing::debug!(%error, "a failed call leaves a key or a lease until the lease ends");
+            tracing::debug!(%error, "cleanup after a failed call failed; its key or lease remains until the lease expires");
         }
     }
 }

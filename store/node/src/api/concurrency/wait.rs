@@ -61,7 +61,7 @@ impl<R: Runtime> Client<R> {
         gone: &Stop,
     ) -> Result<(), Status> {
         match R::select2(gone.stopped(), self.wait_for_deletions(prefix, newest)).await {
-            Select2::First(()) => Err(Status::cancelled("the caller has gone")),
+            Select2::First(()) => Err(Status::cancelled("the caller disconnected")),
             Select2::Second(waited) => waited,
         }
     }

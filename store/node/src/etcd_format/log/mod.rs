@@ -20,7 +20,7 @@ pub enum LogError {
     Gap { file: String },
     #[error("entry {index} is missing")]
     Missing { index: u64 },
-    #[error("the log does not name its owner")]
+    #[error("the log contains no member id")]
     NoOwner,
     #[error("the log belongs to two members")]
     TwoOwners,

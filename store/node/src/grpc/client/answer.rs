@@ -31,7 +31,7 @@ struct Open {
     _sending: Option<oneshot::Sender<()>>,
 }
 
-const DONE: &str = "a future is not polled when it is done";
+const DONE: &str = "a future is not polled after completion";
 
 impl Answering {
     pub(super) fn new(

@@ -53,7 +53,7 @@ impl<R: Runtime> Future for Driver<R> {
         let is_idle = this.state.running.load(Ordering::Acquire) == 0;
         let Some(pings) = &mut this.ping_pong else { return Poll::Pending };
         this.timer.poll_end(task, pings, is_idle).map(|()| {
-            tracing::debug!("connection given up: no answer to a ping");
+            tracing::debug!("closing the connection: keep-alive ping timed out");
             this.state.is_silent.store(true, Ordering::Relaxed);
         })
     }

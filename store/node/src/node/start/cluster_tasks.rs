@@ -129,9 +129,13 @@ async fn follow_role<R: Runtime>(raft: Raft<R>, replica: Replica<R>, observer: A
             if is_leader {
                 tracing::info!(term, "became leader");
             } else if is_candidate {
-                tracing::debug!(term, "stands for election");
+                tracing::debug!(term, "starting an election");
             } else {
-                tracing::debug!(term, leader = leader.map(|id| format!("{id:x}")), "follows");
+                tracing::debug!(
+                    term,
+                    leader = leader.map(|id| format!("{id:x}")),
+                    "following a leader"
+                );
             }
             // A re-elected leader also counts as a leader change.
             if leader.is_some() && last_led != Some((term, leader)) {

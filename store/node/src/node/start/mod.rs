@@ -173,7 +173,7 @@ async fn bring_up<R: Runtime>(
     let clients = listen::to_clients(&config, &environment, answering, &hub, serving).await?;
     maintenance::start(&tasks, &replica, &raft, lessor, state);
     let (Some(log), Some(storage)) = (begun.log.take(), begun.storage.take()) else {
-        unreachable!("a member that was assembled has both");
+        unreachable!("`assemble` has opened the log and the storage");
     };
     let (credentials, disk) = (secured.credentials, environment.disk);
     let reloader = Reloader { replica: replica.clone(), credentials, disk };
@@ -335,7 +335,7 @@ async fn resume_founding<R: Runtime>(
     let flags = config.cluster().map_err(BootstrapError::Flags)?;
     if (flags.id, flags.local) != (origin.cluster_id, origin.member_id) {
         let text = format!(
-            "the data directory was begun for member {:x} of cluster {:x}, which was never founded, \
+            "the data directory was created for member {:x} of cluster {:x}, which was never founded, \
              and the flags describe member {:x} of cluster {:x}: correct the flags, or remove the \
              data directory",
             origin.member_id, origin.cluster_id, flags.local, flags.id

@@ -70,7 +70,8 @@ impl Network for TcpNetwork {
 /// file, so that clients can always use IPv4. The next address is tried only if this machine does not have the previous
 /// one. If the port is taken, binding fails; otherwise, the server would listen at an unexpected address.
 async fn bind(address: &str) -> io::Result<TcpListener> {
-    let mut missing = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+    let mut missing =
+        io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address");
     for address in ipv4_first(lookup_host(address).await?) {
         let bound = match bind_every_address(address) {
             Ok(Some(listener)) => return Ok(listener),
@@ -130,7 +131,7 @@ impl Listener for BoundTcp {
             let (stream, peer) = self.listener.accept().await?;
             if let Err(error) = prepare(&stream) {
                 // The client has already disconnected. The first read will report this.
-                tracing::debug!(%error, "a connection takes no options");
+                tracing::debug!(%error, "failed to set socket options");
             }
             Ok((Box::new(stream) as Connection, peer.to_string()))
         })

@@ -14,7 +14,7 @@ pub struct ReadOnlyDirectory {
 }
 
 fn refused<T>() -> io::Result<T> {
-    Err(io::Error::new(io::ErrorKind::PermissionDenied, "these files are only read"))
+    Err(io::Error::new(io::ErrorKind::PermissionDenied, "the directory is read-only"))
 }
 
 impl ReadOnlyDirectory {
