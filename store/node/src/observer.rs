@@ -43,7 +43,7 @@ pub enum Observation {
         /// Whether the member is a candidate in that term and has not lost.
         is_candidate: bool,
     },
-    /// Entries were appended and are readable, but they are not durable yet.
+    /// Log entries were appended and are readable, but they are not durable yet.
     Appended { from: u64, from_term: u64, last: u64, last_term: u64 },
     /// All entries after `index` are about to be deleted, because they conflict with the leader's log.
     Truncated { index: u64, term: u64 },

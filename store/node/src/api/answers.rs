@@ -45,8 +45,8 @@ pub(super) struct Front {
 }
 
 impl Front {
-    /// Checks the host name only without TLS, as in etcd. Over TLS, the browser has already compared it with the
-    /// certificate.
+    /// Checks the host name against the whitelist. As in etcd, TLS requests are exempt, because the browser has already
+    /// matched the name against the certificate.
     fn refuse_host<B>(&self, request: &Request<B>) -> Option<Response<Body>> {
         let is_secured = request.extensions().get::<grpc::Secured>().is_some();
         if is_secured { None } else { self.access.refuse_host(request) }

@@ -49,7 +49,7 @@ impl<R: Runtime> Cluster for ClusterService<R> {
         Ok(Response::new(MemberListResponse { header, members: members(self.replica.members()) }))
     }
 
-    /// Computes the id of the new member here, and only once, because the id depends on the current time, as in etcd
+    /// Adds a member. As in etcd, the new id depends on the current time, so it is computed only once, on this member
     /// (R13).
     async fn member_add(
         &self,

@@ -64,8 +64,8 @@ enum Path {
     Serializable,
 }
 
-/// Transactions that only read need no log entry (G35). A transaction that contains another transaction always goes
-/// through the log.
+/// Decides how to execute a transaction. Transactions that only read need no log entry (G35). A transaction that
+/// contains another transaction always goes through the log.
 fn path(txn: &TxnRequest) -> Path {
     let path = |op: &RequestOp| match &op.request {
         Some(Op::RequestRange(range)) if range.serializable => Path::Serializable,

@@ -61,7 +61,7 @@ fn not_known(reason: Unavailable) -> Error {
 }
 
 impl<R: Runtime> LeaseService<R> {
-    /// `stop` ends the streams of `LeaseKeepAlive`.
+    /// Creates the service. `stop` closes all `LeaseKeepAlive` streams.
     pub(super) fn new(replica: Replica<R>, stop: Stop) -> Self {
         Self { replica, stop }
     }

@@ -10,7 +10,7 @@ pub(crate) fn put(request: &PutRequest) -> u64 {
     PUT_OVERHEAD_BYTES + (request.key.len() + request.value.len()) as u64
 }
 
-/// Counts only the larger branch, because only one branch runs.
+/// Estimates a transaction by its larger branch, because only one branch runs.
 pub(crate) fn txn(request: &TxnRequest) -> u64 {
     let branch = |ops: &[RequestOp]| ops.iter().map(operation).sum::<u64>();
     branch(&request.success).max(branch(&request.failure))

@@ -27,7 +27,8 @@ pub(super) struct Ended<'a> {
     pub(super) response_bytes: u64,
 }
 
-/// Logs and counts a read that took longer than `--warning-apply-duration`. `prefix` is etcd's name for such reads.
+/// Logs and counts a read that took longer than `--warning-apply-duration`. `prefix` labels the kind of read in the log
+/// line, as in etcd.
 pub(super) fn note_read<R: Runtime, T>(
     replica: &Replica<R>,
     begin: R::Instant,

@@ -36,7 +36,7 @@ pub enum Credential {
 }
 
 impl Credential {
-    /// A token takes precedence over a certificate (G82).
+    /// Extracts the credential from a request's metadata. A token takes precedence over a certificate (G82).
     pub fn of(metadata: &MetadataMap) -> Self {
         if let Some(value) = TOKEN_KEYS.iter().find_map(|key| metadata.get(*key)) {
             let value = value.as_encoded_bytes();

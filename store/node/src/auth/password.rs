@@ -11,9 +11,9 @@ use crate::runtime::Runtime;
 
 /// Allowed bcrypt costs. A cost of n means 2^n rounds.
 pub const COSTS: RangeInclusive<u32> = 4..=31;
-/// The cost that replaces a configured cost outside of [`COSTS`].
+/// The bcrypt cost that is used if the configured one is outside [`COSTS`].
 pub const COST_DEFAULT: u32 = 10;
-/// bcrypt ignores all bytes after this length.
+/// Maximum length of a password. bcrypt would ignore any further bytes.
 pub const PASSWORD_BYTES_MAX: usize = 72;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

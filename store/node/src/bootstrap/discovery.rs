@@ -209,7 +209,8 @@ impl Registry {
     }
 }
 
-/// Refuses two members with one name, because `--initial-cluster` would merge them into one member with two URLs.
+/// Formats the registrations as an `--initial-cluster` value. Refuses two members with one name, because
+/// `--initial-cluster` would merge them into one member with two URLs.
 fn initial_cluster(members: &[KeyValue]) -> Result<String, Failure> {
     let values: Vec<_> =
         members.iter().map(|member| String::from_utf8_lossy(&member.value)).collect();

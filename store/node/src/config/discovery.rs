@@ -56,7 +56,7 @@ impl Discovery {
         }
     }
 
-    /// An endpoint without a scheme uses TLS if any TLS setting is given.
+    /// Parses the endpoints. An endpoint without a scheme uses TLS if any TLS setting is given.
     pub(crate) fn urls(&self) -> Result<Vec<Url>, UrlError> {
         let is_plain = self.insecure_transport && self.tls() == TlsOptions::default();
         let scheme = if is_plain { "http://" } else { "https://" };

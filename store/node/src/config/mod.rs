@@ -27,17 +27,18 @@ pub use url::{Url, UrlError};
 pub struct Config {
     /// `--name`, unique in the cluster.
     pub name: String,
-    /// `--listen-client-urls`: the member serves clients here.
+    /// `--listen-client-urls`: the URLs on which the member listens for clients.
     pub listen_client_urls: Vec<String>,
     /// `--listen-client-http-urls`: if set, these URLs serve plain HTTP, and the client URLs serve only gRPC.
     pub listen_client_http_urls: Vec<String>,
-    /// `--advertise-client-urls`: clients connect here.
+    /// `--advertise-client-urls`: the URLs that clients are told to connect to.
     pub advertise_client_urls: Vec<String>,
-    /// `--listen-metrics-urls`: the member serves only metrics and health checks here.
+    /// `--listen-metrics-urls`: extra URLs that serve only metrics and health checks.
     pub listen_metrics_urls: Vec<String>,
-    /// `--listen-peer-urls`: the member serves peers here.
+    /// `--listen-peer-urls`: the URLs on which the member listens for peers.
     pub listen_peer_urls: Vec<String>,
-    /// `--initial-advertise-peer-urls`: peers connect here. The member's id is derived from these URLs.
+    /// `--initial-advertise-peer-urls`: the URLs that peers are told to connect to. The member's id is derived from
+    /// these URLs.
     pub initial_advertise_peer_urls: Vec<String>,
     /// `--initial-cluster`: `name=url` pairs; empty for a cluster of only this member.
     pub initial_cluster: String,

@@ -97,7 +97,7 @@ pub(crate) fn user_revoke_role(request: rpc::AuthUserRevokeRoleRequest) -> AuthC
     AuthCommand::UserRevokeRole { user: request.name, role: request.role }
 }
 
-/// Returns `None` if the kind of permission is unknown.
+/// Converts the request to a command. Returns `None` if the permission type is unknown.
 pub(crate) fn role_grant_permission(
     request: rpc::AuthRoleGrantPermissionRequest,
 ) -> Option<AuthCommand> {
@@ -134,7 +134,7 @@ pub(super) fn rejection_to_peer(rejection: AuthRejection) -> peer::Rejection {
     }
 }
 
-/// Returns `None` if the rejection does not concern authentication.
+/// Decodes an auth rejection from the leader. Returns `None` for any other kind of rejection.
 pub(super) fn rejection_from_peer(sent: peer::Rejection) -> Option<AuthRejection> {
     Some(match sent {
         peer::Rejection::RootUserNotExist => AuthRejection::RootUserNotExist,

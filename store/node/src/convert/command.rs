@@ -16,10 +16,10 @@ pub enum DecodeError {
     /// The message is empty, or contains only fields of a newer version.
     #[error("empty, or of a newer version")]
     Empty,
-    /// This version does not know the rejection, but a newer version may.
+    /// The rejection code is unknown. It may come from a newer version.
     #[error("unknown rejection {0}")]
     Rejection(i32),
-    /// This version does not know the kind of alarm or the action, but a newer version may.
+    /// The alarm type or action is unknown. It may come from a newer version.
     #[error("unknown alarm")]
     Alarm,
 }

@@ -1,4 +1,4 @@
-//! Converts requests to the machine's types, and back for the log.
+//! Converts gRPC requests to the state machine's types, and back again to store them in the log.
 
 use bytes::Bytes;
 use detcd_api::etcdserverpb as rpc;
@@ -52,7 +52,7 @@ pub(crate) fn delete_range(request: rpc::DeleteRangeRequest) -> DeleteRange {
     DeleteRange { key: request.key, range_end: request.range_end, prev_kv: request.prev_kv }
 }
 
-/// Validation has already refused requests with empty operations.
+/// Converts a transaction. Empty operations cannot occur, because validation refuses them.
 pub(crate) fn txn(request: rpc::TxnRequest) -> Txn {
     let ops = |ops: Vec<rpc::RequestOp>| ops.into_iter().filter_map(|op| op.request).map(txn_op);
     Txn {
@@ -71,8 +71,8 @@ fn txn_op(op: Op) -> TxnOp {
     }
 }
 
-/// The request's `target` selects the field to compare. If the union contains a value for another field, the comparison
-/// uses zero.
+/// Converts a comparison. The request's `target` selects the field to compare. If the union contains a value for
+/// another field, the comparison uses zero.
 ///
 /// Unknown enum values have the same effect as in etcd. With an unknown target, both sides count as equal. An unknown
 /// relation always holds, except for the value of a missing key. A comparison that always or never holds still names

@@ -8,7 +8,7 @@ use crate::state::HashAnswer;
 /// The member id in an alarm that concerns the whole cluster.
 const ANYONE: u64 = 0;
 
-/// The members whose data differs although it covers the same revisions (K20).
+/// The members whose hash differs from the local one for the same range of revisions (K20).
 pub(super) fn unequal(local: &HashAnswer, peers: &[PeerHash]) -> Vec<u64> {
     let differs = |peer: &&PeerHash| {
         peer.answer.is_some_and(|theirs| {

@@ -13,7 +13,6 @@ use prost::Message;
 use super::row::{RowKey, decode_row};
 use crate::wire;
 
-/// Why a file cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     /// The file is not a database, or it is damaged.

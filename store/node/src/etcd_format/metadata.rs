@@ -18,14 +18,14 @@ pub struct FileMember {
     pub peer_urls: Vec<String>,
     #[serde(rename = "isLearner", skip_serializing_if = "std::ops::Not::not")]
     pub is_learner: bool,
-    /// Empty until the member has started.
+    /// The member's name; empty until the member has started.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub name: String,
     #[serde(rename = "clientURLs", skip_serializing_if = "Vec::is_empty")]
     pub client_urls: Vec<String>,
 }
 
-/// Go writes an empty list as `null`.
+/// Reads `null` as an empty list, because Go writes empty lists that way.
 fn or_default<'de, D: serde::Deserializer<'de>>(urls: D) -> Result<Vec<String>, D::Error> {
     Ok(Option::deserialize(urls)?.unwrap_or_default())
 }

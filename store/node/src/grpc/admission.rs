@@ -54,7 +54,7 @@ impl Admission {
         let permit = match self.places.clone().try_acquire_owned() {
             Ok(permit) => permit,
             Err(_) if !self.evict_oldest() => return None,
-            // The evicted connection ends as soon as its task runs.
+            // This wait is short: the evicted connection frees its slot as soon as its task runs.
             Err(_) => self.places.clone().acquire_owned().await.ok()?,
         };
         let mut unused = self.unused();

@@ -47,7 +47,7 @@ impl Floods {
             kind::RST_STREAM => (self.resets.is_exceeded(at), "too_many_resets"),
             _ => (false, ""),
         };
-        // gRPC clients send pings less often after they have received this reason.
+        // A gRPC client that receives `too_many_pings` increases its ping interval.
         if self.pings.received(frame, at) {
             Some("too_many_pings")
         } else {
@@ -61,7 +61,7 @@ impl Floods {
 pub(super) struct Allowance {
     at_once: Duration,
     interval: Duration,
-    /// When the whole burst will be available again.
+    /// The time at which the limiter will allow a full burst again.
     whole_at: Duration,
 }
 

@@ -21,7 +21,8 @@ pub(super) type Answering = BoxFuture<'static, Result<http::Response<Body>, Infa
 pub struct Handler(Arc<dyn Fn(http::Request<Incoming>) -> Answering + Send + Sync>);
 
 impl Handler {
-    /// The service must always be ready, like generated gRPC services and axum's routers.
+    /// Wraps a service without calling `poll_ready`. So the service must always be ready, like generated gRPC services
+    /// and axum's routers.
     pub fn new<S, B>(service: S) -> Self
     where
         S: Service<http::Request<Incoming>, Response = http::Response<B>, Error = Infallible>,

@@ -62,7 +62,7 @@ pub struct Server {
     handler: Handler,
     options: ServerOptions,
     admission: Admission,
-    /// `None` for connections without TLS.
+    /// Performs the TLS handshakes; `None` if this server does not use TLS.
     tls: Option<Acceptor>,
     handshakes: Admission,
 }
@@ -161,7 +161,7 @@ impl Server {
         connection::serve::<R>(secured, self.handler, self.options, stop, place).await;
     }
 
-    /// Returns `None` if the client is refused.
+    /// Performs the TLS handshake. Returns `None` if the client is refused.
     async fn handshake<R: Runtime>(
         &self,
         tls: &Acceptor,

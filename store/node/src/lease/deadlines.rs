@@ -37,7 +37,7 @@ impl<R: Runtime> Deadlines<R> {
         Self { inner: Arc::new(Inner { expiry, granted: Notify::new() }) }
     }
 
-    /// Must be called for every applied command, in log order.
+    /// Updates the deadlines after a grant or a revocation. Must be called for every applied command, in log order.
     pub fn applied(&self, answer: &Answer) {
         let Ok(Outcome::Lease(outcome)) = &answer.outcome else { return };
         match outcome {

@@ -28,7 +28,7 @@ pub struct PeerService<R: Runtime> {
     pub(super) local_ids: Addressee,
     /// Whether the member has no data and is bootstrapping a new cluster.
     is_founding: bool,
-    /// Only one snapshot is received at a time.
+    /// Ensures that only one snapshot is received at a time.
     pub(super) receiving: Arc<Semaphore>,
 }
 

@@ -42,7 +42,8 @@ pub(super) struct Heartbeats<R: Runtime> {
 
 struct Opened<R: Runtime> {
     requests: mpsc::Sender<peer::AppendRequest>,
-    /// The mutex is never locked. It only makes the boxed stream `Sync`, as openraft requires.
+    /// The follower's responses. The mutex is never locked. It only makes the boxed stream `Sync`, as openraft
+    /// requires.
     answers: Mutex<Answers>,
     /// When the unanswered heartbeats were sent, oldest first.
     unanswered: VecDeque<<R as AsyncRuntime>::Instant>,

@@ -16,7 +16,7 @@ use crate::observer::{Observation, Observer};
 use crate::runtime::Runtime;
 use crate::tasks::Tasks;
 
-/// Interval between checks for unanswered proposals.
+/// How often `settled` checks whether all proposals have been answered.
 const SETTLED_POLL: Duration = Duration::from_millis(10);
 
 /// Why a leader-only operation failed.

@@ -111,7 +111,7 @@ pub struct Link<R: Runtime> {
     node: MemberNode,
     purpose: Purpose,
     limits: Limits,
-    /// Set if openraft sends heartbeats on this link.
+    /// The heartbeat stream; `None` unless openraft uses this link for heartbeats.
     heartbeats: Option<Heartbeats<R>>,
 }
 

@@ -87,7 +87,7 @@ impl<R: Runtime> Peers<R> {
         }
     }
 
-    /// Every request contains this id, so that members of another cluster refuse it.
+    /// The cluster id. Every request contains it, so that members of another cluster refuse the request.
     pub fn cluster_id(&self) -> u64 {
         self.inner.cluster_id
     }

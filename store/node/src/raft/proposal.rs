@@ -42,7 +42,7 @@ impl Proposal {
         &self.inner.bytes
     }
 
-    /// Fails if the bytes are not a valid command.
+    /// Returns the decoded requester and command. Fails if the bytes are invalid.
     pub fn decoded(&self) -> Result<&(Requester, Command), codec::DecodeError> {
         if let Some(decoded) = self.inner.decoded.get() {
             return Ok(decoded);

@@ -52,7 +52,7 @@ pub fn refusal_to_peer(refusal: Refusal) -> peer::MembershipRefusal {
     known.map_or(peer::MembershipRefusal::Unspecified, |(_, theirs)| *theirs)
 }
 
-/// `None` means that the message contains no refusal.
+/// Decodes the leader's refusal; `None` if the message contains none.
 pub fn refusal_from_peer(sent: peer::MembershipRefusal) -> Option<Refusal> {
     REFUSALS.iter().find(|(_, theirs)| *theirs == sent).map(|(mine, _)| *mine)
 }

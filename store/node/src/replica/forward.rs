@@ -189,7 +189,8 @@ impl<R: Runtime> Replica<R> {
     }
 }
 
-/// Without a reply, the request may have been executed, so the error is [`LeaderError::LeadershipLost`].
+/// Unwraps the leader's reply. A transport error becomes [`LeaderError::LeadershipLost`], because the request may have
+/// been executed.
 fn received<T>(reply: Result<Response<T>, Status>) -> Result<T, LeaderError> {
     reply.map(Response::into_inner).map_err(|_status| LeaderError::LeadershipLost)
 }

@@ -15,7 +15,7 @@ use crate::version;
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Member {
     pub id: u64,
-    /// Empty until the member has started.
+    /// The member's name; empty until the member has started.
     pub name: String,
     pub peer_urls: Vec<String>,
     pub client_urls: Vec<String>,

@@ -17,7 +17,7 @@ pub(crate) const WAL_PREFIX: &str = "wal-";
 pub trait Disk: Send + Sync + Debug + 'static {
     /// Opens a file for reading and writing; `create` creates a missing file.
     fn open(&self, name: &str, create: bool) -> io::Result<Arc<dyn File>>;
-    /// Replaces the file `to` if it exists.
+    /// Renames a file, and replaces `to` if it exists.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
     fn remove(&self, name: &str) -> io::Result<()>;
     /// Returns the names of all files, sorted.

@@ -30,7 +30,7 @@ pub trait Runtime:
     /// Time since the Unix epoch. Use it only for display and for tokens, never where safety depends on it.
     fn wall_clock() -> Duration;
 
-    /// In production, the numbers must be unpredictable, because tokens and TLS use them.
+    /// Returns a random number. In production it must be unpredictable, because tokens and TLS use it.
     fn random_u64() -> u64;
 
     /// Runs blocking work, such as disk access, without blocking other tasks.

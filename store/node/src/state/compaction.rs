@@ -22,7 +22,7 @@ impl<R: Runtime> State<R> {
         }
     }
 
-    /// Executes one step. Returns whether work is left.
+    /// Removes one batch of compacted rows. Returns whether more remain.
     fn compact_step(&self) -> bool {
         let mut core = self.write_core();
         if core.replacing || !core.machine.compaction_pending() {

@@ -95,8 +95,8 @@ impl<R: Runtime> Copy<R> {
     /// Copies the next chunk of rows, and removes rows from the copy that were removed from the source since the last
     /// call.
     pub(super) fn advance(&mut self) -> Result<Left, Error> {
-        // Removals are recorded only after their commit, so a view that is opened now does not contain the removed
-        // rows. Later removals are recorded for the next call.
+        // Take the list of removals before opening the view. They are already committed, so the view cannot contain
+        // those rows. The next call handles any later removals.
         let removed = self.removed()?;
         let sizes = self.ticket.shared.options.sizes;
         let view = self.source.view()?;

@@ -1,7 +1,8 @@
 //! Stores a state in the tables of one redb file.
 //!
-//! - `history`: revision → row. - `meta`: the machine's metadata. - `about`: the storage's own metadata: format, owner,
-//! last applied entry (the mark), size and checksum.
+//! - `history`: revision → row.
+//! - `meta`: the machine's metadata.
+//! - `about`: the header, with format, owner, last applied entry (the mark), size and checksum.
 //!
 //! Each commit contains rows, metadata, removals and the mark together. A commit has two phases: redb syncs the pages
 //! before it writes the header that refers to them. Commits do not store the list of used pages, because this would
@@ -52,7 +53,7 @@ pub(super) const FORMAT_VERSION: u32 = 2;
 pub(super) struct Database {
     /// The open database; `None` only while it is being closed.
     redb: Option<redb::Database>,
-    /// `true` after an error. From then on, nothing may be written.
+    /// Whether an error has occurred. If so, nothing more may be written.
     doomed: AtomicBool,
     file: Arc<dyn File>,
     name: String,

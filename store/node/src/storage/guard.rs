@@ -8,7 +8,7 @@ use super::error::Error;
 use super::open::STATE_FILE;
 use crate::runtime::Runtime;
 
-/// Runs [`guarded`] work without blocking other tasks.
+/// Runs `work` on a blocking thread, and converts panics to errors like [`guarded`].
 pub(super) async fn blocking<R: Runtime, T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {

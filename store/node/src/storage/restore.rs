@@ -93,7 +93,7 @@ impl<T: Replay> Walk<T> {
 #[derive(Default)]
 struct Rebuilding {
     meta: Vec<(MetaKey, Bytes)>,
-    /// `None` until the first row arrives, because the restorer needs all metadata first.
+    /// Rebuilds the index. `None` until the first row arrives, because the restorer needs all metadata first.
     restorer: Option<Restorer>,
 }
 

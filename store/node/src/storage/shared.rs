@@ -27,7 +27,7 @@ pub(super) struct Progress {
     pub(super) sequence: u64,
     pub(super) mark: Option<Mark>,
     pub(super) failed: Option<Arc<str>>,
-    /// `true` means that no further change will become durable.
+    /// Whether the storage has stopped, so that no further change will become durable.
     pub(super) stopped: bool,
 }
 

@@ -25,8 +25,8 @@ struct Context {
 }
 
 impl Members {
-    /// `voting` comes from the log and decides which members vote. The database of etcd 3.5 can still contain members
-    /// that were removed, and learners that were promoted.
+    /// Takes the members from etcd's database and corrects them with `voting` from its log. The database of etcd 3.5
+    /// can still contain members that were removed, and learners that were promoted.
     pub(super) fn new(
         members: Vec<FileMember>,
         removed: Vec<u64>,
@@ -57,7 +57,7 @@ impl Members {
         self.removed.iter().copied().collect()
     }
 
-    /// Fails if there are no voters.
+    /// Converts the members to a Raft membership. Fails if there are no voters.
     pub(super) fn membership(&self) -> Result<Membership, String> {
         let voters = self.known.values().filter(|member| !member.is_learner);
         let voters: BTreeSet<u64> = voters.map(|member| member.id).collect();

@@ -181,7 +181,7 @@ fn convert<R: Runtime>(
     state.cluster_version = stored.cluster_version;
     state.downgrade = stored.downgrade;
     let revision = state.revision;
-    // This fails if the rows are inconsistent.
+    // The state machine is built only to check that the rows are consistent.
     content.machine(state.clone())?;
 
     let membership = members.membership().map_err(TakeoverError::Members)?;

@@ -33,7 +33,7 @@ struct LegacyRequest {
     path: String,
 }
 
-/// Returns `None` if the request changes nothing, such as a read.
+/// Converts a request from etcd's log to a command. Returns `None` if the request changes nothing, such as a read.
 pub(super) fn command(
     data: &Bytes,
     lease_ttl_min: i64,
@@ -57,7 +57,7 @@ pub(super) fn command(
     if let Some(command) = auth_command(&request)? {
         return Ok(Some((by, Command::Auth(command))));
     }
-    // When etcd applies these requests, it no longer checks the user's permissions.
+    // etcd applies the remaining kinds of request without a permission check, so they run as the member itself.
     let command = upkeep_command(&request, lease_ttl_min)?;
     Ok(command.map(|command| (Requester::Member, command)))
 }

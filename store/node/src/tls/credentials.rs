@@ -35,7 +35,8 @@ struct Source {
 }
 
 impl Credentials {
-    /// `options` are part of `config`. The files are read at the first handshake, or by [`Credentials::check`].
+    /// `options` is either the client or the peer TLS options of `config`. The files are read at the first handshake,
+    /// or by [`Credentials::check`].
     pub fn new(disk: Arc<dyn Disk>, config: &Config, options: &TlsOptions) -> Self {
         // The client TLS options are used only for incoming connections.
         let dials = *options != config.client_tls || *options == config.peer_tls;

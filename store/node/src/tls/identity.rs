@@ -80,7 +80,7 @@ fn signing_key(provider: &CryptoProvider, file: &File) -> Result<Arc<dyn Signing
     provider.key_provider.load_private_key(key).map_err(|error| {
         file.error(format!(
             "the key cannot be used: {error}; use RSA with at least 2048 bits, ECDSA with P-256 or P-384, \
-             and Ed25519"
+             or Ed25519"
         ))
     })
 }

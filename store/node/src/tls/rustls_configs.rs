@@ -22,7 +22,8 @@ use super::verifier::{ClientVerifier, ServerVerifier};
 use crate::config::{Config, TlsOptions, cipher_suites};
 use crate::runtime::{Disk, Runtime};
 
-/// CA bundles of Linux distributions. Like Go, the member trusts the first one that exists if no CA file is set.
+/// The paths of the CA bundle on common Linux distributions. If no CA file is set, the member uses the first one that
+/// exists, like Go.
 const SYSTEM_BUNDLES: [&str; 5] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
@@ -167,7 +168,8 @@ pub(super) fn build<R: Runtime>(
     })
 }
 
-/// Sessions are never resumed, because a resumed session does not verify the client's certificate again.
+/// Builds the configuration for incoming connections. Sessions are never resumed, because a resumed session does not
+/// verify the client's certificate again.
 fn server<R: Runtime>(
     config: &Config,
     provider: &Arc<CryptoProvider>,

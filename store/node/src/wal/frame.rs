@@ -4,7 +4,8 @@ use bytes::{Buf, BufMut};
 
 use super::Position;
 
-/// Frames begin at multiples of this number of bytes, so that a search can skip most offsets.
+/// Frames begin at multiples of this number of bytes, so that the search for intact frames during recovery can skip
+/// most offsets.
 pub(super) const ALIGN: usize = 8;
 /// Size of the fields before the body.
 pub(super) const HEAD_BYTES: usize = 20;

@@ -14,7 +14,7 @@ pub(super) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 /// An operation that has passed all checks.
 #[derive(Debug)]
 pub(super) enum Op {
-    /// Appends entries. An empty list only waits for earlier operations.
+    /// Appends entries. With no entries, it is a barrier that completes when all earlier operations are durable.
     Append(Vec<Entry>),
     Vote(Bytes),
     Truncate(Option<Position>),

@@ -9,7 +9,7 @@ use super::frame::{self, Checkpoint, Place, Record};
 use super::{Damage, Error, Identity};
 use crate::runtime::{Disk, File, WAL_PREFIX};
 
-/// The header fills a whole sector, so that later writes never touch it.
+/// Size of the segment header. It fills a whole sector, so that later writes never touch it.
 pub(super) const HEADER_BYTES: usize = 512;
 /// The magic number, the version and the checksum must keep their offsets in all future versions.
 const MAGIC: [u8; 8] = *b"detcdwal";

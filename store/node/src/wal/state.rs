@@ -35,7 +35,7 @@ pub(super) struct State<R: Runtime> {
     pub queue: Queue,
     /// The end of the last durable batch.
     pub reached: Reached,
-    /// Whether some segments may no longer contain any entry of the log.
+    /// Whether to check for segments that hold no live entry and can be deleted.
     sweep_due: bool,
     durable: Durable<R>,
 }

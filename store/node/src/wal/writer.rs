@@ -57,7 +57,7 @@ pub(super) struct Receipt {
     pub locations: Vec<Location>,
     /// The segment that was created for the batch, if the previous segment had no room.
     pub created: Option<Segment>,
-    /// The new durable position.
+    /// The durable end of the log after this batch.
     pub reach: Reach,
 }
 
@@ -68,7 +68,7 @@ impl fmt::Debug for Writer {
 }
 
 impl Writer {
-    /// Continues a recovered log.
+    /// Creates a writer that appends to a recovered log.
     pub(super) fn resume(setting: Setting, segment: Segment, tail: Tail, written: Written) -> Self {
         Self { setting, segment, tail, written, buffer: Vec::new() }
     }

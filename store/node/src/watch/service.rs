@@ -20,7 +20,7 @@ use super::session::{Session, requires_leader};
 use crate::runtime::Runtime;
 use crate::stop::Stop;
 
-/// Maximum number of responses that wait between the task of a stream and its connection.
+/// Capacity of the channel that carries responses from a stream's task to its connection.
 const RESPONSE_COUNT_MAX: usize = 16;
 
 /// As in etcd, a gRPC message may exceed the maximum request size by this much.
@@ -29,7 +29,7 @@ const GRPC_OVERHEAD_BYTES: usize = 512 << 10;
 const PROGRESS_NOTIFY_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 pub trait Member: Send + Sync + 'static {
-    /// The response header. The stream sets its revision for each response.
+    /// Returns a response header for this member. The caller overwrites the revision for each response.
     fn header(&self) -> ResponseHeader;
 
     /// Whether the member currently knows a leader.

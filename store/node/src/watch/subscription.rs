@@ -28,7 +28,7 @@ pub struct Subscription {
     ended: BTreeSet<i64>,
     /// Where the server starts to search for a free id (G38).
     next_id: i64,
-    /// The search for the next lagging watcher starts at this id, so that all watchers are served in turn.
+    /// The id at which the round-robin search for the next lagging watcher starts.
     turn: i64,
     /// The client requested a progress notification that has to wait, because a watcher lags.
     progress_awaited: bool,

@@ -115,7 +115,7 @@ impl<R: Runtime> Auth for AuthService<R> {
         Ok(Response::new(AuthRoleRevokePermissionResponse { header }))
     }
 
-    /// Hashes the password on this member, so that only the hash is replicated (G90).
+    /// Adds a user. The password is hashed on this member, so that only the hash is replicated (G90).
     async fn user_add(
         &self,
         request: Request<AuthUserAddRequest>,
@@ -173,7 +173,7 @@ impl<R: Runtime> Auth for AuthService<R> {
         Ok(Response::new(AuthenticateResponse { header, token: answered.token }))
     }
 
-    /// Needs no credentials, even while authentication is enabled.
+    /// Reports whether authentication is enabled. This call never needs credentials.
     async fn auth_status(
         &self,
         request: Request<AuthStatusRequest>,

@@ -141,7 +141,7 @@ impl<R: Runtime> Client<R> {
         Ok(Session { lease, is_new: true })
     }
 
-    /// Revokes the lease that a failed call has granted for itself, because nobody else knows the lease.
+    /// If the call failed, revokes the lease that it created. No client knows that lease, so none could revoke it.
     async fn close_unless(&self, succeeded: bool, session: Session) {
         if session.is_new && !succeeded {
             let revoke = LeaseRevokeRequest { id: session.lease };

@@ -60,7 +60,8 @@ impl<R: Runtime> JwtTokens<R> {
             .map_err(|error| TokenError::Signing(error.to_string()))
     }
 
-    /// Returns [`Owner::Nobody`] if the signature is wrong, or if the token has expired or is not valid yet.
+    /// Verifies a token and returns its user. Returns [`Owner::Nobody`] if the signature is wrong, or if the token has
+    /// expired or is not valid yet.
     pub(super) fn owner(&self, token: &[u8]) -> Owner {
         let mut validation = Validation::new(self.algorithm);
         validation.required_spec_claims.clear();

@@ -39,7 +39,6 @@ pub struct KeepAlive {
     pub while_idle: bool,
 }
 
-/// Why a connection failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ChannelError {
     #[error("connecting to {address}: {source}")]

@@ -243,7 +243,7 @@ struct Parts<R: Runtime> {
     log: LogMeter,
 }
 
-/// Opens the stored data and creates Raft.
+/// Opens the log and the database, and creates the Raft instance.
 async fn assemble<R: Runtime>(
     config: &Config,
     (environment, dialer): (&Environment, &Dialer),

@@ -45,8 +45,7 @@ pub(super) async fn recover<R: Runtime>(
         state.mark.filter(|mark| log.last().is_none_or(|last| last.index < mark.position.index))
     {
         // The database is ahead of the log. Ordinary commits never cause this, because they wait for the log. But a
-        // received snapshot replaces the database before the log restarts after the snapshot, and power may be lost
-        // between these steps.
+        // received snapshot replaces the database before the log is reset, and power may be lost between these steps.
         if state.received != Some(mark.position.index) || found.vote.is_none() {
             let last = log.last().map_or(0, |last| last.index);
             return Err(StartError::LogLost { last, applied });

@@ -22,7 +22,8 @@ const OUTSIDE_BYTES_MAX: u64 = 64 << 20;
 #[derive(Debug)]
 pub struct DirectoryDisk {
     path: PathBuf,
-    /// The operating system releases the lock when the process ends, even after a crash.
+    /// The locked file that keeps other processes out. The operating system releases the lock when the process ends,
+    /// even after a crash.
     _lock: fs::File,
 }
 
