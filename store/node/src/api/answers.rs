@@ -12,41 +12,41 @@ use futures_util::future::BoxFuture;
 use tonic::body::Body;
 use tower_service::Service;
 
-use super::access::Access;
 use super::call::Call;
-use super::calls::Calls;
+use super::call_metrics::CallMetrics;
+use super::cors::CorsPolicy;
 use super::monitor::Monitor;
 use super::services::{Answer, Services};
-use super::{guard, http, wording};
+use super::{error_texts, guard, http};
 use crate::gateway::{Gateway, web_socket};
 use crate::grpc;
 use crate::observer::Observer;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 
-/// Passes gRPC calls to their service. Answers all other requests with HTTP pages for probes and people. Clones share
-/// the services.
+/// Routes gRPC calls to their service, and other requests to the JSON gateway or to HTTP endpoints such as `/health`.
+/// Clones share the services.
 #[derive(Clone)]
 pub struct Answers<R: Runtime> {
     replica: Replica<R>,
     services: Arc<Services>,
-    calls: Arc<Calls>,
+    calls: Arc<CallMetrics>,
     observer: Arc<dyn Observer>,
     http: Router,
-    /// `None` for `--listen-metrics-urls`.
+    /// The CORS policy and the JSON gateway; `None` on `--listen-metrics-urls`.
     front: Option<Arc<Front>>,
 }
 
-/// The rules for web pages and the JSON gateway, which only the client URLs have.
+/// The CORS policy and the JSON gateway. Only the client URLs have them.
 pub(super) struct Front {
-    pub(super) access: Access,
+    pub(super) access: CorsPolicy,
     /// `None` if `--enable-grpc-gateway` is false.
     pub(super) gateway: Option<Gateway>,
 }
 
 impl Front {
-    /// Checks the host name only without TLS, as in etcd. Over TLS, the browser has already compared it with the
-    /// certificate.
+    /// Checks the host name against the whitelist. As in etcd, TLS requests are exempt, because the browser has already
+    /// matched the name against the certificate.
     fn refuse_host<B>(&self, request: &Request<B>) -> Option<Response<Body>> {
         let is_secured = request.extensions().get::<grpc::Secured>().is_some();
         if is_secured { None } else { self.access.refuse_host(request) }
@@ -54,7 +54,7 @@ impl Front {
 }
 
 impl<R: Runtime> Answers<R> {
-    /// Answers only requests for HTTP pages.
+    /// Creates a handler that serves only the HTTP endpoints, and no gRPC calls.
     pub(super) fn new(replica: Replica<R>, monitor: Monitor, observer: Arc<dyn Observer>) -> Self {
         let calls = monitor.calls.clone();
         let http = http::router(replica.clone(), monitor);
@@ -70,7 +70,7 @@ impl<R: Runtime> Answers<R> {
         match (self.services.of(path), grpc::is_call(&request)) {
             (Some(service), true) => self.serve(request, service).await,
             (Some(_), false) => grpc::refuse(&request),
-            (None, true) => wording::unknown_service(path).into_http(),
+            (None, true) => error_texts::unknown_service(path).into_http(),
             (None, false) => match self.front.clone() {
                 Some(front) => self.over_http(request, &front).await,
                 None => self.page(request).await,
@@ -93,7 +93,7 @@ impl<R: Runtime> Answers<R> {
         let cors = front.access.cors(request.headers());
         let gateway = front.gateway.as_ref().filter(|_| Gateway::serves(request.uri().path()));
         let mut response = match gateway {
-            // Browsers ask with this method whether a page may send a request.
+            // A browser's CORS preflight request.
             _ if request.method() == Method::OPTIONS => Response::new(Body::empty()),
             Some(_) if self.names_user(&request) => http::refuse_certificate_user(),
             Some(_) if web_socket::is_requested(&request) => {
@@ -150,8 +150,8 @@ where
     }
 }
 
-/// Answers the gRPC calls of the gateway, and ends them at their deadline. The calls of gRPC clients end there, too,
-/// because their connection watches the deadline.
+/// Serves the gateway's in-process gRPC calls and enforces their deadlines. For remote gRPC clients, the connection
+/// enforces the deadline.
 struct Local<R: Runtime>(Answers<R>);
 
 impl<R: Runtime> Service<Request<Body>> for Local<R> {
@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn host_names_are_checked_only_without_tls() {
-        let access = Access::new(&[], &["a.example".to_owned()]);
+        let access = CorsPolicy::new(&[], &["a.example".to_owned()]);
         let front = Front { access, gateway: None };
         let mut request = Request::builder().header("host", "b.example").body(()).unwrap();
         assert!(front.refuse_host(&request).is_some());

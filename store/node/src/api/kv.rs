@@ -16,7 +16,8 @@ use futures_util::Stream;
 use openraft_rt::Instant;
 use tonic::{Request, Response, Status};
 
-use super::{Limits, convert, header, identity, quota, range_stream, slow, status, validate};
+use super::{Limits, header, identity, quota, range_stream, slow, status, validate};
+use crate::convert;
 use crate::replica::{Answer, Replica};
 use crate::runtime::Runtime;
 
@@ -55,16 +56,16 @@ fn accepted(answer: Answer) -> Result<(i64, Outcome), Error> {
 /// How a transaction is executed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Path {
-    /// As an entry in the log.
+    /// The transaction is replicated through the Raft log.
     Propose,
-    /// On this member's state, after the member has caught up.
+    /// The transaction reads this member's state after the member has caught up with the leader.
     Linearizable,
-    /// On this member's state at once, even if it is outdated.
+    /// The transaction reads this member's state immediately, even if it is stale.
     Serializable,
 }
 
-/// Transactions that only read need no log entry (G35). A transaction that contains another transaction always goes
-/// through the log.
+/// Decides how to execute a transaction. Transactions that only read need no log entry (G35). A transaction that
+/// contains another transaction always goes through the log.
 fn path(txn: &TxnRequest) -> Path {
     let path = |op: &RequestOp| match &op.request {
         Some(Op::RequestRange(range)) if range.serializable => Path::Serializable,
@@ -92,7 +93,7 @@ impl<R: Runtime> Kv for KvService<R> {
         request: Request<RangeRequest>,
     ) -> Result<Response<RangeResponse>, Status> {
         let (metadata, _, request) = request.into_parts();
-        // A learner may lag by any distance, so it refuses the read (G69).
+        // A learner may lag arbitrarily far behind the leader, so it refuses linearizable reads (G69).
         if !request.serializable && self.replica.is_learner() {
             return Err(Error::NotSupportedForLearner.into());
         }
@@ -215,7 +216,7 @@ impl<R: Runtime> Kv for KvService<R> {
 /// The error for an outcome that does not match its command. The reason is a bug, or a leader with a newer version.
 /// This member does not know what effect the command has had.
 fn mismatch(command: &str, outcome: &Outcome) -> Status {
-    Status::internal(format!("the outcome of {command} is of another kind: {outcome:?}"))
+    Status::internal(format!("unexpected outcome of {command}: {outcome:?}"))
 }
 
 #[cfg(test)]

@@ -1,16 +1,18 @@
 //! The client API: etcd's gRPC services and plain HTTP.
 //!
 //! Pure functions validate each request and convert it to a command. The [`Replica`] executes the command, and the
-//! outcome is converted to a response. This module must not know Raft, the log, the storage or the transport.
+//! outcome is converted to a response. Raft and the storage are reached only through the replica, and `grpc` provides
+//! the transport.
 
-mod access;
 mod answers;
 mod auth;
 mod call;
-mod calls;
+mod call_metrics;
 mod cluster;
 mod concurrency;
-mod convert;
+mod cors;
+mod duplicate_keys;
+mod error_texts;
 mod guard;
 mod gzip;
 mod header;
@@ -23,7 +25,6 @@ mod maintenance;
 mod messages;
 mod metrics;
 mod monitor;
-mod overlap;
 mod probe;
 mod quota;
 mod range_stream;
@@ -32,7 +33,7 @@ mod slow;
 mod status;
 mod validate;
 mod vars;
-mod wording;
+mod watch;
 
 use std::sync::Arc;
 
@@ -48,12 +49,12 @@ use detcd_api::v3electionpb::election_server::ElectionServer;
 use detcd_api::v3lockpb::lock_server::LockServer;
 use tonic::codec::CompressionEncoding;
 
-use self::access::Access;
 use self::answers::Front;
 use self::auth::AuthService;
-use self::calls::Calls;
+use self::call_metrics::CallMetrics;
 use self::cluster::ClusterService;
 use self::concurrency::{ElectionService, LockService};
+use self::cors::CorsPolicy;
 use self::health::HealthService;
 use self::kv::KvService;
 use self::lease::LeaseService;
@@ -70,17 +71,11 @@ use crate::tasks::Tasks;
 use crate::watch::WatchService;
 
 pub use self::answers::Answers;
-pub(crate) use self::convert::{
-    DecodeError, alarm_command, compact, decode_command, delete_range, encode_command,
-    outcome_from_peer, outcome_to_peer, put, role_grant_permission, role_revoke_permission, txn,
-    user_grant_role, user_revoke_role,
-};
 pub(crate) use self::lease::TTL_MAX as LEASE_TTL_MAX;
-pub(crate) use self::status::auth as auth_error;
 pub use self::validate::Limits;
 
-/// Returns the handler for `--listen-metrics-urls`, which serves no gRPC calls (H12). `meters` are the
-/// instruments of the log and of watches, to which the replica has no access.
+/// Returns the handler for `--listen-metrics-urls`, which serves no gRPC calls (H12). `meters` are the metrics of the
+/// log and of watches, to which the replica has no access.
 pub(crate) fn pages<R: Runtime>(
     replica: Replica<R>,
     meters: &[&dyn Meter],
@@ -90,7 +85,7 @@ pub(crate) fn pages<R: Runtime>(
     let known: [&dyn Meter; 4] =
         [state.meter(), state.storage().meter(), replica.meter(), replica.peer_meters()];
     let meters = [meters, &known].concat();
-    let monitor = Monitor::new(Calls::new(&replica.config()), &meters);
+    let monitor = Monitor::new(CallMetrics::new(&replica.config()), &meters);
     Answers::new(replica, monitor, observer)
 }
 
@@ -128,7 +123,7 @@ pub fn answers<R: Runtime>(
         .with(sized!(LockServer, LockService::new(client.clone())))
         .with(sized!(ElectionServer, ElectionService::new(client)));
     let front = Front {
-        access: Access::new(&config.cors, &config.host_whitelist),
+        access: CorsPolicy::new(&config.cors, &config.host_whitelist),
         gateway: config.enable_grpc_gateway.then(Gateway::default),
     };
     pages.with(services, front)

@@ -1,10 +1,10 @@
-//! The instruments that the pages for metrics and health read and write.
+//! The metrics registry, and the metrics about health checks.
 
 use std::sync::Arc;
 
 use prometheus::{IntCounter, IntCounterVec, IntGaugeVec, Registry};
 
-use super::calls::Calls;
+use super::call_metrics::CallMetrics;
 use crate::meter::{Meter, counter, counters, gauges, meter};
 
 meter! {
@@ -46,15 +46,15 @@ impl HealthMeter {
 
 #[derive(Clone)]
 pub(super) struct Monitor {
-    pub(super) calls: Arc<Calls>,
+    pub(super) calls: Arc<CallMetrics>,
     pub(super) health: HealthMeter,
-    /// The instruments of all parts of the member.
+    /// The metrics of all components of the member.
     pub(super) registry: Registry,
 }
 
 impl Monitor {
-    /// `meters` are the instruments of the other parts.
-    pub(super) fn new(calls: Calls, meters: &[&dyn Meter]) -> Self {
+    /// Creates the registry and registers `meters`, the metrics of the other components.
+    pub(super) fn new(calls: CallMetrics, meters: &[&dyn Meter]) -> Self {
         let (registry, health) = (Registry::new(), HealthMeter::default());
         let own: [&dyn Meter; 1] = [&health];
         for collector in meters.iter().chain(&own).flat_map(|meter| meter.collectors()) {

@@ -1,4 +1,4 @@
-//! Logs slow calls and reads with etcd's keys. At level `debug`, logs all unary calls.
+//! Logs slow calls and reads with the same log fields as etcd. At level `debug`, logs all unary calls.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -8,16 +8,16 @@ use detcd_api::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, TxnR
 use openraft_rt::Instant;
 use prost::Message;
 
-use super::convert;
 use super::messages::PREFIX_BYTES;
+use crate::convert;
 use crate::loggable::{Loggable, describe, utc};
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 
-/// A unary call that has ended.
+/// A completed unary call.
 pub(super) struct Ended<'a> {
     pub(super) path: String,
-    /// Time since the Unix epoch.
+    /// When the call started, measured from the Unix epoch.
     pub(super) started: Duration,
     pub(super) duration: Duration,
     pub(super) is_slow: bool,
@@ -27,7 +27,8 @@ pub(super) struct Ended<'a> {
     pub(super) response_bytes: u64,
 }
 
-/// Logs and counts a read that took longer than `--warning-apply-duration`. `prefix` is etcd's name for such reads.
+/// Logs and counts a read that took longer than `--warning-apply-duration`. `prefix` labels the kind of read in the log
+/// line, as in etcd.
 pub(super) fn note_read<R: Runtime, T>(
     replica: &Replica<R>,
     begin: R::Instant,
@@ -71,7 +72,7 @@ pub(super) fn log(call: &Ended<'_>) {
     if call.is_slow { log!(warn) } else { log!(debug) }
 }
 
-/// Describes a request for keys. `None` for other requests, and for those that are compressed or incomplete.
+/// Describes a KV request for the log. Returns `None` for other services, and for compressed or incomplete requests.
 fn content(path: &str, request: &Bytes) -> Option<String> {
     let (prefix, message) = request.split_at_checked(PREFIX_BYTES)?;
     if prefix[0] != 0 {

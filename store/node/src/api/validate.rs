@@ -10,16 +10,13 @@ use detcd_api::etcdserverpb::{
 };
 use prost::Message;
 
-use super::overlap;
+use super::duplicate_keys;
 use crate::config::Config;
+use crate::convert::TXN_DEPTH_MAX;
 
-/// etcd compares its limit with the size of the `InternalRaftRequest` that contains the request. This message adds at
-/// most 15 bytes, besides the length prefix of the request. Adding them here allows values of the same size as in etcd.
+/// Maximum size that etcd's `InternalRaftRequest` wrapper adds to a request, not counting the length prefix. etcd
+/// applies its size limit to the wrapped request, so detcd adds the same amount to accept the same values.
 const ENVELOPE_BYTES: usize = 15;
-
-/// Maximum depth of nested transactions, including the outermost one. Protobuf decoders accept 100 levels of messages,
-/// and each transaction takes two of them. The rest is for the messages around and inside the transactions.
-pub(super) const TXN_DEPTH_MAX: usize = 40;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
@@ -76,8 +73,8 @@ pub(crate) fn delete_range(request: &DeleteRangeRequest) -> Result<(), Error> {
 /// (G31).
 pub(crate) fn txn(request: &TxnRequest, limits: &Limits) -> Result<(), Error> {
     operations(request, limits.max_txn_ops, TXN_DEPTH_MAX)?;
-    overlap::check(&request.success)?;
-    overlap::check(&request.failure)
+    duplicate_keys::check(&request.success)?;
+    duplicate_keys::check(&request.failure)
 }
 
 fn operations(request: &TxnRequest, budget: usize, depth: usize) -> Result<(), Error> {

@@ -21,7 +21,7 @@ use crate::tls::{Credentials, Dialer};
 
 /// Interval between two reads of the registered members.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// The pause after a failure doubles up to this limit.
+/// Upper limit of the exponential backoff after failures.
 const PAUSE_MAX: Duration = Duration::from_secs(8);
 
 enum Failure {
@@ -105,7 +105,7 @@ impl Registry {
             channel.map_err(|error| error.to_string())
         };
         let channel = R::timeout(settings.dial_timeout, connecting).await;
-        let channel = channel.unwrap_or_else(|_| Err("no connection in time".to_owned()));
+        let channel = channel.unwrap_or_else(|_| Err("connecting timed out".to_owned()));
         let origin = url.to_string().parse().unwrap_or(http::Uri::from_static("http://localhost"));
         let mut registry = Self {
             client: Client::new(channel.map_err(Failure::Temporary)?, origin),
@@ -178,7 +178,7 @@ impl Registry {
 
     /// The valid registrations, oldest first.
     async fn members<R: Runtime>(&self) -> Result<Vec<KeyValue>, Status> {
-        // `0` is the character after `/`.
+        // The range ends at `members0`, because `0` follows `/` in ASCII.
         let [key, end] = ['/', '0'].map(|last| format!("{}/members{last}", self.prefix));
         let mut members = self.range::<R>(key, end).await?;
         members.retain(|member| member.value.contains(&b'='));
@@ -205,11 +205,12 @@ impl Registry {
         call: impl Future<Output = Result<Response<T>, Status>> + Send,
     ) -> Result<T, Status> {
         let response = R::timeout(self.request_timeout, call).await;
-        Ok(response.map_err(|_| Status::deadline_exceeded("no response in time"))??.into_inner())
+        Ok(response.map_err(|_| Status::deadline_exceeded("the request timed out"))??.into_inner())
     }
 }
 
-/// Refuses two members with one name, because `--initial-cluster` would merge them into one member with two URLs.
+/// Formats the registrations as an `--initial-cluster` value. Refuses two members with one name, because
+/// `--initial-cluster` would merge them into one member with two URLs.
 fn initial_cluster(members: &[KeyValue]) -> Result<String, Failure> {
     let values: Vec<_> =
         members.iter().map(|member| String::from_utf8_lossy(&member.value)).collect();

@@ -13,7 +13,6 @@ use prost::Message;
 use super::row::{RowKey, decode_row};
 use crate::wire;
 
-/// Why a file cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     /// The file is not a database, or it is damaged.
@@ -216,7 +215,7 @@ impl<'a> SnapshotContent<'a> {
         Ok(found)
     }
 
-    /// Does nothing if the bucket does not exist.
+    /// Calls `take` for each entry of a bucket. Does nothing if the bucket does not exist.
     pub(super) fn each(
         &self,
         bucket: &'static str,

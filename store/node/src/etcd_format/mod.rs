@@ -1,17 +1,17 @@
 //! Encodes and decodes the state in the format of etcd's database files. The maintenance API uses this format for
 //! hashes and snapshots.
 //!
-//! This module does no I/O, and must not know where the state comes from or goes to.
+//! This module does no I/O; its callers read and write the bytes.
 
 mod hash;
 mod import;
 pub mod log;
 mod membership;
-mod named;
+mod metadata;
 mod row;
 
 pub use self::hash::{RowHasher, RowSeen};
 pub use self::import::{ImportError, SnapshotContent};
 pub use self::membership::FileMembership;
-pub use self::named::{Entries, FileMember, FileState, before_rows, behind_rows};
+pub use self::metadata::{Entries, FileMember, FileState, before_rows, behind_rows};
 pub use self::row::{RowKey, decode_row, encode_row};

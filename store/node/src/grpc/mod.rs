@@ -1,22 +1,22 @@
 //! gRPC clients and servers for any [`Network`](crate::runtime::Network). Clients use h2, and servers use hyper.
 //!
-//! `tonic::transport` requires tokio's runtime and sockets, which do not exist in simulations. This module must not
-//! know the services.
+//! `tonic::transport` requires tokio's runtime and sockets, which do not exist in simulations. This module is a generic
+//! transport for any service.
 
 mod admission;
 mod call;
-mod calm;
 mod client;
 mod connection;
 mod deadline;
 mod executor;
+mod flood_guard;
 mod floods;
-mod flowing;
 mod frames;
 mod handler;
-mod opening;
 mod pings;
+mod preface_timeout;
 mod server;
+mod write_timeout;
 
 pub use call::{is_call, refuse};
 pub use client::{

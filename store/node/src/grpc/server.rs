@@ -30,13 +30,13 @@ pub struct ServerOptions {
     /// Minimum interval between pings of a client. A client that pings more often is disconnected (G96). `None` for no
     /// minimum.
     pub ping_distance: Option<Duration>,
-    /// Time limit for the HTTP/2 preface or the HTTP/1 request line after the connection is opened.
+    /// Timeout for the HTTP/2 preface or the HTTP/1 request line after the connection is opened.
     pub opening_timeout: Duration,
-    /// Time limit for the first request after the connection is opened.
+    /// Timeout for the first request after the connection is opened.
     pub unused_timeout: Duration,
     /// The server closes a connection if the client accepts no data for this time.
     pub write_timeout: Duration,
-    /// Time limit for the headers of an HTTP/1 request.
+    /// Timeout for the headers of an HTTP/1 request.
     pub header_read_timeout: Duration,
 }
 
@@ -62,7 +62,7 @@ pub struct Server {
     handler: Handler,
     options: ServerOptions,
     admission: Admission,
-    /// `None` for connections without TLS.
+    /// Performs the TLS handshakes; `None` if this server does not use TLS.
     tls: Option<Acceptor>,
     handshakes: Admission,
 }
@@ -161,7 +161,7 @@ impl Server {
         connection::serve::<R>(secured, self.handler, self.options, stop, place).await;
     }
 
-    /// Returns `None` if the client is refused.
+    /// Performs the TLS handshake. Returns `None` if the client is refused.
     async fn handshake<R: Runtime>(
         &self,
         tls: &Acceptor,
@@ -172,7 +172,7 @@ impl Server {
         let accepting = Box::pin(tls.accept::<R>(connection, client));
         match R::select2(Box::pin(place.evicted()), accepting).await {
             Select2::First(()) => {
-                tracing::debug!(client, "gave up a TLS handshake, because there are too many");
+                tracing::debug!(client, "aborted a TLS handshake: too many are in progress");
                 None
             }
             Select2::Second(Err(error)) => {
@@ -187,7 +187,7 @@ impl Server {
     }
 }
 
-/// The pause between failed attempts to accept a connection, which doubles each time.
+/// Exponential backoff between failed attempts to accept a connection.
 struct Pause(Duration);
 
 impl Default for Pause {
@@ -234,7 +234,7 @@ mod tests {
     use crate::runtime::Connection;
     use crate::runtime::tokio::TokioRuntime;
 
-    /// A listener of a process without free file descriptors.
+    /// A listener that always fails as if the process had run out of file descriptors.
     struct Exhausted(Arc<AtomicUsize>);
 
     impl Listener for Exhausted {

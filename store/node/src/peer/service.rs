@@ -11,10 +11,10 @@ use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::addressee::Addressee;
-use crate::api;
+use crate::convert;
 use crate::lease::{Lessor, TimeToLive};
 use crate::raft::inbound::{self, malformed, missing};
-use crate::raft::local::Local;
+use crate::raft::leader_ops::LeaderOps;
 use crate::raft::{PeerMeter, Proposal, Raft, codec};
 use crate::reconfigure::{ChangeError, change_from_peer, refusal_to_peer};
 use crate::replica::Replica;
@@ -26,9 +26,9 @@ use crate::runtime::Runtime;
 pub struct PeerService<R: Runtime> {
     member: Arc<OnceLock<Served<R>>>,
     pub(super) local_ids: Addressee,
-    /// Whether the member has no data and founds its cluster.
+    /// Whether the member has no data and is bootstrapping a new cluster.
     is_founding: bool,
-    /// Only one snapshot is received at a time.
+    /// Ensures that only one snapshot is received at a time.
     pub(super) receiving: Arc<Semaphore>,
 }
 
@@ -36,7 +36,7 @@ pub struct PeerService<R: Runtime> {
 pub struct Served<R: Runtime> {
     pub raft: Raft<R>,
     /// Serves the requests that only a leader can answer.
-    pub local: Local<R>,
+    pub local: LeaderOps<R>,
     pub replica: Replica<R>,
     pub lessor: Lessor<R>,
 }
@@ -88,7 +88,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         request: Request<Streaming<peer::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
         let member = self.member()?;
-        let (presence, ids) = (member.replica.presence().clone(), self.local_ids);
+        let (leader_contact, ids) = (member.replica.leader_contact().clone(), self.local_ids);
         let (meters, leader) = (member.replica.peer_meters().clone(), Arc::new(OnceLock::new()));
         let answered = leader.clone();
         let requests = request.into_inner().map(move |message| {
@@ -96,7 +96,7 @@ impl<R: Runtime> Peer for PeerService<R> {
                 leader.get().inspect(|meter: &&PeerMeter| meter.received_failures.inc());
             })?;
             ids.check(message.cluster_id, message.recipient)?;
-            presence.heard();
+            leader_contact.heard();
             let sender = message.vote.as_ref().map_or(0, |vote| vote.node_id);
             let meter = leader.get_or_init(|| meters.of(sender));
             meter.received_bytes.inc_by(message.encoded_len() as u64);
@@ -181,7 +181,7 @@ impl<R: Runtime> Peer for PeerService<R> {
                 let answer = reply.answer.ok_or_else(|| missing("a command's answer"))?;
                 peer::ForwardReply {
                     index: reply.index,
-                    result: Some(Reply::Outcome(api::outcome_to_peer(&answer))),
+                    result: Some(Reply::Outcome(convert::outcome_to_peer(&answer))),
                 }
             }
             Err(error) => peer::ForwardReply {

@@ -13,11 +13,11 @@ use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
 use openraft::{EntryPayload, RaftTypeConfig};
 use prost::Message;
 
-use super::local::LocalError;
+use super::leader_ops::LeaderError;
 use super::{
     Entry, LogId, MemberNode, Membership, Proposal, RaftVote, SnapshotMeta, StoredMembership,
 };
-use crate::api;
+use crate::convert;
 use crate::runtime::Runtime;
 use crate::wal;
 
@@ -29,40 +29,40 @@ pub enum DecodeError {
     /// A required field is missing.
     #[error("{0} is missing")]
     Missing(&'static str),
-    /// For example, the membership has no voters.
+    /// The membership is invalid, for example because it has no voters.
     #[error("impossible membership: {0}")]
     Membership(String),
     /// This version does not know the command.
     #[error("command: {0}")]
-    Command(#[from] api::DecodeError),
+    Command(#[from] convert::DecodeError),
 }
 
 pub fn encode_command(by: &Requester, command: &Command) -> Bytes {
-    api::encode_command(by, command)
+    convert::encode_command(by, command)
 }
 
 pub fn decode_command(bytes: Bytes) -> Result<(Requester, Command), DecodeError> {
-    Ok(api::decode_command(bytes)?)
+    Ok(convert::decode_command(bytes)?)
 }
 
-pub fn error_to_peer(error: &LocalError) -> peer::PeerError {
+pub fn error_to_peer(error: &LeaderError) -> peer::PeerError {
     match error {
-        LocalError::NotLeader => peer::PeerError::NotLeader,
-        LocalError::LeadershipLost => peer::PeerError::LeaderChanged,
-        LocalError::NoQuorum => peer::PeerError::Timeout,
-        LocalError::TooManyRequests => peer::PeerError::TooManyRequests,
-        LocalError::Stopped => peer::PeerError::Stopped,
+        LeaderError::NotLeader => peer::PeerError::NotLeader,
+        LeaderError::LeadershipLost => peer::PeerError::LeaderChanged,
+        LeaderError::NoQuorum => peer::PeerError::Timeout,
+        LeaderError::TooManyRequests => peer::PeerError::TooManyRequests,
+        LeaderError::Stopped => peer::PeerError::Stopped,
     }
 }
 
-pub fn error_from_peer(error: i32) -> LocalError {
+pub fn error_from_peer(error: i32) -> LeaderError {
     match peer::PeerError::try_from(error) {
-        Ok(peer::PeerError::NotLeader) => LocalError::NotLeader,
-        Ok(peer::PeerError::Timeout) => LocalError::NoQuorum,
-        Ok(peer::PeerError::TooManyRequests) => LocalError::TooManyRequests,
+        Ok(peer::PeerError::NotLeader) => LeaderError::NotLeader,
+        Ok(peer::PeerError::Timeout) => LeaderError::NoQuorum,
+        Ok(peer::PeerError::TooManyRequests) => LeaderError::TooManyRequests,
         // `Stopped` means that the leader is stopping, not this member. Errors from later versions are unknown here. In
         // both cases, the request may have taken effect.
-        _ => LocalError::LeadershipLost,
+        _ => LeaderError::LeadershipLost,
     }
 }
 

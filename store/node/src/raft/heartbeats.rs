@@ -1,10 +1,10 @@
 //! Sends heartbeats to one follower.
 //!
 //! Heartbeats are sent at fixed intervals, without waiting for responses: a follower must hear from its leader often,
-//! even if a round trip takes longer than the interval. openraft expects only one heartbeat in flight, so it takes the
-//! next response for the response to the latest heartbeat. If the response belongs to an earlier heartbeat, openraft
-//! assumes a more recent contact with the follower than there was, by at most one round trip. This does not affect
-//! reads, which [`leadership`](super::leadership) confirms with its own requests.
+//! even if a round trip takes longer than the interval. openraft expects only one heartbeat in flight, so it attributes
+//! the next response to the latest heartbeat. If the response belongs to an earlier heartbeat, openraft assumes a more
+//! recent contact with the follower than there was, by at most one round trip. This does not affect reads, which
+//! [`read_index`](super::read_index) confirms with its own requests.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
@@ -42,7 +42,8 @@ pub(super) struct Heartbeats<R: Runtime> {
 
 struct Opened<R: Runtime> {
     requests: mpsc::Sender<peer::AppendRequest>,
-    /// The mutex is never locked. It only makes the boxed stream `Sync`, as openraft requires.
+    /// The follower's responses. The mutex is never locked. It only makes the boxed stream `Sync`, as openraft
+    /// requires.
     answers: Mutex<Answers>,
     /// When the unanswered heartbeats were sent, oldest first.
     unanswered: VecDeque<<R as AsyncRuntime>::Instant>,
@@ -65,7 +66,7 @@ impl<R: Runtime> Heartbeats<R> {
             let answers = Mutex::new(open(ReceiverStream::new(receiver)));
             self.stream = Some(Opened { requests, answers, unanswered: VecDeque::new() });
         }
-        let stream = self.stream.as_mut().expect("it was opened where there was none");
+        let stream = self.stream.as_mut().expect("the stream was opened above");
         if stream.unanswered.len() < UNANSWERED_MAX && stream.requests.try_send(request).is_ok() {
             stream.unanswered.push_back(Instant::now());
         }

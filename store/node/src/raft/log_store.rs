@@ -13,13 +13,13 @@ use openraft::{EntryPayload, OptionalSend, RaftLogReader};
 use prost::Message;
 use tokio::sync::oneshot;
 
-use super::in_force::InForce;
+use super::effective_membership::EffectiveMembership;
 use super::{Entry, LogId, MemberNode, Membership, RaftVote, StoredMembership, TypeConfig, codec};
 use crate::observer::{Observation, Observer, Vote};
 use crate::runtime::Runtime;
 use crate::wal;
 
-/// No member has this id.
+/// The candidate id in a vote for nobody. No member has this id.
 const NOBODY: u64 = 0;
 /// Maximum number of decoded entries in memory. The applier and the replication streams usually read these newest
 /// entries.
@@ -29,7 +29,7 @@ const RECENT_BYTES_MAX: usize = 16 << 20;
 /// Maximum size of the entries that one read returns, in bytes. A single larger entry is still returned.
 const READ_BYTES_MAX: usize = 1 << 20;
 
-/// Clones share the log.
+/// openraft's log storage. Clones share the log.
 #[derive(Clone)]
 pub struct LogStore<R: Runtime> {
     log: wal::Log<R>,
@@ -43,7 +43,7 @@ struct Shared<R: Runtime> {
     /// The newest entries, without gaps, up to the end of the log.
     recent: VecDeque<Entry<R>>,
     recent_bytes: usize,
-    in_force: InForce,
+    effective: EffectiveMembership,
 }
 
 fn fatal(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {
@@ -69,7 +69,7 @@ impl<R: Runtime> LogStore<R> {
             committed,
             recent: VecDeque::new(),
             recent_bytes: 0,
-            in_force: InForce::default(),
+            effective: EffectiveMembership::default(),
         };
         Ok(Self { log, observer, shared: Arc::new(Mutex::new(shared)) })
     }
@@ -84,21 +84,22 @@ impl<R: Runtime> LogStore<R> {
         Some(Vote { term: vote.term, candidate: vote.node_id, committed: vote.committed })
     }
 
-    /// Sets the memberships at the start: the last committed one and the one in force.
-    pub fn begin_with(&self, committed: StoredMembership, in_force: StoredMembership) {
-        let observation = self.shared().in_force.begin(committed, in_force);
+    /// Sets the last committed membership and the effective membership at startup.
+    pub fn begin_with(&self, committed: StoredMembership, effective: StoredMembership) {
+        let observation = self.shared().effective.begin(committed, effective);
         self.observer.observe(observation);
     }
 
     /// Sets the membership of an installed snapshot.
     pub fn installed(&self, membership: StoredMembership) {
-        let observation = self.shared().in_force.install(membership);
+        let observation = self.shared().effective.install(membership);
         self.observer.observe(observation);
     }
 
-    /// Starts the log of a founder that starts after other members have already reached the term `reached`. The log
-    /// gets the same first entry as the logs of the other founders. It also gets a vote for no candidate in that term:
-    /// this member may have voted there before it lost its disk, and must not vote again.
+    /// Initializes the log of a founding member that starts after other members have already reached the term
+    /// `reached`. The log gets the same first entry as the logs of the other founders. It also gets a vote for no
+    /// candidate in that term: this member may have voted in that term before it lost its disk, and must not vote
+    /// again.
     ///
     /// Must be called before Raft uses the log.
     pub async fn begin_late(
@@ -337,7 +338,7 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
             let mut shared = self.shared();
             for entry in entries {
                 frames.push(codec::entry_to_wal::<R>(&entry));
-                if let Some(observation) = shared.in_force.append::<R>(&entry) {
+                if let Some(observation) = shared.effective.append::<R>(&entry) {
                     self.observer.observe(observation);
                 }
                 shared.push_recent(entry);
@@ -360,7 +361,7 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
         let observation = {
             let mut shared = self.shared();
             shared.truncate_recent(last.map(|id| id.index));
-            shared.in_force.truncate(last)
+            shared.effective.truncate(last)
         };
         if let Some(observation) = observation {
             self.observer.observe(observation);

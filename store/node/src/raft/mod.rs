@@ -5,33 +5,33 @@
 //! with gRPC on the peer address). [`codec`] defines all messages and stored formats. openraft's own types are never
 //! serialised, because they change between its releases.
 //!
-//! This module must not know the client API.
+//! The client API is built on top of this module and is never used here.
 
 pub mod applier;
-mod ballots;
 pub mod codec;
-mod contacts;
-mod exchange;
+mod effective_membership;
 mod heartbeats;
 mod in_flight;
-mod in_force;
 pub mod inbound;
+mod leader_contact;
 mod leader_of;
-mod leadership;
-pub mod local;
+pub mod leader_ops;
+mod liveness_probe;
 pub mod log_store;
 mod metered;
 pub mod network;
+mod outage_log;
 mod peer_meter;
 pub mod peers;
-mod presence;
+mod pending_votes;
 pub mod proposal;
+mod read_index;
 pub(crate) mod readers;
 mod revocable;
-mod roll_call;
 mod runtime;
 mod snapshot_chunks;
 pub mod standing;
+mod stream_pool;
 mod timing;
 
 use std::marker::PhantomData;
@@ -43,19 +43,19 @@ use openraft::{EntryPayload, RaftTypeConfig, Vote};
 use crate::runtime::Runtime;
 
 pub use applier::Applier;
+pub use leader_contact::LeaderContact;
 pub use leader_of::{leader_of, leads};
-pub use leadership::quorum_silence;
 pub(crate) use peer_meter::{PeerMeter, PeerMeters};
-pub use presence::Presence;
 pub use proposal::{Proposal, Reply};
+pub use read_index::quorum_silence;
 pub use timing::config;
 
 /// What a membership entry contains about one member.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MemberNode {
     pub peer_urls: Vec<String>,
-    /// Whether the member was added as a voter but has to receive the log before it may vote. Irrelevant if it already
-    /// votes.
+    /// Whether the member was added as a voter but has to receive the log before it may vote. Ignored once the member
+    /// is a voter.
     pub awaits_vote: bool,
 }
 

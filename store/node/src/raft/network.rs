@@ -21,13 +21,13 @@ use openraft_rt::{AsyncRuntime, Select2};
 use tonic::{Response, Status, Streaming};
 
 use super::applier::SnapshotData;
-use super::ballots::Ballots;
-use super::contacts::Contacts;
-use super::exchange::Exchange;
 use super::heartbeats::Heartbeats;
+use super::outage_log::OutageLog;
 use super::peers::{Peers, Purpose};
+use super::pending_votes::PendingVotes;
 use super::revocable::lend;
 use super::snapshot_chunks::snapshot_chunks;
+use super::stream_pool::AppendStream;
 use super::{MemberNode, RaftVote, Snapshot, TypeConfig, codec};
 use crate::config::Config;
 use crate::runtime::Runtime;
@@ -35,23 +35,23 @@ use crate::wal;
 
 type C<R> = TypeConfig<R>;
 
-/// Creates links to other members.
+/// Creates the clients through which openraft reaches other members.
 #[derive(Clone)]
 pub struct Links<R: Runtime> {
     peers: Peers<R>,
     log: wal::Log<R>,
-    ballots: Ballots,
-    contacts: Contacts<<R as AsyncRuntime>::Instant>,
+    pending_votes: PendingVotes,
+    outages: OutageLog<<R as AsyncRuntime>::Instant>,
     limits: Limits,
 }
 
 /// Time limits for requests to other members.
 #[derive(Debug, Clone, Copy)]
 struct Limits {
-    /// Time limit for opening a connection. Responses to heartbeats may take twice as long.
+    /// Timeout for opening a connection. Responses to heartbeats may take twice as long.
     election_timeout: Duration,
-    /// Time limit for all other responses. It is long, because a healthy member may have to wait for its disk. Pings
-    /// detect a member that has vanished (see [`peers`](super::peers)).
+    /// Timeout for responses, except those to heartbeats. It is long, because a healthy member may have to wait for its
+    /// disk. Pings detect a dead member (see [`peers`](super::peers)).
     answer: Duration,
 }
 
@@ -60,8 +60,8 @@ impl<R: Runtime> Links<R> {
     pub fn new(peers: Peers<R>, log: wal::Log<R>, config: &Config) -> Self {
         let (election_timeout, answer) = (config.election_timeout(), config.request_timeout());
         let limits = Limits { election_timeout, answer };
-        let contacts = Contacts::new(election_timeout);
-        Self { peers, log, ballots: Ballots::default(), contacts, limits }
+        let outages = OutageLog::new(election_timeout);
+        Self { peers, log, pending_votes: PendingVotes::default(), outages, limits }
     }
 
     /// A link for short requests, such as heartbeats.
@@ -73,8 +73,8 @@ impl<R: Runtime> Links<R> {
         Link {
             peers: self.peers.clone(),
             log: self.log.clone(),
-            ballots: self.ballots.clone(),
-            contacts: self.contacts.clone(),
+            pending_votes: self.pending_votes.clone(),
+            outages: self.outages.clone(),
             target,
             node: node.clone(),
             purpose,
@@ -105,13 +105,13 @@ impl<R: Runtime> RaftNetworkFactory<C<R>> for Links<R> {
 pub struct Link<R: Runtime> {
     peers: Peers<R>,
     log: wal::Log<R>,
-    ballots: Ballots,
-    contacts: Contacts<<R as AsyncRuntime>::Instant>,
+    pending_votes: PendingVotes,
+    outages: OutageLog<<R as AsyncRuntime>::Instant>,
     target: u64,
     node: MemberNode,
     purpose: Purpose,
     limits: Limits,
-    /// Set if openraft sends heartbeats on this link.
+    /// The heartbeat stream; `None` unless openraft uses this link for heartbeats.
     heartbeats: Option<Heartbeats<R>>,
 }
 
@@ -146,10 +146,10 @@ impl<R: Runtime> Link<R> {
         kind: VoteKind,
         request: &VoteRequest<C<R>>,
     ) -> Result<VoteResponse<C<R>>, RPCError<C<R>>> {
-        if kind == VoteKind::PreVote && self.ballots.is_awaited(self.target) {
-            return Err(unreachable::<R>("it has not answered a vote request yet").into());
+        if kind == VoteKind::PreVote && self.pending_votes.is_awaited(self.target) {
+            return Err(unreachable::<R>("an earlier vote request is still pending").into());
         }
-        self.contacts.asks(self.target);
+        self.outages.asks(self.target);
         let response = self.send_vote_request(kind, request).await;
         self.note(&response);
         response
@@ -162,9 +162,9 @@ impl<R: Runtime> Link<R> {
     ) -> Result<VoteResponse<C<R>>, RPCError<C<R>>> {
         let connecting = self.client(Purpose::Control);
         let connected = <R as AsyncRuntime>::timeout(self.limits.election_timeout, connecting);
-        let connected = connected.await.map_err(|_| unreachable::<R>("no connection in time"))?;
+        let connected = connected.await.map_err(|_| unreachable::<R>("connecting timed out"))?;
         let (mut client, request) = (connected?, self.vote_request(request));
-        let _unanswered = (kind == VoteKind::Vote).then(|| self.ballots.ask(self.target));
+        let _unanswered = (kind == VoteKind::Vote).then(|| self.pending_votes.ask(self.target));
         let call = async {
             let response = match kind {
                 VoteKind::Vote => client.vote(request).await,
@@ -181,19 +181,19 @@ impl<R: Runtime> Link<R> {
         request: &AppendEntriesRequest<C<R>>,
         interval: Duration,
     ) -> Result<StreamAppendResult<C<R>>, RPCError<C<R>>> {
-        self.contacts.asks(self.target);
+        self.outages.asks(self.target);
         let result = self.send_heartbeat(request, interval).await;
         self.note(&result);
         result
     }
 
-    /// Records whether the member has answered, for the metrics and the log lines about silent members.
+    /// Records whether the member has answered, for the metrics and the log lines about unresponsive members.
     fn note<T>(&self, result: &Result<T, RPCError<C<R>>>) {
         match result {
-            Ok(_) => _ = self.contacts.answers(self.target),
+            Ok(_) => _ = self.outages.answers(self.target),
             Err(error) => {
                 self.peers.meters().of(self.target).sent_failures.inc();
-                self.contacts.fails(self.target, error);
+                self.outages.fails(self.target, error);
             }
         }
     }
@@ -215,13 +215,13 @@ impl<R: Runtime> Link<R> {
             opening.try_flatten_stream().boxed()
         });
         let answer = <R as AsyncRuntime>::timeout(interval, heartbeats.answer()).await;
-        let answer = answer.map_err(|_| unreachable::<R>("no heartbeat was answered in time"))?;
+        let answer = answer.map_err(|_| unreachable::<R>("the heartbeat timed out"))?;
         let answer = answer.map_err(unreachable::<R>)?;
         let meter = self.peers.meters().of(self.target);
         meter.round_trips.observe(answer.round_trip.as_secs_f64());
         match append_result::<R>(answer.response)? {
-            // openraft would take this conflict for the response to the latest heartbeat, so the conflict is not
-            // reported.
+            // The conflict belongs to an earlier heartbeat. It is dropped, because openraft would attribute it to the
+            // latest one.
             Err(StreamAppendError::Conflict(_)) if !answer.is_to_last => Ok(Ok(None)),
             result => Ok(result),
         }
@@ -240,7 +240,7 @@ impl<R: Runtime> Link<R> {
         &self,
         message: peer::AppendRequest,
     ) -> Result<StreamAppendResult<C<R>>, RPCError<C<R>>> {
-        let (epoch, kept) = self.peers.exchanges().take(self.target);
+        let (epoch, kept) = self.peers.stream_pool().take(self.target);
         let asking = async {
             if let Some(mut exchange) = kept
                 && let Ok(answer) = exchange.ask(message.clone()).await
@@ -250,7 +250,7 @@ impl<R: Runtime> Link<R> {
             // The connection of the reused stream may have ended. The request can be repeated, because it changes no
             // log.
             let client = self.client(self.purpose).await?;
-            let opened = Exchange::open(client, message).await;
+            let opened = AppendStream::open(client, message).await;
             let mut exchange = opened.map_err(unreachable::<R>)?;
             let answer = exchange.answer().await.map_err(unreachable::<R>)?;
             Ok((exchange, answer))
@@ -259,12 +259,12 @@ impl<R: Runtime> Link<R> {
         let result = append_result::<R>(answer)?;
         // The other member ends the stream after a refusal.
         if result.is_ok() {
-            self.peers.exchanges().put_back(self.target, epoch, exchange);
+            self.peers.stream_pool().put_back(self.target, epoch, exchange);
         }
         Ok(result)
     }
 
-    /// Limits the time of a call. If there is no response in time, the connection is closed.
+    /// Runs a call with a timeout. If there is the request timed out, the connection is closed.
     async fn bounded<T>(
         &self,
         purpose: Purpose,
@@ -274,7 +274,7 @@ impl<R: Runtime> Link<R> {
             Ok(result) => result,
             Err(_) => {
                 self.peers.forget(self.target, purpose);
-                Err(unreachable::<R>("no answer in time").into())
+                Err(unreachable::<R>("the request timed out").into())
             }
         }
     }
@@ -283,7 +283,7 @@ impl<R: Runtime> Link<R> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum VoteKind {
     Vote,
-    /// A question whether the candidate would get the vote.
+    /// Asks whether the candidate would get the vote, without starting a new term.
     PreVote,
 }
 
@@ -388,8 +388,8 @@ impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
         S: Stream<Item = AppendEntriesRequest<C<R>>> + Send + Unpin + 'static,
     {
         Box::pin(async move {
-            // openraft's pause between two attempts takes place while the first request is read. Connecting before that
-            // would retry an unreachable member without a pause.
+            // openraft applies its retry backoff while the first request is read from `input`. Connecting before that
+            // would retry an unreachable member without any delay.
             let Some(first) = input.next().await else {
                 return Ok(futures_util::stream::empty().boxed());
             };

@@ -13,9 +13,9 @@ use openraft_rt::AsyncRuntime;
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::MemberNode;
-use super::exchange::{Exchange, Kept};
 use super::metered::Metered;
 use super::peer_meter::PeerMeters;
+use super::stream_pool::{AppendStream, Pool};
 use crate::config::Url;
 use crate::grpc::{self, Channel, KeepAlive};
 use crate::runtime::Runtime;
@@ -51,7 +51,7 @@ struct Inner {
     keep_alive: KeepAlive,
     slots: Mutex<BTreeMap<(u64, Purpose), Slot>>,
     /// Idle streams for append requests without entries.
-    exchanges: Kept<Exchange>,
+    stream_pool: Pool<AppendStream>,
     /// The addresses of the members in the newest membership.
     addresses: Mutex<BTreeMap<u64, MemberNode>>,
     meters: PeerMeters,
@@ -64,8 +64,8 @@ impl<R: Runtime> Clone for Peers<R> {
 }
 
 impl<R: Runtime> Peers<R> {
-    /// Detects a dead connection within two election timeouts. A round trip on a healthy connection may take one
-    /// election timeout.
+    /// Configures keep-alive pings to detect a dead connection within two election timeouts. This allows a healthy
+    /// connection a round-trip time of one election timeout.
     pub fn new(dialer: Dialer, cluster_id: u64, election_timeout: Duration) -> Self {
         let keep_alive = KeepAlive {
             interval: election_timeout / 2,
@@ -79,7 +79,7 @@ impl<R: Runtime> Peers<R> {
                 timeout: 2 * election_timeout,
                 keep_alive,
                 slots: Mutex::default(),
-                exchanges: Kept::default(),
+                stream_pool: Pool::default(),
                 addresses: Mutex::default(),
                 meters: PeerMeters::default(),
             }),
@@ -87,7 +87,7 @@ impl<R: Runtime> Peers<R> {
         }
     }
 
-    /// Every request contains this id, so that members of another cluster refuse it.
+    /// The cluster id. Every request contains it, so that members of another cluster refuse the request.
     pub fn cluster_id(&self) -> u64 {
         self.inner.cluster_id
     }
@@ -103,7 +103,7 @@ impl<R: Runtime> Peers<R> {
         of_member.any(|(_, slot)| slot.try_lock().is_ok_and(|channel| living(&channel).is_some()))
     }
 
-    /// Updates the addresses, and closes connections to moved and removed members.
+    /// Updates the addresses, and closes connections to members that were removed or have new URLs.
     pub fn set_members(&self, members: BTreeMap<u64, MemberNode>) {
         let mut addresses = self.inner.addresses.lock().expect("no panic happens under the lock");
         let mut slots = self.inner.slots.lock().expect("no panic happens under the lock");
@@ -114,7 +114,7 @@ impl<R: Runtime> Peers<R> {
             urls(&members).is_some() && urls(&members) == urls(&addresses)
         };
         slots.retain(|(id, _), _| stays(*id));
-        self.inner.exchanges.give_up(|id| !stays(id));
+        self.inner.stream_pool.give_up(|id| !stays(id));
         *addresses = members;
     }
 
@@ -125,8 +125,8 @@ impl<R: Runtime> Peers<R> {
 
     /// Returns a client for member `id` and connects if necessary.
     ///
-    /// The connection attempt continues if the caller gives up. A heartbeat's time limit may be shorter than the
-    /// handshake on a slow link, and the next heartbeat must find the connection.
+    /// The connection attempt continues if the caller gives up. A heartbeat's timeout may be shorter than the handshake
+    /// on a slow link, and the next heartbeat must find the connection.
     pub async fn client(
         &self,
         id: u64,
@@ -160,13 +160,13 @@ impl<R: Runtime> Peers<R> {
         let mut slots = self.inner.slots.lock().expect("no panic happens under the lock");
         slots.remove(&(id, purpose));
         if purpose == Purpose::Control {
-            self.inner.exchanges.give_up(|member| member == id);
+            self.inner.stream_pool.give_up(|member| member == id);
         }
     }
 
     /// Reusable streams for append requests without entries.
-    pub(super) fn exchanges(&self) -> &Kept<Exchange> {
-        &self.inner.exchanges
+    pub(super) fn stream_pool(&self) -> &Pool<AppendStream> {
+        &self.inner.stream_pool
     }
 
     async fn connect(&self, id: u64, node: &MemberNode) -> io::Result<Channel> {

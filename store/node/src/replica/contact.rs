@@ -1,4 +1,4 @@
-//! Tells whether this member has contact with a leader or, as the leader, with a quorum.
+//! Determines whether this member has contact with a leader or, as the leader, with a quorum.
 //!
 //! openraft keeps reporting a lost leader until there is a new one, and a leader without a quorum stays leader until it
 //! hears of a new one. Clients must learn earlier that there is no leader. etcd's members notice this within two
@@ -17,7 +17,7 @@ impl<R: Runtime> Replica<R> {
     /// Whether the member is leader, or has heard from a leader within an election timeout.
     pub fn has_contact(&self) -> bool {
         let leads = self.leader() == Some(self.inner.member_id);
-        leads || self.inner.presence.silence() < self.config().election_timeout()
+        leads || self.inner.leader_contact.silence() < self.config().election_timeout()
     }
 
     /// The leader. `None` if the leader has been silent for two election timeouts, or if this member is the leader and
@@ -28,13 +28,12 @@ impl<R: Runtime> Replica<R> {
         let is_present = if leader == self.inner.member_id {
             quorum_silence(&self.inner.raft).is_none_or(|silence| silence < patience)
         } else {
-            self.inner.presence.silence() < patience
+            self.inner.leader_contact.silence() < patience
         };
         is_present.then_some(leader)
     }
 
-    /// Waits for a leader for at most two election timeouts. etcd lets such a request fail only after the whole request
-    /// timeout.
+    /// Waits for a leader for at most two election timeouts. etcd instead waits for the whole request timeout.
     pub(super) async fn await_leader(&self) -> Result<u64, Unavailable> {
         let waiting = async {
             loop {

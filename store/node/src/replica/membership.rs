@@ -15,7 +15,7 @@ use crate::version;
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Member {
     pub id: u64,
-    /// Empty until the member has started.
+    /// The member's name; empty until the member has started.
     pub name: String,
     pub peer_urls: Vec<String>,
     pub client_urls: Vec<String>,
@@ -27,7 +27,7 @@ pub struct Member {
 pub enum MembershipError {
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The change failed for another reason, such as a missing leader or a timeout.
+    /// The change was not refused by the rules but failed, for example because there is no leader or it timed out.
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
 }

@@ -1,7 +1,7 @@
 //! Executes client requests on any member: proposals, reads and requests for information about the cluster.
 //!
-//! Leader-only requests are forwarded to the leader. Apart from `watching`, this module must not depend on the gRPC
-//! messages of clients or on error texts.
+//! Leader-only requests are forwarded to the leader. The gRPC messages and error texts for clients belong to `api`, not
+//! here.
 
 mod applied_membership;
 mod ask_leader;
@@ -10,18 +10,17 @@ mod forward;
 mod hashes;
 mod identity;
 mod leaderless;
-mod leadership;
 mod lease;
 mod maintenance;
 mod membership;
 mod meter;
+mod move_leader;
 mod quota;
 mod read;
 mod read_rounds;
 mod settings;
 mod snapshot_file;
 mod versions;
-mod watching;
 mod write;
 
 use std::sync::Arc;
@@ -35,10 +34,10 @@ use tokio::sync::Semaphore;
 use crate::auth::Tokens;
 use crate::config::Config;
 use crate::lease::Lessor;
-use crate::raft::local::{Local, LocalError};
+use crate::raft::leader_ops::{LeaderError, LeaderOps};
 use crate::raft::peers::Peers;
 use crate::raft::readers::Readers;
-use crate::raft::{MemberNode, PeerMeters, Presence, Raft, leader_of};
+use crate::raft::{LeaderContact, MemberNode, PeerMeters, Raft, leader_of};
 use crate::reconfigure::Reconfigurer;
 use crate::runtime::Runtime;
 use crate::state::State;
@@ -51,8 +50,8 @@ use self::settings::Settings;
 pub use crate::state::{Answer, RangeAnswer};
 pub(crate) use hashes::PeerHash;
 pub use identity::InvalidToken;
-pub use leadership::MoveError;
 pub use membership::{Member, MembershipError};
+pub use move_leader::MoveError;
 pub use read::RangeError;
 pub use snapshot_file::{Piece, SnapshotFile};
 
@@ -63,7 +62,7 @@ pub struct Replica<R: Runtime> {
 
 struct Inner<R: Runtime> {
     raft: Raft<R>,
-    local: Local<R>,
+    local: LeaderOps<R>,
     lessor: Lessor<R>,
     peers: Peers<R>,
     state: Arc<State<R>>,
@@ -72,10 +71,10 @@ struct Inner<R: Runtime> {
     cluster_id: u64,
     settings: Settings,
     reconfigurer: Reconfigurer<R>,
-    presence: Presence<R>,
+    leader_contact: LeaderContact<R>,
     leaderless: Leaderless,
     /// Readers on a follower that wait for the leader's read index.
-    readers: Arc<Readers<Result<u64, LocalError>>>,
+    readers: Arc<Readers<Result<u64, LeaderError>>>,
     membership: AppliedMembership,
     leader_changes: AtomicU64,
     meter: ReplicaMeter,
@@ -130,7 +129,7 @@ pub struct Header {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct MemberStatus {
-    /// 0 means that there is no leader.
+    /// The id of the leader; 0 if there is none.
     pub leader: u64,
     pub raft_index: u64,
     pub raft_applied_index: u64,
@@ -145,7 +144,6 @@ pub struct MemberStatus {
 }
 
 impl<R: Runtime> Replica<R> {
-    /// Combines the parts of a started member.
     pub fn new(
         raft: Raft<R>,
         lessor: Lessor<R>,
@@ -169,7 +167,7 @@ impl<R: Runtime> Replica<R> {
             cluster_id,
             settings: Settings::new(config),
             reconfigurer,
-            presence: Presence::default(),
+            leader_contact: LeaderContact::default(),
             leaderless: Leaderless::default(),
             readers: Arc::default(),
             membership: AppliedMembership::default(),
@@ -202,8 +200,8 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Measures the time since the leader's last message.
-    pub fn presence(&self) -> &Presence<R> {
-        &self.inner.presence
+    pub fn leader_contact(&self) -> &LeaderContact<R> {
+        &self.inner.leader_contact
     }
 
     pub fn state(&self) -> &Arc<State<R>> {
@@ -269,7 +267,7 @@ impl<R: Runtime> Replica<R> {
             .map_err(|_stopped: io::Error| Unavailable::Stopped)
     }
 
-    /// Ends a request after the request timeout (G18).
+    /// Fails a request that does not finish within the request timeout (G18).
     async fn bounded<T>(
         &self,
         request: impl Future<Output = Result<T, Unavailable>> + Send,

@@ -1,4 +1,4 @@
-//! The quota of the database, and the alarm for space.
+//! Enforces the database quota, and raises and clears the NOSPACE alarm.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use detcd_machine::{Alarm, AlarmCommand, AlarmKind, Command, Requester};
 use super::{Replica, Unavailable};
 use crate::runtime::Runtime;
 
-/// How often a member checks whether it can clear its alarm for space.
+/// How often a member checks whether it can clear its NOSPACE alarm.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 impl<R: Runtime> Replica<R> {
@@ -22,12 +22,12 @@ impl<R: Runtime> Replica<R> {
         let activate = Command::Alarm(AlarmCommand::Activate(self.no_space_alarm()));
         let told = self.propose(Requester::Member, activate).await;
         if let Err(error @ (Unavailable::TooManyRequests | Unavailable::Stopped)) = told {
-            tracing::warn!(%error, "the alarm for space was not raised");
+            tracing::warn!(%error, "failed to raise the NOSPACE alarm");
         }
         false
     }
 
-    /// Clears this member's alarm for space when enough space is free again. Runs until the member stops.
+    /// Clears this member's NOSPACE alarm when enough space is free again. Runs until the member stops.
     pub(crate) async fn clear_no_space_alarm(&self) {
         let alarm = self.no_space_alarm();
         loop {
@@ -40,8 +40,8 @@ impl<R: Runtime> Replica<R> {
             }
             let deactivate = Command::Alarm(AlarmCommand::Deactivate(alarm));
             match self.propose(Requester::Member, deactivate).await {
-                Ok(_) => tracing::info!(used, quota, "cleared the alarm for space"),
-                Err(error) => tracing::debug!(%error, "the alarm for space was not cleared"),
+                Ok(_) => tracing::info!(used, quota, "cleared the NOSPACE alarm"),
+                Err(error) => tracing::debug!(%error, "failed to clear the NOSPACE alarm"),
             }
         }
     }

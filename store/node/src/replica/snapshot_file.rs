@@ -67,8 +67,8 @@ struct Rows {
 }
 
 impl Rows {
-    /// The key of an empty row that records the store's revision. `None` if a real row has this revision, as usual.
-    /// Only `--bump-revision` raises the store's revision without a row.
+    /// Returns the key of an empty placeholder row that records the store's revision. It is needed only after
+    /// `--bump-revision`. Otherwise a real row has this revision, and the result is `None`.
     fn marker(&self) -> Option<Vec<u8>> {
         let newest = self.last.map_or(1, |last| last.main);
         let place = Revision { main: self.revision, sub: 0 };
@@ -83,7 +83,7 @@ impl Rows {
 struct Encoded {
     /// Each key, followed by its value.
     bytes: Vec<u8>,
-    /// For each row, where its key and its value end.
+    /// For each row, the end offsets of its key and its value in `bytes`.
     ends: Vec<(usize, usize)>,
     last: Option<Revision>,
 }
@@ -115,7 +115,7 @@ impl<R: Runtime> Replica<R> {
         let permit = Arc::clone(&self.inner.snapshots).try_acquire_owned();
         let permit = permit.map_err(|_| Unavailable::TooManyRequests)?;
         self.lay_out(permit).await.map_err(|error| {
-            tracing::debug!(%error, "no snapshot was made");
+            tracing::debug!(%error, "creating a snapshot failed");
             Unavailable::Stopped
         })
     }
@@ -223,7 +223,7 @@ impl<R: Runtime> SnapshotFile<R> {
         self.hash.update(&bytes);
         self.remaining -= bytes.len() as u64;
         if self.progress == Progress::Bytes && self.writer.ready_bytes() == 0 {
-            assert_eq!(self.remaining, 0, "the size was known before");
+            assert_eq!(self.remaining, 0, "the file has its precomputed size");
             self.progress = Progress::Hash;
         }
         Ok(Some(Piece { bytes, remaining: self.remaining }))

@@ -4,6 +4,9 @@ use std::fmt::Debug;
 use std::io;
 use std::sync::Arc;
 
+/// The names of all write-ahead log files start with this prefix, so a [`Disk`] can store them separately.
+pub(crate) const WAL_PREFIX: &str = "wal-";
+
 /// A flat directory of files.
 ///
 /// Fault model: creations, renames and removals survive a crash only after [`Disk::sync_dir`] has returned; before
@@ -14,14 +17,15 @@ use std::sync::Arc;
 pub trait Disk: Send + Sync + Debug + 'static {
     /// Opens a file for reading and writing; `create` creates a missing file.
     fn open(&self, name: &str, create: bool) -> io::Result<Arc<dyn File>>;
-    /// Replaces the file `to` if it exists.
+    /// Renames a file, and replaces `to` if it exists.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
     fn remove(&self, name: &str) -> io::Result<()>;
     /// Returns the names of all files, sorted.
     fn list(&self) -> io::Result<Vec<String>>;
     /// Makes all creations, renames and removals durable.
     fn sync_dir(&self) -> io::Result<()>;
-    /// Reads a file that a setting names, such as a certificate. The path is not relative to the directory.
+    /// Reads a file whose path is given in the configuration, such as a certificate. The path is not relative to the
+    /// data directory.
     fn read_outside(&self, path: &str) -> io::Result<Vec<u8>> {
         let _ = path;
         Err(io::ErrorKind::Unsupported.into())

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use openraft_rt::AsyncRuntime;
 
+pub(crate) use self::disk::WAL_PREFIX;
 pub use self::disk::{Disk, File};
 pub use self::network::{ByteStream, Connection, Listener, Network, UNIX_PREFIX};
 pub use self::process::Process;
@@ -29,7 +30,7 @@ pub trait Runtime:
     /// Time since the Unix epoch. Use it only for display and for tokens, never where safety depends on it.
     fn wall_clock() -> Duration;
 
-    /// In production, the numbers must be unpredictable, because tokens and TLS use them.
+    /// Returns a random number. In production it must be unpredictable, because tokens and TLS use it.
     fn random_u64() -> u64;
 
     /// Runs blocking work, such as disk access, without blocking other tasks.
@@ -42,7 +43,7 @@ pub trait Runtime:
     /// Lets other tasks run between two chunks of long work.
     fn yield_now() -> impl Future<Output = ()> + Send;
 
-    /// Describes the process of the member. `None` if the runtime does not know it.
+    /// Returns the resource usage of this process, or `None` if the runtime cannot measure it.
     fn process() -> Option<Process> {
         None
     }

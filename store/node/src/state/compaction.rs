@@ -10,7 +10,7 @@ impl<R: Runtime> State<R> {
         loop {
             loop {
                 if let Err(error) = self.settle_hashes().await {
-                    tracing::debug!(%error, "compaction ends");
+                    tracing::debug!(%error, "compaction stopped");
                     return;
                 }
                 if !self.compact_step() {
@@ -22,7 +22,7 @@ impl<R: Runtime> State<R> {
         }
     }
 
-    /// Executes one step. Returns whether work is left.
+    /// Removes one batch of compacted rows. Returns whether more remain.
     fn compact_step(&self) -> bool {
         let mut core = self.write_core();
         if core.replacing || !core.machine.compaction_pending() {

@@ -6,12 +6,12 @@ use detcd_machine::{MetaKey, Revision, Row};
 use super::cache::row_size;
 use super::database::{Database, Delta, damaged};
 use super::error::Error;
-use super::mark::{Identity, Mark};
+use super::last_applied::{Identity, Mark};
 use super::open::{STATE_FILE, new_name, publish};
 use crate::runtime::Disk;
 
-/// Maximum size of the rows between two syncs. The limit saves memory, because the database keeps a record of every
-/// page that was written since the last sync.
+/// Maximum number of row bytes written between two syncs. The limit saves memory, because the database keeps a record
+/// of every page that was written since the last sync.
 const UNSYNCED_BYTES_MAX: usize = 32 << 20;
 /// Size of the database cache in bytes.
 const CACHE_BYTES: usize = 64 << 20;
@@ -30,7 +30,7 @@ impl<'a> StateBuilder<'a> {
     pub fn new(disk: &'a dyn Disk, identity: Identity) -> Result<Self, Error> {
         let names = disk.list().map_err(super::database::io_error(STATE_FILE, "list"))?;
         if names.iter().any(|name| name == STATE_FILE) {
-            return Err(damaged(STATE_FILE, "there is a state already"));
+            return Err(damaged(STATE_FILE, "a database already exists"));
         }
         let database = Database::create(disk, &new_name(0), CACHE_BYTES)?;
         database.initialize(identity)?;

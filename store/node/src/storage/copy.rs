@@ -7,12 +7,12 @@ use detcd_machine::Revision;
 use tokio::sync::OwnedMutexGuard;
 
 use super::cache::row_size;
+use super::checksum::Checksum;
 use super::database::{Database, Delta};
 use super::error::Error;
-use super::mark::Mark;
+use super::last_applied::Mark;
 use super::open::{self, new_name};
 use super::shared::Shared;
-use super::sum::Sum;
 use crate::runtime::Runtime;
 
 /// Size of the copy's page cache in bytes.
@@ -27,9 +27,9 @@ pub(super) enum Left {
     Nothing,
 }
 
-/// The permit to make a copy, with the name of the copy's file. While the permit exists, the storage records which rows
-/// are removed, so that the copy can remove them as well. The task that works on the copy owns the permit, so an
-/// abandoned copy ends before the next one begins.
+/// The exclusive permit to copy the database, with the name of the copy's file. While the permit exists, the storage
+/// records which rows are removed, so that the copy can remove them as well. The task that works on the copy owns the
+/// permit, so an abandoned copy ends before the next one begins.
 pub(super) struct Ticket<R: Runtime> {
     shared: Arc<Shared<R>>,
     number: u64,
@@ -95,8 +95,8 @@ impl<R: Runtime> Copy<R> {
     /// Copies the next chunk of rows, and removes rows from the copy that were removed from the source since the last
     /// call.
     pub(super) fn advance(&mut self) -> Result<Left, Error> {
-        // Removals are recorded only after their commit, so a view that is opened now does not contain the removed
-        // rows. Later removals are recorded for the next call.
+        // Take the list of removals before opening the view. They are already committed, so the view cannot contain
+        // those rows. The next call handles any later removals.
         let removed = self.removed()?;
         let sizes = self.ticket.shared.options.sizes;
         let view = self.source.view()?;
@@ -178,7 +178,7 @@ fn complete(
     received: Option<u64>,
     delta: &Delta,
     mark: &Mark,
-) -> Result<(u64, Sum), Error> {
+) -> Result<(u64, Checksum), Error> {
     if let Some(index) = received {
         target.note_received(index)?;
     }

@@ -2,7 +2,7 @@
 //!
 //! - `history`: revision → row.
 //! - `meta`: the machine's metadata.
-//! - `about`: the storage's own metadata: format, owner, mark, size and checksum.
+//! - `about`: the header, with format, owner, last applied entry (the mark), size and checksum.
 //!
 //! Each commit contains rows, metadata, removals and the mark together. A commit has two phases: redb syncs the pages
 //! before it writes the header that refers to them. Commits do not store the list of used pages, because this would
@@ -23,12 +23,12 @@ use redb::{
     ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition, WriteTransaction,
 };
 
+use super::checksum::Checksum;
 use super::codec;
 use super::error::Error;
 use super::file::RedbFile;
 use super::guard::guarded;
-use super::mark::{Identity, Mark};
-use super::sum::Sum;
+use super::last_applied::{Identity, Mark};
 use super::view::View;
 use crate::runtime::{Disk, File};
 
@@ -39,10 +39,10 @@ pub(super) const ABOUT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new(
 pub(super) const FORMAT: &str = "format";
 pub(super) const IDENTITY: &str = "identity";
 pub(super) const MARK: &str = "mark";
-/// Key of the last log index of the received snapshot from which the state was installed.
+/// Header key for the last log index of the snapshot from which this database was installed.
 pub(super) const RECEIVED: &str = "received";
 pub(super) const STORED: &str = "stored";
-/// Key of the checksum of the whole state.
+/// Header key for the checksum of the whole state.
 pub(super) const SUM: &str = "sum";
 
 /// The format of new files, and the newest format that this version can read. Files of format 1 have no checksum of the
@@ -51,9 +51,9 @@ pub(super) const FORMAT_VERSION: u32 = 2;
 
 #[derive(Debug)]
 pub(super) struct Database {
-    /// `None` while being dropped.
+    /// The open database; `None` only while it is being closed.
     redb: Option<redb::Database>,
-    /// `true` after an error. From then on, nothing may be written.
+    /// Whether an error has occurred. If so, nothing more may be written.
     doomed: AtomicBool,
     file: Arc<dyn File>,
     name: String,
@@ -62,9 +62,9 @@ pub(super) struct Database {
 /// The changes of one commit. Only the last change of each item is kept.
 #[derive(Debug, Default)]
 pub(super) struct Delta {
-    /// `None` removes the row.
+    /// The rows to write. `None` removes the row.
     pub(super) rows: BTreeMap<Revision, Option<Row>>,
-    /// `None` removes the value.
+    /// The metadata values to write. `None` removes the value.
     pub(super) meta: BTreeMap<MetaKey, Option<Bytes>>,
 }
 
@@ -81,7 +81,7 @@ impl Database {
     pub(super) fn open(disk: &dyn Disk, name: &str, cache_bytes: usize) -> Result<Self, Error> {
         let file = disk.open(name, false).map_err(io_error(name, "open the file"))?;
         if file.len().map_err(io_error(name, "read the length"))? == 0 {
-            // redb would take an empty file for a new database and initialize it.
+            // redb would treat an empty file as a new database and initialize it.
             return Err(damaged(name, "the file is empty"));
         }
         Self::with_file(file, name, cache_bytes)
@@ -174,12 +174,14 @@ impl Database {
         history.len().map_err(self.error("count rows"))
     }
 
-    pub(super) fn sum(&self) -> Result<Sum, Error> {
+    pub(super) fn sum(&self) -> Result<Checksum, Error> {
         let read = self.begin_read()?;
-        let about = read.open_table(ABOUT).map_err(self.error("read the sum"))?;
-        let sum = about.get(SUM).map_err(self.error("read the sum"))?;
+        let about = read.open_table(ABOUT).map_err(self.error("read the checksum"))?;
+        let sum = about.get(SUM).map_err(self.error("read the checksum"))?;
         let bytes = sum.and_then(|sum| codec::unseal(SUM.as_bytes(), sum.value())?.try_into().ok());
-        bytes.map(Sum::from_bytes).ok_or_else(|| damaged(&self.name, "it has no sum"))
+        bytes
+            .map(Checksum::from_bytes)
+            .ok_or_else(|| damaged(&self.name, "the checksum is missing"))
     }
 
     pub(super) fn len(&self) -> Result<u64, Error> {
@@ -249,7 +251,7 @@ impl Drop for Database {
             drop(redb);
             Ok(())
         }) {
-            tracing::error!(%error, "the database closed badly");
+            tracing::error!(%error, "closing the database failed");
         }
     }
 }
@@ -308,7 +310,7 @@ fn apply_meta(
 struct Content {
     /// Total size of keys and values in bytes.
     stored: u64,
-    sum: Sum,
+    sum: Checksum,
 }
 
 impl Content {
@@ -320,12 +322,12 @@ impl Content {
             let bytes = bytes.and_then(|bytes| bytes.try_into().ok());
             bytes
                 .map(Some)
-                .ok_or_else(|| redb::Error::Corrupted(format!("the {name} is no number")))
+                .ok_or_else(|| redb::Error::Corrupted(format!("the {name} is not a number")))
         };
         let stored = number(STORED)?.map(u64::from_le_bytes);
         let stored =
             stored.ok_or_else(|| redb::Error::Corrupted("no count of stored bytes".to_owned()))?;
-        let sum = number(SUM)?.map(Sum::from_bytes);
+        let sum = number(SUM)?.map(Checksum::from_bytes);
         Ok((Self { stored, sum: sum.unwrap_or_default() }, sum.is_some()))
     }
 
@@ -343,12 +345,12 @@ impl Content {
 
     fn add(&mut self, key: &[u8], sealed: &[u8]) {
         self.stored += (key.len() + sealed.len()) as u64;
-        self.sum.add(Sum::of(sealed));
+        self.sum.add(Checksum::of(sealed));
     }
 
     fn remove(&mut self, key: &[u8], sealed: &[u8]) {
         self.stored = self.stored.saturating_sub((key.len() + sealed.len()) as u64);
-        self.sum.remove(Sum::of(sealed));
+        self.sum.remove(Checksum::of(sealed));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Runs blocking work on a database that may be damaged.
+//! Catches the panics that redb raises on a corrupt database, and turns them into errors.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -8,7 +8,7 @@ use super::error::Error;
 use super::open::STATE_FILE;
 use crate::runtime::Runtime;
 
-/// Runs [`guarded`] work without blocking other tasks.
+/// Runs `work` on a blocking thread, and converts panics to errors like [`guarded`].
 pub(super) async fn blocking<R: Runtime, T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
@@ -22,7 +22,7 @@ pub(super) async fn blocking<R: Runtime, T: Send + 'static>(
 /// not use the database after the error, so no partial change becomes visible.
 pub(super) fn guarded<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
-        Err(damaged(STATE_FILE, &format!("the database engine gave up: {}", message(&*panic))))
+        Err(damaged(STATE_FILE, &format!("the database engine panicked: {}", message(&*panic))))
     })
 }
 

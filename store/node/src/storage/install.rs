@@ -1,4 +1,4 @@
-//! Receives a snapshot from another member and replaces the state by it.
+//! Receives a snapshot from another member and replaces the state with it.
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use detcd_machine::{MetaKey, Revision, Row};
 use super::codec;
 use super::database::{Database, Delta, io_error};
 use super::error::{Error, SnapshotError};
-use super::mark::Mark;
+use super::last_applied::Mark;
 use super::open::{self, new_name};
 use super::shared::Shared;
-use super::stream::{self, Decoder, Frame};
+use super::snapshot_format::{self, Decoder, Frame};
 use crate::runtime::Runtime;
 
 /// Receives a snapshot into a separate database.
@@ -80,7 +80,8 @@ impl<R: Runtime> SnapshotWriter<R> {
         Ok(())
     }
 
-    /// Replaces the state by the snapshot, after [completing](Self::complete) it if necessary. Returns the new mark.
+    /// Replaces the state with the snapshot, after [completing](Self::complete) it if necessary. Returns the snapshot's
+    /// last applied entry.
     ///
     /// The applier must not stage changes during this call.
     ///
@@ -152,13 +153,17 @@ impl<R: Runtime> Drop for SnapshotWriter<R> {
     }
 }
 
-/// Replaces the state's file by the snapshot and opens it. These steps cannot be cancelled.
+/// Replaces the state's file with the snapshot and opens it. These steps cannot be cancelled.
 fn swap<R: Runtime>(shared: &Shared<R>, name: &str, mark: Mark) -> Result<Mark, Error> {
     let disk = &*shared.disk;
     open::publish(disk, name)?;
     let cache = shared.options.sizes.page_cache_bytes;
     let (database, size, found) = open::open_existing(disk, shared.identity, cache)?;
-    assert_eq!(found.as_ref(), Some(&mark), "the mark that was received is the mark that is read");
+    assert_eq!(
+        found.as_ref(),
+        Some(&mark),
+        "the snapshot keeps its last applied entry when reopened"
+    );
     // If readers still use the old database, the last of them closes it.
     drop(shared.replace(database, mark.clone(), size));
     Ok(mark)
@@ -200,14 +205,14 @@ impl Target {
         Ok(())
     }
 
-    /// Adds one frame to the delta.
+    /// Decodes one snapshot frame and adds its content to `delta`.
     fn take(&mut self, frame: &Frame, delta: &mut Delta) -> Result<(), SnapshotError> {
         let undecodable = || frame.content_error();
         match frame.kind {
-            stream::MARK => {
+            snapshot_format::MARK => {
                 self.mark = Some(Mark::decode(&frame.value).ok_or_else(undecodable)?);
             }
-            stream::META => {
+            snapshot_format::META => {
                 let key = MetaKey::decode(&frame.key).map_err(|_| undecodable())?;
                 delta.meta.insert(key, Some(frame.value.clone()));
             }

@@ -7,14 +7,14 @@ use bytes::Bytes;
 use detcd_machine::{MetaKey, Revision, Row, RowRef};
 use openraft_rt::AsyncRuntime;
 
+use super::checksum::Checksum;
 use super::error::Error;
-use super::mark::Mark;
+use super::last_applied::Mark;
 use super::shared::Shared;
-use super::sum::Sum;
 use super::view::View;
 use crate::runtime::Runtime;
 
-/// Receives the rows of a chunk in the order of revisions.
+/// Receives the rows of a chunk in revision order.
 pub trait Collect: Default + Send + 'static {
     fn add(&mut self, revision: Revision, row: RowRef<'_>);
 }
@@ -40,18 +40,18 @@ pub struct Pinned<R: Runtime, C: Collect> {
 
 type Reading<R, C> = <R as AsyncRuntime>::JoinHandle<Result<Chunk<C>, Error>>;
 
-/// A pass over all rows.
+/// The progress of one scan over all rows.
 struct Pass {
-    /// `None` while a chunk is being read.
+    /// The read transaction; `None` while a background task is using it to read a chunk.
     view: Option<View>,
     last: Option<Revision>,
     rows: u64,
-    sum: Sum,
+    sum: Checksum,
 }
 
 struct Chunk<C> {
     pass: Pass,
-    /// `None` if the pass is complete.
+    /// The rows of this chunk; `None` if the scan is complete.
     rows: Option<C>,
 }
 
@@ -112,7 +112,7 @@ impl<R: Runtime, C: Collect> Pinned<R, C> {
 
 impl Pass {
     fn begin(view: Option<View>, meta: &[(MetaKey, Bytes)]) -> Self {
-        let mut sum = Sum::default();
+        let mut sum = Checksum::default();
         meta.iter().for_each(|(key, value)| sum.add(View::sum_of_meta(key, value)));
         Self { view, last: None, rows: 0, sum }
     }
@@ -123,7 +123,7 @@ impl Pass {
         let mut bytes = 0;
         let add = |revision, row: RowRef<'_>, stored: &[u8]| {
             rows.add(revision, row);
-            (revision, Sum::of(stored), stored.len())
+            (revision, Checksum::of(stored), stored.len())
         };
         let before = self.rows;
         for entry in view.map_rows(from, Bound::Unbounded, add)?.take(size.rows) {

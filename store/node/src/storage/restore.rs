@@ -6,19 +6,19 @@ use std::sync::Arc;
 use bytes::Bytes;
 use detcd_machine::{Machine, MetaKey, RestoreError, Restorer, Revision, Row, RowHeader};
 
+use super::checksum::Checksum;
 use super::database::damaged;
 use super::error::Error;
 use super::handle::Storage;
 use super::open::STATE_FILE;
-use super::sum::Sum;
 use super::view::View;
 use crate::runtime::Runtime;
 
-/// A receiver of a stored state.
+/// A visitor that receives all metadata and rows of the database.
 pub trait Replay: Send + 'static {
     /// Receives a metadata value. All metadata comes before the first row.
     fn meta(&mut self, key: MetaKey, value: Bytes) -> Result<(), String>;
-    /// Receives the next row, in the order of revisions.
+    /// Receives the next row, in revision order.
     fn row(&mut self, revision: Revision, row: Row) -> Result<(), String>;
 }
 
@@ -33,7 +33,8 @@ impl<R: Runtime> Storage<R> {
         .await
     }
 
-    /// Passes the durable state to `target` from one consistent view. Data that `target` refuses counts as damaged.
+    /// Passes the durable state to `target` from one consistent view. Data that `target` refuses is reported as
+    /// corruption.
     pub async fn replay<T: Replay>(&self, target: T) -> Result<T, Error> {
         let shared = Arc::clone(&self.shared);
         let mut walk =
@@ -47,20 +48,20 @@ impl<R: Runtime> Storage<R> {
     }
 }
 
-/// A pass over the whole state.
+/// The progress of one scan over the whole database.
 struct Walk<T> {
     view: View,
     target: T,
     next: Bound<Revision>,
     rows: u64,
     /// The checksum of the data read so far.
-    sum: Sum,
+    sum: Checksum,
     is_done: bool,
 }
 
 impl<T: Replay> Walk<T> {
     fn begin(view: View, mut target: T) -> Result<Self, Error> {
-        let mut sum = Sum::default();
+        let mut sum = Checksum::default();
         for entry in view.meta()? {
             let (key, value) = entry?;
             sum.add(View::sum_of_meta(&key, &value));
@@ -92,7 +93,7 @@ impl<T: Replay> Walk<T> {
 #[derive(Default)]
 struct Rebuilding {
     meta: Vec<(MetaKey, Bytes)>,
-    /// `None` until the first row arrives, because the restorer needs all metadata first.
+    /// Rebuilds the index. `None` until the first row arrives, because the restorer needs all metadata first.
     restorer: Option<Restorer>,
 }
 

@@ -8,22 +8,21 @@ use bytes::Bytes;
 use detcd_machine::{MetaKey, Revision, Row, RowRef};
 use redb::{ReadOnlyTable, ReadTransaction, ReadableTableMetadata, TableError};
 
-use super::about::About;
+use super::checksum::Checksum;
 use super::codec;
 use super::database::{Database, HISTORY, META, damaged};
 use super::error::Error;
-use super::mark::Mark;
-use super::sum::Sum;
+use super::header::Header;
+use super::last_applied::Mark;
 
-/// If at most this many rows lie between two wanted rows, reading them is faster than searching for the second wanted
-/// row.
+/// Maximum number of unwanted rows that a read scans past. For larger gaps, a new lookup is faster.
 const GAP_MAX: i64 = 8;
 
 /// A read transaction with open tables. It keeps the database open.
 pub(super) struct View {
     history: ReadOnlyTable<&'static [u8; 16], &'static [u8]>,
     meta: ReadOnlyTable<&'static [u8], &'static [u8]>,
-    about: About,
+    about: Header,
     // This must be the last field, because the tables must be dropped before the database can close.
     database: Arc<Database>,
 }
@@ -37,18 +36,17 @@ impl View {
         Ok(Self {
             history: open_table(database, &read, HISTORY)?,
             meta: open_table(database, &read, META)?,
-            about: About::open(database, &read)?,
+            about: Header::open(database, &read)?,
             database: Arc::clone(database),
         })
     }
 
-    /// `None` means that no entry was ever applied.
+    /// The last applied entry and the membership; `None` if no entry was ever applied.
     pub(super) fn mark(&self) -> Result<Option<Mark>, Error> {
         self.about.mark()
     }
 
-    /// The last log index of the received snapshot from which this state was installed. `None` if there was no
-    /// snapshot.
+    /// If this database was installed from a snapshot, returns the snapshot's last log index.
     pub(super) fn received(&self) -> Result<Option<u64>, Error> {
         self.about.received()
     }
@@ -64,7 +62,7 @@ impl View {
         stored.map(|stored| Ok(self.decode_row(&key, stored.value())?.to_row())).transpose()
     }
 
-    /// The rows at `revisions`. The result lacks rows that do not exist.
+    /// The rows at `revisions`. The result omits rows that do not exist.
     pub(super) fn select(
         &self,
         mut revisions: Vec<Revision>,
@@ -97,7 +95,7 @@ impl View {
         Ok(found.into_iter().collect())
     }
 
-    /// Rows in the order of revisions.
+    /// Rows in revision order.
     pub(super) fn rows(
         &self,
         from: Bound<Revision>,
@@ -106,19 +104,19 @@ impl View {
         self.map_rows(from, to, |revision, row, _| (revision, row.to_row()))
     }
 
-    /// Rows in the order of revisions, each with its contribution to the checksum of the whole state.
+    /// Rows in revision order, each with its contribution to the checksum of the whole state.
     pub(super) fn rows_summed(
         &self,
         from: Bound<Revision>,
         to: Bound<Revision>,
-    ) -> Result<impl Iterator<Item = Result<(Revision, Row, Sum), Error>> + '_, Error> {
-        let row =
-            |revision, row: RowRef<'_>, stored: &[u8]| (revision, row.to_row(), Sum::of(stored));
+    ) -> Result<impl Iterator<Item = Result<(Revision, Row, Checksum), Error>> + '_, Error> {
+        let row = |revision, row: RowRef<'_>, stored: &[u8]| {
+            (revision, row.to_row(), Checksum::of(stored))
+        };
         self.map_rows(from, to, row)
     }
 
-    /// The result of `map` for each row, in the order of revisions. The last argument of `map` contains the stored
-    /// bytes.
+    /// The result of `map` for each row, in revision order. The last argument of `map` contains the stored bytes.
     pub(super) fn map_rows<'a, T>(
         &'a self,
         from: Bound<Revision>,
@@ -142,13 +140,15 @@ impl View {
         &self,
     ) -> Result<impl Iterator<Item = Result<(MetaKey, Bytes), Error>> + '_, Error> {
         let range =
-            self.meta.range::<&[u8]>(..).map_err(self.database.error("scan named values"))?;
+            self.meta.range::<&[u8]>(..).map_err(self.database.error("scan metadata values"))?;
         Ok(range.map(|entry| {
-            let (key, stored) = entry.map_err(self.database.error("scan named values"))?;
+            let (key, stored) = entry.map_err(self.database.error("scan metadata values"))?;
             let value = codec::unseal(key.value(), stored.value());
-            let value = value.ok_or_else(|| self.damaged("a named value has a wrong checksum"))?;
-            let key = MetaKey::decode(key.value())
-                .map_err(|error| self.damaged(&format!("a name does not decode: {error}")))?;
+            let value =
+                value.ok_or_else(|| self.damaged("a metadata value has a wrong checksum"))?;
+            let key = MetaKey::decode(key.value()).map_err(|error| {
+                self.damaged(&format!("a metadata key cannot be decoded: {error}"))
+            })?;
             Ok((key, Bytes::copy_from_slice(value)))
         }))
     }
@@ -157,21 +157,21 @@ impl View {
     pub(super) fn verify_count(&self, found: u64) -> Result<(), Error> {
         let expected = self.history.len().map_err(self.database.error("count rows"))?;
         if found != expected {
-            return Err(self.damaged(&format!("{found} rows are left of {expected}")));
+            return Err(self.damaged(&format!("found {found} rows, expected {expected}")));
         }
         Ok(())
     }
 
     /// The contribution of a metadata value to the checksum of the whole state.
-    pub(super) fn sum_of_meta(key: &MetaKey, value: &[u8]) -> Sum {
-        Sum::of(&codec::seal(&key.encode(), value))
+    pub(super) fn sum_of_meta(key: &MetaKey, value: &[u8]) -> Checksum {
+        Checksum::of(&codec::seal(&key.encode(), value))
     }
 
     /// Compares the sum over all values with the stored checksum. Fails if a value is missing or outdated.
-    pub(super) fn verify_sum(&self, found: Sum) -> Result<(), Error> {
+    pub(super) fn verify_sum(&self, found: Checksum) -> Result<(), Error> {
         match self.about.sum()? {
             Some(expected) if found != expected => {
-                Err(self.damaged("its values do not come to what was written last"))
+                Err(self.damaged("the content does not match the checksum of the last commit"))
             }
             Some(_) | None => Ok(()),
         }

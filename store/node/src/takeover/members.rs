@@ -1,4 +1,4 @@
-//! The members of etcd's cluster, which change with the entries of its log.
+//! Tracks the membership of the etcd cluster while the membership changes in its log are replayed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,8 +25,8 @@ struct Context {
 }
 
 impl Members {
-    /// `voting` comes from the log and decides which members vote. The database of etcd 3.5 can still contain members
-    /// that were removed, and learners that were promoted.
+    /// Takes the members from etcd's database and corrects them with `voting` from its log. The database of etcd 3.5
+    /// can still contain members that were removed, and learners that were promoted.
     pub(super) fn new(
         members: Vec<FileMember>,
         removed: Vec<u64>,
@@ -57,7 +57,7 @@ impl Members {
         self.removed.iter().copied().collect()
     }
 
-    /// Fails if there are no voters.
+    /// Converts the members to a Raft membership. Fails if there are no voters.
     pub(super) fn membership(&self) -> Result<Membership, String> {
         let voters = self.known.values().filter(|member| !member.is_learner);
         let voters: BTreeSet<u64> = voters.map(|member| member.id).collect();
@@ -73,7 +73,7 @@ impl Members {
         Membership::new(vec![voters], nodes).map_err(|error| error.to_string())
     }
 
-    /// Applies a change. Returns false if etcd refuses it when it applies the entry.
+    /// Applies a membership change. Returns false if etcd would reject the change.
     pub(super) fn apply(&mut self, change: &ConfChange) -> Result<bool, serde_json::Error> {
         let id = change.node_id;
         if self.removed.contains(&id) {

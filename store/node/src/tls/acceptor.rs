@@ -1,4 +1,4 @@
-//! The server's side of a handshake.
+//! The server side of the TLS handshake.
 
 use std::io;
 use std::sync::Arc;
@@ -9,25 +9,26 @@ use tokio_rustls::TlsAcceptor;
 
 use super::certificate::Certificate;
 use super::credentials::Credentials;
-use super::origin;
+use super::peer_address;
 use crate::runtime::{Connection, Network, Runtime};
 
-/// Time limit of a handshake, as in etcd.
+/// Timeout of a handshake, as in etcd.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
 
 /// Accepts TLS connections. Clones share the certificates.
 #[derive(Clone)]
 pub struct Acceptor {
     credentials: Credentials,
-    /// Looks up the names of peers. `None` for clients, whose addresses are not compared with their certificates.
+    /// Used for DNS lookups that match a peer's address against its certificate. `None` for clients, whose addresses
+    /// are not checked.
     network: Option<Arc<dyn Network>>,
 }
 
 /// A connection after its handshake.
 pub struct Accepted {
     pub connection: Connection,
-    /// The common name in the client's certificate; empty if the certificate names no user. Never `None`, which the
-    /// server uses for connections without TLS.
+    /// The common name in the client's certificate; empty if the certificate names no user. Always `Some`, because the
+    /// server reserves `None` for connections without TLS.
     pub user: Option<String>,
 }
 
@@ -70,7 +71,7 @@ impl Acceptor {
         if let (Some(network), Some(own)) = (&self.network, &own)
             && !set.options.skip_client_san_verification
         {
-            origin::check(&**network, own, address).await.map_err(io::Error::other)?;
+            peer_address::check(&**network, own, address).await.map_err(io::Error::other)?;
         }
         let names_users = set.options.client_cert_auth;
         let user = own.as_ref().filter(|_| names_users).and_then(Certificate::common_name);

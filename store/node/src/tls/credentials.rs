@@ -1,13 +1,13 @@
-//! The certificates for one kind of connection, as they are in the files now.
+//! Loads the certificates for client or peer connections, and reloads them when their files change.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 
 use super::file::FileError;
-use super::set::{self, Files, Set};
+use super::rustls_configs::{self, Files, RustlsConfigs};
 use crate::config::{Config, TlsOptions};
 use crate::runtime::{Disk, Runtime};
 
-/// Clones share the certificates.
+/// The current certificates for either client or peer connections. Clones share them.
 #[derive(Debug, Clone)]
 pub struct Credentials {
     inner: Arc<Mutex<Arc<Inner>>>,
@@ -18,26 +18,27 @@ struct Inner {
     disk: Arc<dyn Disk>,
     config: Config,
     options: TlsOptions,
-    /// Whether the member connects to others with these options.
+    /// Whether these options are also used for outgoing connections.
     dials: bool,
-    /// `None` before the first handshake.
-    latest: Mutex<Option<Arc<Set>>>,
+    /// The most recently built rustls configurations; `None` until the files are first read.
+    latest: Mutex<Option<Arc<RustlsConfigs>>>,
     /// Locked while the files are read.
     source: Mutex<Source>,
 }
 
 #[derive(Debug, Default)]
 struct Source {
-    /// What the latest set was built from.
+    /// The file contents from which the latest configurations were built.
     files: Option<Files>,
-    /// Why the current files are not used.
+    /// The error that prevents the current files from being used, if any.
     problem: Option<FileError>,
 }
 
 impl Credentials {
-    /// `options` are part of `config`. The files are read at the first handshake, or by [`Credentials::check`].
+    /// `options` is either the client or the peer TLS options of `config`. The files are read at the first handshake,
+    /// or by [`Credentials::check`].
     pub fn new(disk: Arc<dyn Disk>, config: &Config, options: &TlsOptions) -> Self {
-        // A member uses the options for clients only to accept connections.
+        // The client TLS options are used only for incoming connections.
         let dials = *options != config.client_tls || *options == config.peer_tls;
         let (config, options) = (config.clone(), options.clone());
         let (latest, source) = (Mutex::default(), Mutex::default());
@@ -56,7 +57,7 @@ impl Credentials {
     }
 
     /// Reads the files again, and returns the certificates for a handshake. Fails only if the files were never valid.
-    pub(super) async fn current<R: Runtime>(&self) -> Result<Arc<Set>, FileError> {
+    pub(super) async fn current<R: Runtime>(&self) -> Result<Arc<RustlsConfigs>, FileError> {
         let inner = lock(&self.inner).clone();
         R::blocking(move || inner.refresh::<R>()).await
     }
@@ -67,9 +68,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Inner {
-    /// Keeps the previous certificates if a file is missing or broken, or if files do not fit together. This happens
-    /// while an operator replaces a certificate and then its key. The current revocation list applies nevertheless.
-    fn refresh<R: Runtime>(&self) -> Result<Arc<Set>, FileError> {
+    /// Reloads the files. Keeps the previous certificates if a file is missing or broken, or if the certificate and key
+    /// do not match. This happens while an operator replaces a certificate and then its key. The current revocation
+    /// list applies nevertheless.
+    fn refresh<R: Runtime>(&self) -> Result<Arc<RustlsConfigs>, FileError> {
         let previous = lock(&self.latest).clone();
         let mut source = match (self.source.try_lock(), previous) {
             (Ok(source), _) => source,
@@ -85,7 +87,7 @@ impl Inner {
             if source.files.as_ref() == Some(&files) && !is_outdated {
                 return Ok(None);
             }
-            let set = set::build::<R>(&self.config, &self.options, &files)?;
+            let set = rustls_configs::build::<R>(&self.config, &self.options, &files)?;
             Ok(Some((files, Arc::new(set))))
         });
         match (built, previous) {
@@ -112,7 +114,7 @@ impl Inner {
                 if kept == *old && !is_outdated {
                     return Ok(previous);
                 }
-                let Ok(set) = set::build::<R>(&self.config, &self.options, &kept) else {
+                let Ok(set) = rustls_configs::build::<R>(&self.config, &self.options, &kept) else {
                     return Ok(previous);
                 };
                 if kept != *old {
@@ -125,7 +127,7 @@ impl Inner {
                 Ok(set)
             }
             (Err(problem), None) => Err(problem),
-            (Ok(None), None) => unreachable!("known files have a set"),
+            (Ok(None), None) => unreachable!("unchanged files were loaded before"),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The write-ahead log of a member: it stores Raft's entries, the vote and the commit index durably.
 //!
-//! This module must not depend on the meaning of payloads and votes, on replication, or on the state machine.
+//! Payloads and votes are opaque bytes here, so the log is independent of replication and of the state machine.
 //!
 //! # Format
 //!
@@ -47,14 +47,14 @@
 
 mod cache;
 mod commit;
+mod durable_offset;
 mod error;
 mod frame;
 mod locations;
 mod log;
+mod log_ids;
 mod meter;
-mod outline;
 mod queue;
-mod reach;
 mod read;
 mod recover;
 mod replay;
@@ -64,18 +64,26 @@ mod writer;
 
 use bytes::Bytes;
 
+pub use self::durable_offset::{Reach, Reached};
 pub use self::error::{Damage, Error, Refusal};
 pub use self::log::Log;
 pub(crate) use self::meter::LogMeter;
-pub use self::reach::{Reach, Reached};
-pub use crate::storage::Position;
+use crate::runtime::WAL_PREFIX;
+
+/// A position in the Raft log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub struct Position {
+    pub term: u64,
+    pub node: u64,
+    pub index: u64,
+}
 
 /// Whether a file belongs to the log, even under a temporary name.
 pub fn owns(name: &str) -> bool {
-    name.starts_with(segment::PREFIX)
+    name.starts_with(WAL_PREFIX)
 }
 
-/// Whether a file is a complete part of the log.
+/// Whether a file name is that of a log segment, as opposed to a temporary file.
 pub fn is_segment(name: &str) -> bool {
     segment::sequence_of(name).is_some()
 }

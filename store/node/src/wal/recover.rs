@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::error::failed;
 use super::frame::{self, ALIGN, Frame};
-use super::outline::next_after;
+use super::log_ids::next_after;
 use super::replay::{Misfit, Replay};
 use super::segment::{self, End, HEADER_BYTES, Header, Segment};
 use super::{Damage, Error, Identity, Options};
@@ -39,13 +39,13 @@ struct Scanned {
     batch: u32,
 }
 
-/// The owner of the log on the disk. `None` if there is no log. This does not change the disk.
+/// Reads the cluster id and member id from the log. `None` if there is no log. This does not change the disk.
 pub(super) fn identify(disk: &dyn Disk) -> Result<Option<Identity>, Error> {
     let listed = disk.list().map_err(failed("list", "wal-*"))?;
     let oldest = listed.iter().filter(|name| segment::sequence_of(name).is_some()).min();
     let Some(name) = oldest else { return Ok(None) };
     let file = disk.open(name, false).map_err(failed("open", name))?;
-    let length = file.len().map_err(failed("measure", name))?;
+    let length = file.len().map_err(failed("read the length of", name))?;
     let mut bytes = vec![0; HEADER_BYTES.min(usize::try_from(length).unwrap_or(HEADER_BYTES))];
     file.read_at(0, &mut bytes).map_err(failed("read", name))?;
     let (header, _) = Header::read(&bytes, name)?;
@@ -92,7 +92,7 @@ pub(super) fn recover(
 
 /// Fails if a segment is missing at the beginning. All entries before the oldest segment must have been purged.
 fn check_beginning(oldest: u64, replay: &Replay) -> Result<(), Error> {
-    let purged = next_after(replay.outline.purged());
+    let purged = next_after(replay.log_ids.purged());
     if oldest == 0 || (oldest > 1 && replay.locations.first() > purged) {
         return Err(Error::Missing { sequence: oldest.saturating_sub(1) });
     }
@@ -108,7 +108,7 @@ fn scan(
     replay: &mut Replay,
 ) -> Result<Scanned, Error> {
     let file = disk.open(name, false).map_err(failed("open", name))?;
-    let length = file.len().map_err(failed("measure", name))?;
+    let length = file.len().map_err(failed("read the length of", name))?;
     let Ok(length) = u32::try_from(length) else {
         return Err(Misfit::Damage(Damage::Length).at(name, u32::MAX as usize));
     };
@@ -140,7 +140,7 @@ fn header_end() -> u32 {
     u32::try_from(HEADER_BYTES).expect("a header is small")
 }
 
-/// The next frame of the chain, if there is one.
+/// Parses the frame at `end`. Returns `None` unless it is valid and contains the checksum of the previous frame.
 fn next_frame(bytes: &[u8], seed: u32, end: End) -> Option<Frame<'_>> {
     frame::parse(bytes, seed, end.offset as usize).filter(|frame| frame.previous == end.chain)
 }
@@ -167,7 +167,8 @@ impl Scanned {
         Misfit::Damage(Damage::Frame).at(&self.segment.name, self.end.offset as usize)
     }
 
-    /// Returns the end of the torn tail, or the end of the valid frames if there is no torn tail. A hole is an error.
+    /// Returns the end of the torn tail, or the end of the valid frames if there is no torn tail. Fails on a hole,
+    /// which is damage to data that had been synced.
     fn judge_tail(&self) -> Result<usize, Error> {
         let damage = self.end.offset as usize;
         let rest = &self.bytes[damage..];
@@ -185,15 +186,15 @@ impl Scanned {
         Ok(torn_end)
     }
 
-    /// Writes the last batch again, and zeros over the torn tail. After a failed sync, data may be readable although it
-    /// never reached the disk. Writing the data again makes sure that the next sync really stores it.
+    /// Rewrites the last batch, and overwrites the torn tail with zeros. After a failed sync, data may be readable
+    /// although it never reached the disk. Writing the data again makes sure that the next sync really stores it.
     fn mend(&self, torn_end: usize) -> Result<(), Error> {
         let (batch, end) = (self.batch as usize, self.end.offset as usize);
         let name = &self.segment.name;
         let mut rewritten = self.bytes[batch..end].to_vec();
         rewritten.resize(torn_end - batch, 0);
         if !rewritten.is_empty() {
-            self.segment.file.write_at(batch as u64, &rewritten).map_err(failed("mend", name))?;
+            self.segment.file.write_at(batch as u64, &rewritten).map_err(failed("repair", name))?;
         }
         self.segment.file.sync().map_err(failed("sync", name))
     }

@@ -1,7 +1,7 @@
 //! Watches: every client gets each change that it requested exactly once and in order.
 //!
-//! This module must not know where revisions come from (Raft, the machine) or how they are stored. The applier passes
-//! each applied revision to this module. Older revisions are read through [`History`].
+//! This module is independent of Raft and of the storage. The applier passes each applied revision to this module.
+//! Older revisions are read through [`History`].
 //!
 //! # Design
 //!
@@ -31,6 +31,7 @@
 mod history;
 mod hub;
 mod index;
+mod interval_tree;
 mod meter;
 mod queue;
 mod range;
@@ -38,7 +39,6 @@ mod response;
 mod roster;
 mod service;
 mod session;
-mod spans;
 mod subscription;
 mod watcher;
 

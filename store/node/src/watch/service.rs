@@ -20,7 +20,7 @@ use super::session::{Session, requires_leader};
 use crate::runtime::Runtime;
 use crate::stop::Stop;
 
-/// Maximum number of responses that wait between the task of a stream and its connection.
+/// Capacity of the channel that carries responses from a stream's task to its connection.
 const RESPONSE_COUNT_MAX: usize = 16;
 
 /// As in etcd, a gRPC message may exceed the maximum request size by this much.
@@ -29,7 +29,7 @@ const GRPC_OVERHEAD_BYTES: usize = 512 << 10;
 const PROGRESS_NOTIFY_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 pub trait Member: Send + Sync + 'static {
-    /// The response header. The stream sets its revision for each response.
+    /// Returns a response header for this member. The caller overwrites the revision for each response.
     fn header(&self) -> ResponseHeader;
 
     /// Whether the member currently knows a leader.
@@ -68,7 +68,7 @@ impl Options {
         self.max_request_bytes.saturating_add(GRPC_OVERHEAD_BYTES)
     }
 
-    /// The configured interval plus a new random part.
+    /// The progress notification interval with up to 10 percent of random jitter added.
     pub(super) fn interval<R: Runtime>(&self) -> Duration {
         let interval = self.progress_notify_interval.max(PROGRESS_NOTIFY_INTERVAL_MIN);
         let tenth = u64::try_from(interval.as_nanos() / 10).unwrap_or(u64::MAX);
@@ -115,7 +115,7 @@ impl<R: Runtime> WatchService<R> {
         // This slot is reserved for the final status, which must reach the client even if the channel is full.
         let last_word = responses.clone().try_reserve_owned().expect("the channel is new");
         let session = Session::new(self.clone(), metadata);
-        // The task ends when the client leaves or the member stops.
+        // The task ends when the client disconnects or the member stops.
         drop(R::spawn(async move {
             if let Err(status) = session.run(requests, responses).await {
                 last_word.send(Err(status));

@@ -23,12 +23,12 @@ pub struct Subscription {
     stream: u64,
     queue: Arc<Queue>,
     watchers: Roster,
-    /// Ids of watchers that a compaction has ended. As in etcd, such an id becomes free only when the client cancels
-    /// the watcher.
+    /// Ids of watchers that were cancelled because of a compaction. As in etcd, such an id becomes free only when the
+    /// client cancels the watcher.
     ended: BTreeSet<i64>,
     /// Where the server starts to search for a free id (G38).
     next_id: i64,
-    /// The search for the next lagging watcher starts at this id, so that all watchers are served in turn.
+    /// The id at which the round-robin search for the next lagging watcher starts.
     turn: i64,
     /// The client requested a progress notification that has to wait, because a watcher lags.
     progress_awaited: bool,
@@ -153,7 +153,7 @@ impl Subscription {
     }
 
     /// Chooses the next read for a lagging watcher. Returns `None` if no watcher lags or the queue is full. Watchers
-    /// whose next revision is compacted end here (G42).
+    /// whose next revision is compacted are cancelled here (G42).
     pub fn next_reading(&mut self) -> Option<Reading> {
         while self.queue.has_room() {
             let Lagging { watcher, next } = self.queue.lagging_from(self.turn, 1).pop()?;

@@ -24,14 +24,14 @@ pub struct Answering {
     open: Option<Open>,
 }
 
-/// What must live until the response is complete or dropped.
+/// Guards that are held until the response is complete or dropped.
 struct Open {
     running: Running,
     /// Dropping this sender stops the task that sends the rest of the request body.
     _sending: Option<oneshot::Sender<()>>,
 }
 
-const DONE: &str = "a future is not polled when it is done";
+const DONE: &str = "a future is not polled after completion";
 
 impl Answering {
     pub(super) fn new(

@@ -1,4 +1,4 @@
-//! The task of a connection: it transfers frames and detects a vanished peer.
+//! The background task of a connection. It sends and receives frames, and detects a dead peer.
 
 use std::future::Future;
 use std::io;
@@ -10,13 +10,13 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::{LifeSigns, State};
+use super::{KeepAliveTimer, State};
 use crate::runtime::{Connection, Runtime};
 
 pub(super) struct Driver<R: Runtime> {
     connection: h2::client::Connection<Listened, Bytes>,
     ping_pong: Option<h2::PingPong>,
-    life_signs: LifeSigns<R>,
+    timer: KeepAliveTimer<R>,
     heard: Arc<AtomicBool>,
     state: Arc<State>,
 }
@@ -24,12 +24,12 @@ pub(super) struct Driver<R: Runtime> {
 impl<R: Runtime> Driver<R> {
     pub(super) fn new(
         mut connection: h2::client::Connection<Listened, Bytes>,
-        life_signs: LifeSigns<R>,
+        timer: KeepAliveTimer<R>,
         heard: Arc<AtomicBool>,
         state: Arc<State>,
     ) -> Self {
         let ping_pong = connection.ping_pong();
-        Self { connection, ping_pong, life_signs, heard, state }
+        Self { connection, ping_pong, timer, heard, state }
     }
 }
 
@@ -39,8 +39,8 @@ impl<R: Runtime> Future for Driver<R> {
     fn poll(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<()> {
         let this = &mut *self;
         this.state.driver.register(task.waker());
-        // Read incoming data before checking for silence: if this process was paused, the response to a ping may
-        // already have arrived.
+        // Read incoming data before checking the keep-alive timeout: if this process was paused, the response to a ping
+        // may already have arrived.
         if let Poll::Ready(result) = Pin::new(&mut this.connection).poll(task) {
             if let Err(error) = result {
                 tracing::debug!(%error, "connection ended");
@@ -48,12 +48,12 @@ impl<R: Runtime> Future for Driver<R> {
             return Poll::Ready(());
         }
         if this.heard.swap(false, Ordering::Relaxed) {
-            this.life_signs.heard();
+            this.timer.heard();
         }
         let is_idle = this.state.running.load(Ordering::Acquire) == 0;
         let Some(pings) = &mut this.ping_pong else { return Poll::Pending };
-        this.life_signs.poll_end(task, pings, is_idle).map(|()| {
-            tracing::debug!("connection given up: no answer to a ping");
+        this.timer.poll_end(task, pings, is_idle).map(|()| {
+            tracing::debug!("closing the connection: keep-alive ping timed out");
             this.state.is_silent.store(true, Ordering::Relaxed);
         })
     }
@@ -65,7 +65,7 @@ impl<R: Runtime> Drop for Driver<R> {
     }
 }
 
-/// A byte stream that records incoming data.
+/// A byte stream that sets a flag whenever data arrives.
 pub(super) struct Listened {
     stream: Connection,
     heard: Arc<AtomicBool>,

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use super::disk::{DirectoryFile, file_names};
 use crate::runtime::{Disk, File};
 
-/// A missing directory counts as empty.
+/// A directory that refuses all writes. A missing directory counts as empty.
 #[derive(Debug)]
 pub struct ReadOnlyDirectory {
     path: PathBuf,
 }
 
 fn refused<T>() -> io::Result<T> {
-    Err(io::Error::new(io::ErrorKind::PermissionDenied, "these files are only read"))
+    Err(io::Error::new(io::ErrorKind::PermissionDenied, "the directory is read-only"))
 }
 
 impl ReadOnlyDirectory {

@@ -1,0 +1,49 @@
+//! Implements the interface through which the Watch service uses this member.
+
+use bytes::Bytes;
+use detcd_api::Error;
+use detcd_api::etcdserverpb::ResponseHeader;
+use futures_util::future::BoxFuture;
+use tonic::metadata::MetadataMap;
+
+use super::status;
+use crate::auth::Credential;
+use crate::replica::Replica;
+use crate::runtime::Runtime;
+use crate::watch;
+
+impl<R: Runtime> watch::Member for Replica<R> {
+    fn header(&self) -> ResponseHeader {
+        let header = Replica::header(self);
+        ResponseHeader {
+            cluster_id: header.cluster_id,
+            member_id: header.member_id,
+            revision: header.revision,
+            raft_term: header.raft_term,
+        }
+    }
+
+    fn has_leader(&self) -> bool {
+        self.present_leader().is_some()
+    }
+
+    fn leader_lost(&self) -> BoxFuture<'static, ()> {
+        let replica = self.clone();
+        Box::pin(async move { replica.wait_until_leaderless().await })
+    }
+
+    fn permits(
+        &self,
+        metadata: &MetadataMap,
+        key: Bytes,
+        range_end: Bytes,
+    ) -> BoxFuture<'static, Result<(), Error>> {
+        let replica = self.clone();
+        let credential = Credential::of(metadata);
+        Box::pin(async move {
+            let by = replica.identify(&credential).await;
+            let by = by.map_err(|_| Error::InvalidAuthToken)?;
+            replica.with_auth(|auth| auth.check_read(&by, &key, &range_end)).map_err(status::auth)
+        })
+    }
+}

@@ -1,0 +1,239 @@
+//! A running member and its shutdown.
+
+mod start;
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft_rt::{Select2, WatchReceiver};
+
+use crate::api::Answers;
+use crate::bootstrap::BootstrapError;
+use crate::observer::Observer;
+use crate::raft::{Raft, codec, leads};
+use crate::replica::Replica;
+use crate::runtime::{Disk, Network, Runtime};
+use crate::stop::Stop;
+use crate::storage::{self, Storage};
+use crate::tasks::Tasks;
+use crate::wal;
+use crate::watch::Hub;
+use crate::window::Window;
+
+pub use self::start::start;
+pub use crate::reload::Reloader;
+
+#[derive(Clone)]
+pub struct Environment {
+    pub network: Arc<dyn Network>,
+    pub disk: Arc<dyn Disk>,
+    pub observer: Arc<dyn Observer>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// The settings are invalid; one line for each problem.
+    #[error("{}", .0.join("\n"))]
+    Config(Vec<String>),
+    /// The log is damaged or belongs to another member.
+    #[error("write-ahead log: {0}")]
+    Log(#[from] wal::Error),
+    /// The database is damaged or belongs to another member.
+    #[error("database: {0}")]
+    Storage(#[from] storage::Error),
+    /// This version cannot read an entry of the log.
+    #[error("write-ahead log: {0}")]
+    Decode(#[from] codec::DecodeError),
+    /// The log shows that the member has run before, but its database is missing.
+    #[error(
+        "the database is missing although the log starts after index {purged}: it was removed or lost; \
+         restore the data directory, or remove this member from the cluster and add it anew"
+    )]
+    DatabaseLost {
+        /// The last purged index of the log.
+        purged: u64,
+    },
+    /// The database contains entries that the log has lost or never had.
+    #[error(
+        "the write-ahead log ends at index {last}, but the database covers index {applied}: the log was \
+         truncated or lost, and with it perhaps the member's vote; restore the data directory, or remove \
+         this member from the cluster and add it anew"
+    )]
+    LogLost {
+        /// The last index in the log; 0 if the log is empty.
+        last: u64,
+        /// The last index in the database.
+        applied: u64,
+    },
+    /// An address cannot be bound.
+    #[error("listening on {url}: {source}")]
+    Listen { url: String, source: io::Error },
+    #[error("raft: {0}")]
+    Raft(String),
+    /// An error after the start of Raft and before the member served clients.
+    #[error("the member failed while it was starting: {0}")]
+    Failed(String),
+    /// A member without data could not bootstrap or join a cluster.
+    #[error(transparent)]
+    Bootstrap(#[from] BootstrapError),
+}
+
+impl StartError {
+    /// Whether the member was removed from its cluster, which is not an error.
+    pub fn is_removal(&self) -> bool {
+        matches!(self, Self::Bootstrap(BootstrapError::Removed))
+    }
+}
+
+pub struct Node<R: Runtime> {
+    pub(crate) replica: Replica<R>,
+    pub(crate) raft: Raft<R>,
+    pub(crate) log: wal::Log<R>,
+    pub(crate) storage: Storage<R>,
+    pub(crate) tasks: Tasks<R>,
+    pub(crate) clients: Clients<R>,
+    pub(crate) hub: Hub,
+    pub(crate) reloader: Reloader<R>,
+    /// Signals that the cluster has removed this member.
+    pub(crate) removed: Stop,
+}
+
+/// The part of a member that serves clients.
+pub(crate) struct Clients<R: Runtime> {
+    pub(crate) answers: Answers<R>,
+    pub(crate) addresses: Vec<String>,
+    pub(crate) tasks: Tasks<R>,
+}
+
+/// Why a running member has to stop.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Ending {
+    /// The cluster has removed the member, which is not an error.
+    Removed,
+    Failed(String),
+}
+
+/// A removed member keeps running for this time, so that other members receive its last messages, as in etcd.
+const REMOVED_GRACE: Duration = Duration::from_secs(1);
+/// Timeout for serving existing clients during shutdown. A request ends after
+/// [`Config::request_timeout`](crate::config::Config::request_timeout), which can be longer.
+const CLIENTS_LIMIT: Duration = Duration::from_secs(8);
+/// Timeout for the transfer of leadership, and for answering requests from other members.
+const HAND_OVER_LIMIT: Duration = Duration::from_secs(3);
+/// How long shutdown waits for the member's background tasks to finish.
+const TASKS_LIMIT: Duration = Duration::from_secs(1);
+
+impl<R: Runtime> Node<R> {
+    pub fn replica(&self) -> &Replica<R> {
+        &self.replica
+    }
+
+    pub fn reloader(&self) -> Reloader<R> {
+        self.reloader.clone()
+    }
+
+    /// A view of the member's internal state while it runs.
+    pub fn window(&self) -> Window<R> {
+        let state = self.replica.state().clone();
+        Window { raft: self.raft.clone(), log: self.log.clone(), state, hub: self.hub.clone() }
+    }
+
+    /// The bound client addresses. If a URL has port 0, its address has the port that was assigned.
+    pub fn client_addresses(&self) -> &[String] {
+        &self.clients.addresses
+    }
+
+    /// The handler for client requests. The caller can use it without a network connection.
+    pub fn answers(&self) -> Answers<R> {
+        self.clients.answers.clone()
+    }
+
+    /// Waits until the member must end, and returns the reason. The caller must then stop the member. It must not start
+    /// the member again in this process, because the content of a failed disk is unknown.
+    pub async fn ended(&self) -> Ending {
+        let removed = async {
+            self.removed.stopped().await;
+            R::sleep(REMOVED_GRACE).await;
+        };
+        match R::select2(Box::pin(failure(&self.raft, &self.storage)), Box::pin(removed)).await {
+            Select2::First(reason) => Ending::Failed(reason),
+            Select2::Second(()) => Ending::Removed,
+        }
+    }
+
+    /// Stops the member in etcd's order (K43). First the member accepts no new connections, ends watches and other long
+    /// streams, and answers all accepted requests while it is still part of the cluster. Then it transfers leadership,
+    /// stops Raft and makes all data durable.
+    ///
+    /// A hanging disk can delay this forever, so callers must set a timeout. Dropping the future loses no data, because
+    /// the next start replays the log.
+    pub async fn stop(self) {
+        if !self.clients.tasks.end(CLIENTS_LIMIT).await {
+            tracing::warn!("shutdown timed out waiting for client requests");
+        }
+        self.hand_over().await;
+        self.tasks.stop().stop();
+        if let Err(error) = self.raft.shutdown().await {
+            tracing::warn!(%error, "raft did not stop cleanly");
+        }
+        self.tasks.end(TASKS_LIMIT).await;
+        self.storage.stop().await;
+        self.log.stop().await;
+    }
+
+    /// Transfers leadership, so that clients need not wait for an election (K10, K43). Then waits until all requests
+    /// that other members have forwarded are answered.
+    async fn hand_over(&self) {
+        let mut metrics = self.raft.server_metrics();
+        let (is_leader, id, voters) = {
+            let now = metrics.borrow_watched();
+            let voters: Vec<u64> = now.membership_config.voter_ids().collect();
+            (leads(&now), now.id, voters)
+        };
+        let matched = |target: &u64| {
+            let metrics = self.raft.metrics();
+            let metrics = metrics.borrow_watched();
+            let replication = metrics.replication.as_ref()?;
+            replication.get(target).cloned().flatten().map(|log_id| log_id.index)
+        };
+        let successor = voters.into_iter().filter(|voter| *voter != id).max_by_key(matched);
+        let (true, Some(successor)) = (is_leader, successor) else { return };
+        if self.raft.trigger().transfer_leader(successor).await.is_err() {
+            return;
+        }
+        let handed_over = async {
+            while leads(&metrics.borrow_and_update()) {
+                if metrics.changed().await.is_err() {
+                    return;
+                }
+            }
+        };
+        let limit = self.replica.config().election_timeout().min(HAND_OVER_LIMIT);
+        if R::timeout(limit, handed_over).await.is_ok() {
+            // The next leader commits the entries that this member has proposed. This member waits for them, so that it
+            // can still answer their clients.
+            let _ = R::timeout(HAND_OVER_LIMIT, self.replica.settled()).await;
+        } else {
+            tracing::warn!(successor = format!("{successor:x}"), "leadership transfer timed out");
+        }
+    }
+}
+
+/// Waits until the log, Raft or the database fails, and returns the reason.
+pub(crate) async fn failure<R: Runtime>(raft: &Raft<R>, storage: &Storage<R>) -> String {
+    // The full metrics change with every request and would wake this task each time. Therefore the task waits until the
+    // server metrics channel closes, and only then looks for an error.
+    let mut told = raft.server_metrics();
+    let raft = async {
+        while told.changed().await.is_ok() {}
+        match &raft.metrics().borrow_watched().running_state {
+            Err(fatal) => fatal.to_string(),
+            Ok(()) => "raft stopped".to_owned(),
+        }
+    };
+    let storage = async { storage.failed().await.to_string() };
+    match R::select2(Box::pin(storage), Box::pin(raft)).await {
+        Select2::First(reason) | Select2::Second(reason) => reason,
+    }
+}

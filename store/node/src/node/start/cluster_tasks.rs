@@ -1,0 +1,151 @@
+//! Background tasks that publish this member's attributes and track its role, its peers and its own removal.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use detcd_api::peer;
+use openraft::ServerState;
+use openraft_rt::WatchReceiver;
+
+use crate::bootstrap::{self, BootstrapError};
+use crate::node::Environment;
+use crate::observer::{Observation, Observer};
+use crate::raft::peers::Peers;
+use crate::raft::{Raft, leader_of, leads};
+use crate::replica::Replica;
+use crate::runtime::Runtime;
+use crate::stop::Stop;
+use crate::tasks::Tasks;
+use crate::tls::Dialer;
+
+/// Interval between checks whether the member may serve clients.
+const START_POLL: Duration = Duration::from_millis(10);
+
+pub(super) fn spawn<R: Runtime>(
+    tasks: &Tasks<R>,
+    replica: &Replica<R>,
+    raft: &Raft<R>,
+    environment: &Environment,
+    (peers, dialer): (Peers<R>, Dialer),
+    removed: Stop,
+) {
+    let published = replica.clone();
+    tasks.until_stop(async move { publish(&published).await });
+    let led = replica.clone();
+    tasks.until_stop(async move { led.watch_leadership().await });
+    tasks.until_stop(replica.read_rounds(environment.observer.clone()));
+    tasks.until_stop(follow_role(raft.clone(), replica.clone(), environment.observer.clone()));
+    tasks.until_stop(follow_members(raft.clone(), peers));
+    let reconfigurer = replica.reconfigurer().clone();
+    tasks.until_stop(async move { reconfigurer.run().await });
+    let (versions, versions_dialer) = (replica.clone(), dialer.clone());
+    tasks.until_stop(async move { versions.keep_version(&versions_dialer).await });
+    tasks.until_stop(notice_removal(replica.clone(), dialer, removed));
+}
+
+/// Publishes the member's name and client URLs. Retries until this succeeds.
+async fn publish<R: Runtime>(replica: &Replica<R>) {
+    while let Err(error) = replica.publish().await {
+        tracing::debug!(%error, "publishing name and client URLs failed");
+        R::sleep(replica.config().election_timeout() / 10).await;
+    }
+}
+
+/// Waits until `is_so` returns true. Fails if the member learns of its removal first.
+pub(super) async fn until<R: Runtime>(
+    is_so: impl Fn() -> bool,
+    removed: &Stop,
+) -> Result<(), BootstrapError> {
+    while !is_so() {
+        if removed.is_stopped() {
+            return Err(BootstrapError::Removed);
+        }
+        R::sleep(START_POLL).await;
+    }
+    Ok(())
+}
+
+/// Keeps the addresses in `peers` up to date when the membership changes.
+async fn follow_members<R: Runtime>(raft: Raft<R>, peers: Peers<R>) {
+    let mut metrics = raft.server_metrics();
+    let mut last = None;
+    loop {
+        let stored = metrics.borrow_and_update().membership_config.clone();
+        if last.as_ref() != Some(stored.log_id()) {
+            last = Some(*stored.log_id());
+            let members: BTreeMap<_, _> =
+                stored.nodes().map(|(id, node)| (*id, node.clone())).collect();
+            if !members.is_empty() {
+                peers.set_members(members);
+            }
+        }
+        if metrics.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Detects that this member was removed while it was unreachable, by asking other members (K2). It also asks the
+/// members in `--initial-cluster`, because the members in its own data may all have been replaced.
+async fn notice_removal<R: Runtime>(replica: Replica<R>, dialer: Dialer, removed: Stop) {
+    let patience = replica.config().election_timeout();
+    loop {
+        R::sleep(patience).await;
+        if replica.has_contact() {
+            continue;
+        }
+        let request = peer::DescribeRequest { sender: replica.member_id(), linearizable: false };
+        let known = replica.members().into_iter().filter(|member| member.id != request.sender);
+        let mut others: Vec<Vec<String>> = known.map(|member| member.peer_urls).collect();
+        others.extend(replica.config().others());
+        for urls in others {
+            let asking = bootstrap::describe::<R>(&dialer, &urls, &request, patience);
+            if asking.await.is_ok_and(|reply| {
+                reply.cluster_id == replica.header().cluster_id && reply.sender_removed
+            }) {
+                removed.stop();
+                return;
+            }
+        }
+    }
+}
+
+async fn follow_role<R: Runtime>(raft: Raft<R>, replica: Replica<R>, observer: Arc<dyn Observer>) {
+    let mut metrics = raft.server_metrics();
+    let (mut last, mut last_led) = (None, None);
+    loop {
+        let now = {
+            let now = metrics.borrow_and_update();
+            // A candidate that could not store its new vote still shows its previous vote here.
+            let is_candidate = now.state == ServerState::Candidate
+                && now.vote.leader_id.voted_for == now.id
+                && !now.vote.committed;
+            (now.vote.leader_id.term, leader_of(&now), leads(&now), is_candidate)
+        };
+        if last != Some(now) {
+            last = Some(now);
+            let (term, leader, is_leader, is_candidate) = now;
+            if is_leader {
+                tracing::info!(term, "became leader");
+            } else if is_candidate {
+                tracing::debug!(term, "starting an election");
+            } else {
+                tracing::debug!(
+                    term,
+                    leader = leader.map(|id| format!("{id:x}")),
+                    "following a leader"
+                );
+            }
+            // A re-elected leader also counts as a leader change.
+            if leader.is_some() && last_led != Some((term, leader)) {
+                last_led = Some((term, leader));
+                replica.count_leader_change();
+            }
+            observer.observe(Observation::Role { term, leader, is_leader, is_candidate });
+        }
+        if metrics.changed().await.is_err() {
+            return;
+        }
+    }
+}

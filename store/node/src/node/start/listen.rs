@@ -1,0 +1,138 @@
+//! Opens the listeners for peers and for clients.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use detcd_api::peer::peer_server::PeerServer;
+
+use crate::api::{self, Answers};
+use crate::config::{Config, Url};
+use crate::grpc::{Handler, Server, ServerOptions};
+use crate::meter::Meter;
+use crate::node::{Clients, Environment, StartError};
+use crate::peer::{PeerService, Served};
+use crate::raft::peers::PEER_MESSAGE_BYTES_MAX;
+use crate::replica::Replica;
+use crate::runtime::Runtime;
+use crate::tasks::Tasks;
+use crate::tls::Acceptor;
+use crate::watch::{self, Hub, WatchService};
+
+/// Maximum number of connections from peers. Each peer opens one connection for each kind of traffic, and a few
+/// short-lived ones to query the member list.
+const PEER_CONNECTIONS_MAX: usize = 128;
+
+/// Maximum number of connections for metrics and health checks. A few monitoring systems and probes use them.
+const PAGE_CONNECTIONS_MAX: usize = 128;
+
+/// Runs the server on all URLs and returns the bound addresses, which contain the real port if a URL has port 0.
+async fn listen<R: Runtime>(
+    environment: &Environment,
+    urls: &[String],
+    plain: Server,
+    (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
+) -> Result<Vec<String>, StartError> {
+    let secured = tls.map(|tls| plain.secured(tls.clone()));
+    let mut addresses = Vec::new();
+    for url in urls {
+        let problem = |problem: String| StartError::Config(vec![problem]);
+        let parsed = Url::parse(url).map_err(|error| problem(error.to_string()))?;
+        let address = parsed.address();
+        let server = match (parsed.is_secure(), &secured) {
+            (false, _) => &plain,
+            (true, Some(secured)) => secured,
+            (true, None) => return Err(problem(format!("{url}: there is no certificate"))),
+        };
+        let bound = server.listen(&*environment.network, &address, tasks).await;
+        addresses.push(bound.map_err(|source| StartError::Listen { url: url.clone(), source })?);
+    }
+    Ok(addresses)
+}
+
+/// Serves peers. Until `served` is set, most requests fail with the message that the member is starting.
+pub(super) async fn to_peers<R: Runtime>(
+    config: &Config,
+    environment: &Environment,
+    ids: (u64, u64),
+    is_founding: bool,
+    served: Arc<OnceLock<Served<R>>>,
+    (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
+) -> Result<(), StartError> {
+    let service = PeerServer::new(PeerService::new(ids, is_founding, served))
+        .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
+        .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
+    let handler = Handler::of_calls(service);
+    let options = ServerOptions {
+        connections_max: PEER_CONNECTIONS_MAX,
+        // Detects a dead peer, so that the member does not keep the data of an incomplete snapshot.
+        keep_alive_interval: 2 * config.election_timeout(),
+        keep_alive_timeout: 2 * config.election_timeout(),
+        ..ServerOptions::default()
+    };
+    let urls = &config.listen_peer_urls;
+    listen::<R>(environment, urls, Server::new(handler, options), (tls, tasks)).await?;
+    Ok(())
+}
+
+/// Serves `--listen-metrics-urls`. These endpoints are available even before the member has joined its cluster (H12).
+pub(super) async fn to_monitors<R: Runtime>(
+    config: &Config,
+    environment: &Environment,
+    (replica, meters): (&Replica<R>, &[&dyn Meter]),
+    (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
+) -> Result<Answers<R>, StartError> {
+    let pages = api::pages(replica.clone(), meters, environment.observer.clone());
+    let options =
+        ServerOptions { connections_max: PAGE_CONNECTIONS_MAX, ..ServerOptions::default() };
+    let (urls, handler) = (&config.listen_metrics_urls, Handler::new(pages.clone()));
+    listen::<R>(environment, urls, Server::new(handler, options), (tls, tasks)).await?;
+    Ok(pages)
+}
+
+/// Serves clients. `tasks` contains only the tasks for clients, because they end before the rest of the member.
+pub(super) async fn to_clients<R: Runtime>(
+    config: &Config,
+    environment: &Environment,
+    (pages, replica): (Answers<R>, &Replica<R>),
+    hub: &Hub,
+    (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
+) -> Result<Clients<R>, StartError> {
+    let watching = watch::Options {
+        max_request_bytes: config.max_request_bytes,
+        progress_notify_interval: config.watch_progress_notify_interval,
+    };
+    let (member, stop) = (Arc::new(replica.clone()), tasks.stop().clone());
+    let watch = WatchService::<R>::new(hub.clone(), member, watching, stop);
+    let answers = api::answers(pages, replica.clone(), watch, config, tasks);
+    let options = ServerOptions {
+        connections_max: environment.network.connections_max(),
+        concurrent_streams_max: config.max_concurrent_streams,
+        ..keep_alive(config)
+    };
+    let handler = Handler::new(answers.clone());
+    let mut server = Server::new(handler.clone(), options);
+    if !config.listen_client_http_urls.is_empty() {
+        let http = server.with_handler(handler.without_calls());
+        listen::<R>(environment, &config.listen_client_http_urls, http, (tls, tasks)).await?;
+        server = server.with_handler(Handler::of_calls(answers.clone()));
+    }
+    let addresses =
+        listen::<R>(environment, &config.listen_client_urls, server, (tls, tasks)).await?;
+    Ok(Clients { answers, addresses, tasks: tasks.clone() })
+}
+
+/// Converts the keep-alive options. As in etcd, zero means gRPC's default.
+fn keep_alive(config: &Config) -> ServerOptions {
+    const PING_DISTANCE: Duration = Duration::from_secs(5 * 60);
+    let (interval, timeout) = (config.grpc_keepalive_interval, config.grpc_keepalive_timeout);
+    let distance = config.grpc_keepalive_min_time;
+    let mut options = ServerOptions {
+        ping_distance: Some(if distance.is_zero() { PING_DISTANCE } else { distance }),
+        ..ServerOptions::default()
+    };
+    if !interval.is_zero() && !timeout.is_zero() {
+        options.keep_alive_interval = interval;
+        options.keep_alive_timeout = timeout;
+    }
+    options
+}

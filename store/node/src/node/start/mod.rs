@@ -1,0 +1,369 @@
+//! Starts the parts of a member in order, and stops them if one fails.
+
+mod cluster_tasks;
+mod force_new_cluster;
+mod listen;
+mod maintenance;
+mod recover;
+mod tls;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use openraft_rt::Select2;
+
+use crate::auth::Tokens;
+use crate::bootstrap::{self, BootstrapError, Origin};
+use crate::config::{ClusterState, Config, InitialCluster};
+use crate::lease::{Deadlines, Lessor};
+use crate::meter::Meter;
+use crate::node::{self, Environment, Node, Reloader, StartError};
+use crate::peer::Served;
+use crate::raft::applier::{Applier, Removal};
+use crate::raft::leader_ops::LeaderOps;
+use crate::raft::log_store::LogStore;
+use crate::raft::network::Links;
+use crate::raft::peers::Peers;
+use crate::raft::{self, MemberNode, Raft};
+use crate::replica::Replica;
+use crate::runtime::Runtime;
+use crate::state::{State, StateHistory};
+use crate::stop::Stop;
+use crate::storage::Storage;
+use crate::tasks::Tasks;
+use crate::tls::Dialer;
+use crate::wal::{self, LogMeter};
+use crate::watch::{self, Hub};
+
+use self::recover::Recovered;
+
+/// How long a failed start waits for its tasks to stop.
+const ABANDON_LIMIT: Duration = Duration::from_secs(1);
+
+/// Starts a member: recovers its state, joins its cluster, serves peers and clients.
+///
+/// Returns when the member serves clients. There may be no leader yet.
+pub fn start<R: Runtime>(
+    config: Config,
+    environment: Environment,
+) -> BoxFuture<'static, Result<Node<R>, StartError>> {
+    Box::pin(async move {
+        let mut begun = Begun::<R>::default();
+        let started = bring_up(config, environment, &mut begun).await;
+        if started.is_err() {
+            begun.abandon().await;
+        }
+        started
+    })
+}
+
+/// The parts that are already running, so that a failed start can stop them.
+struct Begun<R: Runtime> {
+    tasks: Tasks<R>,
+    clients: Tasks<R>,
+    log: Option<wal::Log<R>>,
+    storage: Option<Storage<R>>,
+    raft: Option<Raft<R>>,
+}
+
+impl<R: Runtime> Default for Begun<R> {
+    fn default() -> Self {
+        Self {
+            tasks: Tasks::default(),
+            clients: Tasks::default(),
+            log: None,
+            storage: None,
+            raft: None,
+        }
+    }
+}
+
+impl<R: Runtime> Begun<R> {
+    async fn abandon(self) {
+        self.clients.end(ABANDON_LIMIT).await;
+        self.tasks.stop().stop();
+        if let Some(raft) = self.raft
+            && let Err(error) = raft.shutdown().await
+        {
+            tracing::debug!(%error, "raft did not stop cleanly");
+        }
+        self.tasks.end(ABANDON_LIMIT).await;
+        if let Some(storage) = self.storage {
+            storage.stop().await;
+        }
+        if let Some(log) = self.log {
+            log.stop().await;
+        }
+    }
+}
+
+async fn bring_up<R: Runtime>(
+    config: Config,
+    environment: Environment,
+    begun: &mut Begun<R>,
+) -> Result<Node<R>, StartError> {
+    config.validate().map_err(StartError::Config)?;
+    let secured = tls::load::<R>(&config, &environment).await?;
+    let dialer = &secured.dialer;
+    let origin = identify::<R>(&config, &environment, dialer).await?;
+    let ids = (origin.cluster_id, origin.member_id);
+    let tasks = begun.tasks.clone();
+    let served: Arc<OnceLock<Served<R>>> = Arc::default();
+    let is_founding = origin.founders.is_some();
+    let serving = (secured.peers.as_ref(), &tasks);
+    listen::to_peers::<R>(&config, &environment, ids, is_founding, served.clone(), serving).await?;
+    let reached = match &origin.founders {
+        // This check comes before the first write, so a refused member leaves an empty directory.
+        Some(founders) => bootstrap::confirm_new::<R>(&config, founders, dialer).await?,
+        None => 0,
+    };
+    // Normally, openraft bootstraps the cluster with an election in the first term. But if other members have already
+    // reached a term, this member may have voted in it before it lost its disk. It must then start with a stored vote,
+    // so that it cannot vote again in that term.
+    let late = origin.founders.as_ref().filter(|_| reached > 0);
+    let late = late.map(|founders| (nodes(founders), reached));
+    let parts = assemble(&config, (&environment, dialer), ids, late, begun).await?;
+    let Parts { raft, memberships, local, lessor, state, hub, tokens, peers, removed, log } = parts;
+
+    let replica = Replica::new(
+        raft.clone(),
+        lessor.clone(),
+        peers.clone(),
+        state.clone(),
+        tokens,
+        ids,
+        config.clone(),
+    );
+    raft.run();
+    begin_memberships(&raft, memberships).await?;
+    trim(&raft, config.snapshot_catchup_entries).await?;
+    let is_initialized = is_initialized(&raft).await?;
+    let is_new = !is_initialized || origin.founders.is_some();
+    if let Some(founders) = origin.founders.as_ref().filter(|_| reached == 0) {
+        // This must happen before other members can request a vote, which is possible as soon as `served` is set.
+        initialize(&raft, founders).await?;
+    }
+    maintenance::check_data(&replica, is_initialized).await?;
+    let member =
+        Served { raft: raft.clone(), local, replica: replica.clone(), lessor: lessor.clone() };
+    assert!(served.set(member).is_ok(), "a member starts once");
+    let serving = (secured.clients.as_ref(), &begun.clients);
+    let meters: [&dyn Meter; 2] = [&log, &hub];
+    let pages = listen::to_monitors(&config, &environment, (&replica, &meters), serving).await?;
+    let known = async {
+        if is_new && origin.founders.is_none() {
+            resume_founding(&raft, &config, &environment, dialer, &origin).await?;
+        }
+        let reaching = (peers, dialer.clone());
+        cluster_tasks::spawn(&tasks, &replica, &raft, &environment, reaching, removed.clone());
+        // A member serves clients only after the cluster knows its name. Otherwise, if it lost its disk, the others
+        // could mistake it for a member that has never started.
+        let is_known = || replica.is_founded() && (!is_new || replica.is_published());
+        cluster_tasks::until::<R>(is_known, &removed).await.map_err(StartError::from)
+    };
+    // If the log, the storage or Raft fails, the member would wait forever, so a failure ends the wait.
+    match R::select2(Box::pin(known), Box::pin(node::failure(&raft, state.storage()))).await {
+        Select2::First(known) => known?,
+        Select2::Second(reason) => return Err(StartError::Failed(reason)),
+    }
+    maintenance::defragment(&replica).await;
+    let answering = (pages, &replica);
+    let clients = listen::to_clients(&config, &environment, answering, &hub, serving).await?;
+    maintenance::start(&tasks, &replica, &raft, lessor, state);
+    let (Some(log), Some(storage)) = (begun.log.take(), begun.storage.take()) else {
+        unreachable!("`assemble` has opened the log and the storage");
+    };
+    let (credentials, disk) = (secured.credentials, environment.disk);
+    let reloader = Reloader { replica: replica.clone(), credentials, disk };
+    Ok(Node { replica, raft, log, storage, tasks, clients, hub, reloader, removed })
+}
+
+/// Whether the member has a vote or a log.
+async fn is_initialized<R: Runtime>(raft: &Raft<R>) -> Result<bool, StartError> {
+    raft.is_initialized().await.map_err(|fatal| StartError::Raft(fatal.to_string()))
+}
+
+/// Reads the member's identity from its data. A member without data takes its identity from its flags, or asks its
+/// cluster for it.
+async fn identify<R: Runtime>(
+    config: &Config,
+    environment: &Environment,
+    dialer: &Dialer,
+) -> Result<Origin, StartError> {
+    match wal::Log::<R>::identify(environment.disk.clone()).await? {
+        Some(wal::Identity { cluster_id, member_id }) => {
+            Ok(Origin { cluster_id, member_id, founders: None })
+        }
+        None => {
+            let config =
+                bootstrap::discover::<R>(config, &environment.network, &environment.disk).await?;
+            Ok(bootstrap::without_data::<R>(&config, dialer).await?)
+        }
+    }
+}
+
+/// Tells the log store which membership is effective. The membership comes from openraft's state, because the metrics
+/// are empty until openraft's core first reports.
+async fn begin_memberships<R: Runtime>(
+    raft: &Raft<R>,
+    memberships: LogStore<R>,
+) -> Result<(), StartError> {
+    let noting = raft.with_raft_state(move |state| {
+        let known = &state.membership_state;
+        memberships.begin_with((**known.committed()).clone(), (**known.effective()).clone());
+    });
+    noting.await.map_err(|fatal| StartError::Raft(fatal.to_string()))
+}
+
+/// Purges log entries that the database covers, except the last `catchup_entries`, which slow followers may need.
+/// openraft purges only after a snapshot. A member that restarts before each snapshot would otherwise keep its whole
+/// log.
+async fn trim<R: Runtime>(raft: &Raft<R>, catchup_entries: u64) -> Result<(), StartError> {
+    let fatal = |fatal: openraft::errors::Fatal<_>| StartError::Raft(fatal.to_string());
+    let covered = raft.with_raft_state(|state| state.snapshot_meta.last_log_id).await;
+    let covered = covered.map_err(fatal)?.map_or(0, |last| last.index);
+    match covered.checked_sub(catchup_entries) {
+        None | Some(0) => Ok(()),
+        Some(upto) => raft.trigger().purge_log(upto).await.map_err(fatal),
+    }
+}
+
+struct Parts<R: Runtime> {
+    raft: Raft<R>,
+    memberships: LogStore<R>,
+    local: LeaderOps<R>,
+    lessor: Lessor<R>,
+    state: Arc<State<R>>,
+    hub: Hub,
+    tokens: Tokens<R>,
+    peers: Peers<R>,
+    removed: Stop,
+    log: LogMeter,
+}
+
+/// Opens the log and the database, and creates the Raft instance.
+async fn assemble<R: Runtime>(
+    config: &Config,
+    (environment, dialer): (&Environment, &Dialer),
+    ids: (u64, u64),
+    late: Option<(BTreeMap<u64, MemberNode>, u64)>,
+    begun: &mut Begun<R>,
+) -> Result<Parts<R>, StartError> {
+    let (cluster_id, member_id) = ids;
+    let Recovered { log, mut log_store, storage } =
+        recover::recover::<R>(config, ids, environment, begun).await?;
+    if let Some((founders, reached)) = late {
+        let begun = log_store.begin_late(founders, reached).await;
+        begun.map_err(|error| StartError::Raft(error.to_string()))?;
+    }
+    let state = State::<R>::restore(storage).await?;
+    recover::tell_restored(&state, &*environment.observer);
+    if config.force_new_cluster {
+        let forced = force_new_cluster::force(&mut log_store, &state, member_id, config).await;
+        forced.map_err(|error| StartError::Raft(error.to_string()))?;
+    }
+    if state.with_machine(|machine| machine.removed_members().contains(&member_id)) {
+        return Err(BootstrapError::Removed.into());
+    }
+    let hub = Hub::new(Arc::new(StateHistory::new(state.clone())), watch::Limits::default());
+    let removed = Stop::default();
+    let tokens =
+        Tokens::<R>::new(config).map_err(|error| StartError::Config(vec![error.to_string()]))?;
+    let deadlines = Deadlines::<R>::new(config.lease_checkpoint_interval);
+    let leases = deadlines.clone();
+    let applier = Applier::new(
+        state.clone(),
+        hub.clone(),
+        (tokens.clone(), Arc::new(move |answer| leases.applied(answer))),
+        environment.observer.clone(),
+        log_store.clone(),
+        Removal { member_id, noticed: removed.clone() },
+        config.warning_apply_duration,
+    );
+    let election_timeout = config.election_timeout();
+    let peers = Peers::<R>::new(dialer.clone(), cluster_id, election_timeout);
+    let log_meter = log.meter().clone();
+    let links = Links::new(peers.clone(), log, config);
+    let raft_config = raft::config(config)
+        .validate()
+        .map_err(|problem| StartError::Config(vec![problem.to_string()]))?;
+    let raft_config = Arc::new(raft_config);
+    let memberships = log_store.clone();
+    let raft: Raft<R> =
+        openraft::Raft::build(member_id, raft_config, links.clone(), log_store, applier)
+            .await
+            .map_err(|fatal| StartError::Raft(fatal.to_string()))?;
+    begun.raft = Some(raft.clone());
+    // openraft has just applied the committed entries that the database lacked. One of them may have removed this
+    // member.
+    if removed.is_stopped() {
+        return Err(BootstrapError::Removed.into());
+    }
+    let observer = environment.observer.clone();
+    let patience = 2 * election_timeout;
+    let local = LeaderOps::start(raft.clone(), links, member_id, patience, observer, &begun.tasks);
+    let lessor = Lessor::new(deadlines, state.clone(), local.clone(), election_timeout);
+    Ok(Parts {
+        raft,
+        memberships,
+        local,
+        lessor,
+        state,
+        hub,
+        tokens,
+        peers,
+        removed,
+        log: log_meter,
+    })
+}
+
+/// Resumes bootstrapping the cluster if an earlier start was interrupted. The member still has its disk and therefore
+/// knows its votes. A member that joins an existing cluster has nothing to do here.
+async fn resume_founding<R: Runtime>(
+    raft: &Raft<R>,
+    config: &Config,
+    environment: &Environment,
+    dialer: &Dialer,
+    origin: &Origin,
+) -> Result<(), StartError> {
+    if config.initial_cluster_state == ClusterState::Existing {
+        return Ok(());
+    }
+    let config = &bootstrap::discover::<R>(config, &environment.network, &environment.disk).await?;
+    let flags = config.cluster().map_err(BootstrapError::Flags)?;
+    if (flags.id, flags.local) != (origin.cluster_id, origin.member_id) {
+        let text = format!(
+            "the data directory was created for member {:x} of cluster {:x}, which was never founded, \
+             and the flags describe member {:x} of cluster {:x}: correct the flags, or remove the \
+             data directory",
+            origin.member_id, origin.cluster_id, flags.local, flags.id
+        );
+        return Err(StartError::Config(vec![text]));
+    }
+    bootstrap::confirm_new::<R>(config, &flags, dialer).await?;
+    initialize(raft, &flags).await
+}
+
+/// Writes the first log entry, which is the same on all founding members.
+async fn initialize<R: Runtime>(
+    raft: &Raft<R>,
+    founders: &InitialCluster,
+) -> Result<(), StartError> {
+    match raft.initialize(nodes(founders)).await {
+        Ok(()) => Ok(()),
+        // The log already has its first entry, which came from another member.
+        Err(openraft::errors::RaftError::APIError(
+            openraft::errors::InitializeError::NotAllowed(_),
+        )) => Ok(()),
+        Err(error) => Err(StartError::Raft(error.to_string())),
+    }
+}
+
+/// The founding members, in the form that openraft needs for the first log entry.
+fn nodes(founders: &InitialCluster) -> BTreeMap<u64, MemberNode> {
+    let node =
+        |peer_urls: &Vec<String>| MemberNode { peer_urls: peer_urls.clone(), awaits_vote: false };
+    founders.members.values().map(|member| (member.id, node(&member.peer_urls))).collect()
+}

@@ -1,0 +1,101 @@
+//! Tracks how long each member has been continuously connected to the leader.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use openraft_rt::{AsyncRuntime, Instant};
+
+use super::rules::Contact;
+use crate::runtime::Runtime;
+
+type Moment<R> = <R as AsyncRuntime>::Instant;
+
+/// A member counts as healthy after it has been connected for this long (etcd's health interval).
+const STEADY_AFTER: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+pub(super) struct Connectivity<R: Runtime> {
+    /// A member counts as disconnected if it has not responded for this long.
+    patience: Duration,
+    /// When this member started. No connection can be older than that.
+    started: Moment<R>,
+    /// The leader's term to which the maps below belong, and when the leader first saw this term.
+    term: Option<(u64, Moment<R>)>,
+    /// For each connected member, the time since which it has been connected.
+    since: BTreeMap<u64, Moment<R>>,
+    /// The members that responded to the last liveness probe, with the time of that probe.
+    confirmed: BTreeMap<u64, Moment<R>>,
+    /// The members that failed a liveness probe, with the time of the failure. Their earlier responses are ignored.
+    missed: BTreeMap<u64, Moment<R>>,
+}
+
+impl<R: Runtime> Connectivity<R> {
+    pub(super) fn new(patience: Duration) -> Self {
+        Self {
+            patience,
+            started: Instant::now(),
+            term: None,
+            since: BTreeMap::new(),
+            confirmed: BTreeMap::new(),
+            missed: BTreeMap::new(),
+        }
+    }
+
+    /// Updates which members are connected. `answered` contains the time of each member's last response to the leader
+    /// of `term`.
+    pub(super) fn note(
+        &mut self,
+        term: u64,
+        now: Moment<R>,
+        answered: impl Iterator<Item = (u64, Moment<R>)>,
+    ) {
+        let begin = match self.term {
+            Some((known, begin)) if known == term => begin,
+            _ => {
+                self.since.clear();
+                self.confirmed.clear();
+                self.missed.clear();
+                self.term = Some((term, now));
+                now
+            }
+        };
+        // A new leader has no record of earlier connections, so a member that answers at once counts as connected since
+        // this member started.
+        let is_new = now.saturating_duration_since(begin) < self.patience;
+        let counts = |(id, at): &(u64, Moment<R>)| {
+            let is_fresh = now.saturating_duration_since(*at) < self.patience;
+            is_fresh && self.missed.get(id).is_none_or(|missed| at > missed)
+        };
+        let confirmed = self.confirmed.iter().map(|(id, at)| (*id, *at));
+        let alive: BTreeMap<u64, Moment<R>> = answered.chain(confirmed).filter(counts).collect();
+        self.since.retain(|id, _| alive.contains_key(id));
+        for id in alive.keys() {
+            let was_there = is_new && !self.missed.contains_key(id);
+            self.since.entry(*id).or_insert(if was_there { self.started } else { now });
+        }
+    }
+
+    /// Whether a member has answered recently, or may not have had time to answer this leader yet.
+    pub(super) fn may_be_present(&self, id: u64) -> bool {
+        let is_new = self.term.is_none_or(|(_, begin)| begin.elapsed() < self.patience);
+        is_new || self.since.contains_key(&id)
+    }
+
+    /// Records which of the `asked` members have answered a liveness probe.
+    pub(super) fn note_probe(&mut self, asked: &[u64], present: &BTreeSet<u64>) {
+        let now = Instant::now();
+        self.confirmed = present.iter().map(|id| (*id, now)).collect();
+        for gone in asked.iter().filter(|id| !present.contains(id)) {
+            self.since.remove(gone);
+            self.missed.insert(*gone, now);
+        }
+    }
+
+    pub(super) fn contact(&self, id: u64) -> Contact {
+        match self.since.get(&id) {
+            None => Contact::Lost,
+            Some(since) if since.elapsed() >= STEADY_AFTER => Contact::Steady,
+            Some(_) => Contact::Recent,
+        }
+    }
+}

@@ -1,0 +1,26 @@
+//! Reports the file and offset up to which the log is durable. The simulator's checkers compare this with the disk's
+//! content.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The durable end of the log. All earlier bytes of this file, and all earlier files, are durable.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Reach {
+    pub file: Arc<str>,
+    /// The file offset at which the last durable batch ends.
+    pub bytes: u64,
+}
+
+/// A handle for reading the durable end of the log. It does not keep the log open.
+#[derive(Debug, Clone, Default)]
+pub struct Reached(Arc<Mutex<Reach>>);
+
+impl Reached {
+    pub fn now(&self) -> Reach {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(super) fn set(&self, reach: Reach) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = reach;
+    }
+}
