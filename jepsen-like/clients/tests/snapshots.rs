@@ -134,7 +134,7 @@ fn text(path: &Path) -> &str {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn etcd_serves_what_a_snapshot_of_detcd_holds() {
-    let Some(release) = Release::find() else { return };
+    let release = Release::find();
     let scratch = Scratch::new();
     let member = Member::new(&daemon_binary(), scratch.path(), "saved");
     member.start();
@@ -161,7 +161,7 @@ async fn etcd_serves_what_a_snapshot_of_detcd_holds() {
 #[tokio::test(flavor = "multi_thread")]
 async fn detcd_serves_what_a_snapshot_of_etcd_holds() {
     let releases: Vec<Release> =
-        [Release::find(), Release::installed()].into_iter().flatten().collect();
+        [Some(Release::find()), Release::installed()].into_iter().flatten().collect();
     let daemon = daemon_binary();
     for release in releases {
         let scratch = Scratch::new();
