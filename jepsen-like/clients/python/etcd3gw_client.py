@@ -75,7 +75,7 @@ def users():
         c.get("a")
         raise AssertionError("a read was answered to nobody")
     except etcd3gw.exceptions.Etcd3Exception as error:
-        assert "user name is empty" in error.detail_text, error.detail_text
+        assert "user name is empty" in str(error.detail_text), error.detail_text
     c.session.headers["Authorization"] = call("/auth/authenticate", name="root", password="secret")["token"]
     assert c.put("a", "1") and c.get("a") == [b"1"]
     call("/auth/disable")

@@ -1,0 +1,53 @@
+etcd's official alert rules in a real Prometheus (A1 to A15). Only the minutes that an alert waits are removed.
+
+  $ promtool check rules "$CLIENTS/target/alerts.json" | grep -o 'SUCCESS.*'
+  SUCCESS: 15 rules found
+  $ jq 'del(.groups[].rules[].for)' "$CLIENTS/target/alerts.json" >rules.json
+  $ cat >prometheus.yml <<END
+  > global: {scrape_interval: 2s, evaluation_interval: 2s}
+  > rule_files: [rules.json]
+  > scrape_configs:
+  > - job_name: etcd
+  >   static_configs: [{targets: ['127.0.0.1:2379', '127.0.0.2:2379', '127.0.0.3:2379']}]
+  > END
+  $ cluster --metrics=extensive
+  $ start prometheus prometheus --config.file=prometheus.yml --storage.tsdb.path=series \
+  >   --web.listen-address=127.0.0.1:9090
+  $ query() { curl -sf 127.0.0.1:9090/api/v1/query --data-urlencode "query=$1" | jq -e '.data.result[0]' >/dev/null; }
+  $ fires() { query "ALERTS{alertname=~'$1', alertstate='firing'}"; }
+  $ eventually query 'sum(etcd_server_has_leader) == 3'
+  $ eventually query 'sum(up) == 3 unless on() ALERTS{alertname=~"etcd(MembersDown|InsufficientMembers|NoLeader)"}'
+
+One member is killed. The others notice it too, and are still enough.
+
+  $ crash m3
+  $ eventually fires etcdMembersDown
+  $ eventually query 'rate(etcd_network_peer_sent_failures_total[120s]) > 0.01'
+  $ eventually query 'sum(up) == 2 unless on() ALERTS{alertname=~"etcd(InsufficientMembers|NoLeader)"}'
+
+Requests fail with FailedPrecondition.
+
+  $ failures_fire() { ! etcdctl user get nobody && query 'count(count by (severity) (ALERTS{grpc_method="UserGet"} and
+  >   ALERTS{alertname="etcdHighNumberOfFailedGRPCRequests"})) == 2'; }
+  $ eventually failures_fire
+
+Each selector of each rule finds series, and each rule is evaluated without an error.
+
+  $ jq -r '.groups[].rules[].expr' rules.json | grep -oE '\w+\{[^}]*\}' | sort -u >selectors
+  $ wc -l <selectors
+  14
+  $ while read -r selector; do eventually query "$selector"; done <selectors
+  $ curl -sf 127.0.0.1:9090/api/v1/rules | jq -c '[.data.groups[].rules[].health] | unique'
+  ["ok"]
+
+A second member is killed.
+
+  $ crash m2
+  $ eventually fires etcdInsufficientMembers
+  $ eventually fires etcdNoLeader
+
+A member returns with a quota that its database exceeds.
+
+  $ member 2 --quota-backend-bytes=4096
+  $ eventually fires etcdDatabaseQuotaLowSpace
+  $ eventually fires etcdExcessiveDatabaseGrowth

@@ -1,0 +1,12 @@
+name: yd-ops-etcd-node1
+data-dir: var/lib/etcd
+listen-peer-urls: http://10.126.1.1:2380
+listen-client-urls: http://10.126.1.1:2379
+advertise-client-urls: http://10.126.1.1:2379
+initial-advertise-peer-urls: http://10.126.1.1:2380
+initial-cluster: etcd-node1=http://10.126.1.1:2380,etcd-node2=http://10.136.1.1:2380,etcd-node3=http://10.136.1.2:2380
+initial-cluster-state: new
+initial-cluster-token: etcd-cluster
+debug: false
+log-package-levels: etcdmain=INFO
+log-output: default

@@ -1,0 +1,14 @@
+# Prepares the shell of a session.
+
+unset BASH_ENV
+set -o pipefail
+ip link set lo up
+# The defaults are too short for a busy machine.
+export ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s
+export FILES=$CLIENTS/sessions/files RELEASES=$CLIENTS/target/releases
+
+. "$CLIENTS/sessions/shell/waiting.bash"
+. "$CLIENTS/sessions/shell/processes.bash"
+. "$CLIENTS/sessions/shell/cluster.bash"
+. "$CLIENTS/sessions/shell/certificates.bash"
+. "$CLIENTS/sessions/shell/load.bash"
