@@ -5,6 +5,7 @@ mod compaction;
 mod crowd;
 mod determinism;
 mod disk;
+mod elections;
 mod floods;
 mod founding;
 mod grpc;
