@@ -51,6 +51,14 @@ fn is_row(line: &str) -> bool {
     line.starts_with('|') && !line.starts_with("| row |") && !line.starts_with("|---")
 }
 
+/// The tests that the last column names. Cells are trimmed, so `none:` without a reason counts as a malformed name.
+fn tests(covered_by: &str) -> Vec<&str> {
+    if covered_by == "-" || covered_by.starts_with("none: ") {
+        return Vec::new();
+    }
+    covered_by.split(", ").collect()
+}
+
 /// Splits an id into its letter and number.
 fn parts(id: &str) -> Option<(char, &str)> {
     let letter = id.chars().next().filter(char::is_ascii_uppercase)?;
@@ -70,8 +78,9 @@ fn quotes(comment: &str) -> Vec<&str> {
 
 fn comment<'a>(path: &Path, line: &'a str) -> Option<&'a str> {
     match path.extension()?.to_str()? {
-        "rs" => line.split_once("//").map(|(_, comment)| comment),
+        "rs" | "go" => line.split_once("//").map(|(_, comment)| comment),
         "txt" => line.strip_prefix('#'),
+        "t" => (!line.starts_with(' ')).then_some(line),
         _ => None,
     }
 }
@@ -118,7 +127,7 @@ fn every_row_has_a_short_line_and_files_that_exist() {
     for Row { table, id, demand, covered_by } in rows() {
         let length = demand.chars().count();
         assert!((1..=LINE_CHARS_MAX).contains(&length), "{table}: {id} has {length} characters");
-        for file in covered_by.split(", ").filter(|file| *file != "-") {
+        for file in tests(&covered_by) {
             let path = file.strip_prefix('`').and_then(|file| file.strip_suffix('`'));
             let path = path.unwrap_or_else(|| panic!("{table}: {id} names {file:?}"));
             let (path, function) = match path.split_once("::") {
@@ -137,7 +146,9 @@ fn every_row_has_a_short_line_and_files_that_exist() {
 
 #[test]
 fn every_row_of_grpc_has_a_test() {
-    let untested = rows().into_iter().filter(|row| row.table == "grpc.md" && row.covered_by == "-");
+    let untested = rows()
+        .into_iter()
+        .filter(|row| row.table == "grpc.md" && tests(&row.covered_by).is_empty());
     let untested: Vec<String> = untested.map(|row| row.id).collect();
     assert_eq!(untested, Vec::<String>::new());
 }
