@@ -1,6 +1,6 @@
 //! Tests the JSON gateway over web sockets (J15).
 
-use std::io::Read as _;
+use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
 use detcd_api::etcdserverpb::AuthenticateRequest;
@@ -56,6 +56,10 @@ async fn an_allowed_page_writes_and_watches_with_its_token() {
     assert!(unary.read().unwrap().is_close());
     assert!(watch.read().unwrap().to_string().contains(r#""value":"dg==""#));
     assert!(ask(&mut watch, r#"{"cancel_request":{}}"#).contains(r#""canceled":true"#));
+
+    // The header of a text frame of 1 MiB.
+    watch.get_mut().write_all(&[0x81, 0xff, 0, 0, 0, 0, 0, 0x10, 0, 0, 0, 0, 0, 0]).unwrap();
+    assert!(watch.read().unwrap().to_string().ends_with("with POST"));
 
     let (head, _) = open(&member, "/v3/watch", "origin: http://b.example\r\n");
     assert!(head.starts_with("HTTP/1.1 403"), "{head}");

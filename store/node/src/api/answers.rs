@@ -113,8 +113,7 @@ impl<R: Runtime> Answers<R> {
     }
 
     fn over_web_socket(self, request: Request<Body>) -> Response<Body> {
-        let config = self.replica.config();
-        web_socket::accept(request, &config, Box::new(|request| Box::pin(self.answer(request))))
+        web_socket::accept(request, Box::new(|request| Box::pin(self.answer(request))))
     }
 
     /// Whether authentication is enabled and the client's certificate names a user. The client then expects to be this

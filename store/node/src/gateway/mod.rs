@@ -121,7 +121,7 @@ impl Gateway {
         let (head, body) = request.into_parts();
         let metadata = metadata::of_request(&head.headers)?;
         let messages = if method.takes_stream() {
-            messages(method, Values::new(body, share)).await?
+            messages::<R>(method, Values::new(body, share)).await?
         } else {
             let body = requests::whole::<R>(body, share).await?;
             stream::iter([method.read(&body)?]).boxed()
@@ -136,16 +136,16 @@ impl Gateway {
 
 /// Parses the messages of a streaming request. The first message is parsed before the call starts, so that a parse
 /// error can still be returned to the client. As in etcd, a malformed later message ends the stream.
-async fn messages(
+async fn messages<R: Runtime>(
     method: &'static Method,
     mut values: Values,
 ) -> Result<BoxStream<'static, DynamicMessage>, Status> {
-    let first = match values.next().await? {
+    let first = match values.next::<R>().await? {
         Some(value) => Some(method.read(&value)?),
         None => None,
     };
     let rest = stream::unfold(values, async |mut values| {
-        let value = values.next().await.ok()??;
+        let value = values.next::<R>().await.ok()??;
         Some((method.read(&value).ok()?, values))
     });
     Ok(stream::iter(first).chain(rest).boxed())

@@ -10,7 +10,7 @@ use tonic::body::Body;
 use super::budget::Share;
 use crate::runtime::Runtime;
 
-/// Timeout for receiving the body of a non-streaming request.
+/// Timeout for receiving one request. A stream may be idle between two requests for any time.
 const ARRIVAL_LIMIT: Duration = Duration::from_secs(60);
 
 /// Returns the whole body.
@@ -27,11 +27,11 @@ pub(super) async fn whole<R: Runtime>(mut body: Body, mut share: Share) -> Resul
         }
         Ok(buffer.freeze())
     };
-    R::timeout(ARRIVAL_LIMIT, reading).await.unwrap_or_else(|_| {
-        Err(Status::deadline_exceeded(format!(
-            "the request did not arrive within {ARRIVAL_LIMIT:?}"
-        )))
-    })
+    R::timeout(ARRIVAL_LIMIT, reading).await.map_err(|_| too_slow())?
+}
+
+fn too_slow() -> Status {
+    Status::deadline_exceeded(format!("the request did not arrive within {ARRIVAL_LIMIT:?}"))
 }
 
 /// Splits a streaming body into JSON values, and yields each one as soon as it is complete.
@@ -90,27 +90,47 @@ impl Values {
 
     /// Returns the next JSON value, or `None` at the end of the body. Input that is not an object is returned too, so
     /// that the parser reports the right error for it.
-    pub(super) async fn next(&mut self) -> Result<Option<Bytes>, Status> {
+    pub(super) async fn next<R: Runtime>(&mut self) -> Result<Option<Bytes>, Status> {
+        while self.buffer.trim_ascii().is_empty() {
+            self.buffer = BytesMut::new();
+            if !self.receive().await? {
+                return Ok(None);
+            }
+        }
+        R::timeout(ARRIVAL_LIMIT, self.complete_value()).await.map_err(|_| too_slow())?.map(Some)
+    }
+
+    async fn complete_value(&mut self) -> Result<Bytes, Status> {
         loop {
             while let Some(byte) = self.buffer.get(self.object.bytes) {
                 match self.object.take(*byte) {
                     Part::Inner => {}
                     Part::Last => {
                         let bytes = std::mem::take(&mut self.object).bytes;
-                        return Ok(Some(self.buffer.split_to(bytes).freeze()));
+                        let value = self.buffer.split_to(bytes).freeze();
+                        if self.buffer.len() < bytes {
+                            // Without a copy, the short rest would keep the memory of the whole value.
+                            self.buffer = BytesMut::from(&self.buffer[..]);
+                        }
+                        return Ok(value);
                     }
-                    Part::NotObject => return Ok(Some(self.rest())),
+                    Part::NotObject => return Ok(self.rest()),
                 }
             }
-            self.share.resize(self.buffer.len())?;
-            let Some(frame) = self.body.frame().await else {
-                let is_blank = self.buffer.trim_ascii().is_empty();
-                return Ok((!is_blank).then(|| self.rest()));
-            };
-            if let Ok(data) = frame?.into_data() {
-                self.buffer.extend_from_slice(&data);
+            if !self.receive().await? {
+                return Ok(self.rest());
             }
         }
+    }
+
+    /// Appends the next frame to the buffer. Returns false at the end of the body.
+    async fn receive(&mut self) -> Result<bool, Status> {
+        self.share.resize(self.buffer.len())?;
+        let Some(frame) = self.body.frame().await else { return Ok(false) };
+        if let Ok(data) = frame?.into_data() {
+            self.buffer.extend_from_slice(&data);
+        }
+        Ok(true)
     }
 
     fn rest(&mut self) -> Bytes {
@@ -126,6 +146,7 @@ mod tests {
 
     use super::*;
     use crate::gateway::budget::Budget;
+    use crate::runtime::tokio::TokioRuntime;
 
     /// Returns the values of a body that arrives in `pieces`.
     async fn values(pieces: &[&'static str], bytes_max: usize) -> Result<Vec<String>, Status> {
@@ -135,7 +156,7 @@ mod tests {
         let body = Body::new(StreamBody::new(stream::iter(frames.collect::<Vec<_>>())));
         let mut values = Values::new(body, Budget::default().share(bytes_max));
         let mut found = Vec::new();
-        while let Some(value) = values.next().await? {
+        while let Some(value) = values.next::<TokioRuntime>().await? {
             found.push(String::from_utf8(value.to_vec()).unwrap().trim().to_owned());
         }
         Ok(found)

@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, Method as Verb, Request, Response, StatusCode};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use futures_util::future::{BoxFuture, select};
+use futures_util::future::{BoxFuture, Either, select};
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt as _, StreamExt as _};
 use http_body::Frame;
@@ -19,19 +19,21 @@ use sha1::{Digest as _, Sha1};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_tungstenite::WebSocketStream;
-use tokio_tungstenite::tungstenite::Message;
-use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::{Error, Message};
 use tonic::Status;
 use tonic::body::Body;
 
-use super::{body_bytes_max, methods};
-use crate::config::Config;
+use super::methods;
 use crate::grpc::AfterUpgrade;
 
 /// The fixed GUID that the handshake appends to the client's key (RFC 6455).
 const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 /// Size of each socket's read buffer. The library's default of 128 KiB is too much for thousands of idle watches.
 const READ_BUFFER_BYTES: usize = 4 << 10;
+/// The library buffers a whole message outside the gateway's memory budget, so messages must be small.
+const REQUEST_BYTES_MAX: usize = 64 << 10;
 
 type Socket = WebSocketStream<TokioIo<Upgraded>>;
 /// Answers an ordinary gateway request.
@@ -47,11 +49,7 @@ pub(crate) fn is_requested(request: &Request<Body>) -> bool {
 }
 
 /// Accepts a request for which [`is_requested`] is true.
-pub(crate) fn accept(
-    mut request: Request<Body>,
-    config: &Config,
-    answer: Answer,
-) -> Response<Body> {
+pub(crate) fn accept(mut request: Request<Body>, answer: Answer) -> Response<Body> {
     let upgrade = hyper::upgrade::on(&mut request);
     let (mut head, _) = request.into_parts();
     let mut response = switching_protocols(&head.headers);
@@ -61,7 +59,7 @@ pub(crate) fn accept(
         response.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, protocol);
     }
     head.method = Verb::POST;
-    let bytes_max = Some(body_bytes_max(config));
+    let bytes_max = Some(REQUEST_BYTES_MAX);
     let limits = WebSocketConfig::default()
         .read_buffer_size(READ_BUFFER_BYTES)
         .max_frame_size(bytes_max)
@@ -103,18 +101,30 @@ async fn serve(socket: Socket, head: Parts, answer: Answer) {
     let body = StreamBody::new(messages.map(|data| Ok::<_, Status>(Frame::data(data))));
     let response = answer(Request::from_parts(head, Body::new(body)));
     let sending = async { send(response.await.into_body(), &mut sink).await };
-    select(Box::pin(sending), Box::pin(receive(stream, sender))).await;
+    let is_too_large = matches!(
+        select(Box::pin(sending), Box::pin(receive(stream, &sender))).await,
+        Either::Right((Err(Error::Capacity(_)), _))
+    );
+    let reason = is_too_large.then(|| CloseFrame {
+        code: CloseCode::Size,
+        reason: format!("send requests above {REQUEST_BYTES_MAX} bytes with POST").into(),
+    });
     // The client may already be gone.
+    let _ = sink.send(Message::Close(reason)).await;
     let _ = sink.close().await;
 }
 
-async fn receive(mut stream: SplitStream<Socket>, messages: mpsc::Sender<Bytes>) {
-    while let Some(Ok(message)) = stream.next().await {
+async fn receive(
+    mut stream: SplitStream<Socket>,
+    messages: &mpsc::Sender<Bytes>,
+) -> Result<(), Error> {
+    while let Some(message) = stream.next().await.transpose()? {
         if message.is_text() || message.is_binary() {
             // A method that takes one request ignores later messages.
             let _ = messages.send(message.into_data()).await;
         }
     }
+    Ok(())
 }
 
 /// Sends each frame of the response body as one web socket message. Each frame holds exactly one line.

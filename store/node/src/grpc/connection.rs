@@ -181,7 +181,12 @@ pub(super) async fn serve<R: Runtime>(
     if let Err(error) = result {
         tracing::debug!(%error, "connection ended");
     } else if let Some(protocol) = after_upgrade.take() {
-        R::select2(stop.stopped(), protocol).await;
+        // The pause lets the protocol answer a running request and close properly.
+        let parting = async {
+            stop.stopped().await;
+            R::sleep(PARTING_TIME).await;
+        };
+        R::select2(parting, protocol).await;
     }
 }
 
