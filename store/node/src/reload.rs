@@ -20,6 +20,7 @@ impl<R: Runtime> Reloader<R> {
     pub async fn reload(&self, new: &Config) -> Result<(), Vec<String>> {
         let config = self.replica.config().reloaded(new);
         config.validate()?;
+        self.replica.config().keeps_tls_checks(&config)?;
         let credentials = MemberCredentials::load::<R>(&config, &self.disk).await;
         self.credentials.replace(&credentials.map_err(|error| vec![error.to_string()])?);
         self.replica.set_config(config);

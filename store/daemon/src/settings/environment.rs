@@ -16,10 +16,11 @@ pub(super) fn read(
     let mut source = Source::default();
     for (variable, text) in variables {
         let variable = variable.to_string_lossy();
-        if !variable.starts_with(PREFIX) || text.is_empty() {
+        if !variable.starts_with(PREFIX) || text.as_encoded_bytes().trim_ascii().is_empty() {
             continue;
         }
-        let Some(text) = text.to_str() else {
+        // A shell that reads an environment file keeps the CR of a CRLF line ending.
+        let Some(text) = text.to_str().map(str::trim_ascii_end) else {
             source.problems.push(format!("{variable} is not valid text"));
             continue;
         };

@@ -45,6 +45,9 @@ pub(super) fn parse(path: &str, content: &[u8]) -> Source {
             return source;
         }
     };
+    if entries.is_empty() {
+        source.warnings.push(format!("{path} contains no settings, so the defaults apply"));
+    }
     let mut unknown = Vec::new();
     for Entry { path: keys, text, line } in entries {
         // These flags are only for the command line.

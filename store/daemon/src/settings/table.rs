@@ -487,7 +487,7 @@ pub(super) static FLAGS: &[Flag] = &[
     Flag(
         "compaction-batch-limit",
         field!(sizes.compaction_rows),
-        "Maximum number of revisions that one step of a compaction removes; 0 for 1000.",
+        "Maximum number of keys in one step of a compaction; 0 for 1000.",
     ),
     Flag(
         "compaction-sleep-interval",

@@ -86,7 +86,8 @@ fn bad_settings_are_reported_together() {
 fn variables_set_flags_and_unknown_ones_are_reported() {
     let variables = [
         ("ETCD_NAME", "infra1"),
-        ("ETCD_DATA_DIR", "/var/lib/etcd"),
+        ("ETCD_DATA_DIR", "/var/lib/etcd \r"),
+        ("ETCD_SNAPSHOT_COUNT", "\r"),
         ("ETCD_GRPC_KEEPALIVE_INTERVAL", "1m"),
         ("ETCD_VERSION", "v3.5.1"),
         ("ETCD_UNKNOWN", "1"),

@@ -301,8 +301,10 @@ async fn a_reload_under_load_changes_the_rules_and_loses_no_request() {
         }
     };
     let reloads = async {
-        configure(&member, &settings("missing.key", "bob"));
-        reload(&member, REFUSED).await;
+        for (key, allowed) in [("missing.key", "bob"), ("server.key", "")] {
+            configure(&member, &settings(key, allowed));
+            reload(&member, REFUSED).await;
+        }
         pki.connect(&member, &alice).await.unwrap();
         pki.connect(&member, &bob).await.unwrap_err();
         pki.write("server", &pki.ca.issue("renewed", &["127.0.0.1"]));

@@ -1,8 +1,38 @@
 //! The settings that a running member can change.
 
-use super::Config;
+use super::{Config, TlsOptions};
+
+impl TlsOptions {
+    /// The checks of certificates, and whether each one is on.
+    fn checks(&self) -> [(&'static str, bool); 4] {
+        [
+            ("trusted-ca-file", !self.trusted_ca_file.is_empty()),
+            ("crl-file", !self.crl_file.is_empty()),
+            ("allowed-cn", !self.allowed_cn.is_empty()),
+            ("allowed-hostname", !self.allowed_hostname.is_empty()),
+        ]
+    }
+}
 
 impl Config {
+    /// Fails if `new` turns off a check of certificates. A half-written configuration file must not open the member
+    /// to everyone.
+    pub(crate) fn keeps_tls_checks(&self, new: &Self) -> Result<(), Vec<String>> {
+        let mut problems = Vec::new();
+        for (kind, old, new) in [
+            ("clients", &self.client_tls, &new.client_tls),
+            ("peers", &self.peer_tls, &new.peer_tls),
+        ] {
+            for ((name, was_on), (_, is_on)) in old.checks().into_iter().zip(new.checks()) {
+                if was_on && !is_on {
+                    problems
+                        .push(format!("{name} for {kind} is missing; removing it needs a restart"));
+                }
+            }
+        }
+        if problems.is_empty() { Ok(()) } else { Err(problems) }
+    }
+
     /// Returns these settings with the reloadable values of `new`.
     #[must_use]
     pub fn reloaded(&self, new: &Self) -> Self {
