@@ -1,11 +1,11 @@
-etcd's official alert rules in a real Prometheus (A1 to A15). Only the minutes that an alert waits are removed.
+The conditions of etcd's official alerts in a real Prometheus (A1 to A15).
 
-  $ promtool check rules "$CLIENTS/target/alerts.json" | grep -o 'SUCCESS.*'
+  $ cp "$CLIENTS/sessions/files/alerts.yaml" .
+  $ promtool check rules alerts.yaml | grep -o 'SUCCESS.*'
   SUCCESS: 15 rules found
-  $ jq 'del(.groups[].rules[].for)' "$CLIENTS/target/alerts.json" >rules.json
   $ cat >prometheus.yml <<END
   > global: {scrape_interval: 2s, evaluation_interval: 2s}
-  > rule_files: [rules.json]
+  > rule_files: [alerts.yaml]
   > scrape_configs:
   > - job_name: etcd
   >   static_configs: [{targets: ['127.0.0.1:2379', '127.0.0.2:2379', '127.0.0.3:2379']}]
@@ -33,7 +33,7 @@ Requests fail with FailedPrecondition.
 
 Each selector of each rule finds series, and each rule is evaluated without an error.
 
-  $ jq -r '.groups[].rules[].expr' rules.json | grep -oE '\w+\{[^}]*\}' | sort -u >selectors
+  $ curl -sf 127.0.0.1:9090/api/v1/rules | jq -r '.data.groups[].rules[].query' | grep -oE '\w+\{[^}]*\}' | sort -u >selectors
   $ wc -l <selectors
   14
   $ while read -r selector; do eventually query "$selector"; done <selectors
