@@ -1,0 +1,23 @@
+The archive that store/packaging/build writes has the layout of etcd's archive (S46).
+
+  $ repository=$CLIENTS/../.. && dist=$repository/target/dist
+  $ (cd "$dist" && sha256sum --check SHA256SUMS)
+  detcd-v*-linux-*.tar.gz: OK (glob)
+  $ mkdir empty && tar -xzf "$dist"/*.tar.gz --strip-components=1 && mv etcd etcdctl etcdutl README.md empty/
+
+The programs need no library (S93).
+
+  $ chroot empty /etcd --version | head -1
+  etcd Version: 3.7.* (glob)
+
+The image has the programs in /usr/local/bin, and keeps its data in /var/lib/etcd (U22).
+A container runtime would provide /etc/hosts.
+
+  $ buildah --root "$PWD/images" --runroot "$PWD/run" --storage-driver vfs build --quiet --isolation chroot \
+  >   --output image -f "$repository/store/packaging/Containerfile" "$dist" >build.log 2>&1 || cat build.log
+  $ mkdir -p image/etc && echo '127.0.0.1 localhost' >image/etc/hosts
+  $ start etcd chroot image /usr/local/bin/etcd --data-dir=/var/lib/etcd && ready etcd
+  $ chroot image /usr/local/bin/etcdctl --endpoints=localhost:2379 put a 1
+  OK
+  $ ls image/var/lib/etcd
+  member
