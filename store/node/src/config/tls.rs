@@ -20,6 +20,8 @@ pub struct TlsOptions {
     /// `--auto-tls`: the member creates its certificate itself. Others cannot verify this certificate, so connections
     /// are only encrypted.
     pub auto_tls: bool,
+    /// Refuses a common name in `cert_file`. All clients of a proxy would act as the user with this name.
+    pub is_anonymous: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

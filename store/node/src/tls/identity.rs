@@ -46,6 +46,10 @@ pub(super) fn read(
     Ok(CertifiedKey::new(ordered(own, chain), signing))
 }
 
+pub(super) fn common_name(identity: &CertifiedKey) -> Option<&str> {
+    Certificate::parse(identity.cert.first()?)?.common_name().filter(|name| !name.is_empty())
+}
+
 /// Sorts the chain: after each certificate comes the certificate of its issuer. Other certificates come last.
 fn ordered(
     own: CertificateDer<'static>,

@@ -25,6 +25,7 @@ pub use self::dialer::Dialer;
 pub use self::file::FileError;
 pub(crate) use self::member::MemberCredentials;
 pub(crate) use self::suites::problems as suite_problems;
+pub use self::verifier::server_verifier;
 
 #[cfg(test)]
 mod tests;

@@ -137,6 +137,13 @@ pub(super) fn build<R: Runtime>(
         Ok(Some(Arc::new(identity::read(&provider, (certificate, key), now)?)))
     };
     let own = identity(&files.server)?;
+    if options.is_anonymous
+        && let Some(name) = own.as_deref().and_then(identity::common_name)
+    {
+        let problem =
+            format!("cert has non empty Common Name ({name}); use a certificate without one");
+        return Err(FileError { path: options.cert_file.clone(), problem });
+    }
     let presented = identity(&files.client)?.or_else(|| own.clone());
     let host_names = options.allowed_hostname.iter().map(|name| {
         ServerName::try_from(name.clone())

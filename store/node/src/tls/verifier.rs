@@ -60,6 +60,20 @@ impl ServerVerifier {
     }
 }
 
+/// Verifies servers as a member does, for clients that read their CA file themselves.
+pub fn server_verifier(
+    provider: Arc<CryptoProvider>,
+    certificates: Vec<CertificateDer<'static>>,
+) -> Result<Arc<dyn ServerCertVerifier>, Error> {
+    let mut store = rustls::RootCertStore::empty();
+    for certificate in &certificates {
+        store.add(certificate.clone())?;
+    }
+    let trust = Trust { certificates, store: Arc::new(store), until: None };
+    let verifier = ServerVerifier::new(provider, &trust, Arc::default(), false);
+    Ok(Arc::new(verifier.map_err(|error| Error::General(error.to_string()))?))
+}
+
 impl<V: ?Sized> Verifier<V> {
     /// Decides about a certificate that webpki has refused with `error`. webpki refuses every CA certificate as the
     /// certificate of a server or client, such as one from `openssl req -x509`. Like Go, this accepts the certificate

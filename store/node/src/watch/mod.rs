@@ -46,6 +46,7 @@ pub use self::history::{Batch, History, HistoryError};
 pub use self::hub::{Counts, Hub, Limits, Watching};
 pub use self::queue::{Delivery, Output};
 pub use self::range::{End, KeyRange, Span};
+pub use self::response::fragments;
 pub use self::service::{Member, Options, WatchService};
 pub use self::subscription::{NO_WATCHER, Reading, Subscription};
 pub use self::watcher::{Interest, Watcher, WatcherId};

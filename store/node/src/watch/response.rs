@@ -84,7 +84,7 @@ pub(super) fn previous_needed(delivery: &Delivery, compact_revision: i64) -> Vec
 
 /// Splits a response of at least `bytes_max` bytes into smaller fragments (G48). Only a fragment with a single event
 /// may still be that large. All fragments except the last are marked with `fragment: true`.
-pub(super) fn fragments(response: WatchResponse, bytes_max: usize) -> Vec<WatchResponse> {
+pub fn fragments(response: WatchResponse, bytes_max: usize) -> Vec<WatchResponse> {
     if response.events.len() < 2 || response.encoded_len() < bytes_max {
         return vec![response];
     }

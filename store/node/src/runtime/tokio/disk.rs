@@ -92,13 +92,17 @@ impl Disk for DirectoryDisk {
     }
 
     fn read_outside(&self, path: &str) -> io::Result<Vec<u8>> {
-        let mut content = Vec::new();
-        fs::File::open(path)?.take(OUTSIDE_BYTES_MAX + 1).read_to_end(&mut content)?;
-        if content.len() as u64 > OUTSIDE_BYTES_MAX {
-            return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file is too large"));
-        }
-        Ok(content)
+        read_outside(path)
     }
+}
+
+pub(super) fn read_outside(path: &str) -> io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    fs::File::open(path)?.take(OUTSIDE_BYTES_MAX + 1).read_to_end(&mut content)?;
+    if content.len() as u64 > OUTSIDE_BYTES_MAX {
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the file is too large"));
+    }
+    Ok(content)
 }
 
 #[derive(Debug)]

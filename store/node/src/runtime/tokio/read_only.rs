@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::disk::{DirectoryFile, file_names};
+use super::disk::{DirectoryFile, file_names, read_outside};
 use crate::runtime::{Disk, File};
 
 /// A missing directory counts as empty.
@@ -44,6 +44,10 @@ impl Disk for ReadOnlyDirectory {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
             names => names,
         }
+    }
+
+    fn read_outside(&self, path: &str) -> io::Result<Vec<u8>> {
+        read_outside(path)
     }
 
     fn sync_dir(&self) -> io::Result<()> {
