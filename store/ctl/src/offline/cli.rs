@@ -48,6 +48,9 @@ pub enum Command {
         /// The data directory
         #[arg(long, default_value = "")]
         data_dir: String,
+        /// The directory of the log, if the member runs with --wal-dir
+        #[arg(long, default_value = "")]
+        wal_dir: String,
     },
     /// Prepare the data directory of a stopped member for another version
     Migrate(Migrate),
@@ -114,7 +117,7 @@ pub struct Restore {
     /// Mark all restored revisions as compacted, so that watches of the old cluster end
     #[arg(long)]
     pub mark_compacted: bool,
-    /// Accepted only if it names the log folder in the data directory
+    /// Directory to create for the log, if the member will run with --wal-dir
     #[arg(long, default_value = "")]
     pub wal_dir: String,
     /// Ignored; accepted for compatibility
@@ -144,7 +147,7 @@ impl Cli {
     /// Fails if a required flag is missing. clap's message would differ from that of etcdutl.
     fn check(&self) -> Result<(), Failure> {
         let required = match &self.command {
-            Command::Defrag { data_dir } => vec![("data-dir", data_dir)],
+            Command::Defrag { data_dir, .. } => vec![("data-dir", data_dir)],
             Command::Migrate(migrate) => {
                 vec![("data-dir", &migrate.data_dir), ("target-version", &migrate.target_version)]
             }

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-use detcd_node::runtime::Runtime as _;
-use detcd_node::runtime::tokio::{DirectoryDisk, TokioRuntime};
+use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_node::runtime::{Disk, Runtime as _};
 use detcd_node::storage::{self, STATE_FILE, Storage};
 use detcd_node::wal;
 use openraft_rt::{AsyncRuntime, Instant as _, Watch as _};
 
+use super::folders;
 use crate::duration::{self, Moment};
 use crate::failure::Failure;
 use crate::print::size;
@@ -22,12 +23,15 @@ pub(super) const MEMBER: &str = "member";
 /// Pause between two attempts to lock the folder.
 const LOCK_PAUSE: Duration = Duration::from_millis(100);
 
-pub(super) async fn defrag(data_dir: &str, limit: Duration) -> Result<(), Failure> {
+pub(super) async fn defrag(data_dir: &str, wal_dir: &str, limit: Duration) -> Result<(), Failure> {
     let failed = |reason: String| {
         Failure::error(format!("Failed to defragment etcd data[{data_dir}] ({reason})"))
     };
     let folder = folder(data_dir).map_err(failed)?;
-    let disk = Arc::new(lock(&folder, limit).await.map_err(failed)?);
+    if !wal_dir.is_empty() && !Path::new(wal_dir).is_dir() {
+        return Err(failed(format!("--wal-dir {wal_dir} is not a directory")));
+    }
+    let disk = lock(&folder, wal_dir, limit).await.map_err(failed)?;
     defragment(disk, &folder).await.map_err(failed)
 }
 
@@ -48,11 +52,11 @@ pub(super) fn folder(data_dir: &str) -> Result<PathBuf, String> {
 }
 
 /// Waits until no member uses the folder. A limit of zero waits for ever.
-async fn lock(folder: &Path, limit: Duration) -> Result<DirectoryDisk, String> {
+async fn lock(folder: &Path, wal_dir: &str, limit: Duration) -> Result<Arc<dyn Disk>, String> {
     let (begin, mut told) = (Moment::now(), false);
     loop {
-        let path = folder.to_owned();
-        match TokioRuntime::blocking(move || DirectoryDisk::open(&path)).await {
+        let (path, wal_dir) = (folder.to_owned(), wal_dir.to_owned());
+        match TokioRuntime::blocking(move || folders::open(&path, &wal_dir)).await {
             Ok(disk) => return Ok(disk),
             Err(error) if error.kind() != io::ErrorKind::WouldBlock => {
                 return Err(error.to_string());
@@ -70,12 +74,12 @@ async fn lock(folder: &Path, limit: Duration) -> Result<DirectoryDisk, String> {
     }
 }
 
-async fn defragment(disk: Arc<DirectoryDisk>, folder: &Path) -> Result<(), String> {
+async fn defragment(disk: Arc<dyn Disk>, folder: &Path) -> Result<(), String> {
     let begin = Moment::now();
     let owner = wal::Log::<TokioRuntime>::identify(disk.clone()).await;
     let Some(wal::Identity { cluster_id, member_id }) = owner.map_err(|error| error.to_string())?
     else {
-        return Err("the write-ahead log is missing".to_owned());
+        return Err("the write-ahead log is missing; --wal-dir names its directory".to_owned());
     };
     let identity = storage::Identity { cluster_id, member_id };
     // Nothing is added to the database, so the end of the log does not matter.

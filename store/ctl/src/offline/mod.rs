@@ -3,6 +3,7 @@
 pub mod cli;
 mod defrag;
 mod file;
+mod folders;
 mod migrate;
 mod print;
 mod restore;
@@ -27,8 +28,8 @@ pub async fn run(cli: &Cli) -> Result<Vec<u8>, Failure> {
             let path = one(arguments, "hashkv requires exactly one argument")?;
             style.hash(&hash(path, *rev)?)
         }
-        Command::Defrag { data_dir } => {
-            defrag::defrag(data_dir, cli.timeout).await?;
+        Command::Defrag { data_dir, wal_dir } => {
+            defrag::defrag(data_dir, wal_dir, cli.timeout).await?;
             Ok(Vec::new())
         }
         Command::Migrate(migrate) => {

@@ -1,17 +1,17 @@
 //! The `snapshot restore` command (C52).
 
 use std::path::Path;
-use std::sync::Arc;
 
 use detcd_machine::Import;
 use detcd_node::config::{Config, InitialCluster};
 use detcd_node::etcd_format::SnapshotContent;
 use detcd_node::restore;
-use detcd_node::runtime::tokio::{DirectoryDisk, TokioRuntime};
+use detcd_node::runtime::tokio::TokioRuntime;
 
 use super::cli::Restore;
 use super::defrag::MEMBER;
 use super::file::{SnapshotPath, damaged};
+use super::folders;
 use crate::failure::Failure;
 
 /// Verifies everything before it writes anything.
@@ -25,7 +25,10 @@ pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
         "" => format!("{}.etcd", flags.name),
         data_dir => data_dir.to_owned(),
     };
-    check_target(flags, &data_dir)?;
+    check_free("data-dir", &data_dir)?;
+    if !flags.wal_dir.is_empty() {
+        check_free("wal-dir", &flags.wal_dir)?;
+    }
     let file = SnapshotPath::open(path)?;
     if !flags.skip_hash_check {
         file.check_hash()?;
@@ -36,16 +39,17 @@ pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
     bump(&mut state, flags)?;
     content.machine(state.clone()).map_err(damaged)?;
 
+    let member = Path::new(&data_dir).join(MEMBER);
+    let wal_dir = if flags.wal_dir.is_empty() { &member } else { Path::new(&flags.wal_dir) };
     let places = format!(
-        "{{\"path\": {path:?}, \"wal-dir\": {member:?}, \"data-dir\": {data_dir:?}, \"snap-dir\": \
-         {member:?}}}",
-        member = Path::new(&data_dir).join(MEMBER)
+        "{{\"path\": {path:?}, \"wal-dir\": {wal_dir:?}, \"data-dir\": {data_dir:?}, \"snap-dir\": \
+         {member:?}}}"
     );
     eprintln!("restoring snapshot\t{places}");
-    let disk = DirectoryDisk::open(&Path::new(&data_dir).join(MEMBER))
+    let disk = folders::open(&member, &flags.wal_dir)
         .map_err(|error| Failure::error(format!("cannot make {data_dir}: {error}")))?;
     file.begin("writing the keys");
-    let restored = restore::restore::<TokioRuntime>(Arc::new(disk), &cluster, &content, state);
+    let restored = restore::restore::<TokioRuntime>(disk, &cluster, &content, state);
     restored.await.map_err(|error| Failure::error(error.to_string()))?;
     file.end();
     for (id, member) in &cluster.members {
@@ -71,18 +75,14 @@ fn cluster(flags: &Restore) -> Result<InitialCluster, Failure> {
     config.cluster().map_err(Failure::error)
 }
 
-fn check_target(flags: &Restore, data_dir: &str) -> Result<(), Failure> {
-    let is_free = match std::fs::read_dir(data_dir) {
+fn check_free(flag: &str, directory: &str) -> Result<(), Failure> {
+    let is_free = match std::fs::read_dir(directory) {
         Ok(mut entries) => entries.next().is_none(),
         Err(error) => error.kind() == std::io::ErrorKind::NotFound,
     };
     if !is_free {
-        let text = format!("data-dir {data_dir:?} not empty or could not be read");
+        let text = format!("{flag} {directory:?} not empty or could not be read");
         return Err(Failure::error(text));
-    }
-    let wal_dir = Path::new(&flags.wal_dir);
-    if !flags.wal_dir.is_empty() && !wal_dir.starts_with(data_dir) {
-        return Err(Failure::error("--wal-dir: the log of detcd lies in the data directory"));
     }
     Ok(())
 }

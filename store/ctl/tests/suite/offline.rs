@@ -154,3 +154,20 @@ async fn completion_scripts_name_every_command() {
         assert!(["snapshot", "hashkv", "defrag"].iter().all(|name| script.contains(name)));
     }
 }
+
+#[tokio::test]
+async fn the_log_may_have_its_own_directory() {
+    let folder = directory("wal-dir");
+    let [data, wal, other] = ["data", "wal", "other"].map(|name| folder.join(name));
+    let flag = format!("--wal-dir={}", wal.display());
+    restore(SNAPSHOT, &data, &[&flag]).await.unwrap();
+    let taken = restore(SNAPSHOT, &other, &[&flag]).await.unwrap_err();
+    assert_eq!(taken, format!("wal-dir {wal:?} not empty or could not be read"));
+    let defrag =
+        async |flag: &str| run(&["defrag", "--data-dir", data.to_str().unwrap(), flag]).await;
+    defrag(&flag).await.unwrap();
+    assert!(defrag("--wal-dir=").await.unwrap_err().contains("--wal-dir names its directory"));
+    let mistyped = defrag(&format!("--wal-dir={}", other.display())).await.unwrap_err();
+    assert!(mistyped.contains("is not a directory") && !other.exists(), "{mistyped}");
+    std::fs::remove_dir_all(&folder).unwrap();
+}

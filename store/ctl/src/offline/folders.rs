@@ -1,0 +1,19 @@
+//! Opens the folders of a member.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use detcd_node::runtime::Disk;
+use detcd_node::runtime::tokio::{DirectoryDisk, SplitDisk};
+
+/// Creates and locks the folders. `wal_dir` is empty if the log lies in `member`.
+pub(super) fn open(member: &Path, wal_dir: &str) -> io::Result<Arc<dyn Disk>> {
+    let data = DirectoryDisk::open(member)?;
+    if wal_dir.is_empty() || Path::new(wal_dir) == member {
+        return Ok(Arc::new(data));
+    }
+    let log = DirectoryDisk::open(wal_dir.as_ref())
+        .map_err(|error| io::Error::new(error.kind(), format!("--wal-dir {wal_dir}: {error}")))?;
+    Ok(Arc::new(SplitDisk { data, log }))
+}
