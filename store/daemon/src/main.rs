@@ -10,6 +10,7 @@ mod log_file;
 mod log_format;
 mod log_rotation;
 mod logging;
+mod proxy;
 mod reload;
 mod self_signed;
 mod settings;
@@ -51,6 +52,9 @@ enum Reason {
 }
 
 fn main() -> ExitCode {
+    if let Some(code) = proxy::run() {
+        return code;
+    }
     let settings = match settings::read(std::env::args_os(), std::env::vars_os()) {
         Ok(Task::Run(settings)) => settings,
         Ok(Task::Help(text)) => {

@@ -28,7 +28,7 @@ pub(crate) fn provide(config: &mut Config, data_dir: &Path, years: u32) -> Resul
     Ok(())
 }
 
-fn provide_in(
+pub(crate) fn provide_in(
     directory: &Path,
     tls: &mut TlsOptions,
     urls: &[String],

@@ -1,0 +1,88 @@
+//! Finds the endpoints of a proxy, in DNS or in its flags.
+
+use std::net::{SocketAddr, UdpSocket};
+
+use detcd_node::config::Url;
+use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_node::tls::Dialer;
+use tokio::net::lookup_host;
+use tokio::time::timeout;
+
+use crate::DIAL_LIMIT;
+use crate::flags::Addresses;
+
+/// A member, with the priority and the weight of its SRV record.
+pub(crate) struct Endpoint {
+    pub(crate) url: Url,
+    pub(crate) priority: u16,
+    pub(crate) weight: u16,
+}
+
+/// Returns at least one endpoint. `is_secure` applies to those without a scheme, and `verifier` to discovered ones.
+pub(crate) async fn endpoints(
+    flags: &Addresses,
+    is_secure: bool,
+    verifier: Option<&Dialer>,
+) -> Result<Vec<Endpoint>, String> {
+    let mut endpoints =
+        discover(flags, verifier).await.map_err(|problem| format!("--discovery-srv: {problem}"))?;
+    if endpoints.is_empty() {
+        let scheme = if is_secure { "https://" } else { "http://" };
+        for text in &flags.endpoints {
+            let scheme = if text.contains("://") { "" } else { scheme };
+            let url = Url::parse(&format!("{scheme}{}", text.trim().trim_end_matches('/')));
+            let url = url.map_err(|error| format!("--endpoints: {error}"))?;
+            endpoints.push(Endpoint { url, priority: 0, weight: 0 });
+        }
+    }
+    for Endpoint { url, .. } in &endpoints {
+        if leads_to(url, &flags.listen_addr).await {
+            return Err(format!("the endpoint {url} is this proxy; change it or --listen-addr"));
+        }
+    }
+    Ok(endpoints)
+}
+
+async fn discover(flags: &Addresses, verifier: Option<&Dialer>) -> Result<Vec<Endpoint>, String> {
+    let mut endpoints = Vec::new();
+    if flags.discovery_srv.is_empty() {
+        return Ok(endpoints);
+    }
+    for target in detcd_srv::clients(&flags.discovery_srv, &flags.discovery_srv_name).await? {
+        let url = Url::parse(&target.url()).map_err(|error| error.to_string())?;
+        if !flags.insecure_discovery
+            && let Err(problem) = verify(&url, verifier).await
+        {
+            tracing::warn!(%url, "ignoring a discovered endpoint: {problem}");
+            continue;
+        }
+        endpoints.push(Endpoint { url, priority: target.priority, weight: target.weight });
+    }
+    if endpoints.is_empty() {
+        tracing::warn!("no discovered endpoint is left; using --endpoints");
+    }
+    Ok(endpoints)
+}
+
+async fn verify(url: &Url, verifier: Option<&Dialer>) -> Result<(), String> {
+    if !url.is_secure() {
+        return Err("it has no TLS, and --insecure-discovery is not set".to_owned());
+    }
+    let Some(verifier) = verifier else { return Ok(()) };
+    let connected = timeout(DIAL_LIMIT, verifier.connect::<TokioRuntime>(url)).await;
+    connected.map_err(|_| "it does not answer")?.map(drop).map_err(|error| error.to_string())
+}
+
+/// Whether a connection to `url` arrives at the listener. A name that has no address yet does not.
+pub(crate) async fn leads_to(url: &Url, listen_address: &str) -> bool {
+    let resolve = async |address: &str| -> Vec<SocketAddr> {
+        lookup_host(address).await.into_iter().flatten().collect()
+    };
+    let (targets, own) = (resolve(&url.address()).await, resolve(listen_address).await);
+    // Only an address of this machine can be bound.
+    let is_local = |target: &SocketAddr| UdpSocket::bind((target.ip(), 0)).is_ok();
+    own.iter().any(|own| {
+        let mut targets = targets.iter().filter(|target| target.port() == own.port());
+        targets.any(|target| target == own || (own.ip().is_unspecified() && is_local(target)))
+    })
+}

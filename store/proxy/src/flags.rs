@@ -1,0 +1,294 @@
+//! The command lines of the proxies (C58, C59).
+
+use std::ffi::OsString;
+use std::time::Duration;
+
+use clap::builder::BoolishValueParser;
+use clap::error::ErrorKind;
+use clap::{Arg, ArgAction, Args, FromArgMatches, value_parser};
+use detcd_node::config::{TlsVersion, Url, parse_duration};
+
+pub(crate) const SEND_BYTES_DEFAULT: usize = 1536 << 10;
+
+#[derive(Debug)]
+pub enum Command {
+    Gateway(Gateway),
+    GrpcProxy(Box<GrpcProxy>),
+}
+
+/// Why no proxy starts.
+#[derive(Debug)]
+pub enum Exit {
+    Help(String),
+    Problem(String),
+}
+
+#[derive(Args, Debug)]
+pub struct Addresses {
+    /// Address for clients
+    #[arg(long, default_value = "127.0.0.1:23790", value_parser = listen_address)]
+    pub listen_addr: String,
+    /// Members of the cluster, separated by commas
+    #[arg(long, value_delimiter = ',', default_value = "127.0.0.1:2379")]
+    pub endpoints: Vec<String>,
+    /// Domain whose SRV records name the endpoints
+    #[arg(long, default_value = "")]
+    pub discovery_srv: String,
+    /// Suffix of the service name in the SRV records
+    #[arg(long, default_value = "")]
+    pub discovery_srv_name: String,
+    /// Also use discovered endpoints without TLS
+    #[arg(long)]
+    pub insecure_discovery: bool,
+}
+
+/// Forward TCP connections to the members of a cluster
+#[derive(Args, Debug)]
+pub struct Gateway {
+    #[command(flatten)]
+    pub addresses: Addresses,
+    /// CA certificates that verify discovered endpoints
+    #[arg(long, default_value = "")]
+    pub trusted_ca_file: String,
+    /// Time for which a failed endpoint is avoided
+    #[arg(long, default_value = "1m", value_parser = parse_duration)]
+    pub retry_delay: Duration,
+}
+
+/// Forward gRPC calls to a cluster, and combine watches and lease renewals
+#[derive(Args, Debug)]
+pub struct GrpcProxy {
+    #[command(flatten)]
+    pub addresses: Addresses,
+    /// Pause between updates of the endpoints from the member list; 0 for no updates
+    #[arg(long, default_value = "0s", value_parser = parse_duration)]
+    pub endpoints_auto_sync_interval: Duration,
+    /// URL that serves only metrics and health checks
+    #[arg(long, default_value = "")]
+    pub metrics_addr: String,
+    /// Address of this proxy in the member list; if empty, clients see the real members
+    #[arg(long, default_value = "127.0.0.1:23790")]
+    pub advertise_client_url: String,
+    /// Prefix of the keys under which proxies register
+    #[arg(long, default_value = "")]
+    pub resolver_prefix: String,
+    /// TTL of the registration in seconds
+    #[arg(long, default_value_t = 0)]
+    pub resolver_ttl: u32,
+    /// Prefix for all keys
+    #[arg(long, default_value = "")]
+    pub namespace: String,
+    /// Maximum age of a cached serializable read; 0 for no cache
+    #[arg(long, default_value = "1s", value_parser = parse_duration)]
+    pub cache_ttl: Duration,
+    /// Maximum size of a request
+    #[arg(long, default_value_t = SEND_BYTES_DEFAULT)]
+    pub max_send_bytes: usize,
+    /// Maximum size of a response
+    #[arg(long, default_value_t = detcd_api::MESSAGE_BYTES_MAX)]
+    pub max_recv_bytes: usize,
+    /// Maximum number of concurrent calls on a client's connection
+    #[arg(long, default_value_t = u32::MAX, value_parser = value_parser!(u32).range(1..))]
+    pub max_concurrent_streams: u32,
+    /// Minimum interval between pings of a client
+    #[arg(long, default_value = "5s", value_parser = parse_duration)]
+    pub grpc_keepalive_min_time: Duration,
+    /// Idle time before the proxy pings a client
+    #[arg(long, default_value = "2h", value_parser = parse_duration)]
+    pub grpc_keepalive_interval: Duration,
+    /// Time for a client to answer a ping
+    #[arg(long, default_value = "20s", value_parser = parse_duration)]
+    pub grpc_keepalive_timeout: Duration,
+    /// Idle time before the proxy pings a member, at least 10s; 0 for 2h
+    #[arg(long, default_value = "0s", value_parser = parse_duration)]
+    pub dial_keepalive_time: Duration,
+    /// Time for a member to answer a ping
+    #[arg(long, default_value = "20s", value_parser = parse_duration)]
+    pub dial_keepalive_timeout: Duration,
+    /// Also ping members while no call is running
+    #[arg(long)]
+    pub permit_without_stream: bool,
+    /// Certificate that the proxy shows to members; it must have no common name
+    #[arg(long, default_value = "")]
+    pub cert: String,
+    /// Key of --cert
+    #[arg(long, default_value = "")]
+    pub key: String,
+    /// CA certificates that verify members
+    #[arg(long, default_value = "")]
+    pub cacert: String,
+    /// Accept any certificate of a member; only for tests
+    #[arg(long)]
+    pub insecure_skip_tls_verify: bool,
+    /// Certificate that the proxy shows to clients
+    #[arg(long, default_value = "")]
+    pub cert_file: String,
+    /// Key of --cert-file
+    #[arg(long, default_value = "")]
+    pub key_file: String,
+    /// CA certificates that verify clients, which then need a certificate
+    #[arg(long, default_value = "")]
+    pub trusted_ca_file: String,
+    /// List of revoked client certificates
+    #[arg(long, default_value = "")]
+    pub client_crl_file: String,
+    /// Cipher suites for clients with TLS 1.2, separated by commas
+    #[arg(long, value_delimiter = ',')]
+    pub listen_cipher_suites: Vec<String>,
+    /// Oldest version for clients: TLS1.2 or TLS1.3
+    #[arg(long, default_value = "TLS1.2", value_parser = |text: &str| version(text, TlsVersion::V1_2))]
+    pub tls_min_version: TlsVersion,
+    /// Newest version for clients: TLS1.2 or TLS1.3
+    #[arg(long, default_value = "TLS1.3", value_parser = |text: &str| version(text, TlsVersion::V1_3))]
+    pub tls_max_version: TlsVersion,
+    /// Create a certificate if there is no --cert-file
+    #[arg(long)]
+    pub auto_tls: bool,
+    /// Validity of a created certificate in years
+    #[arg(long, default_value_t = 1, value_parser = value_parser!(u32).range(1..=100))]
+    pub self_signed_cert_validity: u32,
+    /// Directory for a created certificate
+    #[arg(long, default_value = "default.proxy")]
+    pub data_dir: String,
+    /// Write debug messages to the log
+    #[arg(long)]
+    pub debug: bool,
+    /// No effect
+    #[arg(long)]
+    pub enable_pprof: bool,
+    /// No effect
+    #[arg(long)]
+    pub experimental_enable_grpc_logging: bool,
+    /// Not supported
+    #[arg(long)]
+    pub experimental_serializable_ordering: bool,
+    /// Not supported
+    #[arg(long, default_value = "")]
+    pub experimental_leasing_prefix: String,
+}
+
+impl Command {
+    /// Parses the arguments after the program's name. Returns `None` if the first one does not name a proxy.
+    pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Option<Result<Self, Exit>> {
+        let arguments: Vec<_> = arguments.into_iter().collect();
+        Some(match arguments.first()?.to_str()? {
+            "gateway" => parse("gateway", arguments).map(Self::Gateway),
+            "grpc-proxy" => {
+                parse("grpc-proxy", arguments).and_then(|flags: GrpcProxy| match flags.problem() {
+                    Some(problem) => Err(Exit::Problem(problem.to_owned())),
+                    None => Ok(Self::GrpcProxy(Box::new(flags))),
+                })
+            }
+            _ => return None,
+        })
+    }
+}
+
+impl GrpcProxy {
+    fn problem(&self) -> Option<&'static str> {
+        let registers = !self.resolver_prefix.is_empty();
+        let serves_tls = self.auto_tls || !self.cert_file.is_empty();
+        let verifies_clients = !self.trusted_ca_file.is_empty();
+        let rules = [
+            (
+                registers != (self.resolver_ttl > 0),
+                "--resolver-prefix and --resolver-ttl must be given together",
+            ),
+            (
+                registers && self.advertise_client_url.is_empty(),
+                "--resolver-prefix needs --advertise-client-url",
+            ),
+            (
+                self.cert.is_empty() != self.key.is_empty(),
+                "--cert and --key must be given together",
+            ),
+            (
+                self.cert_file.is_empty() != self.key_file.is_empty(),
+                "--cert-file and --key-file must be given together",
+            ),
+            (verifies_clients && !serves_tls, "--trusted-ca-file needs --cert-file or --auto-tls"),
+            (
+                !self.client_crl_file.is_empty() && !verifies_clients,
+                "--client-crl-file needs --trusted-ca-file",
+            ),
+            (
+                self.metrics_addr.starts_with("https:") && !serves_tls,
+                "--metrics-addr with https needs --cert-file or --auto-tls",
+            ),
+            (
+                self.experimental_serializable_ordering,
+                "--experimental-serializable-ordering is not supported; remove it",
+            ),
+            (
+                !self.experimental_leasing_prefix.is_empty(),
+                "--experimental-leasing-prefix is not supported; remove it",
+            ),
+        ];
+        rules.into_iter().find_map(|(is_broken, problem)| is_broken.then_some(problem))
+    }
+
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = &'static str> {
+        let rules = [
+            (self.enable_pprof, "--enable-pprof has no effect"),
+            (
+                self.experimental_enable_grpc_logging,
+                "--experimental-enable-grpc-logging has no effect",
+            ),
+            (self.insecure_skip_tls_verify, "--insecure-skip-tls-verify: members are not verified"),
+        ];
+        rules.into_iter().filter_map(|(applies, warning)| applies.then_some(warning))
+    }
+}
+
+fn parse<T: Args + FromArgMatches>(
+    name: &'static str,
+    arguments: Vec<OsString>,
+) -> Result<T, Exit> {
+    let start = T::augment_args(clap::Command::new("start")).args_override_self(true);
+    let mut command = clap::Command::new(name)
+        .bin_name(format!("detcd {name}"))
+        .subcommand(start.mut_args(with_optional_value));
+    let matches = command.try_get_matches_from_mut(arguments).map_err(exit)?;
+    match matches.subcommand() {
+        Some((_, flags)) => T::from_arg_matches(flags).map_err(exit),
+        None => Err(Exit::Help(command.render_help().to_string())),
+    }
+}
+
+/// Lets a switch be written as `--switch=false`, as in Go.
+fn with_optional_value(flag: Arg) -> Arg {
+    if !matches!(flag.get_action(), ArgAction::SetTrue) {
+        return flag;
+    }
+    flag.action(ArgAction::Set)
+        .value_parser(BoolishValueParser::new())
+        .value_name("BOOL")
+        .num_args(0..=1)
+        .require_equals(true)
+        .default_value("false")
+        .default_missing_value("true")
+}
+
+fn exit(error: clap::Error) -> Exit {
+    let text = error.to_string();
+    if error.kind() == ErrorKind::DisplayHelp {
+        return Exit::Help(text);
+    }
+    let line = text.lines().next().unwrap_or_default().trim_start_matches("error: ");
+    Exit::Problem(format!("{line}; see --help"))
+}
+
+fn listen_address(text: &str) -> Result<String, &'static str> {
+    let host = if text.starts_with(':') { "0.0.0.0" } else { "" };
+    let url = Url::parse(&format!("http://{host}{text}"));
+    url.map(|url| url.address()).map_err(|_| "expected host:port")
+}
+
+fn version(text: &str, default: TlsVersion) -> Result<TlsVersion, &'static str> {
+    match text {
+        "" => Ok(default),
+        "TLS1.2" => Ok(TlsVersion::V1_2),
+        "TLS1.3" => Ok(TlsVersion::V1_3),
+        _ => Err("expected TLS1.2 or TLS1.3"),
+    }
+}

@@ -1,0 +1,159 @@
+//! Connections to one member.
+
+use std::error::Error as _;
+use std::time::Duration;
+
+use bytes::Bytes;
+use detcd_api::{Error, MESSAGE_BYTES_MAX};
+use detcd_node::config::Url;
+use detcd_node::grpc::{self, Channel, KeepAlive, ServerOptions};
+use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_node::stop::Stop;
+use detcd_node::tls::Dialer;
+use futures_util::stream::{self, BoxStream};
+use futures_util::{FutureExt as _, StreamExt as _};
+use http::Uri;
+use http::uri::PathAndQuery;
+use tokio::time::timeout;
+use tonic::client::Grpc;
+use tonic::{Status, Streaming};
+
+use super::caller::Caller;
+use super::codec::Verbatim;
+use super::{methods, nonzero};
+use crate::DIAL_LIMIT;
+use crate::flags::GrpcProxy;
+
+/// Members disconnect clients that ping too often (G96). gRPC's Go client has the same minimum.
+const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
+
+/// The connections that all clients share.
+pub(super) struct Link {
+    pub(super) url: Url,
+    pub(super) calls: Connection,
+    /// Watches have their own connection, so that they cannot use up the member's limit on streams for calls.
+    pub(super) watches: Connection,
+    /// Raised when the proxy turns to another link.
+    pub(super) abandoned: Stop,
+}
+
+/// Why a call has no answer.
+pub(super) enum Failure {
+    /// The member has certainly not executed the call.
+    Unsent(String),
+    /// The member is gone, and may have executed the call.
+    Lost(String),
+    /// The member has answered with an error.
+    Refused(Status),
+}
+
+impl From<Status> for Failure {
+    fn from(status: Status) -> Self {
+        match Error::from_status(&status) {
+            Some(Error::NotSupportedForLearner) => Self::Unsent(status.message().to_owned()),
+            // Only the errors of the transport have a source.
+            known if known == Some(Error::Stopped) || status.source().is_some() => {
+                Self::Lost(status.message().to_owned())
+            }
+            _ => Self::Refused(Status::new(status.code(), status.message())),
+        }
+    }
+}
+
+impl From<Failure> for Status {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Unsent(reason) | Failure::Lost(reason) => Self::unavailable(reason),
+            Failure::Refused(status) => status,
+        }
+    }
+}
+
+pub(super) struct Connector {
+    pub(super) dialer: Dialer,
+    keep_alive: KeepAlive,
+    response_bytes_max: usize,
+}
+
+impl Connector {
+    pub(super) fn new(dialer: Dialer, flags: &GrpcProxy) -> Self {
+        let default = ServerOptions::default();
+        let interval = nonzero(flags.dial_keepalive_time).unwrap_or(default.keep_alive_interval);
+        let keep_alive = KeepAlive {
+            interval: interval.max(PING_INTERVAL_MIN),
+            timeout: nonzero(flags.dial_keepalive_timeout).unwrap_or(default.keep_alive_timeout),
+            while_idle: flags.permit_without_stream,
+        };
+        Self {
+            dialer,
+            keep_alive,
+            response_bytes_max: nonzero(flags.max_recv_bytes).unwrap_or(MESSAGE_BYTES_MAX),
+        }
+    }
+
+    pub(super) async fn link(&self, url: Url) -> Result<Link, String> {
+        let (calls, watches) = tokio::try_join!(self.connect(&url), self.connect(&url))?;
+        Ok(Link { url, calls, watches, abandoned: Stop::default() })
+    }
+
+    pub(super) async fn connect(&self, url: &Url) -> Result<Connection, String> {
+        timeout(DIAL_LIMIT, self.dial(url)).await.map_err(|_| format!("{url} does not answer"))?
+    }
+
+    async fn dial(&self, url: &Url) -> Result<Connection, String> {
+        let stream =
+            self.dialer.connect::<TokioRuntime>(url).await.map_err(|error| error.to_string())?;
+        let channel =
+            grpc::connect_over::<TokioRuntime>(stream, &url.address(), self.keep_alive).await;
+        let connection = Connection {
+            channel: channel.map_err(|error| error.to_string())?,
+            origin: url.to_string().parse().map_err(|error| format!("{url}: {error}"))?,
+            response_bytes_max: self.response_bytes_max,
+        };
+        // The kernel also accepts connections for a frozen process. Any answer shows that the member runs.
+        match connection.unary(methods::HEALTH_CHECK, &Caller::default(), Bytes::new()).await {
+            Err(Failure::Unsent(reason) | Failure::Lost(reason)) => Err(format!("{url}: {reason}")),
+            Ok(_) | Err(Failure::Refused(_)) => Ok(connection),
+        }
+    }
+}
+
+pub(super) struct Connection {
+    pub(super) channel: Channel,
+    origin: Uri,
+    response_bytes_max: usize,
+}
+
+impl Connection {
+    pub(super) async fn call(
+        &self,
+        path: &'static str,
+        caller: &Caller,
+        requests: BoxStream<'static, Bytes>,
+    ) -> Result<Streaming<Bytes>, Failure> {
+        let mut client = Grpc::with_origin(self.channel.clone(), self.origin.clone())
+            .max_decoding_message_size(self.response_bytes_max);
+        client.ready().await.map_err(|error| Failure::Unsent(error.to_string()))?;
+        let (request, path) = (caller.request(requests), PathAndQuery::from_static(path));
+        Ok(client.streaming(request, path, Verbatim).boxed().await?.into_inner())
+    }
+
+    pub(super) async fn unary(
+        &self,
+        path: &'static str,
+        caller: &Caller,
+        request: Bytes,
+    ) -> Result<Bytes, Failure> {
+        let mut responses = self.call(path, caller, stream::iter([request]).boxed()).await?;
+        let response = next_message(&mut responses).await?;
+        responses.trailers().await?;
+        Ok(response)
+    }
+}
+
+pub(super) async fn next_message(responses: &mut Streaming<Bytes>) -> Result<Bytes, Failure> {
+    responses
+        .message()
+        .await?
+        .ok_or_else(|| Failure::Lost("the member has ended the call".to_owned()))
+}

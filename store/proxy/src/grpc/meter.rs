@@ -1,0 +1,100 @@
+//! The proxy's own metrics (M42 to M46).
+
+use prometheus::core::Collector;
+use prometheus::{IntCounter, IntCounterVec, IntGauge, Opts, Registry, TextEncoder};
+use tonic::Code;
+
+use super::methods::Method;
+
+const LABELS: [&str; 4] = ["grpc_type", "grpc_service", "grpc_method", "grpc_code"];
+
+/// The types are etcd's, which has gauges for some counts that only grow. Clones share the values.
+#[derive(Clone)]
+pub(super) struct Meter {
+    registry: Registry,
+    pub(super) cache_hits: IntGauge,
+    pub(super) cache_keys: IntGauge,
+    pub(super) cache_misses: IntGauge,
+    pub(super) events_coalescing: IntCounter,
+    pub(super) watchers_coalescing: IntGauge,
+    started: IntCounterVec,
+    handled: IntCounterVec,
+}
+
+fn register<T: Collector + Clone + 'static>(
+    registry: &Registry,
+    metric: prometheus::Result<T>,
+) -> T {
+    let metric = metric.expect("the name is valid");
+    registry.register(Box::new(metric.clone())).expect("the name is unique");
+    metric
+}
+
+impl Meter {
+    pub(super) fn new() -> Self {
+        let registry = Registry::new();
+        let own = |name, help| Opts::new(name, help).namespace("etcd_grpc_proxy");
+        let gauge = |name, help| register(&registry, IntGauge::with_opts(own(name, help)));
+        let calls = |name, help, labels| {
+            register(&registry, IntCounterVec::new(Opts::new(name, help), labels))
+        };
+        let events = own("events_coalescing_total", "Copies of events that no member had to send.");
+        Self {
+            cache_hits: gauge("cache_hits_total", "Serializable reads that the cache answered."),
+            cache_keys: gauge("cache_keys_total", "Reads in the cache."),
+            cache_misses: gauge("cache_misses_total", "Serializable reads that went to a member."),
+            events_coalescing: register(&registry, IntCounter::with_opts(events)),
+            watchers_coalescing: gauge(
+                "watchers_coalescing_total",
+                "Watchers that use the watch of another.",
+            ),
+            started: calls("grpc_server_started_total", "Calls that began.", &LABELS[..3]),
+            handled: calls("grpc_server_handled_total", "Calls that ended.", &LABELS),
+            registry,
+        }
+    }
+
+    pub(super) fn text(&self) -> String {
+        TextEncoder::new().encode_to_string(&self.registry.gather()).expect("the metrics are valid")
+    }
+
+    pub(super) fn call(&self, method: Method) -> Call {
+        let kind = match (
+            method.descriptor.is_client_streaming(),
+            method.descriptor.is_server_streaming(),
+        ) {
+            (true, _) => "bidi_stream",
+            (false, true) => "server_stream",
+            (false, false) => "unary",
+        };
+        let (service, name) = method.path[1..].split_once('/').unwrap_or_default();
+        let labels = [kind, service, name];
+        self.started.with_label_values(&labels).inc();
+        Call { handled: self.handled.clone(), labels, code: Code::Cancelled }
+    }
+}
+
+/// Counts a call as ended when it is dropped.
+pub(super) struct Call {
+    handled: IntCounterVec,
+    labels: [&'static str; 3],
+    code: Code,
+}
+
+impl Call {
+    pub(super) fn ends_with(&mut self, code: Code) {
+        self.code = code;
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        let code = match self.code {
+            Code::Ok => "OK",
+            Code::Cancelled => "Canceled",
+            code => &format!("{code:?}"),
+        };
+        let [kind, service, name] = self.labels;
+        self.handled.with_label_values(&[kind, service, name, code]).inc();
+    }
+}

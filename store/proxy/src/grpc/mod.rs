@@ -1,0 +1,101 @@
+//! The gRPC proxy.
+//!
+//! Messages stay encoded unless the proxy needs their content. All that clients share is keyed by their
+//! [`caller::Caller`], so nobody gets an answer that a member gave to another token.
+
+mod cache;
+mod caller;
+mod codec;
+mod link;
+mod meter;
+mod methods;
+mod namespace;
+mod pages;
+mod registry;
+mod renewals;
+mod router;
+mod service;
+mod upkeep;
+mod upstream;
+mod watch;
+
+use std::sync::Arc;
+
+use detcd_node::config::Url;
+use detcd_node::grpc::{Handler, Server, ServerOptions};
+use detcd_node::runtime::Network as _;
+use detcd_node::runtime::tokio::TcpNetwork;
+use detcd_node::tls::Acceptor;
+
+use self::link::Connector;
+use self::router::Router;
+use self::service::Front;
+use self::upstream::Upstream;
+use crate::flags::GrpcProxy;
+use crate::{Proxy, Tasks, discovery, tls};
+
+const PAGE_CONNECTIONS_MAX: usize = 128;
+
+pub(crate) async fn start(flags: GrpcProxy) -> Result<Proxy, String> {
+    flags.warnings().for_each(|warning| tracing::warn!("{warning}"));
+    let (acceptor, options) = (tls::acceptor(&flags).await?, tls::towards_members(&flags));
+    let endpoints = discovery::endpoints(&flags.addresses, options.is_some(), None).await?;
+    let connector = Connector::new(tls::dialer(options).await?, &flags);
+    let urls = endpoints.into_iter().map(|endpoint| endpoint.url).collect();
+    let (upstream, tasks) = (Arc::new(Upstream::new(urls, connector)), Tasks::default());
+    let router = Arc::new(Router::new(&flags, upstream.clone(), tasks.stop().clone()));
+    let listening = listen(&flags, &router, acceptor, &tasks).await;
+    let (address, metrics_address) = listening.inspect_err(|_| tasks.stop().stop())?;
+    tasks.until_stop(upkeep::leave_unhealthy(upstream.clone()));
+    if let Some(interval) = nonzero(flags.endpoints_auto_sync_interval) {
+        tasks.until_stop(upkeep::sync_endpoints(upstream, interval, address.clone()));
+    }
+    tasks.spawn(async move { router.registry.stay_registered(&router.stop).await });
+    tracing::info!(address, "started gRPC proxy");
+    Ok(Proxy { address, metrics_address, tasks })
+}
+
+/// Returns the addresses for clients and for metrics.
+async fn listen(
+    flags: &GrpcProxy,
+    router: &Arc<Router>,
+    acceptor: Option<Acceptor>,
+    tasks: &Tasks,
+) -> Result<(String, Option<String>), String> {
+    let server = |serves_calls, options, acceptor: Option<Acceptor>| {
+        let plain =
+            Server::new(Handler::new(Front { router: router.clone(), serves_calls }), options);
+        acceptor.map(|acceptor| plain.secured(acceptor)).unwrap_or(plain)
+    };
+    let mut metrics_address = None;
+    if !flags.metrics_addr.is_empty() {
+        let url = Url::parse(&flags.metrics_addr.replace("://:", "://0.0.0.0:"))
+            .map_err(|error| format!("--metrics-addr: {error}"))?;
+        let options =
+            ServerOptions { connections_max: PAGE_CONNECTIONS_MAX, ..ServerOptions::default() };
+        let pages = server(false, options, acceptor.clone().filter(|_| url.is_secure()));
+        let bound = pages.listen(&TcpNetwork, &url.address(), tasks).await;
+        metrics_address = Some(bound.map_err(|error| format!("--metrics-addr {url}: {error}"))?);
+    }
+    let default = ServerOptions::default();
+    let options = ServerOptions {
+        connections_max: TcpNetwork.connections_max(),
+        concurrent_streams_max: flags.max_concurrent_streams,
+        ping_distance: nonzero(flags.grpc_keepalive_min_time),
+        keep_alive_interval: nonzero(flags.grpc_keepalive_interval)
+            .unwrap_or(default.keep_alive_interval),
+        keep_alive_timeout: nonzero(flags.grpc_keepalive_timeout)
+            .unwrap_or(default.keep_alive_timeout),
+        ..default
+    };
+    let address = &flags.addresses.listen_addr;
+    let bound = server(true, options, acceptor).listen(&TcpNetwork, address, tasks).await;
+    let address = bound.map_err(|error| format!("--listen-addr {address}: {error}"))?;
+    tracing::info!(address, "listening for gRPC proxy client requests");
+    Ok((address, metrics_address))
+}
+
+/// In etcd's flags, zero means that the flag is not set.
+fn nonzero<T: Default + PartialEq>(value: T) -> Option<T> {
+    (value != T::default()).then_some(value)
+}

@@ -1,0 +1,121 @@
+//! Turns HTTP requests into calls and page requests.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use bytes::Bytes;
+use detcd_api::Error;
+use detcd_node::grpc::is_call;
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt as _, stream};
+use hyper::body::Incoming;
+use tonic::body::Body;
+use tonic::codec::CompressionEncoding;
+use tonic::server::{Grpc, StreamingService};
+use tonic::{Code, Request, Response, Status, Streaming};
+use tower_service::Service;
+
+use super::caller::Caller;
+use super::codec::{Messages, Verbatim};
+use super::methods::{self, Method};
+use super::router::Router;
+use super::{meter, pages};
+
+#[derive(Clone)]
+pub(super) struct Front {
+    pub(super) router: Arc<Router>,
+    /// False on the address for metrics.
+    pub(super) serves_calls: bool,
+}
+
+impl Front {
+    async fn answer(self, request: http::Request<Incoming>) -> http::Response<Body> {
+        let (Self { router, serves_calls }, path) = (self, request.uri().path());
+        if !serves_calls || !is_call(&request) {
+            return pages::answer(&router, request.method(), path).await;
+        }
+        let Some(method) = methods::find(path) else {
+            return Status::unimplemented(format!("unknown method {path}")).into_http();
+        };
+        let mut server = Grpc::new(Verbatim)
+            .accept_compressed(CompressionEncoding::Gzip)
+            .max_decoding_message_size(router.request_bytes_max);
+        // On the wire, every call is a pair of streams.
+        server.streaming(Call { router, method }, request).await
+    }
+}
+
+impl Service<http::Request<Incoming>> for Front {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: http::Request<Incoming>) -> Self::Future {
+        let front = self.clone();
+        Box::pin(async { Ok(front.answer(request).await) })
+    }
+}
+
+#[derive(Clone)]
+struct Call {
+    router: Arc<Router>,
+    method: Method,
+}
+
+impl Call {
+    async fn answer(
+        self,
+        request: Request<Streaming<Bytes>>,
+    ) -> Result<Response<Messages>, Status> {
+        let caller = Caller::of(request.metadata())?;
+        let mut counted = self.router.meter.call(self.method);
+        let answer = self.router.answer(self.method, caller, request.into_inner().boxed()).await;
+        let responses = answer.map_err(|status| failed(status, &mut counted))?;
+        let responses = stream::try_unfold(
+            (self, responses, counted),
+            async |(call, mut responses, mut counted)| {
+                let Some(response) = call.next(&mut responses).await else {
+                    counted.ends_with(Code::Ok);
+                    return Ok(None);
+                };
+                let response = response.map_err(|status| failed(status, &mut counted))?;
+                Ok(Some((response, (call, responses, counted))))
+            },
+        );
+        Ok(Response::new(responses.boxed()))
+    }
+
+    /// A stopping proxy ends streams with an error, so that their clients turn to another proxy.
+    async fn next(&self, responses: &mut Messages) -> Option<Result<Bytes, Status>> {
+        let is_stream = self.method.descriptor.is_server_streaming();
+        tokio::select! {
+            biased;
+            () = self.router.stop.stopped(), if is_stream => Some(Err(Error::Stopped.into())),
+            response = responses.next() => response,
+        }
+    }
+}
+
+fn failed(mut status: Status, counted: &mut meter::Call) -> Status {
+    // For a message that is too large, tonic has another code than gRPC's Go library.
+    if status.code() == Code::OutOfRange && status.message().contains("message length too large") {
+        status = Status::resource_exhausted(status.message());
+    }
+    counted.ends_with(status.code());
+    status
+}
+
+impl StreamingService<Bytes> for Call {
+    type Response = Bytes;
+    type ResponseStream = Messages;
+    type Future = BoxFuture<'static, Result<Response<Messages>, Status>>;
+
+    fn call(&mut self, request: Request<Streaming<Bytes>>) -> Self::Future {
+        Box::pin(self.clone().answer(request))
+    }
+}

@@ -1,0 +1,88 @@
+//! Keeps the choice of endpoints up to date.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use detcd_api::Error;
+use detcd_api::etcdserverpb::{MemberListRequest, MemberListResponse, RangeRequest};
+use detcd_node::config::Url;
+use tokio::time::{sleep, timeout};
+use tonic::Status;
+
+use super::caller::Caller;
+use super::codec::encode;
+use super::link::{Failure, Link};
+use super::methods;
+use super::upstream::Upstream;
+use crate::discovery;
+
+const PROBE_PAUSE: Duration = Duration::from_secs(2);
+const PROBE_LIMIT: Duration = Duration::from_secs(5);
+
+/// Fails unless the member serves a linearizable read.
+pub(super) async fn probe(link: Arc<Link>) -> Result<(), Failure> {
+    let request =
+        RangeRequest { key: "health".into(), count_only: true, ..RangeRequest::default() };
+    let caller = Caller::WITH_LEADER;
+    let answer =
+        timeout(PROBE_LIMIT, link.calls.unary(methods::RANGE, &caller, encode(&request))).await;
+    match answer.map_err(|_| Failure::Refused(Error::Timeout.into()))? {
+        Err(Failure::Refused(status)) if needs_user(&status) => Ok(()),
+        answer => answer.map(drop),
+    }
+}
+
+fn needs_user(status: &Status) -> bool {
+    matches!(Error::from_status(status), Some(Error::UserEmpty | Error::PermissionDenied))
+}
+
+/// Leaves a member that is frozen or cut off from its cluster. Its connections would stay open, and its watches silent.
+pub(super) async fn leave_unhealthy(upstream: Arc<Upstream>) {
+    loop {
+        if let Ok(link) = upstream.link().await
+            && upstream.endpoints().iter().any(|url| *url != link.url)
+            && let Err(failure) = probe(link.clone()).await
+        {
+            tracing::warn!(url = %link.url, "leaving endpoint: {}", Status::from(failure).message());
+            link.abandoned.stop();
+        }
+        sleep(PROBE_PAUSE).await;
+    }
+}
+
+pub(super) async fn sync_endpoints(
+    upstream: Arc<Upstream>,
+    interval: Duration,
+    own_address: String,
+) {
+    loop {
+        sleep(interval).await;
+        match client_urls(&upstream, &own_address).await {
+            Ok(urls) if urls.is_empty() => {
+                tracing::warn!("no member advertises a usable client URL")
+            }
+            Ok(urls) => upstream.set_endpoints(urls),
+            Err(status) => tracing::warn!("cannot update the endpoints: {}", status.message()),
+        }
+    }
+}
+
+async fn client_urls(upstream: &Upstream, own_address: &str) -> Result<Vec<Url>, Status> {
+    let request = MemberListRequest { linearizable: true };
+    let list: MemberListResponse =
+        upstream.ask(methods::MEMBER_LIST, &Caller::default(), &request).await?;
+    let needs_tls = upstream.endpoints().iter().all(Url::is_secure);
+    let mut urls = Vec::new();
+    for member in list.members {
+        for url in member.client_ur_ls {
+            if !member.is_learner
+                && let Ok(url) = Url::parse(&url)
+                && (url.is_secure() || !needs_tls)
+                && !discovery::leads_to(&url, own_address).await
+            {
+                urls.push(url);
+            }
+        }
+    }
+    Ok(urls)
+}

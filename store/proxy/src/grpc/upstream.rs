@@ -1,0 +1,178 @@
+//! Sends calls to one endpoint, and turns to the next when it fails.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use detcd_node::config::Url;
+use futures_util::{StreamExt as _, stream};
+use prost::Message;
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
+use tonic::Status;
+
+use super::caller::Caller;
+use super::codec::{Messages, decode, encode};
+use super::link::{Connector, Failure, Link};
+use super::methods;
+use crate::lock;
+
+/// etcd's client repeats even a write after this text, because it means that nothing was sent.
+const NO_CONNECTION: &str = "there is no connection available";
+/// Minimum time between two rounds of attempts to connect.
+const ROUND_PAUSE: Duration = Duration::from_millis(100);
+/// Time limit for the proxy's own requests. Members give up after 7 seconds by default.
+const ASK_LIMIT: Duration = Duration::from_secs(10);
+/// Maximum number of calls with a connection of their own.
+const STREAMS_MAX: usize = 4096;
+
+pub(super) struct Upstream {
+    pub(super) connector: Connector,
+    /// Never empty. The first one is tried next.
+    endpoints: Mutex<VecDeque<Url>>,
+    /// Locked during a round of attempts to connect.
+    current: tokio::sync::Mutex<Current>,
+    streams: Arc<Semaphore>,
+}
+
+enum Current {
+    Untried,
+    Linked(Arc<Link>),
+    /// The last round failed at this time.
+    Unreachable(Instant),
+}
+
+impl Upstream {
+    pub(super) fn new(endpoints: Vec<Url>, connector: Connector) -> Self {
+        Self {
+            connector,
+            endpoints: Mutex::new(endpoints.into()),
+            current: Current::Untried.into(),
+            streams: Arc::new(Semaphore::new(STREAMS_MAX)),
+        }
+    }
+
+    pub(super) fn endpoints(&self) -> Vec<Url> {
+        lock(&self.endpoints).iter().cloned().collect()
+    }
+
+    /// Keeps the current link, and the order of the endpoints that remain. `urls` must not be empty.
+    pub(super) fn set_endpoints(&self, urls: Vec<Url>) {
+        let mut endpoints = lock(&self.endpoints);
+        endpoints.retain(|url| urls.contains(url));
+        for url in urls {
+            if !endpoints.contains(&url) {
+                tracing::info!(%url, "added endpoint");
+                endpoints.push_front(url);
+            }
+        }
+    }
+
+    pub(super) async fn link(&self) -> Result<Arc<Link>, Status> {
+        let asked = Instant::now();
+        let mut current = self.current.lock().await;
+        match &*current {
+            Current::Linked(link) if !link.abandoned.is_stopped() => return Ok(link.clone()),
+            Current::Unreachable(at) if *at > asked => {
+                return Err(Status::unavailable(NO_CONNECTION));
+            }
+            Current::Unreachable(at) => sleep(ROUND_PAUSE.saturating_sub(at.elapsed())).await,
+            Current::Linked(_) | Current::Untried => {}
+        }
+        for url in self.endpoints() {
+            // If this call is cancelled at a silent endpoint, the next call begins behind it.
+            lock(&self.endpoints).rotate_left(1);
+            match self.connector.link(url).await.map(Arc::new) {
+                Ok(link) => {
+                    tracing::info!(url = %link.url, "using endpoint");
+                    *current = Current::Linked(link.clone());
+                    return Ok(link);
+                }
+                Err(problem) if matches!(*current, Current::Unreachable(_)) => {
+                    tracing::debug!("{problem}")
+                }
+                Err(problem) => tracing::warn!("{problem}"),
+            }
+        }
+        *current = Current::Unreachable(Instant::now());
+        Err(Status::unavailable(NO_CONNECTION))
+    }
+
+    /// Runs `call` with one link after the other. Unless it is repeatable, at most one member executes it.
+    pub(super) async fn attempt<T, F>(
+        &self,
+        is_repeatable: bool,
+        call: impl Fn(Arc<Link>) -> F,
+    ) -> Result<T, Status>
+    where
+        F: Future<Output = Result<T, Failure>>,
+    {
+        let mut repeats = lock(&self.endpoints).len();
+        loop {
+            let link = self.link().await?;
+            let answer = tokio::select! {
+                biased;
+                answer = call(link.clone()) => answer,
+                () = link.abandoned.stopped(), if is_repeatable => {
+                    Err(Failure::Lost(format!("{} has failed", link.url)))
+                }
+            };
+            let failure = match answer {
+                Ok(answer) => return Ok(answer),
+                Err(Failure::Refused(status)) => return Err(status),
+                Err(failure) => failure,
+            };
+            link.abandoned.stop();
+            if repeats == 0 || !(is_repeatable || matches!(failure, Failure::Unsent(_))) {
+                return Err(failure.into());
+            }
+            repeats -= 1;
+        }
+    }
+
+    pub(super) async fn unary(
+        &self,
+        path: &'static str,
+        caller: &Caller,
+        request: &Bytes,
+    ) -> Result<Bytes, Status> {
+        let call =
+            |link: Arc<Link>| async move { link.calls.unary(path, caller, request.clone()).await };
+        self.attempt(methods::is_repeatable(path), call).await
+    }
+
+    /// Sends a request that has no deadline of a client.
+    pub(super) async fn ask<T: Message + Default>(
+        &self,
+        path: &'static str,
+        caller: &Caller,
+        request: &impl Message,
+    ) -> Result<T, Status> {
+        let answer = timeout(ASK_LIMIT, self.unary(path, caller, &encode(request))).await;
+        decode(answer.map_err(|_| detcd_api::Error::Timeout)??)
+    }
+
+    /// Forwards a read with a stream of responses. It gets its own connection, because the responses for a slow client
+    /// would fill the flow-control window of a shared one.
+    pub(super) async fn stream(
+        &self,
+        path: &'static str,
+        caller: &Caller,
+        request: &Bytes,
+    ) -> Result<Messages, Status> {
+        let place = self.streams.clone().try_acquire_owned();
+        let place =
+            place.map_err(|_| Status::resource_exhausted("the proxy has too many streams"))?;
+        let call = |link: Arc<Link>| async move {
+            let own = self.connector.connect(&link.url).await.map_err(Failure::Unsent)?;
+            let responses = own.call(path, caller, stream::iter([request.clone()]).boxed()).await?;
+            Ok((responses, own))
+        };
+        let (responses, connection) = self.attempt(true, call).await?;
+        Ok(Box::pin(responses.map(move |response| {
+            let _held = (&place, &connection);
+            response.map_err(|status| Failure::from(status).into())
+        })))
+    }
+}

@@ -1,0 +1,148 @@
+//! One watch on a member. It has its own stream, so that a progress request concerns only this watch.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::{
+    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
+};
+use futures_util::{StreamExt as _, stream};
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Status, Streaming};
+
+use super::group::{Feed, Subscriber};
+use super::inbox::Note;
+use super::{Interest, Watches};
+use crate::grpc::codec::{decode, encode};
+use crate::grpc::link::{Failure, Link, next_message};
+use crate::grpc::methods;
+
+/// Prevents a busy loop with a member that ends each watch at once.
+const RESUME_PAUSE: Duration = Duration::from_millis(50);
+
+pub(super) struct Source {
+    link: Arc<Link>,
+    requests: mpsc::Sender<Bytes>,
+    responses: Streaming<Bytes>,
+    /// The member's answer to the creation, which may be a refusal.
+    pub(super) created: WatchResponse,
+}
+
+fn request(request: RequestUnion) -> Bytes {
+    encode(&WatchRequest { request_union: Some(request) })
+}
+
+impl Source {
+    pub(super) async fn open(
+        watches: &Watches,
+        interest: &Interest,
+        start_revision: i64,
+    ) -> Result<Self, Status> {
+        let Interest { key, range_end, filters, prev_kv, .. } = interest.clone();
+        let create = &request(RequestUnion::CreateRequest(WatchCreateRequest {
+            key,
+            range_end,
+            filters,
+            prev_kv,
+            start_revision,
+            // Notifications advance idle watchers, which could otherwise not resume after a compaction.
+            progress_notify: true,
+            ..WatchCreateRequest::default()
+        }));
+        let open = |link: Arc<Link>| async move {
+            let (requests, later) = mpsc::channel(1);
+            let all = stream::iter([create.clone()]).chain(ReceiverStream::new(later)).boxed();
+            let mut responses = link.watches.call(methods::WATCH, &interest.caller, all).await?;
+            let created = decode(next_message(&mut responses).await?)?;
+            Ok(Self { link, requests, responses, created })
+        };
+        watches.upstream.attempt(true, open).await
+    }
+
+    /// The member's revision when it created the watch.
+    pub(super) fn revision(&self) -> i64 {
+        self.created.header.map_or(0, |header| header.revision)
+    }
+
+    /// Makes this watch the feed of a watcher.
+    pub(super) fn feed(
+        self,
+        watches: &Arc<Watches>,
+        interest: &Interest,
+        (watcher, subscriber): (u64, Subscriber),
+        is_resumed: bool,
+    ) {
+        let (id, next, (progress, asked)) = (watches.serial(), subscriber.next, mpsc::channel(1));
+        let (is_current, awaits_progress) = (next > self.revision(), subscriber.awaits_progress);
+        watches.in_group(interest, |group| {
+            group.add(
+                id,
+                Feed { next, is_current, progress, watchers: [(watcher, subscriber)].into() },
+            );
+            // A new watcher in the past must hear from the member if its revision is compacted.
+            if is_current || is_resumed {
+                group.merge(id);
+            }
+            if awaits_progress {
+                group.request_progress(watcher);
+            }
+        });
+        tokio::spawn(self.run(watches.clone(), interest.clone(), id, asked));
+    }
+
+    async fn run(
+        mut self,
+        watches: Arc<Watches>,
+        interest: Interest,
+        id: u64,
+        mut asked: mpsc::Receiver<()>,
+    ) {
+        let end = loop {
+            match self.receive(&mut asked).await {
+                Ok(None) => return,
+                Ok(Some(response)) if response.canceled => break Ok(Arc::new(response)),
+                Ok(Some(mut response)) => {
+                    watches.namespace.watch_response(&mut response);
+                    let saved =
+                        watches.in_group(&interest, |group| group.deliver(id, &Arc::new(response)));
+                    watches.coalesced_events.inc_by(saved as u64);
+                }
+                Err(failure) => {
+                    sleep(RESUME_PAUSE).await;
+                    break Err(failure);
+                }
+            }
+        };
+        let note = |next| match &end {
+            // The compaction has not reached this watcher.
+            Ok(canceled) if (1..=next).contains(&canceled.compact_revision) => Note::Detached(next),
+            Ok(canceled) => Note::Canceled(canceled.clone()),
+            Err(Failure::Refused(status)) => Note::Failed(status.clone()),
+            Err(Failure::Lost(_) | Failure::Unsent(_)) => Note::Detached(next),
+        };
+        watches.in_group(&interest, |group| group.end(id, note));
+    }
+
+    /// Returns `None` when the feed has no watchers any more.
+    async fn receive(
+        &mut self,
+        asked: &mut mpsc::Receiver<()>,
+    ) -> Result<Option<WatchResponse>, Failure> {
+        loop {
+            tokio::select! {
+                () = self.link.abandoned.stopped() => return Err(Failure::Lost(String::new())),
+                response = next_message(&mut self.responses) => return Ok(Some(decode(response?)?)),
+                asked = asked.recv() => {
+                    let Some(()) = asked else { return Ok(None) };
+                    let progress = RequestUnion::ProgressRequest(WatchProgressRequest {});
+                    // A full queue already contains a request.
+                    let _ = self.requests.try_send(request(progress));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Lets watchers with the same interest share one watch on a member.
+//!
+//! Every watcher begins with a watch of its own, a *feed*. So the member checks its permission and fixes its first
+//! revision. A feed then hands its watchers to another one that has not passed them, and ends.
+//!
+//! A watcher always knows the next revision that it needs. If its client is too slow or its feed breaks, the watcher is
+//! *detached*, and later opens a new feed at this revision. So no event is lost or repeated, and a feed never waits.
+
+mod feed;
+mod group;
+mod inbox;
+mod session;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
+use prometheus::IntCounter;
+
+use self::group::Group;
+use self::session::Session;
+use super::caller::Caller;
+use super::codec::{Messages, encode};
+use super::namespace::Namespace;
+use super::upstream::Upstream;
+use crate::lock;
+
+/// What watchers must have in common to share a feed.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Interest {
+    key: Bytes,
+    range_end: Bytes,
+    filters: Vec<i32>,
+    prev_kv: bool,
+    caller: Caller,
+}
+
+pub(super) struct Watches {
+    upstream: Arc<Upstream>,
+    namespace: Namespace,
+    coalesced_events: IntCounter,
+    fragment_bytes: usize,
+    groups: Mutex<BTreeMap<Interest, Group>>,
+    serials: AtomicU64,
+}
+
+impl Watches {
+    pub(super) fn new(
+        upstream: Arc<Upstream>,
+        namespace: Namespace,
+        coalesced_events: IntCounter,
+        fragment_bytes: usize,
+    ) -> Self {
+        Self {
+            upstream,
+            namespace,
+            coalesced_events,
+            fragment_bytes,
+            groups: Mutex::default(),
+            serials: AtomicU64::default(),
+        }
+    }
+
+    pub(super) fn serve(self: Arc<Self>, caller: Caller, requests: Messages) -> Messages {
+        let session = Session::new(self, caller, requests);
+        stream::try_unfold(session, async |mut session| {
+            Ok(Some((encode(&session.next().await?), session)))
+        })
+        .boxed()
+    }
+
+    /// The number of watches that sharing saves.
+    pub(super) fn coalesced(&self) -> usize {
+        lock(&self.groups).values().map(Group::coalesced).sum()
+    }
+
+    /// A number that no other watcher or feed has. The ids that clients see can be used again.
+    fn serial(&self) -> u64 {
+        self.serials.fetch_add(1, Ordering::Relaxed)
+    }
+
+    fn in_group<T>(&self, interest: &Interest, change: impl FnOnce(&mut Group) -> T) -> T {
+        let mut groups = lock(&self.groups);
+        let group = groups.entry(interest.clone()).or_default();
+        let result = change(group);
+        if group.is_empty() {
+            groups.remove(interest);
+        }
+        result
+    }
+}

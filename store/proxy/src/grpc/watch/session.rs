@@ -1,0 +1,230 @@
+//! Serves the watch stream of one client. It works only while the client takes responses.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::future::ready;
+use std::sync::Arc;
+
+use detcd_api::Error;
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::{ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse};
+use detcd_node::watch::{NO_WATCHER, fragments};
+use futures_util::{StreamExt as _, stream};
+use tokio::sync::mpsc;
+use tonic::Status;
+
+use super::feed::Source;
+use super::group::Subscriber;
+use super::inbox::{Inbox, Letter, Note};
+use super::{Interest, Watches};
+use crate::grpc::caller::Caller;
+use crate::grpc::codec::{Messages, decode};
+
+const WATCHERS_MAX: usize = 1 << 16;
+
+struct Watcher {
+    id: i64,
+    interest: Interest,
+    fragment: bool,
+    progress_notify: bool,
+    awaits_progress: bool,
+}
+
+pub(super) struct Session {
+    watches: Arc<Watches>,
+    caller: Caller,
+    requests: Messages,
+    inbox: Inbox,
+    letters: mpsc::UnboundedReceiver<Letter>,
+    /// The watchers by their serials. As on a member, a compacted watcher keeps its id until the client cancels it.
+    watchers: BTreeMap<u64, Watcher>,
+    serials: BTreeMap<i64, u64>,
+    next_id: i64,
+    /// Serials of watchers without a feed, each with its next revision.
+    detached: VecDeque<(u64, i64)>,
+    /// The fragments of one response.
+    ready: VecDeque<WatchResponse>,
+    /// The latest header from a member, for the responses that the proxy makes itself.
+    header: Option<ResponseHeader>,
+}
+
+impl Session {
+    pub(super) fn new(watches: Arc<Watches>, caller: Caller, requests: Messages) -> Self {
+        let (inbox, letters) = Inbox::new();
+        Self {
+            watches,
+            caller,
+            // A client may end its requests and still receive events.
+            requests: requests.chain(stream::pending()).boxed(),
+            inbox,
+            letters,
+            watchers: BTreeMap::new(),
+            serials: BTreeMap::new(),
+            next_id: 0,
+            detached: VecDeque::new(),
+            ready: VecDeque::new(),
+            header: None,
+        }
+    }
+
+    pub(super) async fn next(&mut self) -> Result<WatchResponse, Status> {
+        loop {
+            if let Some(response) = self.ready.pop_front() {
+                return Ok(response);
+            }
+            let resumes = !self.detached.is_empty() && self.inbox.has_room();
+            // The choice is random, so that no branch starves the others.
+            tokio::select! {
+                Some(letter) = self.letters.recv() => self.read(letter)?,
+                Some(request) = self.requests.next() => self.accept(decode(request?)?).await?,
+                () = ready(()), if resumes => self.resume().await?,
+            }
+        }
+    }
+
+    async fn accept(&mut self, request: WatchRequest) -> Result<(), Status> {
+        match request.request_union {
+            Some(RequestUnion::CreateRequest(create)) => {
+                let created = self.create(create).await?;
+                self.ready.push_back(created);
+            }
+            Some(RequestUnion::CancelRequest(cancel)) => self.cancel(cancel.watch_id),
+            Some(RequestUnion::ProgressRequest(_)) => {
+                for (serial, watcher) in &mut self.watchers {
+                    watcher.awaits_progress = true;
+                    self.watches
+                        .in_group(&watcher.interest, |group| group.request_progress(*serial));
+                }
+            }
+            None => {}
+        }
+        Ok(())
+    }
+
+    async fn create(&mut self, mut create: WatchCreateRequest) -> Result<WatchResponse, Status> {
+        if create.watch_id != 0 && self.serials.contains_key(&create.watch_id) {
+            return Ok(self.refusal(Error::DuplicateWatchId.message()));
+        }
+        if self.watchers.len() >= WATCHERS_MAX {
+            return Ok(self.refusal("the stream has too many watchers; open another one"));
+        }
+        self.watches.namespace.watch_request(&mut create);
+        let WatchCreateRequest {
+            key,
+            range_end,
+            filters,
+            prev_kv,
+            fragment,
+            progress_notify,
+            start_revision,
+            watch_id,
+        } = create;
+        let interest = Interest { key, range_end, filters, prev_kv, caller: self.caller.clone() };
+        let source = Source::open(&self.watches, &interest, start_revision).await?;
+        if source.created.canceled {
+            return Ok(source.created);
+        }
+        self.header = source.created.header;
+        let id = if watch_id == 0 { self.free_id() } else { watch_id };
+        let next = if start_revision == 0 { source.revision() + 1 } else { start_revision };
+        let serial = self.watches.serial();
+        self.serials.insert(id, serial);
+        self.watchers.insert(
+            serial,
+            Watcher { id, interest, fragment, progress_notify, awaits_progress: false },
+        );
+        self.attach(serial, next, source, false);
+        Ok(WatchResponse { created: true, ..self.about(id) })
+    }
+
+    fn free_id(&mut self) -> i64 {
+        while self.serials.contains_key(&self.next_id) {
+            self.next_id += 1;
+        }
+        self.next_id += 1;
+        self.next_id - 1
+    }
+
+    async fn resume(&mut self) -> Result<(), Status> {
+        let Some((serial, next)) = self.detached.pop_front() else { return Ok(()) };
+        let Some(watcher) = self.watchers.get(&serial) else { return Ok(()) };
+        let source = Source::open(&self.watches, &watcher.interest, next).await?;
+        if source.created.canceled {
+            // Usually the token has expired. After this code, clients log in again and resume their watches.
+            return Err(Status::unavailable(format!(
+                "cannot resume a watch: {}",
+                source.created.cancel_reason
+            )));
+        }
+        self.attach(serial, next, source, true);
+        Ok(())
+    }
+
+    fn attach(&self, serial: u64, next: i64, source: Source, is_resumed: bool) {
+        let Watcher { ref interest, progress_notify, awaits_progress, .. } = self.watchers[&serial];
+        let subscriber =
+            Subscriber { inbox: self.inbox.clone(), next, progress_notify, awaits_progress };
+        source.feed(&self.watches, interest, (serial, subscriber), is_resumed);
+    }
+
+    /// An unknown id gets no response (G51).
+    fn cancel(&mut self, id: i64) {
+        if let Some(serial) = self.serials.remove(&id)
+            && let Some(watcher) = self.watchers.remove(&serial)
+        {
+            self.watches.in_group(&watcher.interest, |group| group.leave(serial));
+            self.ready.push_back(WatchResponse { canceled: true, ..self.about(id) });
+        }
+    }
+
+    fn read(&mut self, letter: Letter) -> Result<(), Status> {
+        let is_alone = self.watchers.len() == 1;
+        let Some(watcher) = self.watchers.get_mut(&letter.watcher) else { return Ok(()) };
+        match letter.note {
+            Note::Failed(status) => return Err(status),
+            Note::Detached(next) => self.detached.push_back((letter.watcher, next)),
+            Note::Canceled(response) => self.ready.push_back(WatchResponse {
+                watch_id: watcher.id,
+                ..Arc::unwrap_or_clone(response)
+            }),
+            Note::Response(response, from) => {
+                let mut response = Arc::unwrap_or_clone(response);
+                response
+                    .events
+                    .retain(|event| event.kv.as_ref().is_some_and(|kv| kv.mod_revision >= from));
+                let is_requested_progress = response.watch_id == NO_WATCHER;
+                watcher.awaits_progress &= !is_requested_progress;
+                // Feeds advance independently, so one of them cannot speak for the other watchers of the stream.
+                if !(is_requested_progress && is_alone) {
+                    response.watch_id = watcher.id;
+                }
+                self.header = response.header;
+                match watcher.fragment {
+                    true => self.ready.extend(fragments(response, self.watches.fragment_bytes)),
+                    false => self.ready.push_back(response),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn about(&self, watch_id: i64) -> WatchResponse {
+        WatchResponse { header: self.header, watch_id, ..WatchResponse::default() }
+    }
+
+    fn refusal(&self, reason: &str) -> WatchResponse {
+        WatchResponse {
+            created: true,
+            canceled: true,
+            cancel_reason: reason.to_owned(),
+            ..self.about(NO_WATCHER)
+        }
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        for (serial, watcher) in &self.watchers {
+            self.watches.in_group(&watcher.interest, |group| group.leave(*serial));
+        }
+    }
+}

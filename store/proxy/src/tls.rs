@@ -1,0 +1,62 @@
+//! Sets up the TLS of a member for the two sides of a proxy.
+
+use std::sync::Arc;
+
+use detcd_node::config::{Config, TlsOptions};
+use detcd_node::runtime::tokio::{ReadOnlyDirectory, TcpNetwork, TokioRuntime};
+use detcd_node::tls::{Acceptor, Credentials, Dialer};
+
+use crate::flags::GrpcProxy;
+
+/// The options for connections to members. `None` if no flag asks for TLS.
+pub(crate) fn towards_members(flags: &GrpcProxy) -> Option<TlsOptions> {
+    let options = TlsOptions {
+        cert_file: flags.cert.clone(),
+        key_file: flags.key.clone(),
+        trusted_ca_file: flags.cacert.clone(),
+        // A dialer with this option accepts every certificate.
+        auto_tls: flags.insecure_skip_tls_verify,
+        ..TlsOptions::default()
+    };
+    (options != TlsOptions::default()).then_some(TlsOptions { is_anonymous: true, ..options })
+}
+
+/// Without options, the CAs of the system verify `https` endpoints.
+pub(crate) async fn dialer(options: Option<TlsOptions>) -> Result<Dialer, String> {
+    let has_files = options.is_some();
+    let config = Config { peer_tls: options.unwrap_or_default(), ..Config::default() };
+    let credentials = credentials(&config, &config.peer_tls);
+    if has_files {
+        credentials.check::<TokioRuntime>().await.map_err(|error| error.to_string())?;
+    }
+    Ok(Dialer::new(Arc::new(TcpNetwork), credentials))
+}
+
+/// `None` if clients connect without TLS.
+pub(crate) async fn acceptor(flags: &GrpcProxy) -> Result<Option<Acceptor>, String> {
+    let suites = flags.listen_cipher_suites.iter().filter(|suite| !suite.is_empty());
+    let config = Config {
+        client_tls: TlsOptions {
+            cert_file: flags.cert_file.clone(),
+            key_file: flags.key_file.clone(),
+            trusted_ca_file: flags.trusted_ca_file.clone(),
+            crl_file: flags.client_crl_file.clone(),
+            ..TlsOptions::default()
+        },
+        cipher_suites: suites.cloned().collect(),
+        tls_min_version: flags.tls_min_version,
+        tls_max_version: flags.tls_max_version,
+        ..Config::default()
+    };
+    config.validate().map_err(|problems| problems.join("; "))?;
+    if flags.cert_file.is_empty() && !flags.auto_tls {
+        return Ok(None);
+    }
+    let credentials = credentials(&config, &config.client_tls);
+    credentials.check::<TokioRuntime>().await.map_err(|error| error.to_string())?;
+    Ok(Some(Acceptor::for_clients(credentials)))
+}
+
+fn credentials(config: &Config, options: &TlsOptions) -> Credentials {
+    Credentials::new(Arc::new(ReadOnlyDirectory::new(".".as_ref())), config, options)
+}

@@ -1,0 +1,62 @@
+//! Nothing is shared between tokens.
+
+use detcd_api::Error;
+use detcd_api::etcdserverpb::*;
+use tonic::Code;
+
+use crate::relay::Relay;
+use crate::user::{User, watch_from};
+use crate::world::{Member, grpc_proxy, page, until_own_metric};
+
+#[tokio::test]
+async fn nobody_gets_the_answers_for_another_token() {
+    let member = Member::start().await;
+    let relay = Relay::to(&member.address).await;
+    let (proxy, nobody) = grpc_proxy(&relay.address, "--cache-ttl=1h").await;
+    let mut auth = nobody.client.auth();
+    nobody.grant(1).await;
+    for name in ["root", "guest"] {
+        auth.user_add(AuthUserAddRequest {
+            name: name.into(),
+            password: "p".into(),
+            ..Default::default()
+        })
+        .await
+        .unwrap();
+    }
+    auth.user_grant_role(AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() })
+        .await
+        .unwrap();
+    nobody.cached().await.unwrap();
+    auth.auth_enable(AuthEnableRequest {}).await.unwrap();
+    let mut log_in = async |name: &str| {
+        let answer = auth
+            .authenticate(AuthenticateRequest { name: name.into(), password: "p".into() })
+            .await;
+        User { client: nobody.client.clone(), token: Some(answer.unwrap().into_inner().token) }
+    };
+    let (root, again, guest) = (log_in("root").await, log_in("root").await, log_in("guest").await);
+    root.cached().await.unwrap();
+    let mut watches = [root.watch(0).await, root.watch(0).await, again.watch(0).await];
+    until_own_metric(&proxy, "watchers_coalescing", 1).await;
+    for (user, error) in [(&guest, Error::PermissionDenied), (&nobody, Error::UserEmpty)] {
+        assert_eq!(user.cached().await.unwrap_err().message(), error.message());
+        assert!(user.stream().await.create(watch_from(0)).await.canceled);
+    }
+    let (allowed, refused) = tokio::join!(root.renew(vec![1]), nobody.renew(vec![1]));
+    assert_eq!(allowed.unwrap(), [600]);
+    assert_eq!(refused.unwrap_err().message(), Error::UserEmpty.message());
+    assert!(page(&proxy.address, "/health").await.contains("200 OK"));
+
+    // A new password ends the token. Its shared watch runs on, but admits nobody and is not resumed.
+    let change = AuthUserChangePasswordRequest {
+        name: "root".into(),
+        password: "q".into(),
+        ..Default::default()
+    };
+    auth.user_change_password(root.request(change)).await.unwrap();
+    assert_eq!(root.cached().await.unwrap_err().code(), Code::Unauthenticated);
+    assert!(root.stream().await.create(watch_from(0)).await.canceled);
+    relay.cut(false).await;
+    assert_eq!(watches[0].next().await.unwrap_err().code(), Code::Unavailable);
+}

@@ -1,0 +1,73 @@
+//! Asks one name server for SRV records: over UDP, and over TCP if the answer is truncated.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use simple_dns::rdata::{RData, SRV};
+use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, header_buffer};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpStream, UdpSocket};
+
+/// Returns no records if the name does not exist. The caller sets the time limit.
+pub(crate) async fn ask(server: SocketAddr, name: &Name<'_>) -> io::Result<Vec<SRV<'static>>> {
+    let mut query = Packet::new_query(rand::random());
+    query.set_flags(PacketFlag::RECURSION_DESIRED);
+    query.questions.push(Question::new(name.clone(), TYPE::SRV.into(), CLASS::IN.into(), false));
+    let query = query.build_bytes_vec().map_err(io::Error::other)?;
+    let mut answer = over_udp(server, &query).await?;
+    if header_buffer::has_flags(&answer, PacketFlag::TRUNCATION).unwrap_or(false) {
+        answer = over_tcp(server, &query).await?;
+    }
+    records(&answer, name)
+}
+
+async fn over_udp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
+    const HEADER_BYTES: usize = 12;
+    let any: IpAddr =
+        if server.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let socket = UdpSocket::bind((any, 0)).await?;
+    socket.connect(server).await?;
+    socket.send(query).await?;
+    let mut answer = vec![0; u16::MAX.into()];
+    loop {
+        let length = socket.recv(&mut answer).await?;
+        // The first two bytes are the id of the query.
+        if length >= HEADER_BYTES && answer[..2] == query[..2] {
+            answer.truncate(length);
+            return Ok(answer);
+        }
+    }
+}
+
+async fn over_tcp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
+    let length = u16::try_from(query.len()).map_err(io::Error::other)?;
+    let mut stream = TcpStream::connect(server).await?;
+    stream.write_all(&[&length.to_be_bytes(), query].concat()).await?;
+    let mut answer = vec![0; stream.read_u16().await?.into()];
+    stream.read_exact(&mut answer).await?;
+    Ok(answer)
+}
+
+fn records(answer: &[u8], name: &Name<'_>) -> io::Result<Vec<SRV<'static>>> {
+    let answer = Packet::parse(answer)
+        .map_err(|error| io::Error::other(format!("malformed answer: {error}")))?;
+    if !matches!(answer.rcode(), RCODE::NoError | RCODE::NameError) {
+        return Err(io::Error::other(format!("the answer is {:?}", answer.rcode())));
+    }
+    let asked = answer.questions.first().map(|question| question.qname.to_string());
+    if !asked.is_some_and(|asked| asked.eq_ignore_ascii_case(&name.to_string())) {
+        return Err(io::Error::other("the answer belongs to another question"));
+    }
+    let records = answer.answers.into_iter().filter_map(|record| match record.rdata {
+        // The target "." says that the domain does not offer the service.
+        RData::SRV(srv) if is_host(&srv.target.to_string()) => Some(srv.into_owned()),
+        _ => None,
+    });
+    Ok(records.collect())
+}
+
+/// DNS allows any byte in a name, but a target becomes part of URLs and of lists with commas.
+fn is_host(name: &str) -> bool {
+    !name.trim_matches('.').is_empty()
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
+}

@@ -1,0 +1,34 @@
+//! Finds the members of a cluster in DNS SRV records, under the names that etcd uses (K5).
+//!
+//! Must not know: what its callers do with the addresses.
+
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "discovery runs before a member starts, and never in the simulator"
+)]
+
+mod cluster;
+mod exchange;
+mod resolver;
+mod target;
+
+pub use self::resolver::Resolver;
+pub use self::target::Target;
+
+/// [`Resolver::clients`] with the resolver of this machine.
+pub async fn clients(domain: &str, service_name: &str) -> Result<Vec<Target>, String> {
+    Resolver::system()?.clients(domain, service_name).await
+}
+
+/// [`Resolver::initial_cluster`] with the resolver of this machine.
+pub async fn initial_cluster(
+    domain: &str,
+    service_name: &str,
+    member_name: &str,
+    advertised_peer_urls: &[String],
+) -> Result<String, String> {
+    Resolver::system()?
+        .initial_cluster(domain, service_name, member_name, advertised_peer_urls)
+        .await
+}

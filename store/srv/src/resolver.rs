@@ -1,0 +1,156 @@
+//! Decides which names are looked up, and at which name servers.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use resolv_conf::Config;
+use simple_dns::Name;
+use simple_dns::rdata::SRV;
+
+use crate::target::{self, Target};
+use crate::{cluster, exchange};
+
+const CONFIG_FILE: &str = "/etc/resolv.conf";
+/// Replaces [`CONFIG_FILE`], which cannot name a port.
+const SERVER_VARIABLE: &str = "DETCD_DNS_SERVER";
+
+#[derive(Debug, Clone)]
+pub struct Resolver {
+    servers: Vec<SocketAddr>,
+    config: Config,
+}
+
+impl Resolver {
+    /// Uses the server in the variable `DETCD_DNS_SERVER`, or else `/etc/resolv.conf`.
+    pub fn system() -> Result<Self, String> {
+        if let Ok(server) = std::env::var(SERVER_VARIABLE) {
+            let parsed = server.parse().map_err(|_| {
+                format!("{SERVER_VARIABLE}: {server:?} does not have the form \"ip:port\"")
+            })?;
+            return Ok(Self::at(vec![parsed]));
+        }
+        let text = match std::fs::read(CONFIG_FILE) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            read => read.map_err(|error| format!("{CONFIG_FILE}: {error}"))?,
+        };
+        Ok(Self::configured(&text))
+    }
+
+    /// Asks these servers in order, without search domains.
+    pub fn at(servers: Vec<SocketAddr>) -> Self {
+        Self { servers, config: Config::new() }
+    }
+
+    fn configured(text: &[u8]) -> Self {
+        // The C library also ignores lines that it does not understand.
+        let (config, _) = Config::parse_with_errors(text);
+        let servers = config.get_nameservers_or_local().into_iter();
+        Self { servers: servers.map(|ip| SocketAddr::new(ip.into(), 53)).collect(), config }
+    }
+
+    /// The endpoints for clients, secure ones first. Fails if there are none. `service_name` may be empty.
+    pub async fn clients(&self, domain: &str, service_name: &str) -> Result<Vec<Target>, String> {
+        self.targets("etcd-client", domain, service_name).await
+    }
+
+    /// The value for `--initial-cluster`. Records with the address of an advertised URL get `member_name`, and the
+    /// others get numbers as names.
+    pub async fn initial_cluster(
+        &self,
+        domain: &str,
+        service_name: &str,
+        member_name: &str,
+        advertised_peer_urls: &[String],
+    ) -> Result<String, String> {
+        let targets = self.targets("etcd-server", domain, service_name).await?;
+        cluster::name_members(&targets, member_name, advertised_peer_urls).await
+    }
+
+    async fn targets(
+        &self,
+        service: &str,
+        domain: &str,
+        service_name: &str,
+    ) -> Result<Vec<Target>, String> {
+        let dash = if service_name.is_empty() { "" } else { "-" };
+        let (mut targets, mut problems) = (Vec::new(), Vec::new());
+        for (ssl, is_secure) in [("-ssl", true), ("", false)] {
+            let name = format!("_{service}{ssl}{dash}{service_name}._tcp.{domain}");
+            match self.lookup(&name).await {
+                Err(problem) => problems.push(format!("{name}: {problem}")),
+                Ok(records) => {
+                    let first = targets.len();
+                    targets.extend(records.into_iter().map(
+                        |SRV { priority, weight, port, target }| Target {
+                            address: format!("{target}:{port}"),
+                            is_secure,
+                            priority,
+                            weight,
+                        },
+                    ));
+                    target::sort(&mut targets[first..]);
+                }
+            }
+        }
+        if targets.is_empty() {
+            return Err(format!("dns lookup errors: {}", problems.join(" and ")));
+        }
+        Ok(targets)
+    }
+
+    async fn lookup(&self, name: &str) -> Result<Vec<SRV<'static>>, String> {
+        let mut problem = "no SRV records".to_owned();
+        for candidate in self.candidates(name) {
+            match self.ask_any(&candidate).await {
+                Ok(records) if records.is_empty() => {}
+                Ok(records) => return Ok(records),
+                Err(failure) => problem = failure,
+            }
+        }
+        Err(problem)
+    }
+
+    /// The name alone and with each search domain, in the order of resolv.conf(5).
+    fn candidates(&self, name: &str) -> Vec<String> {
+        if let Some(absolute) = name.strip_suffix('.') {
+            return vec![absolute.to_owned()];
+        }
+        let domains = self.config.get_last_search_or_domain();
+        let mut names: Vec<_> = domains.map(|domain| format!("{name}.{domain}")).collect();
+        let is_first = name.matches('.').count() >= self.config.ndots as usize;
+        names.insert(if is_first { 0 } else { names.len() }, name.to_owned());
+        names
+    }
+
+    async fn ask_any(&self, name: &str) -> Result<Vec<SRV<'static>>, String> {
+        let name = Name::new(name.trim_end_matches('.')).map_err(|_| "not a valid domain name")?;
+        let limit = Duration::from_secs(self.config.timeout.clamp(1, 30).into());
+        let mut problem = "no name server".to_owned();
+        for _ in 0..self.config.attempts.clamp(1, 5) {
+            for server in &self.servers {
+                problem = match tokio::time::timeout(limit, exchange::ask(*server, &name)).await {
+                    Ok(Ok(records)) => return Ok(records),
+                    Ok(Err(error)) => format!("{server}: {error}"),
+                    Err(_) => format!("{server} does not answer"),
+                };
+            }
+        }
+        Err(problem)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_names_are_searched_for_first() {
+        let resolver =
+            Resolver::configured(b"nameserver 192.0.2.1\nnonsense\nsearch x y\noptions ndots:2\n");
+        assert_eq!(resolver.servers, ["192.0.2.1:53".parse().unwrap()]);
+        assert_eq!(resolver.candidates("a.b"), ["a.b.x", "a.b.y", "a.b"]);
+        assert_eq!(resolver.candidates("a.b.c"), ["a.b.c", "a.b.c.x", "a.b.c.y"]);
+        assert_eq!(resolver.candidates("a.b."), ["a.b"]);
+    }
+}
