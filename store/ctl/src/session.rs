@@ -104,6 +104,17 @@ impl Session {
         Ok(())
     }
 
+    /// Tries until an endpoint can be reached. Fails if the server refuses the user.
+    pub(crate) async fn recover(&mut self) -> Result<(), Failure> {
+        loop {
+            TokioRuntime::sleep(PAUSE).await;
+            match self.reconnect().await {
+                Err(failure) if !failure.is_of_connection() => {}
+                done => return done,
+            }
+        }
+    }
+
     /// Replaces the session if the connection has ended, because a closed channel never reconnects.
     pub(crate) async fn revive(&mut self) -> Result<(), Failure> {
         if self.channel.is_closed() {
@@ -233,6 +244,13 @@ fn login_failure(status: Status) -> Failure {
 fn is_lost(status: &Status) -> bool {
     let codes = [Code::Unavailable, Code::Unknown, Code::Internal, Code::Cancelled];
     codes.contains(&status.code()) && Error::from_status(status).is_none()
+}
+
+/// Whether a call for a lock or an election may succeed in another session. These services keep only the text of an
+/// error.
+pub(crate) fn is_transient(status: &Status) -> bool {
+    is_lost(status)
+        || Error::from_status(status).is_some_and(|error| error.code() == Code::Unavailable)
 }
 
 /// Connects to the first reachable endpoint. Returns the channel and the origin of its requests.

@@ -9,7 +9,7 @@ use super::tenure::{Interrupts, Tenure};
 use crate::cli::{Elect, Global};
 use crate::failure::Failure;
 use crate::print::{Answer, Style};
-use crate::session::Session;
+use crate::session::{Session, is_transient};
 
 /// A leader that disappears is replaced after this time.
 const TTL_SECONDS: i64 = 60;
@@ -41,22 +41,23 @@ async fn campaign(
     let mut interrupts = Interrupts::noticed()?;
     let session = Session::open(global).await?;
     let mut tenure = Tenure::begin(&session, TTL_SECONDS).await?;
-    let request = CampaignRequest {
-        name: name.to_owned().into(),
-        lease: tenure.lease(),
-        value: proposal.to_owned().into(),
+    let ask = |session: Session, lease| {
+        let request = CampaignRequest {
+            name: name.to_owned().into(),
+            lease,
+            value: proposal.to_owned().into(),
+        };
+        async move { session.client.election().campaign(request).await }
     };
-    let mut election = session.client.election();
     let done = tokio::select! {
         biased;
         () = interrupts.next() => Err(Failure::error("context canceled")),
-        () = tenure.expired() => Err(Failure::error("elect: session expired")),
-        elected = election.campaign(request) => match elected {
-            Err(status) => Err(status.into()),
-            Ok(elected) => {
-                let CampaignResponse { leader, .. } = elected.into_inner();
+        elected = tenure.win(ask) => match elected {
+            Err(failure) => Err(failure),
+            Ok(None) => Err(Failure::error("elect: session expired")),
+            Ok(Some(CampaignResponse { leader, .. })) => {
                 let leader = leader.unwrap_or_default();
-                show(&session, &leader, style, say).await?;
+                show(tenure.session().await?, &leader, style, say).await?;
                 lead(leader, &mut tenure, &mut interrupts).await
             }
         }
@@ -101,19 +102,45 @@ async fn observe(
 ) -> Result<(), Failure> {
     let mut interrupts = Interrupts::noticed()?;
     let session = Session::open(global).await?;
+    tokio::select! {
+        biased;
+        () = interrupts.next() => Ok(()),
+        failed = print_leaders(session, name, style, say) => failed,
+    }
+}
+
+async fn print_leaders(
+    mut session: Session,
+    name: &str,
+    style: &Style,
+    say: &mut impl FnMut(&[u8]),
+) -> Result<(), Failure> {
     let request = LeaderRequest { name: name.to_owned().into() };
-    let mut leaders = session.answer(session.client.election().observe(request)).await?;
+    let mut printed = None;
     loop {
-        let told = tokio::select! {
-            biased;
-            () = interrupts.next() => return Ok(()),
-            told = leaders.message() => told?,
+        let mut leaders = session.client.election().observe(request.clone()).await;
+        let status = loop {
+            let told = match &mut leaders {
+                Ok(leaders) => leaders.get_mut().message().await,
+                Err(status) => break status.clone(),
+            };
+            match told {
+                Err(status) => break status,
+                Ok(None) => return Err(Failure::error("elect: observer lost")),
+                // Each new stream begins with the current leader.
+                Ok(Some(LeaderResponse { kv, .. })) if kv == printed => {}
+                Ok(Some(LeaderResponse { header, kv })) => {
+                    printed.clone_from(&kv);
+                    let kvs = kv.into_iter().collect();
+                    let found = RangeResponse { header, kvs, ..RangeResponse::default() };
+                    say(&style.print(&Answer::Range(found))?);
+                }
+            }
         };
-        let Some(LeaderResponse { header, kv }) = told else {
-            return Err(Failure::error("elect: observer lost"));
-        };
-        let kvs: Vec<_> = kv.into_iter().collect();
-        let found = RangeResponse { header, kvs, ..RangeResponse::default() };
-        say(&style.print(&Answer::Range(found))?);
+        if !is_transient(&status) {
+            return Err(status.into());
+        }
+        eprintln!("Warning: {}; resuming", status.message());
+        session.recover().await?;
     }
 }

@@ -28,15 +28,13 @@ pub async fn run(
     let mut interrupts = Interrupts::noticed()?;
     let session = Session::open(global).await?;
     let mut tenure = Tenure::begin(&session, lock.ttl).await?;
-    let lease = tenure.lease();
     let done = tokio::select! {
         biased;
         () = interrupts.next() => Err(Failure::error("context canceled")),
-        () = tenure.expired() => Err(Failure::error("session expired")),
-        held = acquire(&session, name, lease) => match held {
+        held = acquire(&mut tenure, name) => match held {
             Err(failure) => Err(failure),
             Ok(held) if command.is_empty() => {
-                show(&session, &held, style, say).await?;
+                show(tenure.session().await?, &held, style, say).await?;
                 keep(held, &mut tenure, &mut interrupts).await
             }
             Ok(held) => {
@@ -52,9 +50,12 @@ pub async fn run(
 }
 
 /// Waits for the lock without a time limit.
-async fn acquire(session: &Session, name: &str, lease: i64) -> Result<LockResponse, Failure> {
-    let request = LockRequest { name: name.to_owned().into(), lease };
-    Ok(session.client.lock().lock(request).await?.into_inner())
+async fn acquire(tenure: &mut Tenure, name: &str) -> Result<LockResponse, Failure> {
+    let winning = tenure.win(|session, lease| {
+        let request = LockRequest { name: name.to_owned().into(), lease };
+        async move { session.client.lock().lock(request).await }
+    });
+    winning.await?.ok_or_else(|| Failure::error("session expired"))
 }
 
 async fn unlock(tenure: &mut Tenure, held: LockResponse) -> Result<(), Failure> {

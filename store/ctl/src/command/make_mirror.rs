@@ -7,8 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use detcd_api::etcdserverpb::{
-    DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, WatchCreateRequest,
-    request_op,
+    DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, RequestOp, TxnRequest,
+    WatchCreateRequest, request_op,
 };
 use detcd_api::mvccpb::event::EventType;
 use detcd_api::mvccpb::{Event, KeyValue};
@@ -19,13 +19,11 @@ use super::ids;
 use crate::cli::{Global, MakeMirror};
 use crate::failure::Failure;
 use crate::key_range::KeyRange;
-use crate::session::{Session, Unanswered, repeated};
+use crate::session::{Session, Unanswered};
 use crate::watching::Watching;
 
 /// Pause between two lines with the number of mirrored keys.
 const REPORT_PAUSE: Duration = Duration::from_secs(30);
-/// Pause before another connection to the destination.
-const RECONNECT_PAUSE: Duration = Duration::from_millis(200);
 /// A transaction with more bytes is split. Servers accept requests of 1.5 MiB.
 const TXN_BYTES_MAX: usize = 1 << 19;
 /// Desired size of one response with keys.
@@ -71,6 +69,7 @@ fn destination_flags(mirror: &MakeMirror, destination: &str, global: &Global) ->
         user: mirror.dest_user.clone(),
         password: mirror.dest_password.clone(),
         auth_jwt_token: String::new(),
+        discovery_srv: String::new(),
         ..global.clone()
     }
 }
@@ -110,14 +109,14 @@ impl Names {
 /// Copies the current keys, and then each change. With `--rev`, only the changes.
 async fn copy(
     mirror: &MakeMirror,
-    from: Session,
+    mut from: Session,
     names: Names,
     mut target: Target<'_>,
 ) -> Result<(), Failure> {
     let KeyRange { key, end } = KeyRange::prefix(mirror.prefix.as_bytes());
     let (key, range_end): (Bytes, Bytes) = (key.into(), end.into());
     let start_revision = match mirror.rev {
-        ..=1 => copy_all(&from, key.clone(), range_end.clone(), &names, &mut target).await? + 1,
+        ..=1 => copy_all(&mut from, key.clone(), range_end.clone(), &names, &mut target).await? + 1,
         revision => revision,
     };
     let create =
@@ -141,7 +140,7 @@ async fn copy(
 
 /// Copies the keys of one revision and returns this revision.
 async fn copy_all(
-    from: &Session,
+    from: &mut Session,
     mut key: Bytes,
     range_end: Bytes,
     names: &Names,
@@ -158,7 +157,7 @@ async fn copy_all(
             sort_target: SortTarget::Key.into(),
             ..RangeRequest::default()
         };
-        let found = repeated!(from, kv.range(request)).await?;
+        let found = read(from, &request).await?;
         if revision == 0 {
             revision = found.header.as_ref().map_or(0, |header| header.revision);
         }
@@ -171,6 +170,23 @@ async fn copy_all(
             Some(last) if found.more => key = [&last[..], b"\0"].concat().into(),
             _ => return Ok(revision),
         }
+    }
+}
+
+/// Repeats the request after a lost connection.
+async fn read(from: &mut Session, request: &RangeRequest) -> Result<RangeResponse, Failure> {
+    loop {
+        let reading = from.attempt(|| {
+            let (mut kv, request) = (from.client.kv(), request.clone());
+            async move { kv.range(request).await }
+        });
+        let reason = match reading.await {
+            Ok(found) => return Ok(found),
+            Err(Unanswered { failure, is_lost: false }) => return Err(failure),
+            Err(Unanswered { failure, is_lost: true }) => failure.text.unwrap_or_default(),
+        };
+        eprintln!("Warning: the source does not answer ({reason}); reconnecting");
+        from.recover().await?;
     }
 }
 
@@ -229,20 +245,9 @@ impl Target<'_> {
             }
             let reason = failure.text.unwrap_or_default();
             eprintln!("Warning: the destination does not answer ({reason}); reconnecting");
-            self.reconnect().await?;
+            self.session.recover().await?;
         }
         self.total.fetch_add(changes, Ordering::Relaxed);
         Ok(())
-    }
-
-    /// Tries until the destination can be reached. Fails if the destination refuses the user.
-    async fn reconnect(&mut self) -> Result<(), Failure> {
-        loop {
-            TokioRuntime::sleep(RECONNECT_PAUSE).await;
-            match self.session.reconnect().await {
-                Err(failure) if !failure.is_of_connection() => {}
-                done => return done,
-            }
-        }
     }
 }

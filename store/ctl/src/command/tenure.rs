@@ -3,37 +3,89 @@
 use detcd_api::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest};
 use openraft_rt::Instant as _;
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tonic::{Response, Status};
 
 use super::renewal::Renewal;
 use crate::duration::Moment;
 use crate::failure::Failure;
-use crate::session::Session;
+use crate::session::{Session, is_transient, repeated};
 
-pub(super) struct Tenure(Renewal);
+pub(super) struct Tenure {
+    renewal: Renewal,
+    ttl: i64,
+}
 
 impl Tenure {
     pub(super) async fn begin(session: &Session, ttl: i64) -> Result<Self, Failure> {
         let asked = Moment::now();
         let request = LeaseGrantRequest { ttl, id: 0 };
-        let granted = session.answer(session.client.lease().lease_grant(request)).await?;
+        // If the request is executed twice, one lease expires unused.
+        let granted = repeated!(session, lease.lease_grant(request)).await?;
         let mut renewal = Renewal::new(session.clone(), granted.id);
         renewal.succeeded(asked, granted.ttl);
-        Ok(Self(renewal))
+        Ok(Self { renewal, ttl })
     }
 
-    pub(super) fn lease(&self) -> i64 {
-        self.0.lease
+    /// Waits for a lock or a leadership, which `ask` requests for a lease. Returns `None` if the lease expires first.
+    ///
+    /// After a lost connection, the wait continues with a new lease. The old member deletes the key of the old lease
+    /// whenever it notices the loss, which could be after this key has won on another member.
+    pub(super) async fn win<T, F>(
+        &mut self,
+        ask: impl Fn(Session, i64) -> F,
+    ) -> Result<Option<T>, Failure>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        let mut session = self.session().await?.clone();
+        loop {
+            let asking = ask(session.clone(), self.lease());
+            match self.during(asking).await {
+                None => return Ok(None),
+                Some(Ok(won)) => return Ok(Some(won.into_inner())),
+                Some(Err(status)) if !is_transient(&status) => return Err(status.into()),
+                Some(Err(status)) => eprintln!("Warning: {}; waiting again", status.message()),
+            }
+            let replacing = Self::begin_again(&mut session, self.ttl);
+            let Some(next) = self.during(replacing).await else { return Ok(None) };
+            let request = LeaseRevokeRequest { id: std::mem::replace(self, next?).lease() };
+            // If this fails, the old key stays ahead in the queue until its lease expires.
+            self.during(repeated!(session, lease.lease_revoke(request))).await;
+        }
+    }
+
+    async fn begin_again(session: &mut Session, ttl: i64) -> Result<Self, Failure> {
+        loop {
+            session.recover().await?;
+            match Self::begin(session, ttl).await {
+                Ok(tenure) => return Ok(tenure),
+                Err(failure) => eprintln!("Warning: {}", failure.text.unwrap_or_default()),
+            }
+        }
+    }
+
+    /// Renews the lease while `work` runs. Returns `None` if the lease expires first.
+    async fn during<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            () = self.expired() => None,
+            done = work => Some(done),
+        }
+    }
+
+    fn lease(&self) -> i64 {
+        self.renewal.lease
     }
 
     /// Renews the lease. Returns when the lease is gone, or when it must have expired according to the local clock.
     /// After a cancelled call, the next call continues with the same deadline.
     pub(super) async fn expired(&mut self) {
         loop {
-            self.0.pause().await;
-            if self.0.left().is_zero() {
+            self.renewal.pause().await;
+            if self.renewal.left().is_zero() {
                 return;
             }
-            match self.0.renew().await {
+            match self.renewal.renew().await {
                 Ok(answer) if answer.ttl > 0 => {}
                 Ok(_) | Err(_) => return,
             }
@@ -42,7 +94,7 @@ impl Tenure {
 
     /// A session for other requests. It is a new one if the connection has ended.
     pub(super) async fn session(&mut self) -> Result<&Session, Failure> {
-        self.0.session().await
+        self.renewal.session().await
     }
 
     /// Revokes the lease, which releases the lock or the leadership.

@@ -13,6 +13,7 @@ use openraft_rt::AsyncRuntime;
 use tokio::task::JoinHandle;
 
 use crate::member;
+use crate::relay::Relay;
 
 /// The output so far of a command that does not end by itself.
 #[derive(Clone, Default)]
@@ -55,7 +56,11 @@ impl World {
 
     /// Runs a command until it is aborted.
     fn start(&self, line: &'static [&'static str]) -> (Printed, JoinHandle<()>) {
-        let (printed, endpoint) = (Printed::default(), self.endpoint());
+        Self::start_at(self.endpoint(), line)
+    }
+
+    fn start_at(endpoint: String, line: &'static [&'static str]) -> (Printed, JoinHandle<()>) {
+        let printed = Printed::default();
         let into = printed.clone();
         let running = tokio::task::spawn(async move {
             let mut say = |text: &[u8]| *into.0.lock().unwrap() += str::from_utf8(text).unwrap();
@@ -82,6 +87,19 @@ impl World {
             before = now;
             TokioRuntime::sleep(Duration::from_millis(50)).await;
         }
+    }
+
+    /// Waits for a key that is not in one of these texts.
+    async fn new_key(&self, known: &[&str]) -> String {
+        for _ in 0..1_200 {
+            let keys = self.run(&["get", "", "--from-key", "--keys-only"]).await.unwrap();
+            if let Some(key) = keys.lines().find(|key| !known.iter().any(|text| text.contains(key)))
+            {
+                return key.to_owned();
+            }
+            TokioRuntime::sleep(Duration::from_millis(50)).await;
+        }
+        panic!("there is no key but {known:?}")
     }
 
     /// Restarts the member at the same address.
@@ -177,5 +195,28 @@ async fn misuse_is_refused_as_etcdctl_refuses_it() {
     ] {
         let refused = member::ctl("127.0.0.1:1", line, &mut |_| ()).await.unwrap_err();
         assert_eq!((refused.text.as_deref(), refused.code), (Some(text), 128));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn waiting_and_listening_continue_after_a_lost_connection() {
+    for line in [&["lock", "job", "--ttl=60"], &["elect", "job", "me"]] {
+        let world = World::new("lost-wait").await;
+        let relay = Relay::to(&world.endpoint()).await;
+        world.run(&["put", "job/holder", "v"]).await.unwrap();
+        let (listener, listening) = World::start_at(relay.address.clone(), &["elect", "-l", "job"]);
+        let first = listener.until(|text| !text.is_empty()).await;
+        let (waiter, waiting) = World::start_at(relay.address.clone(), line);
+        let lost = world.new_key(&[&first]).await;
+        relay.cut(false).await;
+        let key = world.new_key(&[&first, &lost]).await;
+        assert_eq!(world.remaining(&lost["job/".len()..]).await, None);
+        assert_eq!(waiter.text(), "");
+        world.run(&["del", "job/holder"]).await.unwrap();
+        let second = waiter.until(|text| text.starts_with(&key)).await;
+        listener.until(|text| text == format!("{first}{second}")).await;
+        waiting.abort();
+        listening.abort();
+        world.end().await;
     }
 }

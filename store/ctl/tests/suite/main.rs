@@ -20,3 +20,5 @@ mod watch;
 mod cases;
 mod member;
 mod recorded;
+#[path = "../../../proxy/tests/proxies/relay.rs"]
+mod relay;

@@ -7,6 +7,7 @@ use detcd_node::runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
 
 use crate::member;
+use crate::relay::Relay;
 
 async fn run(endpoint: &str, line: &[&str]) -> String {
     member::output(endpoint, line).await.unwrap()
@@ -67,4 +68,27 @@ async fn contradicting_prefixes_are_refused() {
     let refused = member::ctl("unused", &line, &mut |_| ()).await.unwrap_err();
     assert_eq!(refused.code, 128);
     assert!(refused.text.unwrap().contains("cannot be set at the same time"));
+}
+
+#[tokio::test]
+async fn the_first_copy_continues_after_the_source_was_lost() {
+    let folder = member::directory("mirror-lost");
+    let node = member::start(&folder).await;
+    let endpoint = node.client_addresses()[0].clone();
+    for number in 0..12 {
+        run(&endpoint, &["put", &format!("a/{number:02}"), "v"]).await;
+    }
+    let source = Relay::to(&endpoint).await;
+    // This key is on the second page.
+    source.lose_answer_with("a/11");
+    let (line, mut say) =
+        (["make-mirror", &endpoint, "--prefix=a/", "--dest-prefix=b/"], |_: &[u8]| ());
+    let all: String = (0..12).map(|number| format!("b/{number:02}\nv\n")).collect();
+    tokio::select! {
+        ended = member::ctl(&source.address, &line, &mut say) => panic!("it ended: {ended:?}"),
+        () = until(&endpoint, &["get", "b/", "--prefix"], &all) => {}
+    }
+    assert!(source.has_lost_answer());
+    daemon::stop(node).await;
+    std::fs::remove_dir_all(folder).unwrap();
 }
