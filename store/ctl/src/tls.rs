@@ -4,6 +4,7 @@
 use std::io;
 use std::sync::Arc;
 
+use detcd_node::tls::server_verifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject;
@@ -47,8 +48,12 @@ pub(crate) fn config(files: &Files<'_>, trust_all: bool) -> Result<ClientConfig,
     let builder = builder.map_err(|error| Failure::error(error.to_string()))?;
     let builder = if trust_all {
         builder.dangerous().with_custom_certificate_verifier(Arc::new(TrustAll(provider)))
+    } else if let Some(file) = files.cacert {
+        let verifier = server_verifier(provider, certificates(file)?);
+        let verifier = verifier.map_err(|error| Failure::arguments(format!("{file}: {error}")))?;
+        builder.dangerous().with_custom_certificate_verifier(verifier)
     } else {
-        builder.with_root_certificates(roots(files.cacert.as_deref())?)
+        builder.with_root_certificates(system_roots())
     };
     match (files.cert, files.key) {
         (None, None) => Ok(builder.with_no_client_auth()),
@@ -67,19 +72,11 @@ fn provider() -> CryptoProvider {
     ring::default_provider()
 }
 
-/// The CA certificates of a file, or those of the system.
-fn roots(file: Option<&str>) -> Result<RootCertStore, Failure> {
+/// If the system has no CA certificates, the handshake fails with a message about the unknown CA.
+fn system_roots() -> RootCertStore {
     let mut roots = RootCertStore::empty();
-    let Some(file) = file else {
-        // If the system has none, the handshake fails with a message about the unknown CA.
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        return Ok(roots);
-    };
-    for certificate in certificates(file)? {
-        let added = roots.add(certificate);
-        added.map_err(|error| Failure::arguments(format!("{file}: {error}")))?;
-    }
-    Ok(roots)
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    roots
 }
 
 fn read(file: &str) -> Result<Vec<u8>, Failure> {

@@ -27,6 +27,8 @@ const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
 pub(crate) struct Transport {
     /// TLS as the flags describe it. `None` if no flag asks for it.
     tls: Option<Arc<ClientConfig>>,
+    /// The name that all certificates must contain. With discovery, a host name is only as trustworthy as the DNS.
+    server_name: Option<String>,
     dial_timeout: Duration,
     keep_alive: KeepAlive,
 }
@@ -39,12 +41,10 @@ pub(crate) enum Protocol {
 }
 
 impl Transport {
-    /// Reads the certificates. Discovery is refused here, before any connection.
+    /// Reads the certificates.
     pub(crate) fn new(global: &Global) -> Result<Self, Failure> {
-        if !global.discovery_srv.is_empty() {
-            let text = "--discovery-srv is not supported; list the servers in --endpoints";
-            return Err(Failure::feature(text));
-        }
+        let domain = global.discovery_srv.trim_end_matches('.');
+        let verifies_domain = !domain.is_empty() && !global.insecure_discovery;
         let files = Files { cacert: &global.cacert, cert: &global.cert, key: &global.key };
         let is_asked = files.any() || global.insecure_skip_tls_verify || !global.insecure_transport;
         let tls = is_asked.then(|| tls::config(&files, global.insecure_skip_tls_verify));
@@ -52,6 +52,7 @@ impl Transport {
         let interval = global.keepalive_time.max(PING_INTERVAL_MIN);
         Ok(Self {
             tls: tls.transpose()?.map(Arc::new),
+            server_name: verifies_domain.then(|| domain.to_owned()),
             dial_timeout: global.dial_timeout,
             keep_alive: KeepAlive {
                 interval,
@@ -89,7 +90,10 @@ impl Transport {
     }
 
     fn dialer(&self, text: &str, protocol: Protocol) -> Result<Dialer, String> {
-        let endpoint = Endpoint::parse(text)?;
+        let mut endpoint = Endpoint::parse(text)?;
+        if let Some(name) = &self.server_name {
+            endpoint.server_name.clone_from(name);
+        }
         let tls = match (endpoint.security, &self.tls) {
             (Security::Plain, _) | (Security::ByFlags, None) => None,
             (_, Some(tls)) => Some(ClientConfig::clone(tls)),

@@ -28,10 +28,10 @@ pub struct Global {
     /// Time limit for one attempt to connect
     #[arg(long, global = true, value_parser = duration::parse, default_value = "2s")]
     pub dial_timeout: Duration,
-    /// Not supported: use --endpoints
+    /// Domain whose SRV records name the endpoints
     #[arg(short = 'd', long, global = true, default_value = "")]
     pub discovery_srv: String,
-    /// Not supported: use --endpoints
+    /// Suffix of the service name in the SRV records
     #[arg(long, global = true, default_value = "")]
     pub discovery_srv_name: String,
     /// Endpoints, separated by commas; the first reachable one is used
@@ -40,7 +40,7 @@ pub struct Global {
     /// Print keys and values as hexadecimal digits
     #[arg(long, global = true)]
     pub hex: bool,
-    /// Accepted for compatibility
+    /// With =false, discovered endpoints need TLS and a certificate for the domain
     #[arg(long, global = true, default_value = "true", default_missing_value = "true",
         num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
     pub insecure_discovery: bool,

@@ -30,15 +30,26 @@ mod watch_prompt;
 use clap::CommandFactory as _;
 use detcd_node::version;
 
-use crate::cli::{Cli, Command};
+use crate::cli::{Cli, Command, Global, Snapshot};
 use crate::failure::Failure;
 use crate::print::{Answer, Style};
 use crate::session::Session;
-use crate::{completion, help};
+use crate::{completion, discovery, help};
+
+/// The global flags, with discovered endpoints if the command needs a server.
+async fn flags(cli: &Cli) -> Result<Global, Failure> {
+    match &cli.command {
+        Command::Version | Command::Options | Command::Completion(_) => Ok(cli.global.clone()),
+        Command::Snapshot(snapshot) if !matches!(snapshot, Snapshot::Save { .. }) => {
+            Ok(cli.global.clone())
+        }
+        _ => discovery::with_endpoints(&cli.global).await,
+    }
+}
 
 /// Runs a command. `say` receives the output for stdout.
 pub async fn run(cli: &Cli, say: &mut impl FnMut(&[u8])) -> Result<(), Failure> {
-    let global = &cli.global;
+    let global = &flags(cli).await?;
     // Unknown formats are refused before any request is sent.
     let style = Style::new(global)?;
     let answer = match &cli.command {

@@ -5,6 +5,7 @@
 mod check;
 mod concurrency;
 mod corruption;
+mod discovery;
 mod formats;
 mod golden;
 mod golden_snapshot;
@@ -19,6 +20,8 @@ mod watch;
 
 mod cases;
 mod member;
+#[path = "../../../srv/tests/name_server/mod.rs"]
+mod name_server;
 mod recorded;
 #[path = "../../../proxy/tests/proxies/relay.rs"]
 mod relay;

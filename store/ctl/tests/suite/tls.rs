@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use detcd_ctl::failure::Failure;
 use detcd_daemon as daemon;
+use detcd_node::config::Config;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -22,7 +23,7 @@ use tokio::io::{AsyncRead, AsyncWrite, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream, UnixListener};
 use tokio_rustls::TlsAcceptor;
 
-use crate::member;
+use crate::{discovery, member, name_server};
 
 type Authority = CertifiedIssuer<'static, KeyPair>;
 
@@ -161,7 +162,6 @@ async fn unusable_files_are_named() {
         (&["--cert", &cert, "--key", &locked], "locked.pem: the key is encrypted"),
         (&["--cert", &cert, "--key", &other], "do not belong together"),
         (&["--cert="], "empty string is passed to --cert option"),
-        (&["--discovery-srv", "a"], "--discovery-srv is not supported"),
     ] {
         let refused = text(put("unused", flags).await);
         assert!(refused.contains(problem), "{refused}");
@@ -183,4 +183,52 @@ async fn an_endpoint_may_be_a_socket_file() {
     put(&format!("unix://{}", path.display()), &[]).await.unwrap();
     daemon::stop(node).await;
     std::fs::remove_dir_all(folder).unwrap();
+}
+
+/// Like `openssl req -x509`, which marks the certificate as that of a CA.
+fn self_signed(name: &str) -> (String, String) {
+    let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    let key = KeyPair::generate().unwrap();
+    (params.self_signed(&key).unwrap().pem(), key.serialize_pem())
+}
+
+/// Returns the member and the file with its certificate.
+async fn self_signed_member(files: &Files, name: &str) -> (daemon::Member, String) {
+    std::fs::create_dir_all(&files.folder).unwrap();
+    let (cert, key) = self_signed(name);
+    let cert = files.write("cert.pem", &cert);
+    let mut config = Config {
+        listen_client_urls: vec!["https://127.0.0.1:0".to_owned()],
+        listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],
+        ..Config::default()
+    };
+    config.client_tls.cert_file.clone_from(&cert);
+    config.client_tls.key_file = files.write("key.pem", &key);
+    (member::start_with(&files.folder, config).await.unwrap(), cert)
+}
+
+#[tokio::test]
+async fn a_self_signed_server_is_trusted_if_cacert_has_its_certificate() {
+    let files = Files { folder: member::directory("self-signed") };
+    let (node, cert) = self_signed_member(&files, "127.0.0.1").await;
+    let address = &node.client_addresses()[0];
+    put(address, &["--cacert", &cert, "--command-timeout=60s"]).await.unwrap();
+    let other = files.write("other.pem", &self_signed("127.0.0.1").0);
+    assert!(text(put(address, &["--cacert", &other]).await).contains("invalid peer certificate"));
+    daemon::stop(node).await;
+    std::fs::remove_dir_all(files.folder).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn secure_discovery_expects_the_domain_in_the_certificate() {
+    let files = Files { folder: member::directory("secure-discovery") };
+    let (node, cert) = self_signed_member(&files, "a.test").await;
+    let port = node.client_addresses()[0].parse::<SocketAddr>().unwrap().port();
+    let server = name_server::serve(&[("_etcd-client-ssl._tcp.a.test", port)]);
+    let flags = ["--cacert", &cert, "--insecure-discovery=false", "--command-timeout=60s"];
+    assert!(discovery::put(server, &flags).starts_with("OK\n"));
+    assert!(discovery::put(server, &flags[..2]).contains("not valid for name"));
+    daemon::stop(node).await;
+    std::fs::remove_dir_all(files.folder).unwrap();
 }

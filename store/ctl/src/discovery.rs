@@ -1,0 +1,21 @@
+//! Takes the endpoints from DNS SRV records (K5).
+
+use crate::cli::Global;
+use crate::failure::Failure;
+
+/// Returns the flags with the discovered endpoints. As in etcdctl, `--endpoints` applies if no record is acceptable.
+pub(crate) async fn with_endpoints(global: &Global) -> Result<Global, Failure> {
+    let mut endpoints = Vec::new();
+    if !global.discovery_srv.is_empty() {
+        let found = detcd_srv::clients(&global.discovery_srv, &global.discovery_srv_name).await;
+        for target in found.map_err(Failure::error)? {
+            if target.is_secure || global.insecure_discovery {
+                endpoints.push(target.url());
+            } else {
+                eprintln!("ignoring discovered insecure endpoint {:?}", target.url());
+            }
+        }
+    }
+    let global = global.clone();
+    Ok(if endpoints.is_empty() { global } else { Global { endpoints, ..global } })
+}
