@@ -3,6 +3,7 @@
 use std::net::{SocketAddr, UdpSocket};
 
 use detcd_node::config::Url;
+use detcd_node::runtime::UNIX_PREFIX;
 use detcd_node::runtime::tokio::TokioRuntime;
 use detcd_node::tls::Dialer;
 use tokio::net::lookup_host;
@@ -75,6 +76,9 @@ async fn verify(url: &Url, verifier: Option<&Dialer>) -> Result<(), String> {
 
 /// Whether a connection to `url` arrives at the listener. A name that has no address yet does not.
 pub(crate) async fn leads_to(url: &Url, listen_address: &str) -> bool {
+    if url.address().starts_with(UNIX_PREFIX) {
+        return false;
+    }
     let resolve = async |address: &str| -> Vec<SocketAddr> {
         lookup_host(address).await.into_iter().flatten().collect()
     };

@@ -212,8 +212,8 @@ impl GrpcProxy {
                 "--client-crl-file needs --trusted-ca-file",
             ),
             (
-                self.metrics_addr.starts_with("https:") && !serves_tls,
-                "--metrics-addr with https needs --cert-file or --auto-tls",
+                self.metrics_addr.contains("s://") && !serves_tls,
+                "--metrics-addr with TLS needs --cert-file or --auto-tls",
             ),
             (
                 self.experimental_serializable_ordering,

@@ -107,7 +107,7 @@ impl Connector {
             grpc::connect_over::<TokioRuntime>(stream, &url.address(), self.keep_alive).await;
         let connection = Connection {
             channel: channel.map_err(|error| error.to_string())?,
-            origin: url.to_string().parse().map_err(|error| format!("{url}: {error}"))?,
+            origin: origin(url),
             response_bytes_max: self.response_bytes_max,
         };
         // The kernel also accepts connections for a frozen process. Any answer shows that the member runs.
@@ -116,6 +116,13 @@ impl Connector {
             Ok(_) | Err(Failure::Refused(_)) => Ok(connection),
         }
     }
+}
+
+/// The URL of a Unix socket cannot be the origin of a request.
+pub(super) fn origin(url: &Url) -> Uri {
+    let local = if url.is_secure() { "https://localhost" } else { "http://localhost" };
+    let text = Some(url.to_string()).filter(|text| text.starts_with("http"));
+    text.and_then(|text| text.parse().ok()).unwrap_or(Uri::from_static(local))
 }
 
 pub(super) struct Connection {

@@ -13,8 +13,8 @@ use tonic::codegen::StdError;
 use tower_service::Service as _;
 
 use super::router::Router;
-use super::upkeep;
 use super::upstream::Upstream;
+use super::{link, upkeep};
 
 const METRICS_LIMIT: Duration = Duration::from_secs(10);
 const METRICS_BYTES_MAX: usize = 16 << 20;
@@ -56,10 +56,11 @@ async fn health(upstream: &Upstream) -> Response<Body> {
 
 async fn member_metrics(upstream: &Upstream) -> Result<String, StdError> {
     let url = &upstream.link().await?.url;
+    let origin = link::origin(url);
     // The dialer offers only HTTP/2 in TLS. Without TLS, etcd takes all HTTP/2 for gRPC.
     if url.is_secure() {
         let mut channel = upstream.connector.connect(url).await?.channel;
-        let request = Request::get(format!("{url}/metrics")).body(Body::empty())?;
+        let request = Request::get(format!("{origin}metrics")).body(Body::empty())?;
         std::future::poll_fn(|task| channel.poll_ready(task)).await?;
         let response = channel.call(request).await?.map(Body::new);
         return text(response).await;
@@ -69,8 +70,9 @@ async fn member_metrics(upstream: &Upstream) -> Result<String, StdError> {
         hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     // The task ends when the sender and the response are dropped.
     tokio::spawn(connection);
-    let request =
-        Request::get("/metrics").header(header::HOST, url.address()).body(Body::empty())?;
+    let request = Request::get("/metrics")
+        .header(header::HOST, origin.host().unwrap_or_default())
+        .body(Body::empty())?;
     let response = sender.send_request(request).await?.map(Body::new);
     text(response).await
 }
