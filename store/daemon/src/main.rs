@@ -15,6 +15,7 @@ mod reload;
 mod self_signed;
 mod settings;
 mod signals;
+mod srv;
 mod startup;
 mod systemd;
 mod traces;
@@ -170,8 +171,16 @@ async fn check_tls(config: &Config, disk: &Arc<dyn Disk>) -> Result<(), String> 
 
 /// Starts the member; `None` if the cluster has removed it.
 async fn start(settings: Settings) -> Result<Option<daemon::Member>, String> {
-    let Settings { mut config, data_dir, wal_dir, certificate_years, tracing, skips_fsync, .. } =
-        settings;
+    let Settings {
+        mut config,
+        data_dir,
+        wal_dir,
+        certificate_years,
+        tracing,
+        skips_fsync,
+        srv,
+        ..
+    } = settings;
     let wal = (!wal_dir.is_empty()).then(|| wal_dir.into());
     let place = DataDir { path: data_dir.clone().into(), wal };
     let has_data = place.member().exists();
@@ -183,6 +192,9 @@ async fn start(settings: Settings) -> Result<Option<daemon::Member>, String> {
     // This must precede `prepare`, which can take over the data of an etcd member. etcd cannot use the data afterwards.
     check_tls(&config, &disk).await?;
     place.prepare(&disk, config.lease_ttl_min()).await?;
+    if let Some(srv) = srv {
+        srv.discover(&mut config, &disk).await?;
+    }
     self_signed::provide(&mut config, data_dir.as_ref(), certificate_years)?;
     let disk: Arc<dyn Disk> = if skips_fsync { Arc::new(Unsynced(disk)) } else { disk };
     let observer: Arc<dyn Observer> = match tracing {

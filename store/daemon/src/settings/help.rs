@@ -7,7 +7,9 @@ use super::table::{Effect, FLAGS};
 /// Describes all flags with an effect and lists the others.
 pub(super) fn text() -> String {
     let mut text = "A strongly consistent key-value store with etcd's v3 API.\n\n\
-                    Usage: detcd [flags]\n\n\
+                    Usage: detcd [flags]\n       \
+                    detcd gateway start [flags]\n       \
+                    detcd grpc-proxy start [flags]\n\n\
                     Every flag --some-flag can also be set as a variable ETCD_SOME_FLAG.\n\nFlags:\n"
         .to_owned();
     let (mut unsupported, mut without_effect) = (Vec::new(), Vec::new());

@@ -12,12 +12,15 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs;
 
-use detcd_node::config::{AuthToken, ClusterState, Config, Retention, Url};
+use detcd_node::config::{
+    AuthToken, ClusterState, Config, Retention, SEVERAL_BOOTSTRAP_FLAGS, Url,
+};
 
 use self::arguments::Arguments;
 use self::table::{Effect, Flag};
 use self::value::Value as _;
 use crate::logging::Logging;
+use crate::srv::Srv;
 use crate::traces::{SAMPLING_RATE_MAX, Tracing};
 
 /// etcd's exit codes.
@@ -40,6 +43,7 @@ pub(crate) struct Settings {
     pub(crate) wal_dir: String,
     /// Validity of the certificates that the process creates, in years.
     pub(crate) certificate_years: u32,
+    pub(crate) srv: Option<Srv>,
     pub(crate) skips_fsync: bool,
     pub(crate) logging: Logging,
     pub(crate) tracing: Option<Tracing>,
@@ -169,6 +173,16 @@ fn settings(mut source: Source) -> Result<Settings, Vec<String>> {
     if skips_fsync {
         warnings.push("--unsafe-no-fsync is set: a power loss can destroy the data".to_owned());
     }
+    let srv = Srv {
+        domain: text("discovery-srv").to_owned(),
+        service_name: text("discovery-srv-name").to_owned(),
+    };
+    let srv = Some(srv).filter(|srv| !srv.domain.is_empty());
+    if srv.is_some()
+        && !(config.initial_cluster.is_empty() && config.discovery.endpoints.is_empty())
+    {
+        problems.push(SEVERAL_BOOTSTRAP_FLAGS.to_owned());
+    }
     problems.extend(config.validate().err().into_iter().flatten());
     let data_dir = match text("data-dir") {
         "" => format!("{}.etcd", config.name),
@@ -181,6 +195,7 @@ fn settings(mut source: Source) -> Result<Settings, Vec<String>> {
             data_dir,
             wal_dir,
             certificate_years,
+            srv,
             skips_fsync,
             logging,
             tracing,

@@ -288,8 +288,8 @@ pub(super) static FLAGS: &[Flag] = &[
     Flag("discovery", unsupported(""), ""),
     Flag("discovery-proxy", ignored(""), ""),
     Flag("discovery-fallback", ignored("exit"), ""),
-    Flag("discovery-srv", unsupported(""), ""),
-    Flag("discovery-srv-name", unsupported(""), ""),
+    Flag("discovery-srv", process(""), "Domain whose SRV records name the founding members."),
+    Flag("discovery-srv-name", process(""), "Suffix of the service name in the SRV records."),
     Flag(
         "strict-reconfig-check",
         field!(strict_reconfig_check),

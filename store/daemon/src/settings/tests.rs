@@ -70,13 +70,13 @@ fn bad_arguments_are_reported_together() {
 #[test]
 fn bad_settings_are_reported_together() {
     let variables = [("ETCD_DATA_DIR", "b"), ("ETCD_HEARTBEAT_INTERVAL", "0")];
-    let (problems, exit_code) = refused(&["--data-dir=a", "--discovery-srv=c"], &variables);
+    let (problems, exit_code) = refused(&["--data-dir=a", "--discovery=c"], &variables);
     assert_eq!(exit_code, 1);
     assert_eq!(
         problems,
         [
             "--data-dir and the variable ETCD_DATA_DIR are both set; remove one of them",
-            "--discovery-srv is not supported yet; remove it",
+            "--discovery is not supported yet; remove it",
             "--heartbeat-interval must be >0 (set to 0ms)",
         ]
     );
@@ -327,6 +327,8 @@ fn each_bad_setting_gets_one_line() {
         ("--discovery=https://a.example/t", "--discovery is not supported"),
         ("--discovery-token=t", "both --discovery-token and --discovery-endpoints"),
         (&discovery("--initial-cluster=a=http://a:1"), "multiple discovery or bootstrap flags"),
+        (&discovery("--discovery-srv=a"), "multiple discovery or bootstrap flags"),
+        ("--discovery-srv=a --initial-cluster=a=http://a:1", "multiple discovery"),
         (&discovery("--discovery-cert=c"), "must be given together"),
         (&discovery("--discovery-user=u"), "needs --discovery-password"),
         (&discovery("--discovery-endpoints=a"), "host:port"),

@@ -3,7 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use super::daemon::PATIENCE;
+use super::daemon::{PATIENCE, eventually};
 
 /// Sends a request and leaves the connection open. `request` is the method and the path.
 pub(super) fn send(port: u16, request: &str, headers: &str, body: &[u8]) -> TcpStream {
@@ -27,4 +27,12 @@ pub(super) fn answer(port: u16, request: &str, headers: &str, body: &[u8]) -> St
 /// Returns the response to a request for a page.
 pub(super) fn get(port: u16, path: &str) -> String {
     answer(port, &format!("GET {path}"), "", &[])
+}
+
+pub(super) async fn until_healthy(port: u16) {
+    eventually("/health reports health", async || {
+        TcpStream::connect(("127.0.0.1", port)).ok()?;
+        get(port, "/health").contains("200 OK").then_some(())
+    })
+    .await;
 }

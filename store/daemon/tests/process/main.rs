@@ -22,11 +22,15 @@ mod listeners;
 #[expect(unreachable_pub, reason = "shared with a library of another workspace")]
 mod load;
 mod monitoring;
+#[path = "../../../srv/tests/name_server/mod.rs"]
+mod name_server;
 #[expect(dead_code, unreachable_pub, reason = "shared with the tests of the member")]
 #[path = "../../../node/src/tls/tests/pki.rs"]
 mod pki;
+mod proxies;
 mod reload;
 mod settings;
+mod srv;
 mod start;
 mod stop;
 mod tls;
