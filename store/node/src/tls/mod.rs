@@ -24,6 +24,7 @@ pub use self::credentials::Credentials;
 pub use self::dialer::Dialer;
 pub use self::file::FileError;
 pub(crate) use self::member::MemberCredentials;
+pub use self::verifier::server_verifier;
 
 #[cfg(test)]
 mod tests;

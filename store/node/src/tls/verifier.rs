@@ -60,6 +60,20 @@ impl ServerVerifier {
     }
 }
 
+/// Verifies servers as a member does, for clients that read their CA file themselves.
+pub fn server_verifier(
+    provider: Arc<CryptoProvider>,
+    certificates: Vec<CertificateDer<'static>>,
+) -> Result<Arc<dyn ServerCertVerifier>, Error> {
+    let mut store = rustls::RootCertStore::empty();
+    for certificate in &certificates {
+        store.add(certificate.clone())?;
+    }
+    let trust = Trust { certificates, store: Arc::new(store), until: None };
+    let verifier = ServerVerifier::new(provider, &trust, Arc::default(), false);
+    Ok(Arc::new(verifier.map_err(|error| Error::General(error.to_string()))?))
+}
+
 impl<V: ?Sized> Verifier<V> {
     /// Re-examines a certificate that webpki has rejected with `error`. webpki rejects a CA certificate that is used as
     /// a leaf, such as one from `openssl req -x509`. Like Go, this function accepts it if the CA file contains it.
