@@ -3,15 +3,22 @@
 use std::time::Duration;
 
 use detcd_node::grpc::{self, Channel, ChannelError, KeepAlive};
+use detcd_node::runtime::Network;
 use openraft_rt::AsyncRuntime;
 
 use super::CLIENT_PORT;
 use super::roster::Roster;
+use super::tls::SecureNetwork;
 use crate::process::Host;
 use crate::runtime::SimRuntime;
 
 /// The minimum interval between pings that members accept by default.
 pub(super) const PING_DISTANCE: Duration = Duration::from_secs(1);
+pub(super) const KEEP_ALIVE: KeepAlive = KeepAlive {
+    interval: PING_DISTANCE.saturating_mul(2),
+    timeout: PING_DISTANCE.saturating_mul(2),
+    while_idle: false,
+};
 /// The default flow-control window of a stream.
 const WINDOW_BYTES: u32 = 1 << 20;
 
@@ -21,6 +28,7 @@ pub struct ClientHost {
     pub(super) host: Host,
     pub(super) roster: Roster,
     pub(super) slack: Duration,
+    pub(super) uses_tls: bool,
 }
 
 impl ClientHost {
@@ -47,14 +55,13 @@ impl ClientHost {
     ) -> Result<Channel, ConnectError> {
         let Some(machine) = self.roster.host(member) else { return Err(ConnectError::Gone) };
         let address = format!("{}:{CLIENT_PORT}", machine.ip());
-        let keep_alive = KeepAlive {
-            interval: 2 * PING_DISTANCE,
-            timeout: 2 * PING_DISTANCE,
-            while_idle: false,
+        let network: Box<dyn Network> = if self.uses_tls {
+            Box::new(SecureNetwork::of(&self.host))
+        } else {
+            Box::new(self.host.network())
         };
-        let network = self.host.network();
         let connecting =
-            grpc::connect_with_window::<SimRuntime>(&network, &address, keep_alive, window_bytes);
+            grpc::connect_with_window::<SimRuntime>(&*network, &address, KEEP_ALIVE, window_bytes);
         match SimRuntime::timeout(limit + self.slack, connecting).await {
             Ok(result) => result.map_err(ConnectError::Refused),
             Err(_) => Err(ConnectError::TimedOut),

@@ -7,7 +7,7 @@ use detcd_node::bootstrap::BootstrapError;
 use detcd_node::config::{ClusterState, Config};
 use detcd_node::node::StartError;
 
-use super::{Cluster, ClusterConfig, PEER_PORT, place, start, url};
+use super::{Cluster, ClusterConfig, PEER_PORT, place};
 use crate::network::Farewell;
 use crate::process::Host;
 
@@ -23,11 +23,11 @@ pub struct Newcomer {
 
 /// How a member gets its settings at each start.
 #[derive(Debug, Clone)]
-pub(super) enum Settings {
-    /// The member founds the cluster.
-    Founder(Box<Config>),
-    /// The member joins an existing cluster. Each start adds the last known peer URLs of all members to its settings.
-    Joiner(Box<Config>, Whereabouts),
+pub(super) struct Settings {
+    /// Clones share it, so that a restart keeps the changes of a reload.
+    config: Arc<Mutex<Config>>,
+    /// Set if the member joins an existing cluster. Each start then adds these URLs to its settings.
+    whereabouts: Option<Whereabouts>,
 }
 
 /// The last known peer URLs of all members; clones share them.
@@ -35,18 +35,25 @@ pub(super) enum Settings {
 pub(super) struct Whereabouts(Arc<Mutex<Vec<Vec<String>>>>);
 
 impl Settings {
+    pub(super) fn new(config: Config, whereabouts: Option<Whereabouts>) -> Self {
+        Self { config: Arc::new(Mutex::new(config)), whereabouts }
+    }
+
     pub(super) fn now(&self) -> Config {
-        match self {
-            Self::Founder(config) => (**config).clone(),
-            Self::Joiner(config, whereabouts) => {
-                Config { initial_cluster: whereabouts.flag(config), ..(**config).clone() }
-            }
+        let config = self.config.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        match &self.whereabouts {
+            None => config,
+            Some(whereabouts) => Config { initial_cluster: whereabouts.flag(&config), ..config },
         }
+    }
+
+    pub(super) fn save(&self, config: Config) {
+        *self.config.lock().unwrap_or_else(PoisonError::into_inner) = config;
     }
 
     /// Whether an operator would start the member again, after correcting its flags or waiting for other members.
     pub(super) fn is_worth_another_start(&self, error: &StartError) -> bool {
-        let is_joiner = matches!(self, Self::Joiner(..));
+        let is_joiner = self.whereabouts.is_some();
         let passes = |error: &BootstrapError| match error {
             BootstrapError::Unlike { .. } | BootstrapError::NobodyAnswers(_) => true,
             BootstrapError::Flags(_)
@@ -89,7 +96,7 @@ impl Cluster {
     }
 
     fn seat(&self, host: Host) -> Newcomer {
-        let peer_url = url(host.ip(), PEER_PORT);
+        let peer_url = self.config.url(host.ip(), PEER_PORT);
         let member = self.roster.add(host, None);
         self.observed.seat();
         Newcomer { member, peer_url }
@@ -115,8 +122,8 @@ impl Cluster {
             initial_cluster_state: ClusterState::Existing,
             ..place(&self.config, member, host.ip())
         };
-        let settings = Settings::Joiner(Box::new(config), self.whereabouts.clone());
-        start(&host, settings, member, (self.observed.clone(), self.live.clone()));
+        let settings = Settings::new(config, Some(self.whereabouts.clone()));
+        self.start(member, settings);
     }
 
     /// Kills a member and erases its disk.
@@ -150,7 +157,7 @@ impl Cluster {
 /// The settings of a founding member.
 pub(super) fn founder(config: &ClusterConfig, member: usize) -> Config {
     let initial_cluster: Vec<String> = (1..=config.members)
-        .map(|other| format!("n{other}={}", url(&super::member_ip(other), PEER_PORT)))
+        .map(|other| format!("n{other}={}", config.url(&super::member_ip(other), PEER_PORT)))
         .collect();
     Config {
         initial_cluster: initial_cluster.join(","),

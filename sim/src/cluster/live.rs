@@ -1,16 +1,25 @@
-//! Keeps a [`Window`] into each running member, through which a test can inspect the member.
+//! Keeps access to each running member, so that a test can inspect the member and reload its settings.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use detcd_node::window::{View, Window};
+use detcd_node::node::Reloader;
+use detcd_node::window::Window;
 
+use super::growth::Settings;
 use crate::runtime::SimRuntime;
+
+#[derive(Clone)]
+pub(super) struct Access {
+    pub(super) window: Window<SimRuntime>,
+    pub(super) reloader: Reloader<SimRuntime>,
+    pub(super) settings: Settings,
+}
 
 /// The open windows by member number. Each has the number of the process that it belongs to.
 #[derive(Default)]
 struct Windows {
-    open: BTreeMap<usize, (u64, Window<SimRuntime>)>,
+    open: BTreeMap<usize, (u64, Access)>,
     processes: u64,
 }
 
@@ -50,18 +59,17 @@ impl Live {
         self.windows.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn shine(&self, member: usize, window: Window<SimRuntime>) -> Lit {
+    pub(super) fn shine(&self, member: usize, access: Access) -> Lit {
         let mut windows = self.lock();
         windows.processes += 1;
         let process = windows.processes;
-        let before = windows.open.insert(member, (process, window));
+        let before = windows.open.insert(member, (process, access));
         drop(windows);
         drop(before);
         Lit { live: self.clone(), member, process }
     }
 
-    pub(super) fn look(&self, member: usize, keys_max: usize) -> Option<View> {
-        let window = self.lock().open.get(&member).map(|(_, window)| window.clone());
-        window.map(|window| window.look(keys_max))
+    pub(super) fn access(&self, member: usize) -> Option<Access> {
+        self.lock().open.get(&member).map(|(_, access)| access.clone())
     }
 }

@@ -5,10 +5,12 @@
 
 mod client;
 mod content;
+mod discovery;
 mod growth;
 mod live;
 mod observed;
 mod roster;
+mod tls;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,13 +25,14 @@ use crate::network::Farewell;
 use crate::process::{Hardware, Host, Surroundings, World};
 use crate::runtime::SimRuntime;
 
-use live::Live;
+use live::{Access, Live};
 
 use growth::{SUPERVISION_PAUSE, Settings, Whereabouts, founder};
 use roster::Roster;
 
 pub use client::{ClientHost, ConnectError};
 pub use content::{Content, DiskCopy, FileSize, LogEntry, View};
+pub use discovery::DiscoveryService;
 pub use growth::Newcomer;
 pub use observed::{Observed, Record, Status, Witness};
 
@@ -44,9 +47,18 @@ pub struct ClusterConfig {
     pub exceptions: BTreeMap<usize, Hardware>,
     /// The extra time that a response may take because the simulated machines are slow.
     pub slack: Duration,
+    /// Whether peers and clients connect with TLS.
+    pub uses_tls: bool,
+    /// Whether the founders find each other through a [`DiscoveryService`].
+    pub uses_discovery: bool,
 }
 
 impl ClusterConfig {
+    fn url(&self, ip: &str, port: u16) -> String {
+        let scheme = if self.uses_tls { "https" } else { "http" };
+        format!("{scheme}://{ip}:{port}")
+    }
+
     fn hardware(&self, member: usize) -> Hardware {
         self.exceptions.get(&member).unwrap_or(&self.hardware).clone()
     }
@@ -62,6 +74,8 @@ impl Default for ClusterConfig {
             hardware: Hardware::default(),
             exceptions: BTreeMap::new(),
             slack: Duration::ZERO,
+            uses_tls: false,
+            uses_discovery: false,
         }
     }
 }
@@ -73,20 +87,17 @@ fn member_ip(member: usize) -> String {
     format!("10.0.0.{member}")
 }
 
-fn url(ip: &str, port: u16) -> String {
-    format!("http://{ip}:{port}")
-}
-
 /// The settings of a member, except for how it finds its cluster.
 fn place(config: &ClusterConfig, member: usize, ip: &str) -> Config {
-    Config {
+    let placed = Config {
         name: format!("n{member}"),
-        listen_client_urls: vec![url(ip, CLIENT_PORT)],
-        advertise_client_urls: vec![url(ip, CLIENT_PORT)],
-        listen_peer_urls: vec![url(ip, PEER_PORT)],
-        initial_advertise_peer_urls: vec![url(ip, PEER_PORT)],
+        listen_client_urls: vec![config.url(ip, CLIENT_PORT)],
+        advertise_client_urls: vec![config.url(ip, CLIENT_PORT)],
+        listen_peer_urls: vec![config.url(ip, PEER_PORT)],
+        initial_advertise_peer_urls: vec![config.url(ip, PEER_PORT)],
         ..config.member.clone()
-    }
+    };
+    if config.uses_tls { tls::secure(placed) } else { placed }
 }
 
 /// A cluster; clones share it.
@@ -98,24 +109,41 @@ pub struct Cluster {
     whereabouts: Whereabouts,
     observed: Observed,
     live: Live,
+    discovery: Option<DiscoveryService>,
 }
 
 impl Cluster {
     /// Adds the machines to the world and starts all members.
     pub fn boot(world: &World, config: &ClusterConfig) -> Self {
-        let (observed, roster) = (Observed::new(world.clone()), Roster::default());
-        let live = Live::default();
-        for member in 1..=config.members {
-            let settings = founder(config, member);
-            let cluster = settings.cluster().expect("the generated settings form a cluster");
-            let host = world.host_with(&settings.name, &member_ip(member), config.hardware(member));
-            roster.add(host.clone(), Some(cluster.local));
-            observed.seat();
-            let settings = Settings::Founder(Box::new(settings));
-            start(&host, settings, member, (observed.clone(), live.clone()));
+        if config.uses_tls {
+            // ring takes the keys of a handshake from the operating system, so the encrypted bytes differ in each run.
+            world.network().trace_only_lengths();
         }
-        let (world, config) = (world.clone(), Arc::new(config.clone()));
-        Self { world, config, roster, whereabouts: Whereabouts::default(), observed, live }
+        let cluster = Self {
+            world: world.clone(),
+            config: Arc::new(config.clone()),
+            roster: Roster::default(),
+            whereabouts: Whereabouts::default(),
+            observed: Observed::new(world.clone()),
+            live: Live::default(),
+            discovery: config.uses_discovery.then(|| DiscoveryService::boot(world, config)),
+        };
+        for member in 1..=config.members {
+            let mut settings = founder(config, member);
+            let id = settings.cluster().expect("the generated settings form a cluster").local;
+            let host = world.host_with(&settings.name, &member_ip(member), config.hardware(member));
+            cluster.roster.add(host, Some(id));
+            cluster.observed.seat();
+            if let Some(service) = &cluster.discovery {
+                settings = service.refer(settings);
+            }
+            cluster.start(member, Settings::new(settings, None));
+        }
+        cluster
+    }
+
+    pub fn discovery(&self) -> Option<&DiscoveryService> {
+        self.discovery.as_ref()
     }
 
     /// The highest member number, including former and future members.
@@ -152,7 +180,26 @@ impl Cluster {
 
     /// The state of a running member; `None` if the member is down or still starting.
     pub fn look(&self, member: usize, keys_max: usize) -> Option<window::View> {
-        self.live.look(member, keys_max)
+        self.live.access(member).map(|access| access.window.look(keys_max))
+    }
+
+    /// Lets a running member reload its edited settings. If it accepts them, its later starts use them too. Returns
+    /// `None` if the member is down, is still starting, or ends meanwhile.
+    pub async fn reload(
+        &self,
+        member: usize,
+        edit: impl FnOnce(&mut Config),
+    ) -> Option<Result<(), Vec<String>>> {
+        let Access { reloader, settings, .. } =
+            self.live.access(member).filter(|_| self.is_up(member))?;
+        let mut config = settings.now();
+        edit(&mut config);
+        let reloading = self.host(member).spawn(async move {
+            reloader.reload(&config).await?;
+            settings.save(config);
+            Ok(())
+        });
+        reloading.await.ok()
     }
 
     pub fn is_up(&self, member: usize) -> bool {
@@ -229,46 +276,56 @@ impl Cluster {
     pub fn client(&self, name: &str, number: usize) -> ClientHost {
         let ip = format!("10.0.1.{number}");
         let host = self.world.host_with(name, &ip, self.config.hardware.clone());
-        ClientHost { host, roster: self.roster.clone(), slack: self.config.slack }
+        tls::install_certificates(&host);
+        let ClusterConfig { slack, uses_tls, .. } = *self.config;
+        ClientHost { host, roster: self.roster.clone(), slack, uses_tls }
     }
-}
 
-/// Starts the process of a member. It runs until the member fails, is removed or is killed.
-fn start(host: &Host, settings: Settings, member: usize, (observed, live): (Observed, Live)) {
-    observed.started(member);
-    let disk = host.disk().clone();
-    host.start(move |around: Surroundings| {
-        let (settings, observed, live, disk) =
-            (settings.clone(), observed.clone(), live.clone(), disk.clone());
-        async move {
-            loop {
-                let around = around.clone();
-                let environment = Environment {
-                    network: Arc::new(around.network),
-                    disk: Arc::new(around.disk),
-                    observer: observed.observer(member, disk.clone()),
-                };
-                match node::start::<SimRuntime>(settings.now(), environment).await {
-                    Ok(node) => {
-                        let _lit = live.shine(member, node.window());
-                        match node.ended().await {
-                            Ending::Failed(reason) => observed.failed(member, &reason),
-                            Ending::Removed => {
-                                observed.removed(member);
-                                node.stop().await;
+    /// Starts the process of a member. It runs until the member fails, is removed or is killed.
+    fn start(&self, member: usize, settings: Settings) {
+        let Self { observed, live, discovery, .. } = self.clone();
+        let host = self.host(member);
+        tls::install_certificates(&host);
+        observed.started(member);
+        let disk = host.disk().clone();
+        host.start(move |around: Surroundings| {
+            let (settings, observed, live, disk) =
+                (settings.clone(), observed.clone(), live.clone(), disk.clone());
+            let discovery = discovery.clone();
+            async move {
+                if let Some(service) = discovery {
+                    service.prepared().await;
+                }
+                loop {
+                    let around = around.clone();
+                    let environment = Environment {
+                        network: Arc::new(around.network),
+                        disk: Arc::new(around.disk),
+                        observer: observed.observer(member, disk.clone()),
+                    };
+                    match node::start::<SimRuntime>(settings.now(), environment).await {
+                        Ok(node) => {
+                            let (window, reloader) = (node.window(), node.reloader());
+                            let _lit = live.shine(member, Access { window, reloader, settings });
+                            match node.ended().await {
+                                Ending::Failed(reason) => observed.failed(member, &reason),
+                                Ending::Removed => {
+                                    observed.removed(member);
+                                    node.stop().await;
+                                }
                             }
                         }
+                        Err(error) if settings.is_worth_another_start(&error) => {
+                            SimRuntime::sleep(SUPERVISION_PAUSE).await;
+                            continue;
+                        }
+                        Err(error) if error.is_removal() => observed.removed(member),
+                        Err(error) => observed.failed(member, &error.to_string()),
                     }
-                    Err(error) if settings.is_worth_another_start(&error) => {
-                        SimRuntime::sleep(SUPERVISION_PAUSE).await;
-                        continue;
-                    }
-                    Err(error) if error.is_removal() => observed.removed(member),
-                    Err(error) => observed.failed(member, &error.to_string()),
+                    break;
                 }
-                break;
+                observed.ended(member);
             }
-            observed.ended(member);
-        }
-    });
+        });
+    }
 }

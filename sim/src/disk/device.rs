@@ -79,6 +79,11 @@ impl SimDisk {
         Mount::new(Arc::clone(&self.shared), generation)
     }
 
+    /// Stores a file outside the data directory, such as a certificate. Faults do not affect it.
+    pub fn put_outside(&self, path: &str, content: &[u8]) {
+        self.shared.state().outside.insert(path.to_owned(), content.to_vec());
+    }
+
     /// Ends the current process: its mounts fail from now on, but its writes are kept.
     pub fn kill(&self) {
         self.shared.state().kill();

@@ -132,6 +132,10 @@ impl Disk for Mount {
         })
     }
 
+    fn read_outside(&self, path: &str) -> io::Result<Vec<u8>> {
+        self.state_of_living()?.outside.get(path).cloned().ok_or(io::ErrorKind::NotFound.into())
+    }
+
     fn sync_dir(&self) -> io::Result<()> {
         self.operate(Call::SyncDirectory, Target::Names, |state, place| {
             state.counters.syncs += 1;

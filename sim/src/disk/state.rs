@@ -39,6 +39,8 @@ pub(super) struct State {
     pub(super) generation: u64,
     pub(super) directory: Directory,
     pub(super) files: BTreeMap<FileId, Stored>,
+    /// Files outside the data directory, by path.
+    pub(super) outside: BTreeMap<String, Vec<u8>>,
     pub(super) faults: Faults,
     pub(super) timing: Timing,
     pub(super) counters: Counters,
@@ -70,6 +72,7 @@ impl State {
             generation: 0,
             directory: Directory::default(),
             files: BTreeMap::new(),
+            outside: BTreeMap::new(),
             faults: Faults::default(),
             timing,
             counters: Counters::default(),

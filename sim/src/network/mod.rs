@@ -100,6 +100,11 @@ impl SimNetwork {
         HostNetwork::new(self.clone(), host)
     }
 
+    /// Puts the length of sent data into the trace instead of its content.
+    pub(crate) fn trace_only_lengths(&self) {
+        self.update(|state, _| state.traces_content = false);
+    }
+
     /// Cuts the link. Data sent from now on arrives after the link is healed.
     pub fn cut(&self, from: HostId, to: HostId) {
         self.update(|state, _| state.cut(from, to));

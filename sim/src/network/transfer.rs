@@ -57,8 +57,8 @@ impl State {
             }
         }
         let (from, to) = (&self.hosts[from.index()].name, &self.hosts[to.index()].name);
-        let fields =
-            [("from", from.as_str().into()), ("to", to.as_str().into()), ("data", data.into())];
+        let data = if self.traces_content { data.into() } else { count.into() };
+        let fields = [("from", from.as_str().into()), ("to", to.as_str().into()), ("data", data)];
         self.trace.event("send", &fields);
         Some(count)
     }

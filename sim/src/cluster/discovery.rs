@@ -1,0 +1,88 @@
+//! The discovery service: another cluster of one member, through which the founders find each other.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use detcd_api::Client;
+use detcd_api::etcdserverpb::PutRequest;
+use detcd_node::config::{Config, Discovery};
+use detcd_node::grpc;
+use detcd_node::node::{self, Environment};
+use detcd_node::observer::NoObserver;
+use openraft_rt::AsyncRuntime;
+use tokio::sync::watch;
+
+use super::client::KEEP_ALIVE;
+use super::{CLIENT_PORT, ClusterConfig, place};
+use crate::network::HostNetwork;
+use crate::process::{Host, Surroundings, World};
+use crate::runtime::SimRuntime;
+
+const IP: &str = "10.0.2.1";
+const RETRY: Duration = Duration::from_millis(100);
+
+/// Clones share the service.
+#[derive(Debug, Clone)]
+pub struct DiscoveryService {
+    host: Host,
+    token: String,
+    has_size: watch::Sender<bool>,
+}
+
+impl DiscoveryService {
+    pub(super) fn boot(world: &World, cluster: &ClusterConfig) -> Self {
+        let host = world.host("discovery", IP);
+        // With this token, the founders get the same ids as without discovery.
+        let token = cluster.member.initial_cluster_token.clone();
+        let size = PutRequest {
+            key: format!("/_etcd/registry/{token}/_config/size").into(),
+            value: cluster.members.to_string().into(),
+            ..PutRequest::default()
+        };
+        let has_size = watch::Sender::new(false);
+        let sender = has_size.clone();
+        host.start(move |around| serve(around, size.clone(), sender.clone()));
+        Self { host, token, has_size }
+    }
+
+    pub fn host(&self) -> &Host {
+        &self.host
+    }
+
+    /// Waits until the service knows the size of the cluster. A founder that starts earlier fails.
+    pub async fn prepared(&self) {
+        let mut has_size = self.has_size.subscribe();
+        has_size.wait_for(|has_size| *has_size).await.expect("`self` has a sender");
+    }
+
+    /// Replaces the list of members in a founder's settings by the address of this service.
+    pub(super) fn refer(&self, founder: Config) -> Config {
+        let endpoints = vec![format!("http://{IP}:{CLIENT_PORT}")];
+        let discovery = Discovery { endpoints, token: self.token.clone(), ..Discovery::default() };
+        Config { discovery, initial_cluster: String::new(), ..founder }
+    }
+}
+
+async fn serve(around: Surroundings, size: PutRequest, has_size: watch::Sender<bool>) {
+    let environment = Environment {
+        network: Arc::new(around.network.clone()),
+        disk: Arc::new(around.disk),
+        observer: Arc::new(NoObserver),
+    };
+    let config = place(&ClusterConfig::default(), 0, IP);
+    let node = node::start::<SimRuntime>(config, environment).await.expect("its disk is intact");
+    while !*has_size.borrow() {
+        has_size.send_replace(put(&around.network, size.clone()).await);
+        SimRuntime::sleep(RETRY).await;
+    }
+    node.ended().await;
+}
+
+/// Returns whether the write was acknowledged.
+async fn put(network: &HostNetwork, request: PutRequest) -> bool {
+    let address = format!("{IP}:{CLIENT_PORT}");
+    let Ok(channel) = grpc::connect::<SimRuntime>(network, &address, KEEP_ALIVE).await else {
+        return false;
+    };
+    Client::new(channel, http::Uri::from_static("http://discovery")).kv().put(request).await.is_ok()
+}
