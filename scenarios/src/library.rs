@@ -105,6 +105,10 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("thin-links"),
     script!("renewals-race-revocations"),
     script!("auto-compaction"),
+    script!("tls"),
+    script!("reload"),
+    script!("reload-broken"),
+    script!("discovery"),
 ];
 
 pub fn all() -> Result<Vec<Plan>, (&'static str, ParseError)> {

@@ -8,8 +8,8 @@ use std::time::Duration;
 pub use crate::floor::{Counter, Floor};
 pub use crate::sizes::Sizes;
 pub use crate::speeds::Speeds;
-use crate::step::MachineFault;
 pub use crate::step::{Action, Step};
+use crate::step::{MachineFault, MembershipChange};
 pub use jepsen_like::workload::{Mix, Workload};
 
 /// Everything about a run except its seed.
@@ -48,6 +48,10 @@ pub struct ClusterPlan {
     pub auto_compaction: Duration,
     /// The maximum initial error of the members' wall clocks, in either direction.
     pub clock_offsets: Duration,
+    /// Whether peers and clients connect with TLS.
+    pub tls: bool,
+    /// Whether the founders find each other through a discovery service, under faults.
+    pub discovery: bool,
     pub speeds: Speeds,
     pub sizes: Sizes,
     /// How many writes overwrite the same few keys after the faults, to check that memory and disks do not grow. 0
@@ -67,6 +71,8 @@ impl Default for ClusterPlan {
             max_request_bytes: 0,
             auto_compaction: Duration::ZERO,
             clock_offsets: Duration::ZERO,
+            tls: false,
+            discovery: false,
             speeds: Speeds::default(),
             sizes: Sizes::default(),
             overwrites: 0,
@@ -80,6 +86,18 @@ impl Plan {
         let Workload { holders, lockers, electors, .. } = self.workload;
         let grants = |step: &Step| matches!(step.action, Action::GrantLeases { .. });
         holders + lockers + electors > 0 || self.steps.iter().any(grants)
+    }
+
+    pub fn changes_membership(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.action, Action::Membership(_)))
+    }
+
+    /// Whether members are added or removed.
+    pub fn resizes_cluster(&self) -> bool {
+        self.steps.iter().any(|step| match &step.action {
+            Action::Membership(change) => !matches!(change, MembershipChange::MoveLeader(_)),
+            _ => false,
+        })
     }
 
     /// The rate error of the fastest clock, in microseconds per second. 0 if no clock runs too fast.

@@ -79,7 +79,12 @@ pub(super) struct Members {
 
 impl Members {
     pub(super) fn boot(world: &World, plan: &ClusterPlan) -> Self {
-        let mut config = ClusterConfig { members: plan.members, ..ClusterConfig::default() };
+        let mut config = ClusterConfig {
+            members: plan.members,
+            uses_tls: plan.tls,
+            uses_discovery: plan.discovery,
+            ..ClusterConfig::default()
+        };
         let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         config.member.snapshot_count = plan.snapshot_count;
         // Few entries remain after a snapshot, so that followers need snapshots.

@@ -32,7 +32,6 @@ use super::upkeep::Desk;
 use crate::dice::Dice;
 use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
 use crate::plan::Plan;
-use crate::step::{Action, Step};
 use crate::workload::{
     Crew, Machine, Operator, Progress, Recorder, Session, StopSign, Tasks, Version, restore_saved,
     set_up,
@@ -44,6 +43,9 @@ use sim::cluster::{Cluster, Status};
 const ELECTION_TIMEOUTS: u32 = 10;
 /// Additional time for the recovery of a healed cluster.
 const LIVENESS_LIMIT: Duration = Duration::from_secs(20);
+/// A new cluster refuses additions and removals for five seconds. Without this wait, early changes would miss the faults
+/// that are aimed at them.
+const WARM_UP: Duration = Duration::from_secs(5);
 
 /// What a run records.
 #[derive(Debug, Clone, Default)]
@@ -182,7 +184,11 @@ impl Run {
     }
 
     async fn phases(&self) {
+        self.members.discover(&self.findings).await;
         if self.first_leader().await && self.users_are_set_up().await {
+            if self.plan.resizes_cluster() {
+                SimRuntime::sleep(WARM_UP).await;
+            }
             let crew = self.crew();
             let checker = crew.session(&self.machine("checker"));
             let (progress, hurry) = (Progress::default(), StopSign::default());
@@ -238,9 +244,9 @@ impl Run {
     }
 
     async fn first_leader(&self) -> bool {
-        let limit = self.election_limit();
+        let (start, limit) = (self.world.true_time(), self.election_limit());
         while self.members.leader().is_none() {
-            if self.world.true_time() > limit {
+            if self.world.true_time() > start + limit {
                 let message = format!("nobody leads {limit:?} after the start, without any fault");
                 self.findings.add("liveness: leader", message);
                 return false;
@@ -282,8 +288,7 @@ impl Run {
     /// checks.
     fn start_operator(&self) -> (Tasks, Option<Operator>) {
         let mut tasks = Tasks::default();
-        let is_membership = |step: &Step| matches!(step.action, Action::Membership(_));
-        if !self.plan.steps.iter().any(is_membership) {
+        if !self.plan.changes_membership() {
             return (tasks, None);
         }
         let machine = self.machine("operator");

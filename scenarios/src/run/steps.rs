@@ -77,6 +77,7 @@ impl Steps {
                     self.members.restart(member);
                 }
             }
+            Action::Reload(who, reload) => self.reload(who, *reload, dice).await,
             Action::Heal => self.members.heal_links(),
             Action::Compact { keep } => self.compact(*keep).await,
             Action::Burst { puts, bytes } => self.burst(*puts, *bytes),

@@ -31,6 +31,7 @@ pub use self::cursor::ParseError;
 pub use self::parse::parse;
 pub(crate) use self::parse::{Parsed, Parser};
 pub use self::print::with_seed;
+pub(crate) use self::settings::AUTO_COMPACTION_MIN;
 pub(crate) use self::speeds::bandwidth;
 
 #[cfg(test)]

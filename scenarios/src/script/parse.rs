@@ -7,8 +7,8 @@ use super::cursor::{Cursor, ParseError};
 use super::settings::{MEMBERS_MAX, REQUEST_BYTES_MAX};
 use crate::plan::{ClusterPlan, Counter, Floor, Plan, Workload};
 use crate::step::{
-    Action, LinkEnd, LinkFault, MachineFault, MembershipChange, OtherKind, Split, Step, StepKind,
-    Who,
+    Action, LinkEnd, LinkFault, MachineFault, MembershipChange, OtherKind, Reload, Split, Step,
+    StepKind, Who,
 };
 
 /// The maximum number of requests or leases of a step, because the history keeps them in memory.
@@ -125,6 +125,7 @@ impl Parser {
     fn other(&mut self, kind: OtherKind, line: &mut Cursor<'_>) -> Parsed<Action> {
         Ok(match kind {
             OtherKind::Restart => Action::Restart(self.who(line)?),
+            OtherKind::Reload => Action::Reload(self.who(line)?, Reload::parse(line)?),
             OtherKind::Heal => Action::Heal,
             OtherKind::Compact => {
                 let keep = if line.take("keep") { line.number()? } else { 0 };

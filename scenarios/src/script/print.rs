@@ -20,6 +20,12 @@ impl Display for Plan {
         writeln!(out, "snapshot-count {}", cluster.snapshot_count)?;
         writeln!(out, "election-timeout {}", Span(cluster.election_timeout))?;
         writeln!(out, "heartbeat {}", Span(cluster.heartbeat))?;
+        if cluster.tls {
+            writeln!(out, "tls yes")?;
+        }
+        if cluster.discovery {
+            writeln!(out, "discovery yes")?;
+        }
         if cluster.quota > 0 {
             writeln!(out, "quota {}", cluster.quota)?;
         }

@@ -12,7 +12,7 @@ use crate::span::Span;
 
 pub(super) const MEMBERS_MAX: u64 = 9;
 /// Members record the revision ten times per period, which takes at least a few milliseconds each.
-const AUTO_COMPACTION_MIN: Duration = Duration::from_millis(100);
+pub(crate) const AUTO_COMPACTION_MIN: Duration = Duration::from_millis(100);
 
 /// The limit for `--max-request-bytes`, and therefore for the size of values. A run keeps many copies of each value in
 /// memory.
@@ -38,6 +38,8 @@ const SETTINGS: &[&[&str]] = &[
     &["snapshot-count"],
     &["election-timeout"],
     &["heartbeat"],
+    &["tls"],
+    &["discovery"],
     &["quota"],
     &["auto-disarm"],
     &["max-request-bytes"],
@@ -76,10 +78,9 @@ impl Parser {
             }
             "election-timeout" => cluster.election_timeout = line.duration()?,
             "quota" => cluster.quota = line.number()?,
-            "auto-disarm" => {
-                line.expect("yes")?;
-                cluster.auto_disarm = true;
-            }
+            "auto-disarm" => cluster.auto_disarm = yes(line)?,
+            "tls" => cluster.tls = yes(line)?,
+            "discovery" => cluster.discovery = yes(line)?,
             "max-request-bytes" => {
                 cluster.max_request_bytes = line.count(1..=REQUEST_BYTES_MAX)?;
             }
@@ -165,6 +166,10 @@ impl Parser {
         let reason = format!("this step at {at} is later than the duration of {}", Span(duration));
         Err(ParseError { line: self.lines[late], reason })
     }
+}
+
+fn yes(line: &mut Cursor<'_>) -> Parsed<bool> {
+    line.expect("yes").map(|()| true)
 }
 
 fn named_mix(line: &mut Cursor<'_>) -> Parsed<Mix> {

@@ -23,6 +23,7 @@ pub enum StepKind {
 named! {
     pub enum OtherKind {
         Restart = "restart",
+        Reload = "reload",
         Heal = "heal",
         Compact = "compact",
         Burst = "burst",

@@ -8,6 +8,7 @@ mod link_fault;
 mod machine_fault;
 mod membership_change;
 mod named;
+mod reload;
 mod selection;
 mod upkeep;
 
@@ -19,6 +20,7 @@ pub use self::kind::{Harm, OtherKind, StepKind};
 pub use self::link_fault::{Degradation, LinkFault, LinkFaultKind};
 pub use self::machine_fault::{Damage, MachineFault, MachineFaultKind};
 pub use self::membership_change::{MembershipChange, MembershipChangeKind};
+pub use self::reload::Reload;
 pub use self::selection::{LinkEnd, Split, Who};
 pub use self::upkeep::Upkeep;
 use crate::span::Span;
@@ -45,6 +47,8 @@ pub enum Action {
     Upkeep(Who, Upkeep),
     /// Restarts the selected members that are down.
     Restart(Who),
+    /// Changes settings of the selected members while they run.
+    Reload(Who, Reload),
     /// Heals all links.
     Heal,
     /// Compacts the history.
@@ -87,6 +91,7 @@ impl Action {
             Self::Membership(change) => return StepKind::Membership(change.kind()),
             Self::Upkeep(_, upkeep) => return StepKind::Upkeep(*upkeep),
             Self::Restart(_) => OtherKind::Restart,
+            Self::Reload(..) => OtherKind::Reload,
             Self::Heal => OtherKind::Heal,
             Self::Compact { .. } => OtherKind::Compact,
             Self::Burst { .. } => OtherKind::Burst,
@@ -118,7 +123,9 @@ impl Action {
     pub fn is_told_later(&self) -> bool {
         match self {
             Self::Machine(_, fault) => fault.waits(),
-            Self::Membership(_) | Self::Upkeep(..) | Self::Compact { .. } => true,
+            Self::Membership(_) | Self::Reload(..) | Self::Upkeep(..) | Self::Compact { .. } => {
+                true
+            }
             _ => false,
         }
     }
@@ -158,6 +165,7 @@ impl Display for Action {
             Self::Link(fault) => write!(out, "{fault}"),
             Self::Membership(change) => write!(out, "{change}"),
             Self::Upkeep(who, _) | Self::Restart(who) => write!(out, "{kind} {who}"),
+            Self::Reload(who, reload) => write!(out, "{kind} {who}{reload}"),
             Self::Heal | Self::Empty | Self::Compact { keep: 0 } => write!(out, "{kind}"),
             Self::Compact { keep } => write!(out, "{kind} keep {keep}"),
             Self::Burst { puts, bytes: 0 } | Self::Fill(puts) => write!(out, "{kind} {puts}"),

@@ -3,6 +3,7 @@
 
 mod beginnings;
 mod command;
+mod determinism;
 mod follower_reads;
 mod harness;
 mod inspect;

@@ -1,0 +1,26 @@
+//! Tests that features which the swarm does not draw repeat with their seed too.
+
+use reports::Verdict;
+use scenarios::library;
+use scenarios::run::{Options, judge, simulate};
+
+fn repeats(name: &str) {
+    let plans = library::all().expect("the scripts are valid");
+    let plan = plans.iter().find(|plan| plan.name == name).expect("the script exists");
+    let options = Options { is_recorded: true, ..Options::default() };
+    let [first, second] = [(); 2].map(|()| simulate(plan, 7, &options));
+    let judged = judge(plan, &first);
+    assert_eq!(judged.verdict, Verdict::Pass, "{:?}", judged.findings);
+    assert_eq!(first.recording.first_difference(&second.recording), None);
+    assert!(first.history.events == second.history.events, "the clients saw different answers");
+}
+
+#[test]
+fn a_tls_cluster_repeats() {
+    repeats("tls");
+}
+
+#[test]
+fn discovery_repeats() {
+    repeats("discovery");
+}
