@@ -10,7 +10,7 @@ use detcd_node::grpc;
 use detcd_node::node::{self, Environment};
 use detcd_node::observer::NoObserver;
 use openraft_rt::AsyncRuntime;
-use tokio::sync::watch;
+use tokio::sync::SetOnce;
 
 use super::client::KEEP_ALIVE;
 use super::{CLIENT_PORT, ClusterConfig, place};
@@ -26,7 +26,7 @@ const RETRY: Duration = Duration::from_millis(100);
 pub struct DiscoveryService {
     host: Host,
     token: String,
-    has_size: watch::Sender<bool>,
+    has_size: Arc<SetOnce<()>>,
 }
 
 impl DiscoveryService {
@@ -39,7 +39,7 @@ impl DiscoveryService {
             value: cluster.members.to_string().into(),
             ..PutRequest::default()
         };
-        let has_size = watch::Sender::new(false);
+        let has_size = Arc::new(SetOnce::new());
         let sender = has_size.clone();
         host.start(move |around| serve(around, size.clone(), sender.clone()));
         Self { host, token, has_size }
@@ -51,8 +51,7 @@ impl DiscoveryService {
 
     /// Waits until the service knows the size of the cluster. A founder that starts earlier fails.
     pub async fn prepared(&self) {
-        let mut has_size = self.has_size.subscribe();
-        has_size.wait_for(|has_size| *has_size).await.expect("`self` has a sender");
+        self.has_size.wait().await;
     }
 
     /// Replaces the list of members in a founder's settings by the address of this service.
@@ -63,7 +62,7 @@ impl DiscoveryService {
     }
 }
 
-async fn serve(around: Surroundings, size: PutRequest, has_size: watch::Sender<bool>) {
+async fn serve(around: Surroundings, size: PutRequest, has_size: Arc<SetOnce<()>>) {
     let environment = Environment {
         network: Arc::new(around.network.clone()),
         disk: Arc::new(around.disk),
@@ -71,9 +70,11 @@ async fn serve(around: Surroundings, size: PutRequest, has_size: watch::Sender<b
     };
     let config = place(&ClusterConfig::default(), 0, IP);
     let node = node::start::<SimRuntime>(config, environment).await.expect("its disk is intact");
-    while !*has_size.borrow() {
-        has_size.send_replace(put(&around.network, size.clone()).await);
-        SimRuntime::sleep(RETRY).await;
+    if !has_size.initialized() {
+        while !put(&around.network, size.clone()).await {
+            SimRuntime::sleep(RETRY).await;
+        }
+        has_size.set(()).expect("one process runs at a time");
     }
     node.ended().await;
 }
