@@ -19,6 +19,7 @@ mod pings;
 mod process;
 mod redb;
 mod runtime;
+mod takeover;
 mod watchers;
 
 mod http2;

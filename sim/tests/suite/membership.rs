@@ -1,22 +1,45 @@
-//! A cluster refuses to add a member while another member is unavailable (G63, K8).
+//! A cluster refuses membership changes while it is new or a member is unavailable (G63, K8).
 
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::MemberAddRequest;
+use detcd_api::etcdserverpb::{MemberAddRequest, MemberRemoveRequest, PutRequest};
 use detcd_api::{Client, Error};
+use detcd_node::config::Config;
+use detcd_node::grpc::Channel;
 use openraft_rt::AsyncRuntime;
 use sim::network::NetworkOptions;
 use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, Trace, World};
 
 const LIMIT: Duration = Duration::from_secs(2);
 
+async fn connect(client: &ClientHost, member: usize) -> Client<Channel> {
+    let channel = client.connect(member, LIMIT).await.expect("it is up");
+    Client::new(channel, http::Uri::from_static("http://member"))
+}
+
 /// Asks the member `through` to add a member. Returns the message of a refusal.
 async fn add(client: &ClientHost, through: usize) -> Result<(), String> {
-    let channel = client.connect(through, LIMIT).await.expect("it is up");
-    let mut cluster = Client::new(channel, http::Uri::from_static("http://member")).cluster();
-    let peer_ur_ls = vec!["http://10.0.0.99:2380".to_owned()];
-    let added = cluster.member_add(MemberAddRequest { peer_ur_ls, is_learner: false }).await;
-    added.map(drop).map_err(|status| status.message().to_owned())
+    add_at(client, through, 99, false).await.map(drop)
+}
+
+/// Returns the id of the new member, whose address ends with `number`.
+async fn add_at(
+    client: &ClientHost,
+    through: usize,
+    number: u8,
+    is_learner: bool,
+) -> Result<u64, String> {
+    let mut cluster = connect(client, through).await.cluster();
+    let peer_ur_ls = vec![format!("http://10.0.0.{number}:2380")];
+    let added = cluster.member_add(MemberAddRequest { peer_ur_ls, is_learner }).await;
+    let added = added.map_err(|status| status.message().to_owned())?;
+    Ok(added.into_inner().member.expect("the response names the member").id)
+}
+
+async fn remove(client: &ClientHost, through: usize, id: u64) -> Result<(), String> {
+    let mut cluster = connect(client, through).await.cluster();
+    let removed = cluster.member_remove(MemberRemoveRequest { id }).await;
+    removed.map(drop).map_err(|status| status.message().to_owned())
 }
 
 /// Stops a member.
@@ -94,4 +117,94 @@ fn nobody_is_added_from_the_moment_that_a_new_leader_loses_a_follower() {
             work.await.expect("the client comes to its end");
         });
     }
+}
+
+/// Runs `test` with several seeds, each time as soon as a new cluster of three has acknowledged its first write.
+fn in_a_new_cluster<F>(edit: fn(&mut Config), test: fn(World, Cluster, ClientHost) -> F)
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    for seed in 0..6 {
+        sim::run(seed, move || async move {
+            let world = World::new(Trace::default(), NetworkOptions::default());
+            let mut config = ClusterConfig::default();
+            edit(&mut config.member);
+            let cluster = Cluster::boot(&world, &config);
+            let client = cluster.client("client", 1);
+            let inside = client.clone();
+            let work = client.host().spawn(async move {
+                while cluster.members().any(|member| cluster.look(member, 0).is_none()) {
+                    assert!(world.true_time() < 2 * LIMIT, "the members do not start");
+                    SimRuntime::sleep(Duration::from_millis(1)).await;
+                }
+                let put = PutRequest { key: "k".into(), ..PutRequest::default() };
+                connect(&inside, 1).await.kv().put(put).await.expect("the cluster serves");
+                test(world, cluster, inside).await;
+            });
+            work.await.expect("the client comes to its end");
+        });
+    }
+}
+
+/// Adds and removes a voter and a learner through each member, and then removes a founder.
+async fn change_freely(cluster: &Cluster, client: &ClientHost) {
+    let requests = cluster.members().flat_map(|through| [(through, false), (through, true)]);
+    for (number, (through, is_learner)) in (90..).zip(requests.collect::<Vec<_>>()) {
+        let id = add_at(client, through, number, is_learner).await.expect("it is added");
+        assert_eq!(remove(client, through, id).await, Ok(()));
+    }
+    let leader = cluster.leader().expect("somebody leads");
+    let follower = cluster.id(leader % 3 + 1).expect("a founder");
+    assert_eq!(remove(client, leader, follower).await, Ok(()));
+}
+
+#[test]
+fn a_new_cluster_refuses_all_additions_and_removals_for_five_seconds() {
+    in_a_new_cluster(
+        |_| (),
+        |world, cluster, client| async move {
+            let unhealthy = Some(Error::Unhealthy.message().to_owned());
+            for moment in [world.true_time(), Duration::from_millis(4_500)] {
+                world.until(moment).await;
+                for through in cluster.members() {
+                    for is_learner in [false, true] {
+                        assert_eq!(add_at(&client, through, 99, is_learner).await.err(), unhealthy);
+                    }
+                    for member in cluster.members() {
+                        let id = cluster.id(member).expect("a founder");
+                        assert_eq!(remove(&client, through, id).await.err(), unhealthy);
+                    }
+                }
+            }
+            world.until(Duration::from_millis(5_500)).await;
+            change_freely(&cluster, &client).await;
+        },
+    );
+}
+
+#[test]
+fn without_the_strict_check_a_new_cluster_changes_at_once() {
+    in_a_new_cluster(
+        |config| config.strict_reconfig_check = false,
+        |world, cluster, client| async move {
+            change_freely(&cluster, &client).await;
+            assert!(world.true_time() < Duration::from_secs(5), "the cluster is no longer new");
+        },
+    );
+}
+
+#[test]
+fn max_learners_limits_the_learners() {
+    in_a_new_cluster(
+        |config| config.max_learners = 2,
+        |world, _, client| async move {
+            world.until(Duration::from_secs(6)).await;
+            let first = add_at(&client, 1, 91, true).await.expect("the first is added");
+            add_at(&client, 2, 92, true).await.expect("the second is added");
+            let too_many = Err(Error::TooManyLearners.message().to_owned());
+            assert_eq!(add_at(&client, 3, 93, true).await, too_many);
+            assert_eq!(remove(&client, 1, first).await, Ok(()));
+            add_at(&client, 3, 93, true).await.expect("a place is free again");
+        },
+    );
 }
