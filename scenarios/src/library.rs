@@ -9,7 +9,7 @@ macro_rules! script {
     };
 }
 
-/// Names and texts, in the order in which they run.
+/// The name and text of each script, in the order in which the scripts run.
 const SCRIPTS: &[(&str, &str)] = &[
     script!("kill-member"),
     script!("kill-leader"),

@@ -1,7 +1,7 @@
 //! Defines the plan of a run: the cluster, the workload, the schedule of faults, and the expected minimum counts.
 //!
-//! A [`Plan`] is parsed from a script or drawn from a swarm seed, and can be printed as a script. This module must not
-//! know how a step is executed.
+//! A [`Plan`] is parsed from a script or drawn from a swarm seed, and can be printed as a script. It is only data; the
+//! `run` module executes it.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ pub struct Plan {
     pub workload: Workload,
     /// The time during which faults are injected. Healing and checks follow.
     pub duration: Duration,
-    /// Sorted by their earliest times.
+    /// The steps, sorted by their earliest possible times.
     pub steps: Vec<Step>,
     /// The minimum counts. A run that does not reach them is inconclusive.
     pub floors: Vec<Floor>,

@@ -12,7 +12,8 @@ use super::fetch;
 pub struct Release {
     pub etcd: PathBuf,
     pub etcdctl: Etcdctl,
-    /// `None` for releases before 3.5, in which `etcdctl` has the commands of `etcdutl`.
+    /// The path of `etcdutl`. `None` for releases before 3.5, in which `etcdctl` provides these
+    /// commands.
     pub etcdutl: Option<PathBuf>,
 }
 
@@ -62,7 +63,7 @@ impl Release {
     }
 }
 
-/// Dropping this value stops the server.
+/// A running etcd process, which is killed when this value is dropped.
 #[derive(Debug)]
 pub struct Server {
     process: Child,

@@ -64,7 +64,7 @@ impl Etcdctl {
         let mut shell = Command::new("sh");
         shell.args(["-c", script]).env("BINARY", &self.binary).env("ETCDCTL_API", "3");
         shell.env_remove("ETCDCTL_ENDPOINTS").env_remove("ETCDCTL").stdin(Stdio::null());
-        // etcdctl fails if both the flag and the variable are set.
+        // etcdctl fails if both `--endpoints` and `ETCDCTL_ENDPOINTS` are set.
         if !script.contains("--endpoints") {
             shell.env("ETCDCTL_ENDPOINTS", endpoint);
         }
@@ -75,7 +75,7 @@ impl Etcdctl {
         self.shell(&format!("{WORDS} {line}"), endpoint).output().expect("there is a shell")
     }
 
-    /// Starts `etcdctl` with its output in `file`.
+    /// Starts `etcdctl` in the background and redirects its stdout to `file`.
     pub fn start(&self, arguments: &str, endpoint: &str, file: &Path) -> Running {
         let output = File::create(file).expect("the file can be created");
         let script = format!("exec \"$BINARY\" {arguments}");
@@ -85,7 +85,7 @@ impl Etcdctl {
     }
 }
 
-/// Dropping this value stops the process.
+/// An `etcdctl` process in the background, which is killed when this value is dropped.
 #[derive(Debug)]
 pub struct Running {
     child: Child,

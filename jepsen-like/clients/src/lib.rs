@@ -17,7 +17,8 @@ pub mod transcript;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// The daemon in `DETCD_BIN`, or the newest one built in the workspace.
+/// The path of the `detcd` binary: `DETCD_BIN` if it is set, otherwise the newest build in the
+/// workspace.
 ///
 /// # Panics
 ///

@@ -123,7 +123,7 @@ fn loosened(text: &str) -> String {
     loose
 }
 
-/// The members by ascending id, and the placeholders for their data.
+/// The members, sorted by id, and the values of the transcript's placeholders, such as `{id1}`.
 struct Stage<'a> {
     members: Vec<&'a Member>,
     words: BTreeMap<String, String>,
@@ -200,7 +200,8 @@ fn newcomer(cluster: &Cluster) -> Member {
     newcomer
 }
 
-/// Waits until a member has a leader, serves reads, and knows `names` members by name.
+/// Waits until the member has a leader and serves reads, and exactly `names` entries of its member
+/// list have a name.
 async fn serves(member: &Member, names: usize) {
     let what = format!("{} serves", member.name);
     eventually(&what, async || {
@@ -217,7 +218,7 @@ async fn serves(member: &Member, names: usize) {
 ///
 /// # Panics
 ///
-/// At the first step with a different result.
+/// If the result of a step differs from the transcript.
 pub async fn play(text: &str, etcdctl: &Etcdctl, cluster: &Cluster) {
     let mut stage = Stage::set(cluster).await;
     let endpoint = stage.members[0].client_url();

@@ -19,7 +19,7 @@ impl Store<'_> {
     /// Waits until the server answers reads.
     async fn serves(&self) {
         let what = format!("{} serves", self.endpoint);
-        // A read that is refused for lack of a user also shows that the server answers.
+        // The error "user name is empty" also proves that the server is running.
         let answers = || {
             let output = self.etcdctl.run("etcdctl get any", &self.endpoint);
             let complained = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -40,7 +40,7 @@ impl Store<'_> {
         String::from_utf8(output.stderr).expect("it prints text")
     }
 
-    /// Writes some of each kind of data and returns the lease.
+    /// Writes sample data of every kind, and returns the id of the granted lease.
     fn fill(&self) -> String {
         for n in 0..60 {
             self.run(&format!("etcdctl put k{} v{n}", n % 9));

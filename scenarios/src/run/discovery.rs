@@ -54,7 +54,8 @@ impl Members {
         let healed = self.world.true_time();
         while let Some(founder) = self.all().find(|founder| !self.status(*founder).has_begun) {
             if self.world.true_time() > healed + LIMIT {
-                let text = format!("member {founder} has not found the others after {LIMIT:?}");
+                let limit = super::findings::seconds(LIMIT);
+                let text = format!("member {founder} did not discover its peers within {limit}");
                 findings.add_since(healed, "liveness: discovery", text);
                 break;
             }

@@ -28,12 +28,12 @@ const BCRYPT_COST: u32 = 4;
 /// Possible intervals between database commits.
 const FLUSH_INTERVALS_MS: [u64; 4] = [20, 100, 100, 1_000];
 
-/// One run in this many uses signed tokens, which every change of users and roles invalidates.
+/// One out of this many runs uses signed tokens (JWT). Every change of users or roles invalidates such tokens.
 const SIGNED_TOKENS_ONE_IN: u64 = 3;
 /// The lifetime of a token. It is short enough that some tokens expire during use.
 const SIGNED_TOKENS_TTL: Duration = Duration::from_secs(30);
 
-/// Uses a signature algorithm without randomness, so that a run repeats.
+/// The settings for signed tokens. The algorithm uses no randomness, so runs stay deterministic.
 fn signed_tokens() -> AuthToken {
     AuthToken::Jwt(JwtOptions {
         method: "HS256".to_owned(),
@@ -45,7 +45,7 @@ fn signed_tokens() -> AuthToken {
 
 #[derive(Debug, Default)]
 pub(super) struct State {
-    /// Names from steps, with the members that they mean.
+    /// Maps each name that a `remember` step defined to its member.
     pub(super) names: BTreeMap<String, usize>,
     paused: BTreeMap<usize, u64>,
     pauses: u64,
@@ -54,9 +54,10 @@ pub(super) struct State {
     /// The number of completed membership changes.
     pub(super) changes: u64,
     pub(super) learners: BTreeSet<usize>,
-    /// The crash counter of each member's disk at the last recorded power loss during a disk call.
+    /// The crash count of each member's disk when a power loss in a disk call was last recorded. It prevents duplicate
+    /// records.
     pub(super) losses_told: BTreeMap<usize, u64>,
-    /// The successor of each replaced member.
+    /// Maps each new member to the member that it replaces.
     pub(super) successors: BTreeMap<usize, usize>,
 }
 
@@ -271,7 +272,7 @@ impl Members {
         self.world.network()
     }
 
-    /// Whether the member became leader at that time or later.
+    /// Whether the member became leader at or after `since`.
     pub(super) fn has_led(&self, member: usize, since: Duration) -> bool {
         self.records().iter().rev().take_while(|record| record.time >= since).any(|record| {
             let leads = matches!(record.observation, Observation::Role { is_leader: true, .. });

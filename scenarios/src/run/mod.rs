@@ -1,12 +1,12 @@
 //! Runs a plan with one seed: starts a cluster, injects faults, heals them, and checks the recovery.
 //!
-//! In the safety phase, faults are injected and only wrong responses count. Then a random core that has a quorum is
-//! healed and must serve, while the other members stay unreachable. Finally everything is healed, and the cluster must
-//! serve, converge and complete its watches. Each check has a deadline in simulated time. If members disagree or break
-//! a Raft invariant, or a response or watch goes back in time, the run ends two seconds later. A run produces a
+//! In the safety phase, faults are injected and only wrong responses count. Then a random quorum of members (the core)
+//! is healed and must serve, while the other members stay unreachable. Finally everything is healed, and the cluster
+//! must serve, converge and complete its watches. Each check has a deadline in simulated time. If members disagree or
+//! break a Raft invariant, or a response or watch goes back in time, the run ends two seconds later. A run produces a
 //! history, and [`judge`] gives the verdict.
 //!
-//! This module must not know about command lines, reports, and other runs.
+//! The `campaign` module combines runs and builds their reports.
 
 mod allowed_stops;
 mod attribution;

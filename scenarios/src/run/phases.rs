@@ -17,7 +17,7 @@ use sim::{SimRuntime, Trace, World};
 use super::core_phase;
 use super::fault_log::FaultRecord;
 use super::fault_sites::Calls;
-use super::findings::Findings;
+use super::findings::{Findings, seconds};
 use super::judge;
 use super::liveness::Liveness;
 use super::member_events;
@@ -54,14 +54,13 @@ pub struct Options {
     pub is_recorded: bool,
     /// The filter for the log on standard error, in the syntax of `RUST_LOG`.
     pub log: Option<String>,
-    /// The slot for panics. With a slot, a member's panic is a finding and ends the run early. Without a slot, the
-    /// panic ends the run at once and is printed to standard error.
+    /// Where to store panics. If set, a member's panic becomes a finding and ends the run early. If `None`, the panic
+    /// aborts the run and is printed to standard error.
     pub panics: Option<Slot>,
     /// From this time on, reads are recorded with a wrong count, to test the checkers.
     pub falsified_from: Option<Duration>,
 }
 
-/// The results of a run.
 #[derive(Debug, Clone)]
 pub struct Ran {
     /// The reports of clients and members.
@@ -84,9 +83,9 @@ pub struct Ran {
     pub stopped: Option<Violation>,
     /// Whether a member's panic ended the run at once. Rules about the end of a run do not apply then.
     pub is_cut_off: bool,
-    /// The findings of the run itself.
+    /// The problems that the run detected without a history checker, such as missed deadlines.
     pub findings: Vec<Finding>,
-    /// The number of members that were not restarted, because their logs could not reveal their losses.
+    /// The number of members that were not restarted, because they could not have detected that their logs lost data.
     pub left_down: u64,
     pub faults: Vec<FaultRecord>,
     pub members: Vec<Status>,
@@ -96,7 +95,7 @@ pub struct Ran {
 ///
 /// # Panics
 ///
-/// If anything inside panics. With a slot for panics, a member's panic is a finding instead.
+/// If any code in the run panics. If `options.panics` is set, a member's panic is a finding instead.
 pub fn simulate(plan: &Plan, seed: u64, options: &Options) -> Ran {
     let (plan, options) = (plan.clone(), options.clone());
     sim::run(seed, move || async move {
@@ -124,7 +123,7 @@ pub(super) struct Run {
 impl Run {
     pub(super) fn boot(world: World, plan: Plan, options: &Options) -> Self {
         if options.panics.is_some() {
-            // Without a slot, the location of a panic is unknown.
+            // Panics are caught only if `options.panics` is set, because only then is their source location recorded.
             world.keep_panics(panics::last);
         }
         if plan.cluster.overwrites > 0 {
@@ -136,8 +135,8 @@ impl Run {
             Recorder::new(move || clock.true_time()).falsified(options.falsified_from)
         };
         if plan.cluster.auto_disarm {
-            // Members may clear the alarm at any time. The checker of alarms allows this if the history begins with a
-            // request to clear the alarm that got no response.
+            // With auto-disarm, members may clear the alarm at any time. To make the alarm checker accept this, the
+            // history begins with an unanswered disarm request.
             let record = UpkeepRecord::Disarmed { kind: AlarmKind::NoSpace, done: false };
             recorder.upkeep(UpkeepLine { time: 0, called: 0, member: 1, record });
         }
@@ -173,7 +172,7 @@ impl Run {
         Ran { is_cut_off: panic.is_some(), ..self.finish(stopped) }
     }
 
-    /// Records a member's panic as a finding. Panics if the harness panicked, because the run then shows nothing.
+    /// Records a member's panic as a finding. Panics if the harness panicked, because the run's result is then invalid.
     fn tell(&self, judged: Judged) {
         let Judged { is_finding, message } = judged.clone();
         if let Some(slot) = &self.panics {
@@ -247,7 +246,10 @@ impl Run {
         let (start, limit) = (self.world.true_time(), self.election_limit());
         while self.members.leader().is_none() {
             if self.world.true_time() > start + limit {
-                let message = format!("nobody leads {limit:?} after the start, without any fault");
+                let message = format!(
+                    "no leader was elected within {} of the start, although no fault was injected",
+                    seconds(limit)
+                );
                 self.findings.add("liveness: leader", message);
                 return false;
             }
@@ -278,7 +280,7 @@ impl Run {
         let mut session = Session::new(self.machine("set-up"), &self.recorder);
         let is_done = set_up(&mut session, self.members.endpoints(), users).await;
         if !is_done {
-            let message = "users cannot be added without any fault".to_owned();
+            let message = "adding users failed, although no fault was injected".to_owned();
             self.findings.add("liveness: users", message);
         }
         is_done
@@ -343,8 +345,9 @@ impl Run {
                 excused_stops += 1;
             } else {
                 let message = format!(
-                    "member {} stopped by itself at {:?}, although its disk is well: {reason}",
-                    record.member, record.time
+                    "member {} stopped by itself at {}, although its disk had no fault: {reason}",
+                    record.member,
+                    seconds(record.time)
                 );
                 self.findings.add_at(record.time, "member failure", message);
             }

@@ -6,7 +6,7 @@ use jepsen_like::history::{CompactRequest, PutRequest, Request};
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
 
-use super::findings::Findings;
+use super::findings::{Findings, seconds};
 use super::healthy_cluster::{may_depose, settling_time};
 use super::members::Members;
 use super::membership_changes::Changes;
@@ -17,10 +17,9 @@ use crate::plan::Plan;
 use crate::step::{Action, GRANTERS, OtherKind, Who};
 use crate::workload::{Session, StopSign, burst, grant_many};
 
-/// The maximum time of a write on fast machines while the cluster serves.
+/// The timeout of a write in a healthy cluster of fast machines.
 pub(super) const SERVING_PATIENCE: Duration = Duration::from_millis(500);
 
-/// Executes the steps of a plan.
 pub(super) struct Steps {
     pub(super) world: World,
     pub(super) members: Members,
@@ -30,9 +29,9 @@ pub(super) struct Steps {
     pub(super) sessions: Vec<Session>,
     pub(super) keys: usize,
     pub(super) findings: Findings,
-    /// The operators' machine, if the plan needs one.
+    /// The machine that sends maintenance requests, if the plan has any.
     pub(super) desk: Option<Desk>,
-    /// Ends repeated faults, such as flapping links. After this sign is raised, these faults no longer change any link.
+    /// The stop signal for repeating faults, such as flapping links. Once it is set, they no longer change any link.
     pub(super) over: StopSign,
 }
 
@@ -141,17 +140,18 @@ impl Steps {
         }
     }
 
-    /// Starts to check whether a write is acknowledged in time. The steps continue meanwhile.
+    /// Starts a background check that a write is acknowledged within the time `within`.
     async fn serves(&mut self, via: Option<&Who>, within: Duration, dice: &mut Dice) {
         let (via, named) = match via {
             Some(who) => (self.members.resolve(who, dice).await, format!("`{who}`")),
-            None => (self.members.all().collect(), "anybody".to_owned()),
+            None => (self.members.all().collect(), "any member".to_owned()),
         };
         if via.is_empty() {
             let now = self.world.true_time();
             let message = format!(
-                "the script says that writes are acknowledged through {named} at {now:?}, \
-                 and no member is that then"
+                "the script expects a write through {named} to succeed at {}, \
+                 but no member matched this selection",
+                seconds(now)
             );
             self.findings.add("availability", message);
             return;
@@ -170,9 +170,10 @@ impl Steps {
                 SimRuntime::sleep(Duration::from_millis(50)).await;
             }
             let message = format!(
-                "no write was acknowledged through any of {via:?} for {within:?} from {:.3} s on, \
-                 although the script says that the cluster serves then",
-                start.as_secs_f64()
+                "none of the members {via:?} acknowledged a write between {} and {}, \
+                 although the script expects the cluster to be available",
+                seconds(start),
+                seconds(start + within)
             );
             findings.add_since(start, "availability", message);
         }));

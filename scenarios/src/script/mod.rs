@@ -17,7 +17,7 @@
 //! check crashes >= 1
 //! ```
 //!
-//! This module must not know the effect of a step on a cluster.
+//! This module handles only the syntax; the `run` module executes the steps.
 
 mod cursor;
 mod parse;

@@ -52,7 +52,7 @@ pub fn parse(name: &str, text: &str) -> Result<Plan, ParseError> {
     Ok(parser.plan)
 }
 
-/// Joins the comment lines at the top.
+/// Returns the script's description, which consists of the comment lines at its top.
 fn about(text: &str) -> String {
     let comments = text.lines().map_while(|line| line.trim().strip_prefix('#'));
     comments.map(str::trim).collect::<Vec<_>>().join(" ").trim().to_owned()

@@ -11,25 +11,27 @@ use crate::plan::{Mix, Plan};
 use crate::span::Span;
 
 pub(super) const MEMBERS_MAX: u64 = 9;
-/// Members record the revision ten times per period, which takes at least a few milliseconds each.
+/// The shortest period for automatic compaction. Members record the revision ten times per period, and each time takes
+/// a few milliseconds or more.
 pub(crate) const AUTO_COMPACTION_MIN: Duration = Duration::from_millis(100);
 
 /// The limit for `--max-request-bytes`, and therefore for the size of values. A run keeps many copies of each value in
 /// memory.
 pub(super) const REQUEST_BYTES_MAX: u64 = 16 << 20;
-/// No member applies more entries in a run.
+/// The largest `snapshot-count`. No member applies this many entries in a run.
 const SNAPSHOT_COUNT_MAX: u64 = 1_000_000_000;
-/// etcd's maximum.
+/// The longest election timeout that etcd accepts.
 const ELECTION_TIMEOUT_MAX: Duration = Duration::from_secs(50);
-/// etcd's minimum, so that one late heartbeat does not cause an election.
+/// The minimum number of heartbeats per election timeout, as in etcd. One late heartbeat must not cause an election.
 const HEARTBEATS_PER_ELECTION: u32 = 5;
-/// `--heartbeat-interval` is in whole milliseconds.
+/// The shortest heartbeat interval, because `--heartbeat-interval` takes whole milliseconds.
 const HEARTBEAT_MIN: Duration = Duration::from_millis(1);
-/// More overwrites would take longer than the rest of a run.
+/// The maximum number of writes for the growth check. More would take longer than the rest of a run.
 const OVERWRITES_MAX: u64 = 10_000;
-/// A client without pauses would block the other clients, which share its thread.
+/// The shortest pause between a client's requests. A client without pauses would block the other clients, which share
+/// its thread.
 const PACE_MIN: Duration = Duration::from_millis(1);
-/// With 0, there would be no time for faults.
+/// The shortest duration of a run. A duration of 0 would leave no time for faults.
 const DURATION_MIN: Duration = Duration::from_millis(1);
 
 /// All settings. Words that set the same property are in one list, so a script may contain only one of them.
@@ -141,7 +143,8 @@ impl Parser {
         Err(ParseError { line, reason })
     }
 
-    /// Checks that users can log in. Members with different clocks must refuse each other's signed tokens.
+    /// Rejects a script that has both users and clock offsets, because members with different clocks must refuse each
+    /// other's signed tokens.
     pub(super) fn check_clocks(&self) -> Parsed<()> {
         let place = |setting| self.settings.get(setting).copied();
         match place("clock-offsets").max(place("users")) {

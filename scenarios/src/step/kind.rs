@@ -10,7 +10,8 @@ use super::membership_change::MembershipChangeKind;
 use super::named::named;
 use super::upkeep::Upkeep;
 
-/// Kinds are sorted by their names, so that a map can be searched for a name.
+/// The kind of a step, without its parameters. Kinds compare by name, so a map with kinds as keys supports lookups by
+/// name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StepKind {
     Machine(MachineFaultKind),
@@ -35,10 +36,10 @@ named! {
     }
 }
 
-/// What a fault does to a machine or link. The ledger of a campaign counts faults by harm.
+/// The category of a fault's effect on a machine or link. Campaign reports count faults by these categories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Harm {
-    /// The process ends or stands still.
+    /// The process is terminated or paused.
     Outage,
     SlowDisk,
     /// The disk reports errors.
@@ -74,7 +75,7 @@ impl StepKind {
             .or_else(|| OtherKind::of(name).map(Self::Other))
     }
 
-    /// `None` if the step is no fault of a machine or link.
+    /// The category of the step's effect. `None` if the step is not a fault of a machine or link.
     pub fn harm(self) -> Option<Harm> {
         match self {
             Self::Machine(kind) => Some(kind.harm()),

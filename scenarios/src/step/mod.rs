@@ -1,7 +1,7 @@
 //! Defines the steps of a plan: faults, membership changes, requests and checks.
 //!
-//! Each family of steps has a file with its names and parameters, and their syntax in scripts. This module must not
-//! know how a step is executed.
+//! Each family of steps has a file with its names and parameters, and their syntax in scripts. The `run` module
+//! executes the steps.
 
 mod kind;
 mod link_fault;
@@ -31,7 +31,7 @@ pub const GRANTERS: usize = 40;
 /// An action with its time, counted from the start of the workload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
-    /// The seed selects a time in this range.
+    /// The earliest and latest time of the step. The seed selects a time in this range.
     pub at: RangeInclusive<Duration>,
     pub action: Action,
 }
@@ -43,7 +43,7 @@ pub enum Action {
     Link(LinkFault),
     /// Changes the membership after all earlier changes are complete.
     Membership(MembershipChange),
-    /// An operator's request to members.
+    /// Sends a maintenance request to the selected members.
     Upkeep(Who, Upkeep),
     /// Restarts the selected members that are down.
     Restart(Who),
@@ -119,7 +119,7 @@ impl Action {
         !matches!(self, Self::Restart(_) | Self::Heal | Self::Remember(..) | Self::Serves { .. })
     }
 
-    /// Whether the success of the step is known only later, during the next steps.
+    /// Whether the step completes in the background, so that its outcome is counted later.
     pub fn is_told_later(&self) -> bool {
         match self {
             Self::Machine(_, fault) => fault.waits(),
@@ -130,8 +130,8 @@ impl Action {
         }
     }
 
-    /// Whether the step sends a request of an operator. Membership changes do not count, because they have their own
-    /// operator.
+    /// Whether the step needs the machine for maintenance requests. Membership changes do not, because they are sent
+    /// from another machine.
     pub fn is_upkeep(&self) -> bool {
         matches!(self, Self::Upkeep(..) | Self::Fill(_) | Self::Empty)
     }

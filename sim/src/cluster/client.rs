@@ -22,7 +22,7 @@ pub(super) const KEEP_ALIVE: KeepAlive = KeepAlive {
 /// The default flow-control window of a stream.
 const WINDOW_BYTES: u32 = 1 << 20;
 
-/// A client machine; clones share it.
+/// A handle to a client machine. Clones refer to the same machine.
 #[derive(Debug, Clone)]
 pub struct ClientHost {
     pub(super) host: Host,

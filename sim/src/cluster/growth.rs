@@ -51,7 +51,8 @@ impl Settings {
         *self.config.lock().unwrap_or_else(PoisonError::into_inner) = config;
     }
 
-    /// Whether an operator would start the member again, after correcting its flags or waiting for other members.
+    /// Whether a failed start is worth a retry. This is so for a joining member whose member list was outdated or whose
+    /// peers did not answer.
     pub(super) fn is_worth_another_start(&self, error: &StartError) -> bool {
         let is_joiner = self.whereabouts.is_some();
         let passes = |error: &BootstrapError| match error {

@@ -16,14 +16,14 @@ pub(super) struct Access {
     pub(super) settings: Settings,
 }
 
-/// The open windows by member number. Each has the number of the process that it belongs to.
+/// The inspection handles by member number, each with the number of the process that registered it.
 #[derive(Default)]
 struct Windows {
     open: BTreeMap<usize, (u64, Access)>,
     processes: u64,
 }
 
-/// The windows into all running members; clones share them.
+/// The inspection handles of all running members; clones share them.
 #[derive(Clone, Default)]
 pub(super) struct Live {
     windows: Arc<Mutex<Windows>>,
@@ -35,7 +35,7 @@ impl std::fmt::Debug for Live {
     }
 }
 
-/// Closes a member's window when dropped. This happens whenever the member's process ends.
+/// A guard that removes a member's inspection handle when the member's process ends.
 pub(super) struct Lit {
     live: Live,
     member: usize,
@@ -45,7 +45,7 @@ pub(super) struct Lit {
 impl Drop for Lit {
     fn drop(&mut self) {
         let mut windows = self.live.lock();
-        // A killed process may be dropped after the next process of the member has opened its window.
+        // A killed process may be dropped after the next process of the member has registered its own handle.
         let is_own = windows.open.get(&self.member).is_some_and(|(own, _)| *own == self.process);
         let window = if is_own { windows.open.remove(&self.member) } else { None };
         drop(windows);

@@ -1,7 +1,7 @@
 //! A detcd cluster on simulated machines.
 //!
 //! This module starts members, injects faults, and collects the members' observations. Members are numbered from 1.
-//! This module must not know what clients do and which results are correct.
+//! Workloads and checks are left to the callers.
 
 mod client;
 mod content;
@@ -100,7 +100,7 @@ fn place(config: &ClusterConfig, member: usize, ip: &str) -> Config {
     if config.uses_tls { tls::secure(placed) } else { placed }
 }
 
-/// A cluster; clones share it.
+/// A handle to a simulated cluster. Clones refer to the same cluster.
 #[derive(Debug, Clone)]
 pub struct Cluster {
     world: World,
@@ -151,7 +151,7 @@ impl Cluster {
         self.roster.size()
     }
 
-    /// The number of founding members. They have the numbers from 1 on.
+    /// The number of founding members. They have the lowest member numbers, starting at 1.
     pub fn founders(&self) -> usize {
         self.config.members
     }
@@ -165,7 +165,7 @@ impl Cluster {
         self.roster.machine(member)
     }
 
-    /// `None` before the member has joined.
+    /// The member's ID in the cluster. `None` before the member has joined.
     pub fn id(&self, member: usize) -> Option<u64> {
         self.roster.id(member)
     }
@@ -206,7 +206,7 @@ impl Cluster {
         self.roster.is_here(member) && self.host(member).is_running()
     }
 
-    /// Among the running members that reported to be leader, the one with the highest term.
+    /// The current leader. If several running members claim to be leader, returns the one with the highest term.
     pub fn leader(&self) -> Option<usize> {
         self.members()
             .filter(|member| self.is_up(*member))

@@ -72,8 +72,8 @@ impl SimDisk {
         Self { shared: Arc::new(Shared { state, name: name.to_owned(), trace, power_switch }) }
     }
 
-    /// Returns the disk for the current process. All calls of this mount fail after the process was killed or lost
-    /// power.
+    /// Returns a handle to the disk for the current process. All calls through it fail once that process is killed or
+    /// loses power.
     pub fn mount(&self) -> Mount {
         let generation = self.shared.state().generation;
         Mount::new(Arc::clone(&self.shared), generation)
@@ -84,12 +84,12 @@ impl SimDisk {
         self.shared.state().outside.insert(path.to_owned(), content.to_vec());
     }
 
-    /// Ends the current process: its mounts fail from now on, but its writes are kept.
+    /// Simulates the end of the current process: its disk handles fail from now on, but its writes are kept.
     pub fn kill(&self) {
         self.shared.state().kill();
     }
 
-    /// Cuts the power: all mounts fail from now on, and unsynced data may be lost.
+    /// Cuts the power: all disk handles fail from now on, and unsynced data may be lost.
     pub fn power_loss(&self) {
         self.shared.power_loss();
     }
@@ -114,8 +114,8 @@ impl SimDisk {
         change(&mut self.shared.state().faults);
     }
 
-    /// Changes the faults. Stalls and slowness end after `lasting`, even for an operation that is in progress or has
-    /// met several stalls. Other faults stay until they are changed again.
+    /// Changes the faults for a limited time. Stalls and slowdowns end after `lasting`, even for an operation that is
+    /// in progress or was stalled several times. Other faults have no time limit.
     pub fn set_faults_for(&self, lasting: Duration, change: impl FnOnce(&mut Faults)) {
         let end = context::true_nanos() + nanos(lasting);
         self.set_faults(|faults| {
@@ -167,7 +167,8 @@ impl SimDisk {
         state.kill();
     }
 
-    /// The content of a file after a power loss in which no unsynced data survives; `None` if the name would be lost.
+    /// The content of a file after a power loss in which no unsynced data survives; `None` if the file's directory
+    /// entry is not durable.
     pub fn durable_bytes(&self, name: &str) -> Option<Vec<u8>> {
         let mut state = self.shared.state();
         let file = state.directory.get_durable(name)?;
@@ -175,7 +176,8 @@ impl SimDisk {
     }
 
     /// Checks whether a power loss could remove or change some of the first `bytes` bytes of a file. Returns the offset
-    /// of the first such byte, or 0 if the file name could be lost. `None` means that all these bytes are safe.
+    /// of the first such byte, or 0 if the file's directory entry is not durable. `None` means that all these bytes are
+    /// safe.
     pub fn at_risk(&self, name: &str, bytes: u64) -> Option<u64> {
         let state = self.shared.state();
         let file = state.directory.get(name);
@@ -228,7 +230,7 @@ impl SimDisk {
         self.shared.state().sites.all_called()
     }
 
-    /// Number of injected faults by site.
+    /// The number of injected faults for each combination of fault, call and kind of file.
     pub fn strikes(&self) -> BTreeMap<Site, u64> {
         self.shared.state().sites.all_struck()
     }

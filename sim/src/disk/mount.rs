@@ -101,7 +101,7 @@ impl Disk for Mount {
             };
             let stored = state.stored(file);
             stored.handles += 1;
-            // A power loss may have restored a previous name of the file, which can mean another kind.
+            // Updates the file's name pattern, because a power loss may have undone a rename.
             stored.kind = place.kind;
             Ok(file)
         })?;

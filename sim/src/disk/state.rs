@@ -19,7 +19,7 @@ use crate::runtime::in_blocking_time;
 pub struct Counters {
     pub operations: u64,
     pub writes: u64,
-    /// Misdirected writes.
+    /// The number of misdirected writes.
     pub writes_astray: u64,
     pub bytes_written: u64,
     /// Syncs of files and of the directory.
@@ -35,7 +35,7 @@ pub(super) fn eio() -> io::Error {
 pub(super) struct State {
     pub(super) streams: Streams,
     pub(super) key: Key,
-    /// The number of the current process. Mounts of earlier processes fail.
+    /// The number of the current process. Disk handles of earlier processes fail.
     pub(super) generation: u64,
     pub(super) directory: Directory,
     pub(super) files: BTreeMap<FileId, Stored>,
@@ -44,7 +44,7 @@ pub(super) struct State {
     pub(super) faults: Faults,
     pub(super) timing: Timing,
     pub(super) counters: Counters,
-    /// The machine loses power when `counters.operations` reaches this number.
+    /// A scheduled power loss: it happens when `counters.operations` reaches this number.
     pub(super) power_until: Option<u64>,
     /// Whether a fault has changed data or made it unreadable.
     pub(super) is_damaged: bool,
@@ -161,12 +161,12 @@ impl State {
         self.faults.sync_lies.strike(self.sites.files(place.kind))
     }
 
-    /// Whether a write lands in another place of its file.
+    /// Whether this write goes to a wrong offset in its file.
     pub(super) fn misdirects(&mut self, place: Place) -> bool {
         self.faults.write_misdirected.strike(self.sites.files(place.kind))
     }
 
-    /// Adds the duration of a sync to the caller's time.
+    /// Makes the calling task wait for the simulated duration of a sync.
     pub(super) fn charge_sync(&mut self, place: Place) {
         let drawn = self.draw("sync time", self.counters.syncs).duration(&self.timing.sync);
         let Stall { time, files } = &self.faults.sync_stalls;
@@ -185,12 +185,12 @@ impl State {
         }
     }
 
-    /// Adds the duration of an operation to the caller's time. The operation begins after all earlier ones.
+    /// Makes the calling task wait for an operation that takes `cost`. The operation begins after all earlier ones.
     pub(super) fn charge(&mut self, cost: Duration) {
         self.charge_all(cost, Duration::ZERO);
     }
 
-    /// Adds the duration of an operation and of a stall. Later operations also wait for the stall.
+    /// Makes the calling task wait for an operation and a stall. The stall also delays later operations.
     fn charge_all(&mut self, cost: Duration, stall: Duration) {
         let ailing = nanos((cost + stall) * (1 + self.faults.slowdown));
         let (cost, slow_until) = (nanos(cost), self.faults.slow_until);
@@ -203,7 +203,7 @@ impl State {
         });
     }
 
-    /// Adds a stall to the caller's time. The disk serves other files meanwhile.
+    /// Makes only the calling task wait for a stall. The disk serves other files meanwhile.
     fn hold(&mut self, stall: Duration) {
         let slow_until = self.faults.slow_until.unwrap_or(u64::MAX);
         in_blocking_time(|time| {

@@ -18,7 +18,7 @@
 //! Data on different connections may arrive in any order. The latency of a segment depends only on the seed, the two
 //! hosts, the number of their connection, and the number of the segment.
 //!
-//! This module must not know the meaning of the bytes.
+//! The network treats all data as opaque bytes.
 
 mod connection;
 mod endpoint;
@@ -68,10 +68,10 @@ impl Default for NetworkOptions {
     }
 }
 
-/// How the connections of a host end with its process.
+/// What happens to a host's connections when its process ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Farewell {
-    /// The operating system closes them.
+    /// The operating system closes the connections.
     Closed,
     /// The peers are not notified.
     Silent,
@@ -119,8 +119,8 @@ impl SimNetwork {
         self.update(State::heal_all);
     }
 
-    /// Whether data sent now arrives without a repair: the link is not cut, and the target is up. A clogged link only
-    /// delays the data.
+    /// Whether data sent now will arrive: the link is not cut, and the receiving host is up. A clogged link counts as
+    /// working, because it only delays data.
     pub fn passes(&self, from: HostId, to: HostId) -> bool {
         self.update(|state, _| state.is_passable(from, to))
     }
@@ -213,11 +213,11 @@ fn members<'a>(groups: &'a [&'a [HostId]]) -> impl Iterator<Item = (usize, HostI
         .flat_map(|(group, hosts)| hosts.iter().map(move |host| (group, *host)))
 }
 
-/// Wakers that are called or dropped after the state is unlocked, because both may run other code.
+/// Wakers to call or drop after the network state is unlocked. Calling or dropping a waker may run arbitrary code.
 #[derive(Debug, Default)]
 struct Wakers {
     wake: Vec<Waker>,
-    /// Wakers to call at a true time.
+    /// Wakers to call later, each with its simulated time in nanoseconds.
     later: Vec<(u64, Waker)>,
     forget: Vec<Waker>,
 }

@@ -13,8 +13,8 @@ use crate::network::state::State;
 pub(super) enum Received {
     /// Number of bytes; 0 at the end of the stream.
     Bytes(usize),
-    /// Nothing has arrived yet. The next data, end of stream or reset is due at `until`; `None` means that nothing is
-    /// on its way.
+    /// Nothing has arrived yet. `until` is when the next data, end of stream or reset arrives, or `None` if nothing is
+    /// in transit.
     Nothing { until: Option<u64> },
 }
 
@@ -111,11 +111,12 @@ impl State {
         self.refuse(id, side.other(), arrival, wakers);
     }
 
-    /// If `side` is closed and data is on its way to it, answers with a reset at `at`, when the data arrives.
+    /// If `side` is closed and data is in transit to it, sends a reset to the peer. `at` is the arrival time of the
+    /// data.
     pub(super) fn refuse(&mut self, id: u64, side: Side, at: u64, wakers: &mut Wakers) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let is_gone = connection.end(side).status != Status::Open;
-        // The end of a stream needs no answer.
+        // Only data causes a reset. The end of the stream (FIN) does not.
         if is_gone && !connection.pipe_from(side.other()).segments.is_empty() {
             self.send_reset(id, side, at, wakers);
         }
@@ -132,7 +133,7 @@ impl State {
         self.reset_end(id, side.other(), at.max(self.now) + latency, wakers);
     }
 
-    /// Lets the end `side` learn of a reset at `at`.
+    /// Delivers a connection reset to `side` at the time `at`.
     pub(super) fn reset_end(&mut self, id: u64, side: Side, at: u64, wakers: &mut Wakers) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let end = connection.end(side);
@@ -147,7 +148,7 @@ impl State {
         self.event("reset", from, to, ("at", at));
     }
 
-    /// Reads received data. If there is none, returns when to try again.
+    /// Reads received data. If there is none, returns the time at which to try again.
     pub(super) fn receive(
         &mut self,
         id: u64,

@@ -3,7 +3,7 @@
 //! [`cli`] parses the command line, [`command`] turns it into requests, and [`mod@print`] turns responses into text.
 //! Parsing and printing are pure.
 //!
-//! Must not know: how a member works. The tools use the public API, like every client.
+//! The tools talk to running members only through the public API, like every other client.
 
 #![allow(
     rustdoc::invalid_html_tags,

@@ -58,10 +58,10 @@ macro_rules! repeated {
 }
 pub(crate) use repeated;
 
-/// A request without a successful answer.
+/// The error of a failed request.
 pub(crate) struct Unanswered {
     pub(crate) failure: Failure,
-    /// Whether another session may succeed.
+    /// Whether the connection was lost, so that a retry in a new session may succeed.
     pub(crate) is_lost: bool,
 }
 
@@ -144,7 +144,7 @@ impl Session {
         Ok(session)
     }
 
-    /// Gets a token. Without authentication, the server gives none, and no request needs one.
+    /// Obtains an auth token. If authentication is disabled, the session continues without a token.
     async fn log_in(&self) -> Result<(), Failure> {
         let (name, password) = match &self.login {
             Login::Nobody => return Ok(()),
@@ -157,7 +157,7 @@ impl Session {
                 let (name, password) = (name.clone(), password.clone());
                 let request = AuthenticateRequest { name, password };
                 match self.client.auth().authenticate(request).await {
-                    // Without a leader, no user can log in.
+                    // Retry, because a login fails while the cluster has no leader.
                     Err(status) if status.code() == Code::Unavailable => {
                         TokioRuntime::sleep(PAUSE).await;
                     }
@@ -173,8 +173,8 @@ impl Session {
         }
     }
 
-    /// Sends a request that may be executed twice, and repeats it while the member is unavailable, for example during
-    /// an election. Logs in again if the token has expired.
+    /// Sends an idempotent request, and retries it while the member is unavailable, for example
+    /// during an election. Logs in again if the token has expired.
     pub async fn repeat<T: Send, F>(
         &self,
         request: impl Fn() -> F + Send + Sync,
@@ -233,7 +233,8 @@ impl Session {
     }
 }
 
-/// Only a refusal by the server is final. After a lost connection, the user may log in at another endpoint.
+/// Converts a login error. A rejection by the server is permanent, but after a lost connection the
+/// caller may retry at another endpoint.
 fn login_failure(status: Status) -> Failure {
     let is_lost = is_lost(&status);
     let failure = Failure::from(status);
@@ -246,8 +247,8 @@ fn is_lost(status: &Status) -> bool {
     codes.contains(&status.code()) && Error::from_status(status).is_none()
 }
 
-/// Whether a call for a lock or an election may succeed in another session. These services keep only the text of an
-/// error.
+/// Whether a call for a lock or an election may succeed in another session. These services preserve an error's
+/// message, but not its gRPC code.
 pub(crate) fn is_transient(status: &Status) -> bool {
     is_lost(status)
         || Error::from_status(status).is_some_and(|error| error.code() == Code::Unavailable)
@@ -270,7 +271,8 @@ async fn reach(
                     Err(reason) => reasons.push(reason),
                 }
             }
-            // Each endpoint's reason is printed once, because another endpoint may still answer.
+            // Print the connection errors as warnings, and only once, because a retry may still
+            // succeed.
             problems = reasons;
             if !told {
                 problems.iter().for_each(|reason| eprintln!("Warning: {reason}"));

@@ -113,7 +113,7 @@ fn private_key(file: &str) -> Result<PrivateKeyDer<'static>, Failure> {
 pub(crate) fn explained(error: io::Error) -> io::Error {
     let cause = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>());
     let advice = match cause {
-        // A CA that was made again under the same name has another key.
+        // `BadSignature` occurs if the CA was recreated with the same name but a new key.
         Some(Error::InvalidCertificate(
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
         )) => "--cacert names the file with the CA certificate of the server",
@@ -123,7 +123,7 @@ pub(crate) fn explained(error: io::Error) -> io::Error {
     io::Error::other(format!("{error}; {advice}"))
 }
 
-/// Accepts every certificate, but still checks that the server has its key.
+/// Accepts every certificate, but still checks that the server has the certificate's private key.
 #[derive(Debug)]
 struct TrustAll(Arc<CryptoProvider>);
 

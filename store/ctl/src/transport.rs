@@ -25,7 +25,7 @@ const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
 /// How to connect, from the global flags.
 #[derive(Debug, Clone)]
 pub(crate) struct Transport {
-    /// TLS as the flags describe it. `None` if no flag asks for it.
+    /// The TLS configuration from the flags; `None` if no flag enables TLS.
     tls: Option<Arc<ClientConfig>>,
     /// The name that all certificates must contain. With discovery, a host name is only as trustworthy as the DNS.
     server_name: Option<String>,
@@ -125,7 +125,7 @@ impl Network for Dialer {
         Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
     }
 
-    /// Connects to the endpoint of this dialer, whatever the address is.
+    /// Connects to this dialer's endpoint, and ignores the address argument.
     fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Connection>> {
         Box::pin(async {
             let stream = match &self.endpoint.address {

@@ -42,7 +42,8 @@ use self::settings::{Refusal, Settings, Task};
 use self::signals::{EndSignal, STOP_LIMIT};
 use self::unsynced::Unsynced;
 
-/// After a large read, glibc's allocator would keep most of the memory instead of returning it to the operating system.
+/// Uses mimalloc, because after a large read glibc's allocator keeps most of the freed memory
+/// instead of returning it to the operating system.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -104,11 +105,11 @@ fn print_version() {
 }
 
 fn print(text: &str) {
-    // The reader may have closed the pipe.
+    // Ignore write errors, because stdout may be a closed pipe.
     let _ = io::stdout().write_all(text.as_bytes());
 }
 
-/// Prints problems before there is a log.
+/// Prints errors to stderr, for use before logging is set up.
 fn complain(problems: &[String]) {
     for problem in problems {
         let _ = writeln!(io::stderr(), "detcd: {problem}");

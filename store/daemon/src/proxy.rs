@@ -13,7 +13,7 @@ use crate::logging::Logging;
 use crate::signals::{self, EndSignal};
 use crate::{complain, print, self_signed, systemd};
 
-/// Returns `None` if the command line names no proxy.
+/// Runs the proxy that the command line selects; `None` if it selects no proxy.
 pub(crate) fn run() -> Option<ExitCode> {
     let command = Command::parse(std::env::args_os().skip(1))?;
     match command.and_then(|command| live(command).map_err(Exit::Problem)) {
@@ -29,7 +29,7 @@ pub(crate) fn run() -> Option<ExitCode> {
     }
 }
 
-/// Returns the signal that has ended the proxy.
+/// Runs the proxy until a signal stops it, and returns that signal.
 fn live(mut command: Command) -> Result<c_int, String> {
     let is_debug = matches!(&command, Command::GrpcProxy(flags) if flags.debug);
     Logging::parse(if is_debug { "debug" } else { "info" }, "json", "stderr")?.start()?;

@@ -9,7 +9,7 @@ use detcd_node::runtime::tokio::TokioRuntime;
 use detcd_node::wal;
 use tokio::time::timeout;
 
-/// How long the DNS may delay a member with data.
+/// The timeout for the DNS lookup when a member restarts with existing data.
 const RESTART_LIMIT: Duration = Duration::from_secs(2);
 
 /// `--discovery-srv` and `--discovery-srv-name`.
@@ -21,7 +21,7 @@ pub(crate) struct Srv {
 
 impl Srv {
     /// Sets the initial cluster. A member with data needs it only if its first start was interrupted, so this member
-    /// also starts without the DNS.
+    /// starts even if the DNS lookup fails.
     pub(crate) async fn discover(
         &self,
         config: &mut Config,

@@ -51,10 +51,10 @@ pub struct Global {
     #[arg(long, global = true, default_value = "true", default_missing_value = "true",
         num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
     pub insecure_transport: bool,
-    /// Idle time after which the connection is probed
+    /// Idle time after which a keepalive ping is sent
     #[arg(long, global = true, value_parser = duration::parse, default_value = "2s")]
     pub keepalive_time: Duration,
-    /// Time without a response after which a probed connection is closed
+    /// Time to wait for the response to a keepalive ping before closing the connection
     #[arg(long, global = true, value_parser = duration::parse, default_value = "6s")]
     pub keepalive_timeout: Duration,
     /// File with the key of the client certificate

@@ -11,10 +11,11 @@ use crate::failure::Failure;
 use crate::print::{Answer, Style};
 use crate::session::{Session, is_transient};
 
-/// A leader that disappears is replaced after this time.
+/// The TTL of the candidate's lease. A crashed leader is replaced after this time.
 const TTL_SECONDS: i64 = 60;
 
-/// Leads until the program is interrupted, or prints the current leader.
+/// Campaigns and stays leader until the program is interrupted. With `--listen`, prints the leader
+/// instead.
 pub async fn run(
     elect: &Elect,
     global: &Global,

@@ -40,7 +40,7 @@ pub async fn run(
             Ok(held) => {
                 let ended = under(&held, command, &mut tenure).await;
                 let unlocked = unlock(&mut tenure, held).await;
-                // If both fail, the command's exit code counts.
+                // If both the command and the unlock fail, report the command's exit code.
                 ended.and(unlocked)
             }
         }

@@ -22,9 +22,9 @@ use crate::key_range::KeyRange;
 use crate::session::{Session, Unanswered};
 use crate::watching::Watching;
 
-/// Pause between two lines with the number of mirrored keys.
+/// Interval at which the number of mirrored keys is printed.
 const REPORT_PAUSE: Duration = Duration::from_secs(30);
-/// A transaction with more bytes is split. Servers accept requests of 1.5 MiB.
+/// Transactions are split at this size, to stay below the server's request limit of 1.5 MiB.
 const TXN_BYTES_MAX: usize = 1 << 19;
 /// Desired size of one response with keys.
 const PAGE_BYTES: usize = 4 << 20;
@@ -74,7 +74,7 @@ fn destination_flags(mirror: &MakeMirror, destination: &str, global: &Global) ->
     }
 }
 
-/// Gives keys their names in the destination.
+/// Maps source keys to destination keys by replacing their prefix.
 struct Names {
     prefix: Bytes,
     /// The prefix of the same keys in the destination.
@@ -138,7 +138,7 @@ async fn copy(
     }
 }
 
-/// Copies the keys of one revision and returns this revision.
+/// Copies all keys as they exist at a single revision, and returns that revision.
 async fn copy_all(
     from: &mut Session,
     mut key: Bytes,
@@ -166,7 +166,7 @@ async fn copy_all(
         limit = (PAGE_BYTES * found.kvs.len() / bytes.max(1)).clamp(1, PAGE_KEYS_MAX);
         target.write(found.kvs.into_iter().map(|kv| put(names.of(&kv.key), kv.value))).await?;
         match last {
-            // The next key is the shortest one after the last.
+            // The next page starts directly after the last key, which is that key plus a zero byte.
             Some(last) if found.more => key = [&last[..], b"\0"].concat().into(),
             _ => return Ok(revision),
         }
@@ -230,7 +230,8 @@ impl Target<'_> {
         if ops.is_empty() { Ok(()) } else { self.commit(ops).await }
     }
 
-    /// Repeats the transaction after a lost connection. Its effect is the same if it is executed twice.
+    /// Sends the transaction, and retries after a lost connection. This is safe, because repeating
+    /// it results in the same keys and values.
     async fn commit(&mut self, ops: Vec<RequestOp>) -> Result<(), Failure> {
         let changes = ops.len() as u64;
         let txn = TxnRequest { success: ops, ..TxnRequest::default() };

@@ -29,7 +29,7 @@ impl Tenure {
     /// Waits for a lock or a leadership, which `ask` requests for a lease. Returns `None` if the lease expires first.
     ///
     /// After a lost connection, the wait continues with a new lease. The old member deletes the key of the old lease
-    /// whenever it notices the loss, which could be after this key has won on another member.
+    /// when it notices the disconnect. A retry with the old lease could acquire the lock and then lose its key.
     pub(super) async fn win<T, F>(
         &mut self,
         ask: impl Fn(Session, i64) -> F,
@@ -92,7 +92,7 @@ impl Tenure {
         }
     }
 
-    /// A session for other requests. It is a new one if the connection has ended.
+    /// Returns the session for use by other requests. Reconnects first if the connection is closed.
     pub(super) async fn session(&mut self) -> Result<&Session, Failure> {
         self.renewal.session().await
     }
@@ -107,14 +107,14 @@ impl Tenure {
     }
 }
 
-/// The signals that ask a program to end.
+/// Receives SIGINT and SIGTERM.
 pub(super) struct Interrupts {
     interrupt: Signal,
     terminate: Signal,
 }
 
 impl Interrupts {
-    /// From now on, these signals do not end the program by themselves.
+    /// Installs the signal handlers, so that the signals no longer terminate the process.
     pub(super) fn noticed() -> Result<Self, Failure> {
         let listen = |kind| signal(kind).map_err(|error| Failure::error(error.to_string()));
         let interrupt = listen(SignalKind::interrupt())?;

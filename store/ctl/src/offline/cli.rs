@@ -1,4 +1,4 @@
-//! The command line.
+//! Defines and parses the commands and flags of `detcdutl`.
 
 use std::ffi::OsString;
 use std::time::Duration;
@@ -23,7 +23,6 @@ pub struct Cli {
     /// Format of the output: simple, fields, json, table
     #[arg(short, long, global = true, default_value = "simple")]
     pub write_out: String,
-    /// What to do.
     #[command(subcommand)]
     pub command: Command,
 }
@@ -31,12 +30,12 @@ pub struct Cli {
 /// What to do.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Command {
-    /// Snapshot files
+    /// Inspect and restore snapshot files
     #[command(subcommand)]
     Snapshot(Snapshot),
     /// Print the hash of the key space of a file: hashkv <filename>
     Hashkv {
-        /// The file
+        /// Path of the snapshot file
         #[arg(value_name = "FILENAME")]
         arguments: Vec<String>,
         /// Revision to hash at; 0 for the newest
@@ -74,12 +73,11 @@ pub struct Migrate {
     pub target_version: String,
 }
 
-/// Commands about snapshot files.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Snapshot {
     /// Print the status of a file: snapshot status <filename>
     Status {
-        /// The file
+        /// Path of the snapshot file
         #[arg(value_name = "FILENAME")]
         arguments: Vec<String>,
     },
@@ -90,7 +88,7 @@ pub enum Snapshot {
 /// `snapshot restore` (C52).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Restore {
-    /// The file
+    /// Path of the snapshot file
     #[arg(value_name = "FILENAME")]
     pub arguments: Vec<String>,
     /// Data directory to create (default <name>.etcd)

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use detcd_node::runtime::Disk;
 use detcd_node::runtime::tokio::{DirectoryDisk, SplitDisk};
 
-/// Creates and locks the folders. `wal_dir` is empty if the log lies in `member`.
+/// Creates and locks the folders. `wal_dir` is empty if the write-ahead log is in `member`.
 pub(super) fn open(member: &Path, wal_dir: &str) -> io::Result<Arc<dyn Disk>> {
     let data = DirectoryDisk::open(member)?;
     if wal_dir.is_empty() || Path::new(wal_dir) == member {

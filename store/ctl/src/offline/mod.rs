@@ -68,7 +68,7 @@ fn one<'a>(arguments: &'a [String], problem: &str) -> Result<&'a str, Failure> {
     }
 }
 
-/// C54.
+/// The `hashkv` command (C54).
 fn hash(path: &str, revision: i64) -> Result<Hash, Failure> {
     let file = SnapshotPath::open(path)?;
     file.begin("hashing the keys");

@@ -14,7 +14,8 @@ use super::file::{SnapshotPath, damaged};
 use super::folders;
 use crate::failure::Failure;
 
-/// Verifies everything before it writes anything.
+/// Creates a data directory from a snapshot. Validates the flags and the snapshot before it writes
+/// any file.
 pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
     let path = super::one(&flags.arguments, "snapshot restore requires exactly one argument")?;
     if flags.mark_compacted != (flags.bump_revision > 0) {
@@ -87,7 +88,7 @@ fn check_free(flag: &str, directory: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Skips revisions and marks earlier ones as compacted.
+/// Increases the revision by `--bump-revision`, and marks all earlier revisions as compacted.
 fn bump(state: &mut Import, flags: &Restore) -> Result<(), Failure> {
     if flags.bump_revision == 0 {
         return Ok(());

@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 use crate::member;
 use crate::relay::Relay;
 
-/// The output so far of a command that does not end by itself.
+/// Collects the output of a long-running command.
 #[derive(Clone, Default)]
 struct Printed(Arc<Mutex<String>>);
 
@@ -143,7 +143,7 @@ async fn a_lock_is_shown_and_kept_from_others() {
     let lease = shown.lines().next().unwrap().strip_prefix("job/").unwrap();
     world.until_renewed(lease).await;
     assert_eq!(second.text(), "");
-    // The holder disappears without unlocking, and the test revokes its lease.
+    // The holder is aborted without unlocking, and the test revokes its lease.
     holding.abort();
     world.run(&["lease", "revoke", lease]).await.unwrap();
     second.until(|text| text.starts_with("job/")).await;
@@ -173,7 +173,7 @@ async fn leaders_are_elected_and_told() {
     let (listener, listening) = world.start(&["elect", "-l", "e"]);
     listener.until(|text| text == elected).await;
     let (second, campaigning) = world.start(&["elect", "e", "two"]);
-    // The leader disappears without resigning, and the test revokes its lease.
+    // The leader is aborted without resigning, and the test revokes its lease.
     leading.abort();
     let lease = elected.lines().next().unwrap().strip_prefix("e/").unwrap().to_owned();
     world.run(&["lease", "revoke", &lease]).await.unwrap();

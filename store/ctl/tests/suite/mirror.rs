@@ -30,7 +30,7 @@ async fn keys_and_changes_are_copied_under_another_prefix() {
     let folders = ["mirror-from", "mirror-to"].map(member::directory);
     let (from, to) = (member::start(&folders[0]).await, member::start(&folders[1]).await);
     let endpoints = [&from, &to].map(|node| node.client_addresses()[0].clone());
-    // More keys than one response or transaction contains.
+    // Write more keys than fit into one range response or one transaction.
     for number in 0..30 {
         run(&endpoints[0], &["put", &format!("a/{number:02}"), "v"]).await;
     }

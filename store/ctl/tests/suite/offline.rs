@@ -9,7 +9,7 @@ use detcd_daemon as daemon;
 
 use crate::member::{self, directory, start};
 
-/// Saved by a real etcd 3.6.14.
+/// A snapshot saved by etcd 3.6.14.
 const SNAPSHOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../bolt/tests/etcd-3.6.14.db");
 
 async fn run(arguments: &[&str]) -> Result<String, String> {
@@ -26,7 +26,7 @@ async fn restore(file: &str, to: &Path, more: &[&str]) -> Result<String, String>
     run(&arguments).await
 }
 
-/// C53 and C54.
+/// Covers `snapshot status` (C53) and `hashkv` (C54).
 #[tokio::test]
 async fn a_snapshot_of_etcd_is_told_as_by_etcd() {
     let status = async |format| run(&["snapshot", "status", SNAPSHOT, "-w", format]).await.unwrap();
@@ -44,7 +44,7 @@ async fn a_snapshot_of_etcd_is_told_as_by_etcd() {
     assert_eq!(missing, "stat nope.db: no such file or directory");
 }
 
-/// C52 and K25: every row, user and role. The hash equals etcd's.
+/// The restored member has every row, user and role, and the same hash as etcd (C52, K25).
 #[tokio::test]
 async fn a_member_starts_from_a_snapshot_of_etcd() {
     let to = directory("whole");
@@ -108,7 +108,7 @@ async fn damaged_files_are_refused_and_nothing_is_written() {
     std::fs::remove_dir_all(&folder).unwrap();
 }
 
-/// C55 and C56.
+/// Covers `defrag` (C55) and `migrate` (C56).
 #[tokio::test]
 async fn a_stopped_member_is_defragmented() {
     let to = directory("defrag");

@@ -1,4 +1,5 @@
-//! TLS and Unix sockets (C1). A proxy in this process stands before a member without TLS.
+//! Tests TLS and Unix sockets (C1). A proxy in the test process terminates TLS and forwards to a
+//! plaintext member.
 
 #![expect(
     clippy::disallowed_types,
@@ -68,7 +69,7 @@ async fn forward(mut client: impl AsyncRead + AsyncWrite + Unpin, to: &str) {
     let _ = copy_bidirectional(&mut client, &mut server).await;
 }
 
-/// Forwards connections with TLS. Returns the address.
+/// Starts a proxy that terminates TLS and forwards to `to`. Returns the proxy's address.
 async fn proxy(acceptor: TlsAcceptor, to: String) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -116,7 +117,7 @@ async fn client_and_server_verify_each_other() {
     let address = proxy(acceptor(&own), node.client_addresses()[0].clone()).await.to_string();
     let https = format!("https://{address}");
     let (cert, key) = certificate("client", &own);
-    // Certificates as people save them.
+    // A hand-edited PEM file may have a byte-order mark, a comment and CRLF line endings.
     let ca = format!("\u{feff}The CA of this test\r\n{}", own.pem().replace('\n', "\r\n"));
     let (ca, cert) = (files.write("ca.pem", &ca), files.write("cert.pem", &cert));
     let key = files.write("key.pem", &key);
@@ -139,7 +140,7 @@ async fn client_and_server_verify_each_other() {
     std::fs::remove_dir_all(folder).unwrap();
 }
 
-/// No case reaches the endpoint.
+/// Each command fails before it connects, so the test needs no server.
 #[tokio::test]
 async fn unusable_files_are_named() {
     let folder = member::directory("tls-files");
@@ -185,7 +186,7 @@ async fn an_endpoint_may_be_a_socket_file() {
     std::fs::remove_dir_all(folder).unwrap();
 }
 
-/// Like `openssl req -x509`, which marks the certificate as that of a CA.
+/// Creates a self-signed certificate with the CA flag set, as `openssl req -x509` does.
 fn self_signed(name: &str) -> (String, String) {
     let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);

@@ -1,5 +1,5 @@
-//! The syntax of the command line, which is that of Go's `flag` package: `-x v`, `--x v` and `--x=v`, and `--x` for
-//! switches. If a flag is given twice, the last value counts.
+//! The syntax of the command line, which is that of Go's `flag` package: `-x v`, `--x v` and
+//! `--x=v`, and `--x` for boolean flags. If a flag is given twice, the last value counts.
 
 use std::ffi::OsString;
 
@@ -9,13 +9,14 @@ use super::table::{self, Effect, FLAGS};
 use super::value::Value as _;
 use super::{Source, value};
 
-/// A name that is less similar to an unknown flag than this is no helpful suggestion.
+/// For an unknown flag, a known flag is suggested only if their Jaro-Winkler similarity is at least
+/// this high.
 const SIMILARITY_MIN: f64 = 0.8;
 
 #[derive(Debug, Default)]
 pub(super) struct Arguments {
     pub(super) source: Source,
-    /// The first argument that is no flag.
+    /// The first positional argument. The daemon accepts none.
     pub(super) stray: Option<String>,
     pub(super) wants_help: bool,
 }
@@ -41,7 +42,7 @@ impl Arguments {
             };
             let flag = flag.strip_prefix('-').unwrap_or(flag);
             if flag.is_empty() {
-                // Arguments after `--` are no flags.
+                // Arguments after `--` are positional.
                 parsed.stray = arguments.next();
                 return parsed;
             }

@@ -1,4 +1,4 @@
-//! Variables such as `ETCD_DATA_DIR`.
+//! Reads settings from environment variables such as `ETCD_DATA_DIR`.
 
 use std::ffi::OsString;
 
@@ -25,7 +25,8 @@ pub(super) fn read(
             continue;
         };
         let named = FLAGS.iter().find(|flag| flag.variable() == variable);
-        // `ETCD_VERSION` is often the version of an installation.
+        // Do not treat `ETCD_VERSION` as `--version`, because installations often use it for the
+        // release number.
         let named = named.filter(|flag| flag.name() != "version");
         let Some(flag) = named.and_then(|flag| table::find(flag.name())) else {
             source.warnings.push(format!("unrecognized environment variable {variable}"));

@@ -1,12 +1,13 @@
 //! The configuration file: YAML with the names of the flags as keys.
 //!
-//! All values are read as the text in the file, so `name: 007` and `name: on` are names.
+//! All values are read as strings, so `name: 007` is not a number and `name: on` is not a boolean.
 
 use saphyr_parser::{Event, Parser, ScalarStyle, Span};
 
 use super::{Source, table, value};
 
-/// Sections and the flags that their keys stand for. `*` is the key.
+/// Maps nested YAML keys to flags, as `(section, key, flag)`. A key of `*` matches any key, which
+/// then replaces the `*` in the flag.
 const SECTIONS: &[(&str, &str, &str)] = &[
     ("client-transport-security", "allowed-hostname", "client-cert-allowed-hostname"),
     ("client-transport-security", "allowed-cn", "client-cert-allowed-cn"),
@@ -22,7 +23,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
 
 /// A value in the file.
 struct Entry {
-    /// The keys of the section and of the value.
+    /// The YAML keys that lead to the value, the outermost first.
     path: Vec<String>,
     text: String,
     line: usize,
@@ -62,7 +63,7 @@ pub(super) fn parse(path: &str, content: &[u8]) -> Source {
         }
         let text = if flag.is_number() { whole_number(&text).unwrap_or(text) } else { text };
         if flag.is_time() && text.parse::<u64>().is_ok() {
-            // etcd accepts only nanoseconds here.
+            // In the configuration file, etcd reads a duration as a number of nanoseconds.
             source.give(flag, &format!("{text}ns"), origin);
         } else if !flag.is_switch() {
             source.give(flag, &text, origin);
@@ -73,7 +74,7 @@ pub(super) fn parse(path: &str, content: &[u8]) -> Source {
         }
     }
     if !unknown.is_empty() {
-        // Files of old releases contain keys that no longer exist.
+        // Only warn, because files written for old releases contain keys that no longer exist.
         source.warnings.push(format!("{path}: unknown keys are ignored: {}", unknown.join(", ")));
     }
     source
@@ -97,7 +98,7 @@ fn flag_name(keys: &[String]) -> Option<String> {
     }
 }
 
-/// All values of the first document. Lists become texts with commas.
+/// Returns all values of the first YAML document. Lists become comma-separated strings.
 fn entries(text: &str) -> Result<Vec<Entry>, String> {
     let mut entries: Vec<Entry> = Vec::new();
     let mut keys: Vec<String> = Vec::new();
@@ -159,7 +160,7 @@ fn entries(text: &str) -> Result<Vec<Entry>, String> {
     Ok(entries)
 }
 
-/// A switch in YAML 1.1, which etcd uses.
+/// Parses a boolean by the rules of YAML 1.1, which etcd uses.
 fn switch(text: &str) -> Option<bool> {
     match text.to_lowercase().as_str() {
         "yes" | "y" | "on" => Some(true),
@@ -168,7 +169,8 @@ fn switch(text: &str) -> Option<bool> {
     }
 }
 
-/// Templates often print large numbers as `8.589934592e+09`.
+/// Converts a number such as `8.589934592e+09` to plain digits. Templates often print large
+/// integers in this notation.
 fn whole_number(text: &str) -> Option<String> {
     let number: f64 = text.replace('_', "").parse().ok()?;
     (number.fract() == 0.0 && number.abs() < 1e15).then(|| format!("{number:.0}"))

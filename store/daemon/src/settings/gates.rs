@@ -5,7 +5,8 @@ use detcd_node::config::Config;
 use super::table::{Effect, Field};
 use super::value::Value;
 
-/// Features that detcd always or never has, so that these settings have no effect.
+/// Feature gates that are accepted but ignored, because detcd's behaviour for them is not
+/// configurable.
 const FIXED: [&str; 8] = [
     "AllBeta",
     "FastLeaseKeepAlive",

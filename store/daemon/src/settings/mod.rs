@@ -39,7 +39,7 @@ pub(crate) enum Task {
 pub(crate) struct Settings {
     pub(crate) config: Config,
     pub(crate) data_dir: String,
-    /// Empty if the log lies in the data directory.
+    /// The value of `--wal-dir`; empty if the write-ahead log is in the data directory.
     pub(crate) wal_dir: String,
     /// Validity of the certificates that the process creates, in years.
     pub(crate) certificate_years: u32,
@@ -47,13 +47,13 @@ pub(crate) struct Settings {
     pub(crate) skips_fsync: bool,
     pub(crate) logging: Logging,
     pub(crate) tracing: Option<Tracing>,
-    /// Settings without an effect, one line each.
+    /// One warning for each given setting that has no effect.
     pub(crate) warnings: Vec<String>,
     values: Values,
 }
 
 impl Settings {
-    /// The flags that have another value in `new`, but that a reload does not apply.
+    /// The flags that changed in `new` but take effect only after a restart.
     pub(crate) fn needing_restart(&self, new: &Self) -> Vec<&'static str> {
         let reloaded = self.config.reloaded(&new.config);
         let needs_restart = |flag: &&Flag| match (flag.effect(), flag.name()) {
@@ -66,7 +66,7 @@ impl Settings {
     }
 }
 
-/// All problems of the settings.
+/// The error messages and the exit code for invalid settings.
 #[derive(Debug)]
 pub(crate) struct Refusal {
     pub(crate) problems: Vec<String>,
@@ -83,7 +83,7 @@ struct Given {
 /// The given values by flag. Flags that are not given have their default.
 type Values = BTreeMap<&'static str, Given>;
 
-/// Values together with everything that is wrong or has no effect.
+/// The values read from flags, variables or a file, with the errors and warnings about them.
 #[derive(Debug, Default)]
 struct Source {
     values: Values,
@@ -97,7 +97,8 @@ impl Source {
     }
 }
 
-/// Reads the settings like etcd: if there is a configuration file, only that file counts.
+/// Reads the settings like etcd: if there is a configuration file, flags and environment variables
+/// are ignored.
 pub(crate) fn read(
     arguments: impl IntoIterator<Item = OsString>,
     variables: impl IntoIterator<Item = (OsString, OsString)>,
@@ -149,7 +150,7 @@ fn read_file(path: &str) -> Source {
     }
 }
 
-/// The given value of a flag of the process, or its default.
+/// The value of a flag that is not part of `Config`, or its default if the flag is unset or empty.
 fn text<'a>(values: &'a Values, name: &str) -> &'a str {
     match values.get(name) {
         Some(given) if !given.value.is_empty() => &given.value,

@@ -7,7 +7,8 @@ use detcd_node::config::Config;
 use super::gates;
 use super::value::{self, Value};
 
-/// A flag. `ETCD_` and its name in upper case is the variable with the same effect.
+/// A flag's name, effect and help text. Each flag `--some-flag` can also be set by the variable
+/// `ETCD_SOME_FLAG`.
 #[derive(Debug)]
 pub(super) struct Flag(&'static str, Effect, &'static str);
 
@@ -15,9 +16,9 @@ pub(super) struct Flag(&'static str, Effect, &'static str);
 pub(super) enum Effect {
     /// A setting of the member. [`Config`] has the default.
     Config(Field),
-    /// A setting of the process.
+    /// A setting that the daemon handles itself, such as logging.
     Process { default: &'static str },
-    /// Accepted, because detcd needs no such setting.
+    /// The flag is accepted and ignored, because detcd needs no such setting.
     Ignored { default: &'static str },
     /// Only the default works. Other values cause a warning with the reason.
     Fixed { default: &'static str, reason: &'static str },
@@ -27,7 +28,7 @@ pub(super) enum Effect {
     SameAs(&'static str),
 }
 
-/// Access to a field of the configuration as text.
+/// Reads and writes one field of [`Config`] as a string.
 #[derive(Debug)]
 pub(super) struct Field {
     pub(super) get: fn(&Config) -> String,
@@ -82,7 +83,7 @@ const METRICS: Effect = Effect::Config(Field {
     },
 });
 
-/// `--auth-token-ttl` has no unit. 0 means the default.
+/// `--auth-token-ttl` is a plain number of seconds. 0 selects the default.
 const AUTH_TOKEN_TTL: Effect = Effect::Config(Field {
     get: |config| config.auth_token_ttl.as_secs().to_string(),
     set: |config, text| {
@@ -623,7 +624,7 @@ impl Flag {
         self.2
     }
 
-    /// The default of a flag that is no setting of the member.
+    /// The default value from the flag table. Empty for flags whose default is in [`Config`].
     pub(super) fn default_text(&self) -> &'static str {
         match self.effect() {
             Effect::Process { default }
@@ -634,7 +635,6 @@ impl Flag {
         }
     }
 
-    /// The default as text.
     pub(super) fn default(&self) -> String {
         match self.effect() {
             Effect::Config(field) => (field.get)(&Config::default()),
@@ -642,13 +642,12 @@ impl Flag {
         }
     }
 
-    /// Whether the value is a time.
+    /// Whether the flag takes a duration, such as `5s`.
     pub(super) fn is_time(&self) -> bool {
         let default = self.default();
         default.parse::<u64>().is_err() && Duration::parse(&default).is_ok()
     }
 
-    /// Whether the value is a whole number.
     pub(super) fn is_number(&self) -> bool {
         self.default().parse::<i64>().is_ok()
     }
@@ -658,7 +657,7 @@ impl Flag {
         matches!(self.default().as_str(), "true" | "false")
     }
 
-    /// The variable with the same effect.
+    /// The name of the environment variable that sets this flag.
     pub(super) fn variable(&self) -> String {
         format!("ETCD_{}", self.name().to_uppercase().replace('-', "_"))
     }

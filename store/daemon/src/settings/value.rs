@@ -1,10 +1,10 @@
-//! Values of flags as text.
+//! Parses and prints the values of flags.
 
 use std::time::Duration;
 
 use detcd_node::config::{ClusterState, TlsVersion, parse_duration};
 
-/// A type of setting.
+/// A type that can be the value of a flag.
 pub(super) trait Value: Sized {
     fn parse(text: &str) -> Result<Self, String>;
 
@@ -21,7 +21,7 @@ impl Value for String {
     }
 }
 
-/// A list with commas, without duplicates.
+/// A comma-separated list. Parsing removes duplicates.
 impl Value for Vec<String> {
     fn parse(text: &str) -> Result<Self, String> {
         let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
@@ -112,7 +112,7 @@ impl Value for ClusterState {
     }
 }
 
-/// Parses a switch like Go.
+/// Parses a boolean with the spellings that Go accepts.
 pub(super) fn switch(text: &str) -> Option<bool> {
     match text {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
