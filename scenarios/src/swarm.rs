@@ -5,18 +5,18 @@
 //!
 //! This technique is known as swarm testing. The `run` module executes the plans.
 
-mod damage;
+mod data_corruption;
 mod disk_calls;
 mod disk_loss;
 mod kind;
 mod large_values;
+mod maintenance;
 mod membership;
 mod misdirected_writes;
 mod schedule;
 mod sizes;
 mod speeds;
 mod targets;
-mod upkeep;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -68,10 +68,10 @@ pub fn plan(seed: u64) -> Plan {
     let mut steps = Schedule::draw(dice("swarm schedule"), cluster.members, duration);
     steps.extend(membership::draw(dice("swarm membership"), cluster.members, duration));
     steps.extend(disk_loss::draw(dice("swarm disk loss"), cluster.members, duration));
-    steps.extend(damage::draw(dice("swarm damage"), cluster.members, duration));
+    steps.extend(data_corruption::draw(dice("swarm damage"), cluster.members, duration));
     steps.extend(misdirected_writes::draw(dice("swarm writes astray"), cluster.members, duration));
     steps.extend(disk_calls::draw(dice("swarm calls"), duration));
-    steps.extend(upkeep::draw(dice("swarm upkeep"), cluster.members, duration));
+    steps.extend(maintenance::draw(dice("swarm upkeep"), cluster.members, duration));
     large_values::draw(dice("swarm large values"), duration, &mut cluster, &mut steps);
     steps.sort_by_key(|step| *step.at.start());
     let floors = vec![Floor { counter: Counter::Faults, at_least: 1 }];

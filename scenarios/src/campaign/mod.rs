@@ -5,14 +5,14 @@
 mod base_seed;
 mod coverage;
 mod determinism;
-mod floors;
-mod gather;
-mod ledger;
+mod fault_assumptions;
+mod minimum_counts;
+mod ordered_results;
 mod pool;
+mod scenario_lookup;
 mod single_run;
 mod story;
 mod story_quota;
-mod subject;
 mod tasks;
 mod watchdog;
 
@@ -23,11 +23,11 @@ use std::time::{Duration, Instant};
 use reports::{Campaign, Floor, Run, Scenario, Shard, Verdict};
 
 pub use self::base_seed::base_seed;
-use self::gather::Gathered;
+use self::ordered_results::Gathered;
 pub use self::pool::for_each as each;
+pub use self::scenario_lookup::{Subject, UnknownScenario, find, scripted};
 pub use self::single_run::{Details, invocation, run_one};
 pub use self::story_quota::StoryQuota;
-pub use self::subject::{Subject, UnknownScenario, find, scripted};
 use self::tasks::Longest;
 pub use self::tasks::{Batch, Until};
 pub use self::watchdog::Patience;
@@ -169,8 +169,8 @@ pub fn judge_merged(campaign: &mut Campaign, subjects: &[&Subject]) {
 /// Adds the minimum counts (floors), the coverage and the verdict to a complete campaign. With `is_sample`, the
 /// campaign may pass without having run every script.
 fn judge(campaign: &mut Campaign, subjects: &[&Subject], is_sample: bool) {
-    campaign.floors.extend(floors::scripts(subjects, campaign).filter(|_| !is_sample));
-    campaign.floors.extend(floors::of(subjects, campaign));
+    campaign.floors.extend(minimum_counts::scripts(subjects, campaign).filter(|_| !is_sample));
+    campaign.floors.extend(minimum_counts::of(subjects, campaign));
     campaign.floors.extend(coverage::floor(subjects, campaign));
     campaign.coverage = coverage::of(subjects, campaign);
     campaign.verdict = verdict(campaign);

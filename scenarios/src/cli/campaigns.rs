@@ -11,7 +11,7 @@ use reports::{Campaign, Origin, ResultsWriter, Run, Scenario, Shard, Verdict};
 
 use super::Trouble;
 use super::arguments::Common;
-use super::program::fingerprint;
+use super::fingerprint::fingerprint;
 use super::screen::{Screen, Times, complain, failures, say, summary};
 use super::signals;
 use crate::campaign::{

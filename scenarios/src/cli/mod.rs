@@ -6,15 +6,15 @@ mod arguments;
 mod campaigns;
 mod compare;
 mod describe;
-mod endless;
+mod fingerprint;
 mod inspect;
 mod judge;
 mod member_state;
 mod merge;
 mod mutate;
-mod program;
 mod screen;
 mod signals;
+mod timed_campaigns;
 mod values;
 
 use std::path::PathBuf;
@@ -86,7 +86,7 @@ fn perform(arguments: Arguments) -> Result<Verdict, Trouble> {
         // Without a command, `cargo sim` usually runs for a minute. Shards run a fixed set of seeds instead, because
         // their work must not depend on the speed of a machine.
         None if common.shard != Shard::WHOLE => campaigns::scripted(&common, None, false, &[]),
-        None => endless::quick(&common),
+        None => timed_campaigns::quick(&common),
         Some(Command::List) => describe::list(),
         Some(Command::Show { name, seed }) => describe::show(&name, seed),
         Some(Command::Run { name, seed, verbose }) => {
@@ -99,10 +99,10 @@ fn perform(arguments: Arguments) -> Result<Verdict, Trouble> {
             campaigns::swarm(&common, seeds.into(), stop_at_first)
         }
         Some(Command::Check { budget, least, base_seed }) => {
-            endless::check(&common, budget.0, least, base_seed.as_deref())
+            timed_campaigns::check(&common, budget.0, least, base_seed.as_deref())
         }
         Some(Command::Soak { time, base_seed }) => {
-            endless::soak(&common, time.map(|time| time.0), base_seed.as_deref())
+            timed_campaigns::soak(&common, time.map(|time| time.0), base_seed.as_deref())
         }
         Some(Command::Merge { files }) => merge::merge(&common, &files),
         Some(Command::Judge { file, of, beginning }) => judge::judge(&file, of.as_ref(), beginning),

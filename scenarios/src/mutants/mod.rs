@@ -11,12 +11,12 @@
 //! The copy of the tree is outside the workspace. Only changed files are written, so that the next mutant compiles
 //! quickly.
 
+mod compile_check;
 mod copy;
 mod hunt;
+mod openraft_source;
 mod patch;
 mod scoreboard;
-mod together;
-mod upstream;
 
 use std::env;
 use std::fs;
@@ -25,10 +25,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+pub use self::compile_check::Misfit;
 pub use self::hunt::{Kill, Passed};
 pub use self::patch::Mutant;
 pub use self::scoreboard::{Row, Scoreboard, median};
-pub use self::together::Misfit;
 use crate::campaign;
 
 /// The campaigns for one mutant start this many seeds apart.
@@ -175,8 +175,8 @@ impl Workshop {
         )?;
         copy::make_like(&self.tree, &self.copy)?;
         if with_upstream {
-            upstream::copy(&self.upstream()?, &self.copy)?;
-            upstream::take(&self.copy)?;
+            openraft_source::copy(&self.upstream()?, &self.copy)?;
+            openraft_source::take(&self.copy)?;
         }
         Ok(())
     }
@@ -219,13 +219,13 @@ impl Workshop {
         if !told.status.success() {
             return Err(MutantError::Upstream(first_line(&told)));
         }
-        upstream::find(&told.stdout)
+        openraft_source::find(&told.stdout)
     }
 
     /// Creates a folder with only a copy of openraft's source.
     fn upstream_alone(&self) -> Result<PathBuf> {
         let folder = self.copy.with_extension("upstream");
-        upstream::copy(&self.upstream()?, &folder)?;
+        openraft_source::copy(&self.upstream()?, &folder)?;
         Ok(folder)
     }
 }

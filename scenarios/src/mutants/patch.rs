@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use super::{Result, file, upstream};
+use super::{Result, file, openraft_source};
 use crate::swarm;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,7 +23,7 @@ impl Mutant {
     pub fn read(path: PathBuf) -> Result<Self> {
         let text = fs::read_to_string(&path).map_err(|source| file(&path, source))?;
         let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        let is_upstream = upstream::is_meant(&text);
+        let is_upstream = openraft_source::is_meant(&text);
         let scenario = scenario(&text).to_owned();
         let stands_for = story(&text).next().unwrap_or_default().to_owned();
         Ok(Self { name, scenario, stands_for, path, is_upstream })

@@ -18,7 +18,7 @@ use detcd_node::observer::Observation;
 use sim::cluster::Record;
 use sim::disk::{Aim, Astray};
 
-use super::damage::LOG;
+use super::data_corruption::LOG;
 use super::fault_log::{FaultId, Place};
 use super::findings::seconds;
 use super::members::Members;

@@ -14,21 +14,21 @@ use sim::network::NetworkOptions;
 use sim::trace::{Digest, Recording};
 use sim::{SimRuntime, Trace, World};
 
-use super::core_phase;
 use super::fault_log::FaultRecord;
 use super::fault_sites::Calls;
 use super::findings::{Findings, seconds};
 use super::judge;
 use super::liveness::Liveness;
+use super::maintenance::Desk;
 use super::member_events;
 use super::members::Members;
 use super::membership_changes::Changes;
 use super::monitor::Monitor;
 use super::panic_verdict;
+use super::quorum_recovery;
 use super::rare_states::{self, Reached};
 use super::step_counts::{Spared, Struck};
 use super::steps::Steps;
-use super::upkeep::Desk;
 use crate::dice::Dice;
 use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
 use crate::plan::Plan;
@@ -197,7 +197,7 @@ impl Run {
             let (operating, operator) = self.start_operator();
             let holders = crew.holders();
             self.steps().run(&self.plan).await;
-            let mut dice = core_phase::dice(&self.world);
+            let mut dice = quorum_recovery::dice(&self.world);
             let core = self.core(&mut dice);
             match &core {
                 Some(core) => self.members.heal_core(core, &mut dice),

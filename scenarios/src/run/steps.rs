@@ -8,10 +8,10 @@ use sim::{SimRuntime, World};
 
 use super::findings::{Findings, seconds};
 use super::healthy_cluster::{may_depose, settling_time};
+use super::maintenance::Desk;
 use super::members::Members;
 use super::membership_changes::Changes;
 use super::schedule::{Moment, moments};
-use super::upkeep::Desk;
 use crate::dice::Dice;
 use crate::plan::Plan;
 use crate::step::{Action, GRANTERS, OtherKind, Who};

@@ -6,9 +6,9 @@ use std::fmt::{self, Display, Formatter};
 
 use super::link_fault::LinkFaultKind;
 use super::machine_fault::MachineFaultKind;
+use super::maintenance::Upkeep;
 use super::membership_change::MembershipChangeKind;
 use super::named::named;
-use super::upkeep::Upkeep;
 
 /// The kind of a step, without its parameters. Kinds compare by name, so a map with kinds as keys supports lookups by
 /// name.

@@ -6,11 +6,11 @@
 mod kind;
 mod link_fault;
 mod machine_fault;
+mod maintenance;
 mod membership_change;
 mod named;
 mod reload;
 mod selection;
-mod upkeep;
 
 use std::fmt::{self, Display, Formatter};
 use std::ops::RangeInclusive;
@@ -19,10 +19,10 @@ use std::time::Duration;
 pub use self::kind::{Harm, OtherKind, StepKind};
 pub use self::link_fault::{Degradation, LinkFault, LinkFaultKind};
 pub use self::machine_fault::{Damage, MachineFault, MachineFaultKind};
+pub use self::maintenance::Upkeep;
 pub use self::membership_change::{MembershipChange, MembershipChangeKind};
 pub use self::reload::Reload;
 pub use self::selection::{LinkEnd, Split, Who};
-pub use self::upkeep::Upkeep;
 use crate::span::Span;
 
 /// The number of parallel sessions in which a step grants its leases.

@@ -2,7 +2,7 @@
 
 mod commands;
 mod machine;
-mod restored;
+mod snapshot_restore;
 
 pub use jepsen_like::workload::{
     Administrator, Ask, Asked, Caretaker, Client, Crew, Endpoints, Holder, Knowledge, Locker,
@@ -12,7 +12,7 @@ pub use jepsen_like::workload::{
 
 pub(crate) use self::commands::{automatic_compaction, commands, lease_change, proposed};
 pub use self::machine::Machine;
-pub use self::restored::restore_saved;
+pub use self::snapshot_restore::restore_saved;
 
 pub type Session = jepsen_like::workload::Session<Machine>;
 pub type Operator = jepsen_like::workload::Operator<Machine>;

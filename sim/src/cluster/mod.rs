@@ -4,12 +4,12 @@
 //! Workloads and checks are left to the callers.
 
 mod client;
-mod content;
 mod discovery;
-mod growth;
-mod live;
+mod disk_content;
+mod membership;
 mod observed;
 mod roster;
+mod running_members;
 mod tls;
 
 use std::collections::BTreeMap;
@@ -25,15 +25,15 @@ use crate::network::Farewell;
 use crate::process::{Hardware, Host, Surroundings, World};
 use crate::runtime::SimRuntime;
 
-use live::{Access, Live};
+use running_members::{Access, Live};
 
-use growth::{SUPERVISION_PAUSE, Settings, Whereabouts, founder};
+use membership::{SUPERVISION_PAUSE, Settings, Whereabouts, founder};
 use roster::Roster;
 
 pub use client::{ClientHost, ConnectError};
-pub use content::{Content, DiskCopy, FileSize, LogEntry, View};
 pub use discovery::DiscoveryService;
-pub use growth::Newcomer;
+pub use disk_content::{Content, DiskCopy, FileSize, LogEntry, View};
+pub use membership::Newcomer;
 pub use observed::{Observed, Record, Status, Witness};
 
 #[derive(Debug, Clone)]

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use crate::context::{self, Node};
-use crate::runtime::caught::Caught;
+use crate::runtime::panics::Caught;
 use crate::runtime::sleep::Sleep;
 
 thread_local! {

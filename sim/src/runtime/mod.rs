@@ -7,7 +7,7 @@
 //! work takes effect at the start, in the middle or at the end of the time that it needs.
 
 mod blocking;
-mod caught;
+mod panics;
 mod run;
 mod sleep;
 
@@ -24,13 +24,13 @@ use crate::context::{self, Node};
 use crate::random::{self, Streams};
 use crate::watch::SimWatch;
 
-pub use self::caught::Panic;
+pub use self::panics::Panic;
 pub use self::run::run;
 pub(crate) use self::sleep::wake_at;
 pub use self::sleep::{Elapsed, Sleep, Timeout};
 
 pub(crate) use self::blocking::in_blocking_time;
-pub(crate) use self::caught::{Caught, message};
+pub(crate) use self::panics::{Caught, message};
 
 /// The runtime of the machine on which the calling task runs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,7 +4,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::thread;
 
 use super::Sleep;
-use super::caught::message;
+use super::panics::message;
 use crate::context;
 use crate::random::Streams;
 

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use reports::{Ledger, Story, TableAt, Timeline};
 
-use super::ledger;
+use super::fault_assumptions;
 use super::single_run::profile;
 use crate::plan::Plan;
 use crate::run::{Judged, Ran};
@@ -35,7 +35,7 @@ pub(super) fn tell(plan: &Plan, ran: &Ran, judged: &Judged, accounts: &Ledger) -
             table: member_table::table_at(ran, found.noticed_us),
         }),
         members: member_table::table(ran),
-        ledger: ledger::table(accounts),
+        ledger: fault_assumptions::table(accounts),
         statistics: judged.statistics.clone(),
         charts: Vec::new(),
         script: plan.to_string(),
@@ -70,7 +70,7 @@ mod tests {
         });
         let witness = witness.expect("somebody wrote after the kill");
         judged.witnesses = vec![witness.op];
-        let story = tell(&plan, &ran, &judged, &ledger::ledger(&plan, &ran));
+        let story = tell(&plan, &ran, &judged, &fault_assumptions::ledger(&plan, &ran));
 
         let plot = story.plot;
         assert_eq!(plot.actors.len(), 1 + 3 + 1, "{:?}", plot.actors);
@@ -108,7 +108,7 @@ mod tests {
         let when = finding.when.expect("the run knows when it asked");
         let took = when.noticed_us - when.began_us;
         assert!((1_000_000..1_600_000).contains(&took), "it was asked for a second: {when:?}");
-        let story = tell(&plan, &ran, &judged, &ledger::ledger(&plan, &ran));
+        let story = tell(&plan, &ran, &judged, &fault_assumptions::ledger(&plan, &ran));
         let focus = story.focus.expect("there is something to look at");
         assert!(focus.0 < when.began_us && when.noticed_us < focus.1, "{focus:?}");
         assert!(focus.1 < story.timeline.end_us / 2, "{focus:?}");

@@ -10,9 +10,9 @@ use detcd_api::etcdserverpb::{
 use detcd_node::runtime::tokio::TokioRuntime;
 use openraft_rt::{AsyncRuntime as _, Instant as _};
 
+use super::lease_session::Interrupts;
 use super::measure::{Benchmark, Tally, Workload, sessions};
 use super::memory;
-use super::tenure::Interrupts;
 use crate::cli::{Check, CheckDatascale, CheckPerf, Global};
 use crate::duration::Moment;
 use crate::failure::Failure;

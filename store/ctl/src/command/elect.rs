@@ -5,7 +5,7 @@ use detcd_api::v3electionpb::{
     CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ResignRequest,
 };
 
-use super::tenure::{Interrupts, Tenure};
+use super::lease_session::{Interrupts, Tenure};
 use crate::cli::{Elect, Global};
 use crate::failure::Failure;
 use crate::print::{Answer, Style};

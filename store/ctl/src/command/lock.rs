@@ -8,7 +8,7 @@ use detcd_api::v3lockpb::{LockRequest, LockResponse, UnlockRequest};
 use detcd_node::runtime::Runtime as _;
 use detcd_node::runtime::tokio::TokioRuntime;
 
-use super::tenure::{Interrupts, Tenure};
+use super::lease_session::{Interrupts, Tenure};
 use crate::cli::{Global, Lock};
 use crate::failure::Failure;
 use crate::print::{Answer, Style};

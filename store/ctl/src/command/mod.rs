@@ -1,7 +1,7 @@
 //! The commands: arguments become requests, and responses become text.
 
-pub mod access;
 pub mod alarm;
+pub mod auth;
 pub mod check;
 pub mod compaction;
 pub mod del;
@@ -11,7 +11,9 @@ pub mod endpoint;
 pub mod get;
 mod ids;
 pub mod lease;
+mod lease_session;
 pub mod lock;
+pub mod maintenance;
 pub mod make_mirror;
 mod measure;
 pub mod member;
@@ -20,9 +22,7 @@ pub mod put;
 mod renewal;
 pub mod role;
 pub mod snapshot;
-mod tenure;
 pub mod txn;
-pub mod upkeep;
 pub mod user;
 pub mod watch;
 mod watch_prompt;
@@ -76,11 +76,11 @@ pub async fn run(cli: &Cli, say: &mut impl FnMut(&[u8])) -> Result<(), Failure> 
         Command::Lease(lease) => return lease::run(lease, global, &style, say).await,
         Command::Snapshot(snapshot) => return snapshot::run(snapshot, global, say).await,
         Command::Alarm(alarm) => return alarm::run(alarm, global, &style, say).await,
-        Command::Defrag(defrag) => return upkeep::defrag(defrag, global, say).await,
+        Command::Defrag(defrag) => return maintenance::defrag(defrag, global, say).await,
         Command::MoveLeader(asked) => {
-            return upkeep::move_leader(asked, global, &style, say).await;
+            return maintenance::move_leader(asked, global, &style, say).await;
         }
-        Command::Auth(auth) => return access::auth(auth, global, &style, say).await,
+        Command::Auth(auth) => return auth::auth(auth, global, &style, say).await,
         Command::User(user) => return user::run(user, global, &style, say).await,
         Command::Role(role) => return role::run(role, global, &style, say).await,
         Command::Lock(lock) => return lock::run(lock, global, &style, say).await,

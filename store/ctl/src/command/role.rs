@@ -7,7 +7,7 @@ use detcd_api::etcdserverpb::{
 };
 use serde::Serialize;
 
-use super::access::{Names, done};
+use super::auth::{Names, done};
 use super::ids;
 use crate::cli::{Global, Permission, Role};
 use crate::failure::Failure;

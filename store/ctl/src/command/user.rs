@@ -7,7 +7,7 @@ use detcd_api::etcdserverpb::{
     AuthUserRevokeRoleRequest,
 };
 
-use super::access::{Names, done};
+use super::auth::{Names, done};
 use super::ids;
 use super::role::role_lines;
 use crate::cli::{Global, Passwd, User, UserAdd, UserGet};

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use detcd_node::node::Reloader;
 use detcd_node::window::Window;
 
-use super::growth::Settings;
+use super::membership::Settings;
 use crate::runtime::SimRuntime;
 
 #[derive(Clone)]
