@@ -154,6 +154,12 @@ fn every_row_of_grpc_has_a_test() {
 }
 
 #[test]
+fn every_requirement_has_a_test_or_a_reason() {
+    let open = rows().into_iter().filter(|row| row.table != BREAKAGES && row.covered_by == "-");
+    assert_eq!(open.map(|row| row.id).collect::<Vec<_>>(), Vec::<String>::new());
+}
+
+#[test]
 fn every_deliberate_breakage_stands_at_its_row() {
     let rows: Vec<Row> = rows().into_iter().filter(|row| row.table == BREAKAGES).collect();
     let patches = fs::read_dir(repository().join("scenarios/mutants")).unwrap();
