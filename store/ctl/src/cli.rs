@@ -19,8 +19,7 @@ use clap::{CommandFactory as _, FromArgMatches, Parser, Subcommand};
 use crate::failure::Failure;
 use crate::help::with_help;
 
-pub(crate) use self::arguments::plain_switches;
-use self::arguments::{command_first, lenient};
+pub(crate) use self::arguments::{command_first, lenient, plain_switches};
 
 pub use self::auth::{Auth, Names, Passwd, Permission, Role, User, UserAdd, UserGet};
 pub use self::cluster::{

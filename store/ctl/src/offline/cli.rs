@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, CommandFactory as _, Parser, Subcommand};
 
-use crate::cli::{Completion, parsed, plain_switches};
+use crate::cli::{Completion, command_first, lenient, parsed, plain_switches};
 use crate::duration;
 use crate::failure::Failure;
 use crate::help::with_help;
@@ -136,8 +136,9 @@ impl Cli {
         program: &str,
         arguments: impl IntoIterator<Item = impl Into<OsString>>,
     ) -> Result<Self, Failure> {
-        let command = with_help(Self::command().bin_name(program), program);
-        let cli: Self = parsed(command, program, plain_switches(arguments))?;
+        let command = lenient(with_help(Self::command().bin_name(program), program));
+        let arguments = command_first(&command, plain_switches(arguments));
+        let cli: Self = parsed(command, program, arguments)?;
         cli.check()?;
         Ok(Self { program: program.to_owned(), ..cli })
     }
