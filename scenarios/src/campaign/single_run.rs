@@ -11,7 +11,7 @@ use jepsen_like::history::{History, Writer};
 use reports::{Counts, Finding, Run, Story, Verdict, failure_name};
 
 use super::Subject;
-use super::fault_assumptions::fault_assumptions;
+use super::fault_assumptions::ledger;
 use super::story;
 use crate::panics::{Judged, MEMBER_PANIC, Slot, is_of_member};
 use crate::plan::Plan;

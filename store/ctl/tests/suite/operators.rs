@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use detcd_api::authpb::{Permission, permission};
 use detcd_api::etcdserverpb::*;
 use detcd_ctl::cli::{Cli, Command, Lease, Member, Role};
-use detcd_ctl::command::{access, alarm, endpoint, lease, member, role, run, user};
+use detcd_ctl::command::{alarm, auth, endpoint, lease, member, role, run, user};
 use detcd_ctl::failure::Failure;
 use detcd_ctl::print::{Answer, Report, Style};
 
@@ -130,7 +130,7 @@ fn answers_are_printed_as_etcdctl_prints_them() {
         ("endpoint hashkv -w table".to_owned(), Answer::Report(hashes())),
         ("role get r".to_owned(), Answer::Report(role::permits("r", &role_r()))),
         ("user get u".to_owned(), Answer::Report(user::roles_of("u", &user_u))),
-        ("auth status".to_owned(), Answer::Report(access::status(&auth))),
+        ("auth status".to_owned(), Answer::Report(auth::status(&auth))),
     ];
     let transcript = transcript();
     for (arguments, answer) in cases {
