@@ -115,7 +115,7 @@ impl Namespace {
     }
 
     fn add_to_range(&self, key: &mut Bytes, end: &mut Bytes) {
-        if end.is_empty() {
+        if key.is_empty() || end.is_empty() {
             return self.add_to_key(key);
         }
         self.add(key);

@@ -21,6 +21,9 @@ async fn keys_outside_the_namespace_are_out_of_reach() {
     assert_eq!(outside.all().await.unwrap(), "a=v n/k=v n0=v");
     assert_eq!(user.all().await.unwrap(), "k=v");
     assert_eq!(user.put("", "v").await.unwrap_err().code(), Code::InvalidArgument);
+    let keyless = DeleteRangeRequest { range_end: "\0".into(), ..Default::default() };
+    let refused = user.client.kv().delete_range(keyless).await.unwrap_err();
+    assert_eq!(refused.code(), Code::InvalidArgument);
     assert_eq!(watch.next().await.unwrap().events[0].kv.as_ref().unwrap().key, "k");
     let part =
         user.client.kv().range_stream(everything()).await.unwrap().into_inner().message().await;
