@@ -109,6 +109,17 @@ async fn ids_progress_and_compaction_concern_only_their_watcher() {
 }
 
 #[tokio::test]
+async fn a_watcher_in_the_future_does_not_block_the_progress_of_others() {
+    let member = Member::start().await;
+    let (_proxy, user) = grpc_proxy(&member.address, "").await;
+    let (_future, mut current) = (user.watch(2).await, user.watch(0).await);
+    let told = current.ask(RequestUnion::ProgressRequest(WatchProgressRequest {})).await;
+    assert_eq!((told.watch_id, told.header.unwrap().revision), (-1, 1));
+    user.put("a", "").await.unwrap();
+    member.until_watchers(1).await;
+}
+
+#[tokio::test]
 async fn fragments_and_notifications_go_only_to_who_asks() {
     let config =
         Config { watch_progress_notify_interval: Duration::from_millis(100), ..Config::default() };

@@ -28,6 +28,7 @@ pub(super) struct Source {
     link: Arc<Link>,
     requests: mpsc::Sender<Bytes>,
     responses: Streaming<Bytes>,
+    start_revision: i64,
     /// The member's answer to the creation, which may be a refusal.
     pub(super) created: WatchResponse,
 }
@@ -58,7 +59,7 @@ impl Source {
             let all = stream::iter([create.clone()]).chain(ReceiverStream::new(later)).boxed();
             let mut responses = link.watches.call(methods::WATCH, &interest.caller, all).await?;
             let created = decode(next_message(&mut responses).await?)?;
-            Ok(Self { link, requests, responses, created })
+            Ok(Self { link, requests, responses, start_revision, created })
         };
         watches.upstream.attempt(true, open).await
     }
@@ -78,11 +79,10 @@ impl Source {
     ) {
         let (id, next, (progress, asked)) = (watches.serial(), subscriber.next, mpsc::channel(1));
         let (is_current, awaits_progress) = (next > self.revision(), subscriber.awaits_progress);
+        let reports_progress = self.start_revision <= self.revision();
+        let watchers = [(watcher, subscriber)].into();
         watches.in_group(interest, |group| {
-            group.add(
-                id,
-                Feed { next, is_current, progress, watchers: [(watcher, subscriber)].into() },
-            );
+            group.add(id, Feed { next, is_current, reports_progress, progress, watchers });
             // A new watcher in the past must hear from the member if its revision is compacted.
             if is_current || is_resumed {
                 group.merge(id);

@@ -25,6 +25,8 @@ pub(super) struct Feed {
     pub(super) next: i64,
     /// False while the feed may be reading history.
     pub(super) is_current: bool,
+    /// False while the feed's start revision may be in the future. Members send no progress for such a watch.
+    pub(super) reports_progress: bool,
     /// Requests a progress notification. Dropping it ends the watch on the member.
     pub(super) progress: mpsc::Sender<()>,
     pub(super) watchers: BTreeMap<u64, Subscriber>,
@@ -117,6 +119,7 @@ impl Group {
         let through = last.map_or(revision, |kv| kv.mod_revision);
         feed.next = feed.next.max(through + 1);
         feed.is_current = through >= revision;
+        feed.reports_progress = true;
         let (bytes, mut slow) = (response.encoded_len(), Vec::new());
         for (watcher, subscriber) in &mut feed.watchers {
             if !subscriber.take(*watcher, response, through, bytes) {
@@ -133,8 +136,11 @@ impl Group {
     /// Hands the watchers of a feed to another feed, if one will bring all their events without delay.
     pub(super) fn merge(&mut self, id: u64) {
         let Some(mut feed) = self.feeds.remove(&id) else { return };
-        let fits =
-            |other: &Feed| other.next == feed.next || (other.is_current && other.next < feed.next);
+        let fits = |other: &Feed| {
+            let has_all_events =
+                other.next == feed.next || (other.is_current && other.next < feed.next);
+            has_all_events && (other.reports_progress || !feed.reports_progress)
+        };
         let Some((other_id, other)) =
             self.feeds.iter_mut().take(CANDIDATES_MAX).find(|(_, other)| fits(other))
         else {
