@@ -15,7 +15,7 @@ use tonic::Status;
 use super::caller::Caller;
 use super::codec::{Messages, decode, encode};
 use super::link::{Connector, Failure, Link};
-use super::methods;
+use super::{methods, upkeep};
 use crate::lock;
 
 /// etcd's client repeats even a write after this text, because it means that nothing was sent.
@@ -165,7 +165,16 @@ impl Upstream {
         let place =
             place.map_err(|_| Status::resource_exhausted("the proxy has too many streams"))?;
         let call = |link: Arc<Link>| async move {
-            let own = self.connector.connect(&link.url).await.map_err(Failure::Unsent)?;
+            let own = match self.connector.connect(&link.url).await {
+                Ok(own) => own,
+                // A limit on connections must not cost the other clients their working link.
+                Err(problem) => {
+                    return Err(match upkeep::probe(link.clone()).await {
+                        Ok(()) => Failure::Refused(Status::unavailable(problem)),
+                        Err(_) => Failure::Unsent(problem),
+                    });
+                }
+            };
             let responses = own.call(path, caller, stream::iter([request.clone()]).boxed()).await?;
             Ok((responses, own))
         };
