@@ -74,7 +74,7 @@ async fn verify(url: &Url, verifier: Option<&Dialer>) -> Result<(), String> {
     connected.map_err(|_| "it does not answer")?.map(drop).map_err(|error| error.to_string())
 }
 
-/// Whether a connection to `url` arrives at the listener. A name that has no address yet does not.
+/// Whether a connection to `url` arrives at the listener. False if the host cannot be resolved.
 pub(crate) async fn leads_to(url: &Url, listen_address: &str) -> bool {
     if url.address().starts_with(UNIX_PREFIX) {
         return false;

@@ -1,6 +1,6 @@
 //! The TCP gateway (K29) and the gRPC proxy (K28).
 //!
-//! Must not know: how a member works. Both proxies are clients of a cluster, which may also be one of etcd.
+//! Must not know: how a member works. Both proxies are clients of a detcd or etcd cluster.
 
 #![expect(clippy::disallowed_methods, reason = "the proxies never run in the simulator")]
 

@@ -1,4 +1,4 @@
-//! Sets up the TLS of a member for the two sides of a proxy.
+//! TLS towards clients and towards members. It reuses the member's TLS code.
 
 use std::sync::Arc;
 

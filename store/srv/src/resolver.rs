@@ -12,7 +12,7 @@ use crate::target::{self, Target};
 use crate::{cluster, exchange};
 
 const CONFIG_FILE: &str = "/etc/resolv.conf";
-/// Replaces [`CONFIG_FILE`], which cannot name a port.
+/// Names a server as `ip:port` and overrides [`CONFIG_FILE`], which allows only port 53.
 const SERVER_VARIABLE: &str = "DETCD_DNS_SERVER";
 
 #[derive(Debug, Clone)]

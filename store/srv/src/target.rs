@@ -22,7 +22,7 @@ impl Target {
 /// Sorts by priority, and then randomly by weight (RFC 2782).
 pub(crate) fn sort(targets: &mut [Target]) {
     targets.sort_by_cached_key(|target| {
-        // The least of several exponential variables is each of them in proportion to its rate.
+        // With exponentially distributed delays, a target's chance to come first is proportional to its weight.
         let delay = rand::random::<f64>().ln().abs() / f64::from(target.weight.max(1));
         // Positive floats have the same order as their bits.
         (target.priority, target.weight == 0, delay.to_bits())

@@ -18,7 +18,7 @@ use crate::lock;
 const ENTRIES_MAX: usize = 2048;
 const BYTES_MAX: usize = 64 << 20;
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
-/// A write to more ranges empties the cache, which is cheaper than all the comparisons.
+/// A write to more ranges than this empties the cache, which is cheaper than comparing them with each entry.
 const RANGES_MAX: usize = 256;
 
 type Key = (Caller, Bytes);
@@ -44,7 +44,7 @@ struct Entry {
     response: Option<Bytes>,
 }
 
-/// The right to fill an entry.
+/// Names the entry that a read will fill. Older entries have lower numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Ticket(u64);
 

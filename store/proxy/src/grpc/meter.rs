@@ -8,7 +8,7 @@ use super::methods::Method;
 
 const LABELS: [&str; 4] = ["grpc_type", "grpc_service", "grpc_method", "grpc_code"];
 
-/// The types are etcd's, which has gauges for some counts that only grow. Clones share the values.
+/// As in etcd, cache hits and misses are gauges, although they only grow. Clones share the values.
 #[derive(Clone)]
 pub(super) struct Meter {
     registry: Registry,

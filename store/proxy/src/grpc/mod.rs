@@ -1,6 +1,6 @@
 //! The gRPC proxy.
 //!
-//! Messages stay encoded unless the proxy needs their content. All that clients share is keyed by their
+//! Messages stay encoded unless the proxy needs their content. Shared state is keyed by
 //! [`caller::Caller`], so nobody gets an answer that a member gave to another token.
 
 mod cache;

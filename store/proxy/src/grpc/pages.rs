@@ -57,7 +57,7 @@ async fn health(upstream: &Upstream) -> Response<Body> {
 async fn member_metrics(upstream: &Upstream) -> Result<String, StdError> {
     let url = &upstream.link().await?.url;
     let origin = link::origin(url);
-    // The dialer offers only HTTP/2 in TLS. Without TLS, etcd takes all HTTP/2 for gRPC.
+    // With TLS, the dialer offers only HTTP/2. Without TLS, HTTP/1 is needed, because etcd treats HTTP/2 as gRPC.
     if url.is_secure() {
         let mut channel = upstream.connector.connect(url).await?.channel;
         let request = Request::get(format!("{origin}metrics")).body(Body::empty())?;

@@ -101,7 +101,7 @@ impl Registry {
         let grant = pb::LeaseGrantRequest { ttl: self.ttl.into(), id: 0 };
         let pb::LeaseGrantResponse { id, .. } =
             upstream.ask(methods::LEASE_GRANT, caller, &grant).await?;
-        // The proxy may stop before the answer to the put.
+        // Stored before the put, so that a proxy that stops during the put still revokes the lease.
         *lease = Some(id);
         let metadata = json!({ "name": self.name }).to_string();
         let value = json!({ "Op": 0, "Addr": address, "Metadata": metadata }).to_string().into();

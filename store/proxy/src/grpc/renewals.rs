@@ -23,7 +23,7 @@ use crate::lock;
 
 /// Maximum number of unanswered requests that the proxy reads from one stream.
 const UNANSWERED_MAX: usize = 1024;
-/// Two renewals of a lease are a twentieth of its TTL apart, but not more than this.
+/// Upper limit for the pause between two renewals of a lease.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 type Key = (Caller, i64);
@@ -31,7 +31,7 @@ type Waiters = Vec<oneshot::Sender<Result<Bytes, Status>>>;
 
 pub(super) struct Renewals {
     upstream: Arc<Upstream>,
-    /// The requests for the next renewal. Each entry has a task.
+    /// The requests that wait for the next renewal. One `renew` task runs for each entry.
     waiting: Mutex<BTreeMap<Key, Waiters>>,
 }
 

@@ -18,7 +18,7 @@ use super::link::{Connector, Failure, Link};
 use super::{methods, upkeep};
 use crate::lock;
 
-/// etcd's client repeats even a write after this text, because it means that nothing was sent.
+/// etcd's client reads this exact text as "nothing was sent", and then repeats even a write.
 const NO_CONNECTION: &str = "there is no connection available";
 /// Minimum time between two rounds of attempts to connect.
 const ROUND_PAUSE: Duration = Duration::from_millis(100);
@@ -81,7 +81,7 @@ impl Upstream {
             Current::Linked(_) | Current::Untried => {}
         }
         for url in self.endpoints() {
-            // If this call is cancelled at a silent endpoint, the next call begins behind it.
+            // If this call is cancelled at a silent endpoint, the next call starts at the following endpoint.
             lock(&self.endpoints).rotate_left(1);
             match self.connector.link(url).await.map(Arc::new) {
                 Ok(link) => {
@@ -142,7 +142,7 @@ impl Upstream {
         self.attempt(methods::is_repeatable(path), call).await
     }
 
-    /// Sends a request that has no deadline of a client.
+    /// Sends one of the proxy's own requests, with a time limit.
     pub(super) async fn ask<T: Message + Default>(
         &self,
         path: &'static str,

@@ -50,7 +50,7 @@ impl Source {
             filters,
             prev_kv,
             start_revision,
-            // Notifications advance idle watchers, which could otherwise not resume after a compaction.
+            // Keeps the next revision of idle watchers recent, so that they can resume after a compaction.
             progress_notify: true,
             ..WatchCreateRequest::default()
         }));
@@ -83,7 +83,7 @@ impl Source {
         let watchers = [(watcher, subscriber)].into();
         watches.in_group(interest, |group| {
             group.add(id, Feed { next, is_current, reports_progress, progress, watchers });
-            // A new watcher in the past must hear from the member if its revision is compacted.
+            // A new watcher of history keeps its feed for now: only the member knows if its start is compacted.
             if is_current || is_resumed {
                 group.merge(id);
             }

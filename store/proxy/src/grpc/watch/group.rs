@@ -1,4 +1,4 @@
-//! The feeds with one interest and their watchers. Nothing here waits.
+//! The feeds and watchers that have the same `Interest`. This code runs under a lock and never blocks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 
 use super::inbox::{Inbox, Note};
 
-/// A feed looks for another one only among so many of the oldest, so that a response costs constant time.
+/// How many feeds `merge` examines, oldest first. It runs for every response, so it must be cheap.
 const CANDIDATES_MAX: usize = 16;
 
 #[derive(Default)]
@@ -34,7 +34,7 @@ pub(super) struct Feed {
 
 pub(super) struct Subscriber {
     pub(super) inbox: Inbox,
-    /// All events before this revision are in the inbox or sent. Never less than that of the feed.
+    /// All events before this revision are in the inbox or sent. At least the feed's `next`.
     pub(super) next: i64,
     pub(super) progress_notify: bool,
     pub(super) awaits_progress: bool,
@@ -59,7 +59,7 @@ impl Subscriber {
         let is_wanted = if !response.events.is_empty() {
             through >= self.next
         } else if through + 1 < self.next {
-            // The client would resume before events that it already has.
+            // This notification is behind the watcher. A client that resumed from it would get events twice.
             false
         } else if response.watch_id == NO_WATCHER {
             std::mem::take(&mut self.awaits_progress)

@@ -11,7 +11,7 @@ const BYTES_MAX: usize = 8 << 20;
 const NOTE_BYTES: usize = 256;
 
 pub(super) enum Note {
-    /// Events, of which the watcher needs those from this revision on, or a progress notification.
+    /// Events or a progress notification. The watcher skips events before the given revision.
     Response(Arc<WatchResponse>, i64),
     /// The member has ended the watcher.
     Canceled(Arc<WatchResponse>),
@@ -27,7 +27,7 @@ pub(super) struct Letter {
     _room: Option<OwnedSemaphorePermit>,
 }
 
-/// The channel needs no limit: responses need room, and each watcher has at most one other note.
+/// The channel needs no limit: `room` limits the responses, and each watcher has at most one other note.
 #[derive(Clone)]
 pub(super) struct Inbox {
     letters: mpsc::UnboundedSender<Letter>,
@@ -52,7 +52,7 @@ impl Inbox {
         self.letters.send(Letter { watcher, note, _room: Some(room) }).is_ok()
     }
 
-    /// Queues the last note of a feed for this watcher.
+    /// Tells a watcher why it has lost its feed, even if the queue is full.
     pub(super) fn part(&self, watcher: u64, note: Note) {
         // The client may be gone.
         let _ = self.letters.send(Letter { watcher, note, _room: None });

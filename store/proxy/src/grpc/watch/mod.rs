@@ -1,7 +1,7 @@
 //! Lets watchers with the same interest share one watch on a member.
 //!
 //! Every watcher begins with a watch of its own, a *feed*. So the member checks its permission and fixes its first
-//! revision. A feed then hands its watchers to another one that has not passed them, and ends.
+//! revision. If another feed will deliver all events that the watcher needs, the watcher moves there.
 //!
 //! A watcher always knows the next revision that it needs. If its client is too slow or its feed breaks, the watcher is
 //! *detached*, and later opens a new feed at this revision. So no event is lost or repeated, and a feed never waits.
@@ -76,7 +76,7 @@ impl Watches {
         lock(&self.groups).values().map(Group::coalesced).sum()
     }
 
-    /// A number that no other watcher or feed has. The ids that clients see can be used again.
+    /// A number that no other watcher or feed has. Watch ids cannot serve here, because clients reuse them.
     fn serial(&self) -> u64 {
         self.serials.fetch_add(1, Ordering::Relaxed)
     }

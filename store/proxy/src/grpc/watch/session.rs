@@ -1,4 +1,4 @@
-//! Serves the watch stream of one client. It works only while the client takes responses.
+//! Serves the watch stream of one client. It pauses while the client reads no responses.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::ready;
@@ -149,7 +149,7 @@ impl Session {
         let Some(watcher) = self.watchers.get(&serial) else { return Ok(()) };
         let source = Source::open(&self.watches, &watcher.interest, next).await?;
         if source.created.canceled {
-            // Usually the token has expired. After this code, clients log in again and resume their watches.
+            // Usually the token has expired. After `Unavailable`, clients log in again and resume their watches.
             return Err(Status::unavailable(format!(
                 "cannot resume a watch: {}",
                 source.created.cancel_reason
