@@ -90,7 +90,7 @@ impl Namespace {
     }
 
     pub(super) fn watch_request(&self, create: &mut pb::WatchCreateRequest) {
-        // A watch takes the empty key for the smallest one (G39).
+        // In a watch, the empty key means the smallest key (G39).
         if create.key.is_empty() {
             create.key = Bytes::from_static(&[0]);
         }
@@ -115,7 +115,7 @@ impl Namespace {
     }
 
     fn add_to_range(&self, key: &mut Bytes, end: &mut Bytes) {
-        if end.is_empty() {
+        if key.is_empty() || end.is_empty() {
             return self.add_to_key(key);
         }
         self.add(key);

@@ -15,10 +15,10 @@ use tonic::Status;
 use super::caller::Caller;
 use super::codec::{Messages, decode, encode};
 use super::link::{Connector, Failure, Link};
-use super::methods;
+use super::{methods, upkeep};
 use crate::lock;
 
-/// etcd's client repeats even a write after this text, because it means that nothing was sent.
+/// etcd's client reads this exact text as "nothing was sent", and then repeats even a write.
 const NO_CONNECTION: &str = "there is no connection available";
 /// Minimum time between two rounds of attempts to connect.
 const ROUND_PAUSE: Duration = Duration::from_millis(100);
@@ -81,7 +81,7 @@ impl Upstream {
             Current::Linked(_) | Current::Untried => {}
         }
         for url in self.endpoints() {
-            // If this call is cancelled at a silent endpoint, the next call begins behind it.
+            // If this call is cancelled at a silent endpoint, the next call starts at the following endpoint.
             lock(&self.endpoints).rotate_left(1);
             match self.connector.link(url).await.map(Arc::new) {
                 Ok(link) => {
@@ -142,7 +142,7 @@ impl Upstream {
         self.attempt(methods::is_repeatable(path), call).await
     }
 
-    /// Sends a request that has no deadline of a client.
+    /// Sends one of the proxy's own requests, with a time limit.
     pub(super) async fn ask<T: Message + Default>(
         &self,
         path: &'static str,
@@ -165,7 +165,16 @@ impl Upstream {
         let place =
             place.map_err(|_| Status::resource_exhausted("the proxy has too many streams"))?;
         let call = |link: Arc<Link>| async move {
-            let own = self.connector.connect(&link.url).await.map_err(Failure::Unsent)?;
+            let own = match self.connector.connect(&link.url).await {
+                Ok(own) => own,
+                // A limit on connections must not cost the other clients their working link.
+                Err(problem) => {
+                    return Err(match upkeep::probe(link.clone()).await {
+                        Ok(()) => Failure::Refused(Status::unavailable(problem)),
+                        Err(_) => Failure::Unsent(problem),
+                    });
+                }
+            };
             let responses = own.call(path, caller, stream::iter([request.clone()]).boxed()).await?;
             Ok((responses, own))
         };

@@ -1,4 +1,4 @@
-//! The feeds with one interest and their watchers. Nothing here waits.
+//! The feeds and watchers that have the same `Interest`. This code runs under a lock and never blocks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 
 use super::inbox::{Inbox, Note};
 
-/// A feed looks for another one only among so many of the oldest, so that a response costs constant time.
+/// How many feeds `merge` examines, oldest first. It runs for every response, so it must be cheap.
 const CANDIDATES_MAX: usize = 16;
 
 #[derive(Default)]
@@ -25,6 +25,8 @@ pub(super) struct Feed {
     pub(super) next: i64,
     /// False while the feed may be reading history.
     pub(super) is_current: bool,
+    /// False while the feed's start revision may be in the future. Members send no progress for such a watch.
+    pub(super) reports_progress: bool,
     /// Requests a progress notification. Dropping it ends the watch on the member.
     pub(super) progress: mpsc::Sender<()>,
     pub(super) watchers: BTreeMap<u64, Subscriber>,
@@ -32,7 +34,7 @@ pub(super) struct Feed {
 
 pub(super) struct Subscriber {
     pub(super) inbox: Inbox,
-    /// All events before this revision are in the inbox or sent. Never less than that of the feed.
+    /// All events before this revision are in the inbox or sent. At least the feed's `next`.
     pub(super) next: i64,
     pub(super) progress_notify: bool,
     pub(super) awaits_progress: bool,
@@ -57,7 +59,7 @@ impl Subscriber {
         let is_wanted = if !response.events.is_empty() {
             through >= self.next
         } else if through + 1 < self.next {
-            // The client would resume before events that it already has.
+            // This notification is behind the watcher. A client that resumed from it would get events twice.
             false
         } else if response.watch_id == NO_WATCHER {
             std::mem::take(&mut self.awaits_progress)
@@ -117,6 +119,7 @@ impl Group {
         let through = last.map_or(revision, |kv| kv.mod_revision);
         feed.next = feed.next.max(through + 1);
         feed.is_current = through >= revision;
+        feed.reports_progress = true;
         let (bytes, mut slow) = (response.encoded_len(), Vec::new());
         for (watcher, subscriber) in &mut feed.watchers {
             if !subscriber.take(*watcher, response, through, bytes) {
@@ -133,8 +136,11 @@ impl Group {
     /// Hands the watchers of a feed to another feed, if one will bring all their events without delay.
     pub(super) fn merge(&mut self, id: u64) {
         let Some(mut feed) = self.feeds.remove(&id) else { return };
-        let fits =
-            |other: &Feed| other.next == feed.next || (other.is_current && other.next < feed.next);
+        let fits = |other: &Feed| {
+            let has_all_events =
+                other.next == feed.next || (other.is_current && other.next < feed.next);
+            has_all_events && (other.reports_progress || !feed.reports_progress)
+        };
         let Some((other_id, other)) =
             self.feeds.iter_mut().take(CANDIDATES_MAX).find(|(_, other)| fits(other))
         else {
