@@ -56,8 +56,10 @@ pub(crate) fn plain_switches(
     arguments: impl IntoIterator<Item = impl Into<OsString>>,
 ) -> Vec<OsString> {
     let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
-    // In `make-mirror`, `--prefix` takes a string, so `--prefix=1` must not be read as a boolean.
-    let has_prefix_value = arguments.iter().any(|argument| argument == "make-mirror");
+    // In `make-mirror` and `check`, `--prefix` takes a string, so `--prefix=1` must not be read as a boolean.
+    let has = |word| arguments.iter().any(|argument| argument == word);
+    let has_prefix_value =
+        has("make-mirror") || (has("check") && (has("perf") || has("datascale")));
     let mut options_end = false;
     let mut plain = Vec::new();
     for argument in arguments {

@@ -10,6 +10,9 @@ use crate::duration::Moment;
 use crate::failure::Failure;
 use crate::session::{Session, is_transient, repeated};
 
+/// Without a limit, a permanent error such as NOSPACE would be retried forever.
+const GRANT_ATTEMPTS: u32 = 10;
+
 pub(super) struct Tenure {
     renewal: Renewal,
     ttl: i64,
@@ -55,10 +58,13 @@ impl Tenure {
     }
 
     async fn begin_again(session: &mut Session, ttl: i64) -> Result<Self, Failure> {
+        let mut attempts = 0;
         loop {
+            attempts += 1;
             session.recover().await?;
             match Self::begin(session, ttl).await {
                 Ok(tenure) => return Ok(tenure),
+                Err(failure) if attempts == GRANT_ATTEMPTS => return Err(failure),
                 Err(failure) => eprintln!("Warning: {}", failure.text.unwrap_or_default()),
             }
         }

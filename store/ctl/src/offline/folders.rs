@@ -10,7 +10,8 @@ use detcd_node::runtime::tokio::{DirectoryDisk, SplitDisk};
 /// Creates and locks the folders. `wal_dir` is empty if the write-ahead log is in `member`.
 pub(super) fn open(member: &Path, wal_dir: &str) -> io::Result<Arc<dyn Disk>> {
     let data = DirectoryDisk::open(member)?;
-    if wal_dir.is_empty() || Path::new(wal_dir) == member {
+    if wal_dir.is_empty() || Path::new(wal_dir).canonicalize().ok() == Some(member.canonicalize()?)
+    {
         return Ok(Arc::new(data));
     }
     let log = DirectoryDisk::open(wal_dir.as_ref())

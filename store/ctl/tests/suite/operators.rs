@@ -220,4 +220,5 @@ fn commands_may_be_shortened() {
         panic!("another command")
     };
     assert_eq!(mirror.prefix, "f");
+    assert_eq!(cli("check perf --prefix=f"), cli("check perf --prefix f"));
 }
