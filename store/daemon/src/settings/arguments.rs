@@ -5,7 +5,8 @@ use std::ffi::OsString;
 
 use detcd_node::config::{Config, Url, UrlError};
 
-use super::table::{self, Effect, FLAGS};
+use super::flag::Effect;
+use super::table::{self, FLAGS};
 use super::value::Value as _;
 use super::{Source, value};
 

@@ -2,7 +2,8 @@
 
 use std::ffi::OsString;
 
-use super::table::{self, Effect, FLAGS};
+use super::flag::Effect;
+use super::table::{self, FLAGS};
 use super::{Source, Values, value};
 
 const PREFIX: &str = "ETCD_";

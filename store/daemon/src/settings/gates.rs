@@ -2,7 +2,7 @@
 
 use detcd_node::config::Config;
 
-use super::table::{Effect, Field};
+use super::flag::{Effect, Field};
 use super::value::Value;
 
 /// Feature gates that are accepted but ignored, because detcd's behaviour for them is not

@@ -2,7 +2,8 @@
 
 use std::fmt::Write as _;
 
-use super::table::{Effect, FLAGS};
+use super::flag::Effect;
+use super::table::FLAGS;
 
 /// Describes all flags with an effect and lists the others.
 pub(super) fn text() -> String {
@@ -12,7 +13,7 @@ pub(super) fn text() -> String {
                     detcd grpc-proxy start [flags]\n\n\
                     Every flag --some-flag can also be set as a variable ETCD_SOME_FLAG.\n\nFlags:\n"
         .to_owned();
-    let (mut unsupported, mut without_effect) = (Vec::new(), Vec::new());
+    let (mut unsupported, mut former, mut without_effect) = (Vec::new(), Vec::new(), Vec::new());
     for flag in FLAGS {
         match flag.effect() {
             Effect::Config(_) | Effect::Process { .. } => {}
@@ -20,7 +21,11 @@ pub(super) fn text() -> String {
                 unsupported.push(flag.name());
                 continue;
             }
-            Effect::Ignored { .. } | Effect::Fixed { .. } | Effect::SameAs(_) => {
+            Effect::SameAs(_) => {
+                former.push(flag.name());
+                continue;
+            }
+            Effect::Ignored { .. } | Effect::Fixed { .. } => {
                 without_effect.push(flag.name());
                 continue;
             }
@@ -35,7 +40,8 @@ pub(super) fn text() -> String {
             .expect("a string can be written");
     }
     for (title, names) in [
-        ("Not supported yet", unsupported),
+        ("Not supported", unsupported),
+        ("Former names, with the same effect as the current ones", former),
         ("Accepted without effect, for compatibility with etcd", without_effect),
     ] {
         write!(text, "\n{title}:\n  {}\n", names.join(", ")).expect("a string can be written");

@@ -3,6 +3,7 @@
 mod arguments;
 mod environment;
 mod file;
+mod flag;
 mod gates;
 mod help;
 mod table;
@@ -17,7 +18,7 @@ use detcd_node::config::{
 };
 
 use self::arguments::Arguments;
-use self::table::{Effect, Flag};
+use self::flag::{Effect, Flag};
 use self::value::Value as _;
 use crate::logging::Logging;
 use crate::srv::Srv;
@@ -223,9 +224,9 @@ fn member_config(Source { values, problems, warnings }: &mut Source) -> Config {
                     warnings.push(format!("{origin} has no effect: {reason}"));
                 }
             }
-            Effect::Unsupported { default } => {
+            Effect::Unsupported { default, advice } => {
                 if !value::is_same(value, default) {
-                    problems.push(format!("{origin} is not supported yet; remove it"));
+                    problems.push(format!("{origin} is not supported; {advice}"));
                 }
             }
         }

@@ -4,36 +4,9 @@ use std::time::Duration;
 
 use detcd_node::config::Config;
 
+use super::flag::{Effect, Field, Flag};
 use super::gates;
 use super::value::{self, Value};
-
-/// A flag's name, effect and help text. Each flag `--some-flag` can also be set by the variable
-/// `ETCD_SOME_FLAG`.
-#[derive(Debug)]
-pub(super) struct Flag(&'static str, Effect, &'static str);
-
-#[derive(Debug)]
-pub(super) enum Effect {
-    /// A setting of the member. [`Config`] has the default.
-    Config(Field),
-    /// A setting that the daemon handles itself, such as logging.
-    Process { default: &'static str },
-    /// The flag is accepted and ignored, because detcd needs no such setting.
-    Ignored { default: &'static str },
-    /// Only the default works. Other values cause a warning with the reason.
-    Fixed { default: &'static str, reason: &'static str },
-    /// Other values than the default are refused, because ignoring them would be dangerous.
-    Unsupported { default: &'static str },
-    /// The former name of another flag.
-    SameAs(&'static str),
-}
-
-/// Reads and writes one field of [`Config`] as a string.
-#[derive(Debug)]
-pub(super) struct Field {
-    pub(super) get: fn(&Config) -> String,
-    pub(super) set: fn(&mut Config, &str) -> Result<(), String>,
-}
 
 /// The effect of a flag that sets a field of [`Config`].
 macro_rules! field {
@@ -106,10 +79,6 @@ const fn ignored(default: &'static str) -> Effect {
 
 const fn fixed(default: &'static str, reason: &'static str) -> Effect {
     Effect::Fixed { default, reason }
-}
-
-const fn unsupported(default: &'static str) -> Effect {
-    Effect::Unsupported { default }
 }
 
 const NO_FEATURE: &str = "detcd has no such feature";
@@ -286,7 +255,11 @@ pub(super) static FLAGS: &[Flag] = &[
         "User of the discovery service, as name or name:password.",
     ),
     Flag("discovery-password", field!(discovery.password), "Password of that user."),
-    Flag("discovery", unsupported(""), ""),
+    Flag(
+        "discovery",
+        Effect::Unsupported { default: "", advice: "use --discovery-endpoints or --discovery-srv" },
+        "",
+    ),
     Flag("discovery-proxy", ignored(""), ""),
     Flag("discovery-fallback", ignored("exit"), ""),
     Flag("discovery-srv", process(""), "Domain whose SRV records name the founding members."),
@@ -609,59 +582,6 @@ pub(super) static FLAGS: &[Flag] = &[
     Flag("v", ignored("false"), ""),
     Flag("vv", ignored("false"), ""),
 ];
-
-impl Flag {
-    pub(super) fn name(&self) -> &'static str {
-        self.0
-    }
-
-    pub(super) fn effect(&self) -> &Effect {
-        &self.1
-    }
-
-    /// The line in the help; empty for flags without effect.
-    pub(super) fn help(&self) -> &'static str {
-        self.2
-    }
-
-    /// The default value from the flag table. Empty for flags whose default is in [`Config`].
-    pub(super) fn default_text(&self) -> &'static str {
-        match self.effect() {
-            Effect::Process { default }
-            | Effect::Ignored { default }
-            | Effect::Fixed { default, .. }
-            | Effect::Unsupported { default } => default,
-            Effect::Config(_) | Effect::SameAs(_) => "",
-        }
-    }
-
-    pub(super) fn default(&self) -> String {
-        match self.effect() {
-            Effect::Config(field) => (field.get)(&Config::default()),
-            _ => self.default_text().to_owned(),
-        }
-    }
-
-    /// Whether the flag takes a duration, such as `5s`.
-    pub(super) fn is_time(&self) -> bool {
-        let default = self.default();
-        default.parse::<u64>().is_err() && Duration::parse(&default).is_ok()
-    }
-
-    pub(super) fn is_number(&self) -> bool {
-        self.default().parse::<i64>().is_ok()
-    }
-
-    /// Whether `--flag` alone means `--flag=true`.
-    pub(super) fn is_switch(&self) -> bool {
-        matches!(self.default().as_str(), "true" | "false")
-    }
-
-    /// The name of the environment variable that sets this flag.
-    pub(super) fn variable(&self) -> String {
-        format!("ETCD_{}", self.name().to_uppercase().replace('-', "_"))
-    }
-}
 
 /// Finds a flag by its current or former name.
 pub(super) fn find(name: &str) -> Option<&'static Flag> {

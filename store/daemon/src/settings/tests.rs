@@ -76,7 +76,7 @@ fn bad_settings_are_reported_together() {
         problems,
         [
             "--data-dir and the variable ETCD_DATA_DIR are both set; remove one of them",
-            "--discovery is not supported yet; remove it",
+            "--discovery is not supported; use --discovery-endpoints or --discovery-srv",
             "--heartbeat-interval must be >0 (set to 0ms)",
         ]
     );
