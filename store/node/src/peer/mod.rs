@@ -5,7 +5,7 @@
 //! directly and serves no clients.
 
 mod addressee;
+mod receive_snapshot;
 mod service;
-mod snapshot;
 
 pub use self::service::{PeerService, Served};

@@ -29,7 +29,7 @@ mod read_index;
 pub(crate) mod readers;
 mod revocable;
 mod runtime;
-mod snapshot_chunks;
+mod send_snapshot;
 pub mod standing;
 mod stream_pool;
 mod timing;

@@ -26,7 +26,7 @@ use super::outage_log::OutageLog;
 use super::peers::{Peers, Purpose};
 use super::pending_votes::PendingVotes;
 use super::revocable::lend;
-use super::snapshot_chunks::snapshot_chunks;
+use super::send_snapshot::snapshot_chunks;
 use super::stream_pool::AppendStream;
 use super::{MemberNode, RaftVote, Snapshot, TypeConfig, codec};
 use crate::config::Config;
