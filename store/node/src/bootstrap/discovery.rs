@@ -130,7 +130,7 @@ impl Registry {
         Ok(())
     }
 
-    /// Registers the member `id`, and returns the founders in the format of `--initial-cluster`.
+    /// Registers member `id`, waits until all founders have registered, and returns them in `--initial-cluster` format.
     async fn founders<R: Runtime>(&self, config: &Config, id: u64) -> Result<String, Failure> {
         let size = self.size::<R>().await?;
         let key = format!("{}/members/{id:x}", self.prefix);

@@ -63,7 +63,7 @@ fn find(flags: &InitialCluster, reply: &peer::DescribeReply) -> Result<u64, Boot
         }
     }
     let local = local.ok_or_else(|| unlike("this member is not in the member list".to_owned()))?;
-    // This member has started before. It is empty now, so it has lost its data.
+    // Any of these shows that this member has started before, so it must have lost its data.
     if local.votes || local.has_log || !local.name.is_empty() {
         return Err(BootstrapError::AlreadyBootstrapped { member: local.id });
     }

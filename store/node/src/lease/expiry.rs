@@ -12,7 +12,7 @@ use openraft_rt::Instant;
 pub(super) struct ExpiryQueue<I> {
     term: Option<u64>,
     leases: BTreeMap<i64, TrackedLease<I>>,
-    /// The leases, sorted by the time at which they expire or the next attempt to revoke them starts.
+    /// Lease ids, ordered by when to revoke them: at expiry, or at the retry time after a failed revocation.
     due: BTreeSet<(I, i64)>,
     /// The leases that need a checkpoint, sorted by the time of their next checkpoint.
     checkpoints: BTreeSet<(I, i64)>,
@@ -165,7 +165,7 @@ impl<I: Instant> ExpiryQueue<I> {
         expired
     }
 
-    /// Schedules another attempt of a failed revocation at `at`, in the same term.
+    /// Reschedules a failed revocation for `at`. Does nothing if `term` is over.
     pub(super) fn retry(&mut self, term: u64, id: i64, at: I) {
         let kept = self.leases.get_mut(&id).filter(|_| self.term == Some(term));
         if let Some(kept) = kept.filter(|kept| kept.ending && kept.due_at.is_none()) {
@@ -216,7 +216,7 @@ impl<I: Instant> ExpiryQueue<I> {
         }
     }
 
-    /// Schedules the next checkpoint after an interval, if the lease lives longer than that.
+    /// Schedules the next checkpoint for `now + checkpoint_interval`, unless the lease expires by then.
     fn schedule_checkpoint(&mut self, id: i64, now: I) {
         let Some(kept) = self.leases.get_mut(&id) else { return };
         let at = now + self.checkpoint_interval;
@@ -237,7 +237,7 @@ mod tests {
         start + Duration::from_secs(seconds)
     }
 
-    /// A leader in term 3 with lease 7 of 600 s and lease 8 of 10 s.
+    /// A leader in term 3 with two leases: id 7 (TTL 600 s) and id 8 (TTL 10 s).
     fn leading() -> (ExpiryQueue<Now>, Now) {
         let start = <Now as Instant>::now();
         let mut expiry = ExpiryQueue::new(Duration::from_secs(300));

@@ -14,7 +14,7 @@ use crate::raft::{Proposal, Raft, Reply, leads};
 use crate::runtime::Runtime;
 use crate::state::{Answer, State};
 
-/// Delay before a new leader checks again whether it has applied all earlier entries.
+/// Delay before a new leader retries a failed `promote`.
 const PROMOTION_RETRY: Duration = Duration::from_millis(50);
 
 /// Manages the leases of a leader. Clones share the deadlines and the state.

@@ -25,8 +25,8 @@ const CROWD_PER_SECOND: u32 = 750;
 
 /// Returns the deadlines of a new leader's leases, relative to now: the remaining time of each lease plus `extension`.
 ///
-/// During an outage, clients cannot renew their leases, so many leases could expire at once. Therefore the deadlines of
-/// many leases are spread over time. This never shortens the time of a lease.
+/// Clients cannot renew during an outage, so many leases could expire at once. With at least `CROWD` leases, the
+/// deadlines are therefore spread out. Spreading only ever postpones a deadline.
 pub(super) fn deadlines(
     left: impl IntoIterator<Item = (i64, Duration)>,
     extension: Duration,

@@ -98,8 +98,8 @@ impl<R: Runtime> Lessor<R> {
         self.deadlines.expiry().term().ok_or(LeaderError::NotLeader)
     }
 
-    /// The granted TTL of a lease in seconds, and the remaining seconds at its last checkpoint, or 0 without a
-    /// checkpoint. `None` if the lease does not exist.
+    /// Returns a lease's granted TTL and its checkpointed remaining TTL (0 without a checkpoint), both in seconds.
+    /// `None` if the lease does not exist.
     fn known(&self, id: i64) -> Option<(i64, i64)> {
         self.state.with_machine(|machine| {
             machine.leases().get(id).map(|lease| (lease.ttl, lease.remaining_ttl))
@@ -115,12 +115,10 @@ impl<R: Runtime> Lessor<R> {
 
     /// Ensures that the renewal survives a change of the leader. Returns `None` if the lease was revoked meanwhile.
     async fn make_it_hold(&self, term: u64, id: i64) -> Result<Option<i64>, LeaderError> {
-        // The expiry queue allows a renewal only while no checkpoint is in progress, so the remaining time in the state
-        // is now up to date.
+        // `remaining_ttl` is up to date, because the expiry queue refuses renewals while a checkpoint is in flight.
         let Some((_, remaining_ttl)) = self.known(id) else { return Ok(None) };
         self.take_back_checkpoint(term, id, remaining_ttl).await?;
-        // Another member may already have applied a revocation and answered a client, before this leader has applied
-        // it.
+        // Another member may already have acknowledged a revocation that this leader has not applied yet.
         self.catch_up(term).await?;
         let ttl = self.known(id).map(|(ttl, _)| ttl);
         if ttl.is_some() {

@@ -30,7 +30,7 @@ impl<R: Runtime> PeerService<R> {
     }
 }
 
-/// Receives all chunks after the first, and installs the snapshot.
+/// Verifies and writes the first `chunk` and the remaining `chunks`, then installs the snapshot.
 async fn receive<R: Runtime>(
     member: &Served<R>,
     header: peer::SnapshotHeader,
@@ -54,7 +54,7 @@ async fn receive<R: Runtime>(
         let next = chunks.message().await?;
         chunk = next.ok_or_else(|| Status::aborted("the snapshot ended before its last chunk"))?;
     }
-    // All checks come before the snapshot is passed to Raft, because Raft would stop after an error.
+    // Verify the snapshot before passing it to Raft, which treats an installation error as fatal.
     writer.complete().await.map_err(storage_failed)?;
     inbound::install(&member.raft, header, writer).await
 }

@@ -42,7 +42,7 @@ pub struct Served<R: Runtime> {
 }
 
 impl<R: Runtime> PeerService<R> {
-    /// `ids` are the ids of the cluster and of this member. Requests that are meant for others are refused.
+    /// `ids` is `(cluster_id, member_id)`. Requests addressed to other ids are refused.
     pub fn new(ids: (u64, u64), is_founding: bool, member: Arc<OnceLock<Served<R>>>) -> Self {
         let (cluster_id, member_id) = ids;
         let local_ids = Addressee::new(cluster_id, member_id);
@@ -278,7 +278,8 @@ mod tests {
 
     #[tokio::test]
     async fn only_who_has_no_data_says_while_it_starts_that_the_cluster_has_not_begun() {
-        // Otherwise a member that has lost its disk would count this member as another founder (K2).
+        // If a member with data answered before its recovery, a peer that has lost its disk would count it as another
+        // founder (K2).
         let service =
             |is_founding| PeerService::<TokioRuntime>::new((7, 1), is_founding, Arc::default());
         let ask = || Request::new(peer::DescribeRequest { sender: 2, linearizable: true });

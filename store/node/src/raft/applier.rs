@@ -24,7 +24,6 @@ use crate::stop::Stop;
 use crate::storage::{Mark, SnapshotReader, SnapshotWriter};
 use crate::watch::Hub;
 
-/// The content of a snapshot, which depends on the purpose of the snapshot.
 pub enum SnapshotData<R: Runtime> {
     /// The result of building a snapshot. The content stays in this member's database, so nothing is copied.
     Built,
@@ -48,7 +47,7 @@ pub struct Applier<R: Runtime> {
     observer: Arc<dyn Observer>,
     log_store: LogStore<R>,
     removal: Removal,
-    /// Applying a command is logged as slow if it takes longer than this (`--warning-apply-duration`).
+    /// Threshold for logging a slow apply (`--warning-apply-duration`).
     patience: Duration,
 }
 
@@ -56,7 +55,6 @@ pub struct Applier<R: Runtime> {
 #[derive(Debug, Clone)]
 pub struct Removal {
     pub member_id: u64,
-    /// Signals that the cluster has removed this member.
     pub noticed: Stop,
 }
 
@@ -181,14 +179,14 @@ impl<R: Runtime> Applier<R> {
         }
     }
 
-    /// Returns the members of the current membership that the new one lacks.
+    /// Returns the ids of the current members that `membership` removes.
     fn left_out(&self, membership: &Membership) -> io::Result<Vec<u64>> {
         let before = snapshot_meta(&self.state.mark())?.last_membership;
         let gone = before.nodes().map(|(id, _)| *id).filter(|id| membership.get_node(id).is_none());
         Ok(gone.collect())
     }
 
-    /// Triggers the removal signal if the cluster has removed this member.
+    /// Triggers `removal.noticed` if the cluster has removed this member.
     fn notice_removal(&self) {
         let (id, removed) = (&self.removal.member_id, &self.removal.noticed);
         if !removed.is_stopped()

@@ -26,7 +26,6 @@ use crate::wal;
 pub enum DecodeError {
     #[error("malformed message: {0}")]
     Malformed(#[from] prost::DecodeError),
-    /// A required field is missing.
     #[error("{0} is missing")]
     Missing(&'static str),
     /// The membership is invalid, for example because it has no voters.
@@ -60,8 +59,8 @@ pub fn error_from_peer(error: i32) -> LeaderError {
         Ok(peer::PeerError::NotLeader) => LeaderError::NotLeader,
         Ok(peer::PeerError::Timeout) => LeaderError::NoQuorum,
         Ok(peer::PeerError::TooManyRequests) => LeaderError::TooManyRequests,
-        // `Stopped` means that the leader is stopping, not this member. Errors from later versions are unknown here. In
-        // both cases, the request may have taken effect.
+        // The leader is stopping (`Stopped`), or a newer version sent an unknown error. Either way, the request may
+        // have taken effect.
         _ => LeaderError::LeadershipLost,
     }
 }

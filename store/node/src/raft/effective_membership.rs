@@ -36,7 +36,7 @@ impl EffectiveMembership {
         observation(self.stored.last().expect("a membership was just inserted"))
     }
 
-    /// Remembers the membership in the next log entry, if the entry contains one.
+    /// Records the membership in a newly appended entry, if it has one.
     pub(super) fn append<R: Runtime>(&mut self, entry: &Entry<R>) -> Option<Observation> {
         let EntryPayload::Membership(membership) = &entry.payload else { return None };
         let stored = StoredMembership::new(Some(entry.log_id), membership.clone());

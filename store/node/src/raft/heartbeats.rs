@@ -30,13 +30,13 @@ pub(super) struct Answer {
     pub(super) response: peer::AppendResponse,
     /// Whether the answer belongs to the latest heartbeat.
     pub(super) is_to_last: bool,
-    /// The time since this heartbeat was sent.
+    /// Time from sending the heartbeat to reading this response.
     pub(super) round_trip: Duration,
 }
 
 pub(super) struct Heartbeats<R: Runtime> {
     stream: Option<Opened<R>>,
-    /// Responses to heartbeats that are older than this are ignored.
+    /// Responses with a longer round trip are ignored.
     age_max: Duration,
 }
 
@@ -72,7 +72,7 @@ impl<R: Runtime> Heartbeats<R> {
         }
     }
 
-    /// Waits for the next answer. Cancelling the wait loses no answer.
+    /// Waits for the next response. Cancel-safe.
     pub(super) async fn answer(&mut self) -> Result<Answer, Status> {
         let Some(stream) = &mut self.stream else { return Err(ended()) };
         let answer = stream.next_answer(self.age_max).await;
@@ -112,7 +112,7 @@ mod tests {
 
     const LONG: Duration = Duration::from_secs(3600);
 
-    /// A simulated follower. It answers each heartbeat with a conflict, whose index is the number of the heartbeat.
+    /// A fake follower. It responds with conflicts, so that the conflict index can identify the heartbeat.
     #[derive(Default)]
     struct Follower {
         sent: Option<mpsc::Receiver<peer::AppendRequest>>,
@@ -147,7 +147,7 @@ mod tests {
         }
     }
 
-    /// The number in the next answer, and whether it belongs to the latest heartbeat.
+    /// Polls for the next response, and returns its conflict index and `is_to_last`.
     fn next(heartbeats: &mut Heartbeats<TokioRuntime>) -> Option<Result<(u64, bool), tonic::Code>> {
         let answer = heartbeats.answer().now_or_never()?;
         Some(answer.map_err(|status| status.code()).map(|answer| match answer.response.result {

@@ -77,7 +77,7 @@ pub struct Answering<R: Runtime, T: Send + 'static> {
 }
 
 impl<R: Runtime, T: Send + 'static> Answering<R, T> {
-    /// Also returns the receiver of the response. `admitted` is `None` for the member's own proposals, which are not
+    /// Creates a responder and its receiver. `admitted` is `None` for the leader's own proposals, which are not
     /// counted.
     pub(super) fn new(admitted: Option<Admitted>) -> (Self, OneshotReceiverOf<TypeConfig<R>, T>) {
         let (answer, answered) = TypeConfig::<R>::oneshot();

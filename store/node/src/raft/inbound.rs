@@ -1,6 +1,6 @@
 //! Passes requests from other members to openraft, and returns its responses.
 //!
-//! The peer service has already checked the sender and the recipient.
+//! The peer service has already checked the cluster id and the recipient.
 
 use detcd_api::peer;
 use futures_util::stream::BoxStream;
@@ -110,7 +110,7 @@ fn vote_response<R: Runtime>(response: &VoteResponse<C<R>>) -> peer::VoteRespons
     }
 }
 
-/// Installs a snapshot that was received completely. `header` comes from the sender of the snapshot.
+/// Installs a completely received snapshot.
 pub async fn install<R: Runtime>(
     raft: &Raft<R>,
     header: peer::SnapshotHeader,

@@ -1,7 +1,7 @@
 //! The time since a member last heard from its leader.
 //!
-//! openraft keeps a known leader until there is another one, so an isolated member must notice by itself that it has
-//! no leader.
+//! openraft keeps reporting the old leader until it learns of a new one, so an isolated member must detect the loss
+//! itself.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -30,7 +30,6 @@ pub enum LeaderError {
     LeadershipLost,
     #[error("no quorum confirmed the leadership")]
     NoQuorum,
-    /// Too many requests are waiting.
     #[error("too many requests")]
     TooManyRequests,
     #[error("the member is stopping")]
@@ -104,8 +103,8 @@ impl<R: Runtime> LeaderOps<R> {
         self.write(proposal, None, Some(admitted)).await
     }
 
-    /// Replicates a proposal that this member has decided on as the leader of `term`. Fails if this term is over: a
-    /// later leader must not execute earlier decisions, even if it is the same member.
+    /// Replicates the leader's own proposal, but only in `term`. A decision made in one term must not be executed in a
+    /// later one, even if the same member is re-elected.
     pub async fn propose_in_term(
         &self,
         proposal: Proposal,

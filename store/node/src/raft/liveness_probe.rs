@@ -39,8 +39,7 @@ impl<R: Runtime> LivenessProbe<R> {
         Self { raft, links, member_id, patience }
     }
 
-    /// Returns which of these members follow this leader, including this member. Each of them is asked once, and
-    /// earlier responses do not count.
+    /// Probes each of `members` once, and returns those that confirm this leader, plus the leader itself.
     pub(super) async fn call(&self, members: &[u64]) -> Result<BTreeSet<u64>, LeaderError> {
         let leader_state = leader_state(&self.raft).await?;
         let others = members.iter().filter(|member| **member != self.member_id);

@@ -51,7 +51,6 @@ fn fatal(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {
 }
 
 impl<R: Runtime> LogStore<R> {
-    /// `recovered` contains what the write-ahead log found on the disk at the start.
     pub fn new(
         log: wal::Log<R>,
         recovered: &wal::Recovered,
@@ -78,7 +77,7 @@ impl<R: Runtime> LogStore<R> {
         self.shared.lock().expect("no panic happens while the lock is held")
     }
 
-    /// The recovered vote, for observers.
+    /// The current vote in the observer's format. At startup, this is the recovered vote.
     pub fn found_vote(&self) -> Option<Vote> {
         let vote = codec::vote_to_peer(&self.shared().vote?);
         Some(Vote { term: vote.term, candidate: vote.node_id, committed: vote.committed })
@@ -96,10 +95,9 @@ impl<R: Runtime> LogStore<R> {
         self.observer.observe(observation);
     }
 
-    /// Initializes the log of a founding member that starts after other members have already reached the term
-    /// `reached`. The log gets the same first entry as the logs of the other founders. It also gets a vote for no
-    /// candidate in that term: this member may have voted in that term before it lost its disk, and must not vote
-    /// again.
+    /// Initializes the log of a founder that starts late, when its peers are already in term `reached`. Writes the
+    /// first entry that all founders share, and a vote for nobody in that term: this member may have voted in it before
+    /// losing its disk, and must not vote twice.
     ///
     /// Must be called before Raft uses the log.
     pub async fn begin_late(
@@ -158,8 +156,8 @@ impl<R: Runtime> LogStore<R> {
     /// Returns the first entries of `start..end`: as many as fit into `bytes_max` bytes, but at least one. Returns
     /// nothing if the entry at `start` was purged.
     ///
-    /// openraft may read purged entries for a follower that will get a snapshot: it protects the end of the range from
-    /// a purge, but not its beginning.
+    /// openraft may ask for purged entries on behalf of a follower that needs a snapshot, because it protects only the
+    /// end of the range from purging.
     async fn read(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<Entry<R>>> {
         if let Some(entries) = self.shared().read_recent(start, end, bytes_max) {
             return Ok(entries);
@@ -331,7 +329,7 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
         I: IntoIterator<Item = Entry<R>> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        // If the disk is slow, the queue becomes full. openraft then waits here, and so do the clients.
+        // Backpressure: a slow disk fills the WAL queue, which stalls openraft here and thus the clients.
         self.log.room().await;
         let mut frames = Vec::new();
         {
@@ -381,8 +379,8 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
                 shared.drop_oldest();
             }
         }
-        // After a snapshot was installed, the log may end before the snapshot or conflict with it. Only in this case,
-        // the log is replaced by an empty one that begins after the snapshot.
+        // After a snapshot was installed, the log may end before it or conflict with it. The log is then reset to begin
+        // after the snapshot.
         let upto_position = codec::position(upto);
         if self.log.last().is_none_or(|last| codec::log_id(last) < upto) {
             self.shared().clear_recent();

@@ -1,4 +1,4 @@
-//! Counts the bytes of connections to another member.
+//! Counts the bytes sent and received on a peer connection.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;

@@ -94,7 +94,7 @@ pub type RaftVote = Vote<leader_id_std::LeaderId<u64, u64>>;
 /// A membership with the log id of its entry.
 pub type StoredMembership =
     openraft::StoredMembership<leader_id_std::CommittedLeaderId<u64>, u64, MemberNode>;
-/// Whether the member's vote counts. During a membership change, this is true for the members of both sets of voters.
+/// Whether `id` is a voter. During joint consensus, either voter set counts.
 pub fn is_voter(stored: &StoredMembership, id: u64) -> bool {
     stored.voter_ids().any(|voter| voter == id)
 }

@@ -56,7 +56,7 @@ struct Limits {
 }
 
 impl<R: Runtime> Links<R> {
-    /// `log` is this member's log. If openraft needs entries that were purged from this log, the link reports an error.
+    /// `log` is this member's WAL. Links use it to detect that the entries a follower needs were purged.
     pub fn new(peers: Peers<R>, log: wal::Log<R>, config: &Config) -> Self {
         let (election_timeout, answer) = (config.election_timeout(), config.request_timeout());
         let limits = Limits { election_timeout, answer };
@@ -175,7 +175,7 @@ impl<R: Runtime> Link<R> {
         self.bounded(Purpose::Control, call).await
     }
 
-    /// Sends a heartbeat and waits for the next answer for at most `interval`.
+    /// Sends a heartbeat and waits up to `interval` for the next response, which may belong to an earlier heartbeat.
     async fn beat(
         &mut self,
         request: &AppendEntriesRequest<C<R>>,
@@ -187,7 +187,7 @@ impl<R: Runtime> Link<R> {
         result
     }
 
-    /// Records whether the member has answered, for the metrics and the log lines about unresponsive members.
+    /// Records the outcome of a request in the metrics and the outage log.
     fn note<T>(&self, result: &Result<T, RPCError<C<R>>>) {
         match result {
             Ok(_) => _ = self.outages.answers(self.target),
@@ -247,8 +247,7 @@ impl<R: Runtime> Link<R> {
             {
                 return Ok((exchange, answer));
             }
-            // The connection of the reused stream may have ended. The request can be repeated, because it changes no
-            // log.
+            // There was no pooled stream, or it failed. Resending is safe, because the request carries no entries.
             let client = self.client(self.purpose).await?;
             let opened = AppendStream::open(client, message).await;
             let mut exchange = opened.map_err(unreachable::<R>)?;
@@ -264,7 +263,7 @@ impl<R: Runtime> Link<R> {
         Ok(result)
     }
 
-    /// Runs a call with a timeout. If there is the request timed out, the connection is closed.
+    /// Runs `call` with the response timeout. On a timeout, drops the connection for `purpose`.
     async fn bounded<T>(
         &self,
         purpose: Purpose,
@@ -326,7 +325,7 @@ fn append_result<R: Runtime>(
     }
 }
 
-/// Whether openraft sends an empty request because the entries after `prev_log_id` were purged.
+/// Whether `request` is empty because the entries after its `prev_log_id` were purged.
 ///
 /// openraft does not notice a purge while it waits for an unresponsive follower, and would send empty requests for
 /// ever. If the stream fails instead, openraft checks the log again and sends a snapshot.

@@ -22,7 +22,7 @@ pub(super) struct OutageLog<I> {
     silences: Arc<Mutex<BTreeMap<u64, Silence<I>>>>,
     /// An outage is logged only after it has lasted this long.
     patience: Duration,
-    /// If no request was sent for this long, the outage is timed again from the next request.
+    /// A longer gap between two requests restarts the outage timer.
     pause_max: Duration,
 }
 

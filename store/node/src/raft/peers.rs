@@ -64,8 +64,8 @@ impl<R: Runtime> Clone for Peers<R> {
 }
 
 impl<R: Runtime> Peers<R> {
-    /// Configures keep-alive pings to detect a dead connection within two election timeouts. This allows a healthy
-    /// connection a round-trip time of one election timeout.
+    /// Keep-alive pings detect a dead connection within two election timeouts, and tolerate a round trip of one
+    /// election timeout.
     pub fn new(dialer: Dialer, cluster_id: u64, election_timeout: Duration) -> Self {
         let keep_alive = KeepAlive {
             interval: election_timeout / 2,
@@ -96,7 +96,6 @@ impl<R: Runtime> Peers<R> {
         &self.inner.meters
     }
 
-    /// Whether a connection to this member is open.
     pub(crate) fn is_connected(&self, id: u64) -> bool {
         let slots = self.inner.slots.lock().expect("no panic happens under the lock");
         let mut of_member = slots.iter().filter(|((member, _), _)| *member == id);
@@ -164,7 +163,6 @@ impl<R: Runtime> Peers<R> {
         }
     }
 
-    /// Reusable streams for append requests without entries.
     pub(super) fn stream_pool(&self) -> &Pool<AppendStream> {
         &self.inner.stream_pool
     }

@@ -11,9 +11,8 @@ use crate::state::Answer;
 
 /// A command and its requester in their encoded form, decoded at most once on each member.
 ///
-/// The log and other members get the bytes unchanged. Only applying needs the decoded command. The newest proposals
-/// stay in memory, so each proposal owns a copy of its bytes. Otherwise, it would keep the whole message that contained
-/// it in memory.
+/// The log and peers get the bytes unchanged; only applying needs the decoded command. A proposal owns a copy of its
+/// bytes: recent proposals are cached, and a slice would keep the whole enclosing message in memory.
 #[derive(Clone)]
 pub struct Proposal {
     inner: Arc<Inner>,
@@ -42,7 +41,6 @@ impl Proposal {
         &self.inner.bytes
     }
 
-    /// Returns the decoded requester and command. Fails if the bytes are invalid.
     pub fn decoded(&self) -> Result<&(Requester, Command), codec::DecodeError> {
         if let Some(decoded) = self.inner.decoded.get() {
             return Ok(decoded);

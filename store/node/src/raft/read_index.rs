@@ -22,7 +22,7 @@ use crate::runtime::Runtime;
 /// Interval at which a new leader checks whether an entry of its term is committed.
 const COMMIT_POLL: Duration = Duration::from_millis(5);
 
-/// Delay before voters are asked again if there was no quorum.
+/// Delay before retrying a round that got no quorum.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Asks the voters, in consecutive rounds, whether they still follow this leader.
@@ -80,7 +80,7 @@ impl<R: Runtime> ReadIndexRounds<R> {
         }
     }
 
-    /// Asks until a quorum has confirmed, because an unreachable voter may return soon.
+    /// Retries until a quorum confirms, because an unreachable voter may soon be back.
     async fn confirm_by_quorum(&mut self) -> Result<LogId, LeaderError> {
         loop {
             match self.ask_voters().await {
@@ -139,11 +139,11 @@ impl<R: Runtime> ReadIndexRounds<R> {
 }
 
 impl LeaderState {
-    /// Returns the same entry as [`ReadIndexRounds::confirm`], but only with the `vote` of one follower; `None` if this vote
-    /// is not sufficient evidence. The result is valid for reads that reached `voter` before it read its `vote`.
+    /// Returns a read index without a heartbeat round if `voter`'s `vote` is for this leader and the two form a quorum.
+    /// The index is valid for reads that reached `voter` before it read `vote`.
     ///
-    /// When `voter` read its vote, it had not voted for a newer leader, and `leader` has not done so until now. If the
-    /// two are a quorum, no newer leader had been elected at that time, so none had acknowledged a write.
+    /// When `voter` read its vote, it had not voted for a newer leader, and `leader` still has not. Since the two are a
+    /// quorum, no newer leader existed at that time, so none had acknowledged a write.
     ///
     /// This is true even after a membership change that `leader` does not know. The log of a newer leader contains the
     /// committed entry, which is of this term, so the newer leader's membership changes start from this membership or
@@ -172,8 +172,8 @@ pub(super) async fn leader_state<R: Runtime>(raft: &Raft<R>) -> Result<LeaderSta
     read.await.map_err(|_fatal| LeaderError::Stopped)?.ok_or(LeaderError::NotLeader)
 }
 
-/// The time since this leader last heard from a quorum. `None` for a single member, for a member that is not leader,
-/// and for a leader that has not heard from a quorum yet.
+/// The time since this leader last heard from a quorum. `None` if this member is the only voter, is not the leader, or
+/// has not heard from a quorum yet.
 pub fn quorum_silence<R: Runtime>(raft: &Raft<R>) -> Option<Duration> {
     let metrics = raft.metrics();
     let metrics = metrics.borrow_watched();
@@ -183,7 +183,7 @@ pub fn quorum_silence<R: Runtime>(raft: &Raft<R>) -> Option<Duration> {
     Some(acknowledged.elapsed())
 }
 
-/// Waits until this leader has heard from no quorum for `patience`.
+/// Returns once this leader has gone `patience` without hearing from a quorum.
 async fn quorum_lost<R: Runtime>(raft: Raft<R>, patience: Duration) {
     let begin = <R as AsyncRuntime>::Instant::now();
     while quorum_silence(&raft).unwrap_or_else(|| begin.elapsed()) < patience {
@@ -202,7 +202,7 @@ pub(super) async fn follows<R: Runtime>(
         AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
     match links.control_link(voter, &node).ask(&heartbeat).await {
         Ok(Err(StreamAppendError::HigherVote(_))) => Confirmed::No,
-        // The voter accepts the leader, even if it refuses the log position.
+        // Even a log conflict shows that the voter accepts this leader.
         Ok(_) => Confirmed::Yes,
         Err(_) => Confirmed::Unknown,
     }

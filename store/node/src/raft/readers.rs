@@ -45,7 +45,7 @@ impl<T> Readers<T> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns a guard for the task that runs the rounds. The task must keep the guard as long as it starts rounds.
+    /// Returns the guard that the task running the rounds must hold until it ends.
     pub(crate) fn closing(self: &Arc<Self>) -> Closing<T> {
         Closing(Arc::clone(self))
     }
@@ -68,8 +68,7 @@ impl<T> Readers<T> {
     /// Waits for a reader and starts a round.
     pub(crate) async fn next_round(&self) -> Round<T> {
         loop {
-            // If a reader has arrived before this call, `Notify` remembers that, so the round does not wait for another
-            // reader.
+            // `Notify` stores a permit, so a reader that arrived before this call is not missed.
             self.arrived.notified().await;
             let round = self.waiting().as_mut().map(std::mem::take).unwrap_or_default();
             if !round.is_empty() {
@@ -87,7 +86,6 @@ impl<T> Drop for Closing<T> {
 }
 
 impl<T: Clone> Round<T> {
-    /// Sends the result to all readers of the round.
     pub(crate) fn answer(self, answer: &T) {
         for reader in self.0 {
             // Sending fails if the reader has stopped waiting.

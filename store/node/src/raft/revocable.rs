@@ -1,9 +1,8 @@
 //! Wraps a stream so that its owner can revoke the reader's access.
 //!
-//! openraft has one source of requests for a follower, and uses it again when it abandons a stream of appends and opens
-//! another. The transport may still read from the source for the abandoned stream. The next request would then be sent
-//! on that stream, where the response is ignored, and would be missing on the new stream. Revoking the transport's
-//! access prevents this.
+//! openraft reuses a follower's request source when it abandons an append stream and opens another. The abandoned
+//! stream's transport may still poll that source and take the next request, which the new stream would then miss.
+//! Revoking the transport's access prevents this.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

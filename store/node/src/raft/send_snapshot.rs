@@ -8,10 +8,9 @@ use futures_util::stream::unfold;
 use crate::runtime::Runtime;
 use crate::storage::SnapshotReader;
 
-/// Maximum size of a chunk in bytes.
 const SNAPSHOT_CHUNK_BYTES_MAX: usize = 256 << 10;
 
-/// Returns the messages of a snapshot. The first message contains the header, and each has an offset and a checksum.
+/// Streams a snapshot as chunks, each with its offset and checksum. The first chunk also carries `header`.
 pub(super) fn snapshot_chunks<R: Runtime>(
     header: peer::SnapshotHeader,
     reader: SnapshotReader<R>,

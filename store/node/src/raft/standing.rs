@@ -14,7 +14,6 @@ pub enum Role {
     Candidate,
     Follower,
     Learner,
-    /// Raft has stopped.
     Stopped,
 }
 
@@ -40,12 +39,10 @@ pub struct Standing {
     pub is_vote_committed: bool,
     pub leader: Option<u64>,
     pub last: Option<u64>,
-    /// The commit index.
     pub committed: Option<u64>,
     pub applied: Option<u64>,
     /// The last log index that the newest snapshot covers.
     pub snapshot: Option<u64>,
-    /// The last purged index.
     pub purged: Option<u64>,
     /// The log index of the current membership.
     pub membership_index: Option<u64>,
@@ -55,7 +52,7 @@ pub struct Standing {
 }
 
 impl Standing {
-    /// Returns the state that openraft's core has reported last.
+    /// Reads the state from openraft's latest metrics.
     pub fn of<R: Runtime>(raft: &Raft<R>) -> Self {
         let metrics = raft.metrics();
         let metrics = metrics.borrow_watched();

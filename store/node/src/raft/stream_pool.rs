@@ -42,7 +42,7 @@ impl AppendStream {
         Ok(Self { requests, answers })
     }
 
-    /// Sends a request. No earlier request may be in flight.
+    /// Sends a request and waits for its response. No earlier request may be in flight.
     pub(super) async fn ask(
         &mut self,
         request: peer::AppendRequest,
@@ -115,8 +115,8 @@ impl<T: Perishable> Pool<T> {
         }
     }
 
-    /// Drops the idle resources of the selected members. Resources that are in use now, for any member, will not be
-    /// accepted back.
+    /// Drops the idle resources of the members that match `is_meant`. Also starts a new epoch, so `put_back` discards
+    /// every resource that is now in use, even those of other members.
     pub(super) fn give_up(&self, is_meant: impl Fn(u64) -> bool) {
         let mut state = self.lock();
         state.epoch += 1;

@@ -18,8 +18,8 @@ pub fn config(member: &MemberConfig) -> Config {
     let heartbeat = member.heartbeat_interval_ms;
     let min = (member.election_timeout_ms * 3 / 10).max(2 * heartbeat + 1);
     let max = (member.election_timeout_ms * 6 / 10).max(min + heartbeat);
-    // openraft requires that a follower hears from its leader within `election_timeout_min`. If `spared` is 0, no
-    // heartbeat is skipped.
+    // `spared` is how long after a follower's response its heartbeat may be skipped; 0 disables skipping. It is capped,
+    // because openraft requires that a follower hears from its leader within `election_timeout_min`.
     let tick = (heartbeat * 13 / 64).max(1);
     let spared = heartbeat.min((min - heartbeat).saturating_sub(tick + 1));
     Config {

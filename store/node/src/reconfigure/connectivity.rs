@@ -19,7 +19,7 @@ pub(super) struct Connectivity<R: Runtime> {
     patience: Duration,
     /// When this member started. No connection can be older than that.
     started: Moment<R>,
-    /// The leader's term to which the maps below belong, and when the leader first saw this term.
+    /// The term that the maps below describe, and when this leader first saw it.
     term: Option<(u64, Moment<R>)>,
     /// For each connected member, the time since which it has been connected.
     since: BTreeMap<u64, Moment<R>>,
@@ -59,8 +59,8 @@ impl<R: Runtime> Connectivity<R> {
                 now
             }
         };
-        // A new leader has no record of earlier connections, so a member that answers at once counts as connected since
-        // this member started.
+        // A new leader has no connection history. A peer that responds right after the election therefore counts as
+        // connected since `self.started`.
         let is_new = now.saturating_duration_since(begin) < self.patience;
         let counts = |(id, at): &(u64, Moment<R>)| {
             let is_fresh = now.saturating_duration_since(*at) < self.patience;
@@ -75,7 +75,7 @@ impl<R: Runtime> Connectivity<R> {
         }
     }
 
-    /// Whether a member has answered recently, or may not have had time to answer this leader yet.
+    /// Whether `id` has responded recently, or this leader is too new to tell.
     pub(super) fn may_be_present(&self, id: u64) -> bool {
         let is_new = self.term.is_none_or(|(_, begin)| begin.elapsed() < self.patience);
         is_new || self.since.contains_key(&id)

@@ -98,8 +98,8 @@ impl<R: Runtime> Reconfigurer<R> {
 
     /// Makes a change and returns the log index at which the change is complete. Works only on the leader.
     ///
-    /// After [`LeaderError::NotLeader`] or a refusal, the membership is unchanged. After any other error, the outcome is
-    /// unknown.
+    /// After [`LeaderError::NotLeader`] or a refusal, the membership is unchanged. After any other error, the outcome
+    /// is unknown.
     pub async fn change(&self, change: Change) -> Result<u64, ChangeError> {
         if self.waiting.fetch_add(1, Ordering::Relaxed) >= WAITING_MAX {
             self.waiting.fetch_sub(1, Ordering::Relaxed);

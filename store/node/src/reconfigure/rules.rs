@@ -35,7 +35,7 @@ pub enum Refusal {
     MemberExists,
     #[error("peer URLs already exist")]
     PeerUrlExists,
-    /// Too few voters have ever started to form a quorum of the new membership.
+    /// The voters that have ever started would not form a quorum of the new membership.
     #[error("not enough started members")]
     NotEnoughStarted,
     /// The member does not exist or was removed.
@@ -234,7 +234,7 @@ mod tests {
 
     #[test]
     fn adding_is_refused_while_members_are_down_unless_the_quorum_stays() {
-        // As in etcd 3.6.11, one of five members may be down, but none of three (G63).
+        // As in etcd 3.6.11, one member down blocks an addition in a cluster of three, but not of five (G63).
         for (voters, expected) in [(3, Err(Refusal::Unhealthy)), (5, Ok(()))] {
             let mut view = view(voters);
             view.members[1].contact = Contact::Lost;

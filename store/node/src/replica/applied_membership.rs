@@ -15,8 +15,8 @@ pub(super) struct AppliedMembership {
 }
 
 impl AppliedMembership {
-    /// Decodes `kept`, or returns the previous result if the bytes are the same. The bytes were already checked when
-    /// they were read. If they were invalid nevertheless, the membership would count as empty.
+    /// Decodes `kept`, or returns the cached result if the bytes are unchanged. The bytes were validated when they were
+    /// loaded; invalid bytes would yield an empty membership.
     pub(super) fn decoded(&self, kept: &Bytes) -> Arc<StoredMembership> {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         if last.0 != *kept {

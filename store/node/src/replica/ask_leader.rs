@@ -26,8 +26,8 @@ pub(super) enum Twice {
 }
 
 impl<R: Runtime> Replica<R> {
-    /// Sends a request to the leader with `ask`. If the leader changes, sends the request to the new leader, unless a
-    /// second execution could do harm.
+    /// Calls `ask` with the current leader, and retries after a leader change. A `Twice::Harmful` request is retried
+    /// only if it was certainly not executed.
     pub(super) async fn ask_leader<T, F>(
         &self,
         twice: Twice,

@@ -152,8 +152,9 @@ impl<R: Runtime> Replica<R> {
         self.while_led_by(leader, asking).await
     }
 
-    /// Waits for an answer for as long as this member follows `leader` and hears from it. A healthy leader may take a
-    /// long time because of slow disks, but an isolated leader must not delay a request that a new leader could answer.
+    /// Awaits `asking`, but gives up if `leader` is replaced or falls silent. There is no fixed timeout: a healthy
+    /// leader may be slow because of its disk, but an isolated one must not delay a request that its successor could
+    /// answer.
     async fn while_led_by<T>(
         &self,
         leader: u64,
@@ -176,7 +177,7 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    /// Waits until no leader has sent anything for an election timeout.
+    /// Returns once this member has gone an election timeout without hearing from a leader.
     async fn silence(&self) {
         let patience: Duration = self.config().election_timeout();
         loop {

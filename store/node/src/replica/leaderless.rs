@@ -13,7 +13,7 @@ use crate::stop::Stop;
 /// Streams that require a leader are closed after this many election timeouts without one.
 const PATIENCE: u32 = 3;
 
-/// How often per election timeout the task checks for a leader.
+/// Number of leader checks per election timeout.
 const LOOKS: u32 = 4;
 
 /// Holds the signal that closes the streams. A signal fires only once, so it is replaced when there is a leader again.

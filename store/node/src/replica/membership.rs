@@ -61,8 +61,8 @@ impl<R: Runtime> Replica<R> {
 
     /// Whether a quorum of the voters has published their names, according to this member's applied state.
     ///
-    /// Before that, a founding member that lost its disk could be mistaken for one that has never started, and could
-    /// start again. So no client request may be acknowledged earlier.
+    /// No client request may be acknowledged before that, because a founder that lost its disk could still pass for one
+    /// that has never started, and rejoin with an empty log.
     pub fn is_founded(&self) -> bool {
         self.inner.state.with_mark(|machine, mark| {
             let stored = self.inner.membership.decoded(&mark.membership);
@@ -152,7 +152,6 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    /// The attributes that this member publishes.
     fn attributes(&self) -> MemberAttributes {
         MemberAttributes {
             id: self.inner.member_id,

@@ -110,7 +110,6 @@ pub enum Unavailable {
     ConnectionLost,
     #[error("stopped")]
     Stopped,
-    /// Too many requests are waiting.
     #[error("too many requests")]
     TooManyRequests,
     /// The leader has not heard from a quorum for too long.
@@ -190,7 +189,6 @@ impl<R: Runtime> Replica<R> {
         self.inner.peers.meters()
     }
 
-    /// Whether a connection to the member `id` is open.
     pub(crate) fn is_connected(&self, id: u64) -> bool {
         self.inner.peers.is_connected(id)
     }

@@ -1,9 +1,9 @@
 //! Streams the state as an etcd database file (G76, K25).
 //!
 //! One consistent view of the durable state is read twice. The first pass computes the layout, so that the file size is
-//! known before the first byte is sent. The second pass creates the content. This takes no temporary file, only memory
-//! for two chunks of rows and for one page per level of a tree. Only a few files are sent at the same time, because
-//! each open view prevents the database from reusing pages.
+//! known before the first byte is sent. The second pass produces the content. No temporary file is needed, only memory
+//! for two chunks of rows and one page per B+tree level. Concurrent streams are limited, because each open view
+//! prevents the database from reusing pages.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

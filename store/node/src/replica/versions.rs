@@ -62,9 +62,8 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    /// The version that the cluster should have: the target of a downgrade, or else the lowest version of all members.
-    /// `None` if a member does not answer. But until the cluster has its first version, members that do not answer are
-    /// ignored.
+    /// The desired cluster version: the downgrade target, or else the lowest version of all members. An unreachable
+    /// member makes the result `None`, unless the cluster has no version yet; then that member is skipped.
     async fn version_that_is_right(&self, dialer: &Dialer) -> Option<Version> {
         if let Some(target) = self.downgrade_target() {
             return Some(target);

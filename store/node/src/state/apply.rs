@@ -22,8 +22,8 @@ impl Rows for Fetched {
 }
 
 impl<R: Runtime> State<R> {
-    /// Applies the entry at `position`. Calls `publish` with the result before any task that waits for the entry
-    /// continues. An error means that the disk failed and the member must stop.
+    /// Applies the entry at `position`. For a command, calls `publish` with the result before waking the tasks that
+    /// wait for the entry. An error means that the disk failed and the member must stop.
     pub async fn advance(
         &self,
         position: Position,

@@ -29,8 +29,8 @@ impl<R: Runtime> State<R> {
             return false;
         }
         if core.machine.hash_owed().is_some() {
-            // A new compaction was applied after the missing hashes were computed. Its own hash must be computed before
-            // rows are removed.
+            // Another compaction was applied since `settle_hashes` ran. Its hash must be computed before rows are
+            // removed.
             return true;
         }
         let pinned = self.oldest_pin();

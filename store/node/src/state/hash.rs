@@ -25,7 +25,7 @@ pub struct HashAnswer {
 }
 
 impl<R: Runtime> State<R> {
-    /// The hash at `revision`. 0 means the current revision. A negative revision has no rows.
+    /// The hash at `revision`. 0 means the current revision. A negative revision gives the hash of no rows.
     pub async fn hash_at(&self, revision: i64) -> Result<HashAnswer, ReadError> {
         let begin = R::Instant::now();
         let answer = self.try_hash_at(revision).await;

@@ -33,8 +33,7 @@ impl Checksum {
     }
 }
 
-/// Mixes the checksum of a value and its key (with splitmix64), so that errors in several values do not cancel each
-/// other out in the sum.
+/// Mixes the CRC of a sealed value with splitmix64, so that errors in several values do not cancel out in the sum.
 fn weight(mut sealed: &[u8]) -> u64 {
     let mut z =
         u64::from(sealed.try_get_u32_le().unwrap_or_default()).wrapping_add(0x9e37_79b9_7f4a_7c15);

@@ -15,7 +15,7 @@ use super::open::{self, new_name};
 use super::shared::Shared;
 use crate::runtime::Runtime;
 
-/// Size of the copy's page cache in bytes.
+/// Maximum size of the copy's page cache in bytes.
 const CACHE_BYTES_MAX: usize = 16 << 20;
 
 /// Whether rows are left after a chunk.
@@ -92,8 +92,7 @@ impl<R: Runtime> Copy<R> {
         Ok(Self { source, target, last: None, unsynced_bytes: 0, ticket })
     }
 
-    /// Copies the next chunk of rows, and removes rows from the copy that were removed from the source since the last
-    /// call.
+    /// Copies the next chunk of rows, and replays on the copy the row removals committed since the last call.
     pub(super) fn advance(&mut self) -> Result<Left, Error> {
         // Take the list of removals before opening the view. They are already committed, so the view cannot contain
         // those rows. The next call handles any later removals.

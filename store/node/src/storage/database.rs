@@ -375,7 +375,7 @@ fn open_error(name: &str, error: redb::DatabaseError) -> Error {
     }
 }
 
-/// Whether the content is damaged, as opposed to a failed disk.
+/// Whether this error kind indicates corrupt content rather than a disk failure.
 fn is_damage(kind: ErrorKind) -> bool {
     matches!(kind, ErrorKind::InvalidData | ErrorKind::UnexpectedEof)
 }

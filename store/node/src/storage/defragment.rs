@@ -24,7 +24,7 @@ use crate::runtime::Runtime;
 /// copied, no matter how many remain.
 const CATCH_UP_ROUNDS_MAX: usize = 10;
 
-/// Measures a defragmentation until this value is dropped.
+/// Guard that sets the in-flight gauge, and records the defragmentation's duration when dropped.
 struct Running<'a, R: Runtime> {
     meter: &'a StorageMeter,
     begin: R::Instant,
@@ -46,8 +46,7 @@ impl<R: Runtime> Drop for Running<'_, R> {
 
 impl<R: Runtime> Storage<R> {
     /// Copies the state to a file without unused pages, and replaces the current file with the copy. Concurrent calls
-    /// run one after the other. If a complete copy was made while a call was waiting for its turn, the call does
-    /// nothing.
+    /// are serialized. A call does nothing if another defragmentation both started and finished while it waited.
     ///
     /// [`Error::Full`] means that the disk has no room for the copy. The state is then unchanged.
     pub async fn defragment(&self) -> Result<(), Error> {
@@ -59,7 +58,7 @@ impl<R: Runtime> Storage<R> {
         }
         let _running = Running::<R>::begin(&self.shared.meter);
         match self.copy(Ticket::new(Arc::clone(&self.shared), turn)).await {
-            // A received snapshot replaced the state. The snapshot's file has no unused pages either.
+            // A received snapshot replaced the state. Its file has no unused pages, so the copy is not needed.
             Err(Error::Replaced) => self.remove_unfinished().await,
             Err(error @ Error::Full { .. }) => {
                 self.remove_unfinished().await?;

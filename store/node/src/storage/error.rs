@@ -61,8 +61,8 @@ pub enum Error {
 }
 
 impl Error {
-    /// Converts the error of a full disk to [`Self::Full`], which is not fatal. Use this only for errors from a file
-    /// that is not in use yet.
+    /// Converts a disk-full error to [`Self::Full`], which is not fatal. Use this only for a temporary file, never for
+    /// the live database.
     pub(super) fn in_unused_file(self) -> Self {
         let kind = match &self {
             Self::Io { source, .. } => source.kind(),
@@ -99,7 +99,6 @@ pub enum SnapshotError {
     /// A frame of this kind is not allowed at this point in the stream.
     #[error("unexpected frame of kind {kind} at byte {offset}")]
     Frame { kind: u8, offset: u64 },
-    /// A frame with undecodable content.
     #[error("undecodable frame of kind {kind} at byte {offset}")]
     Content { kind: u8, offset: u64 },
     #[error("frame of {len} bytes at byte {offset}, the limit is {max}")]

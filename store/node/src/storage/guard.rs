@@ -15,7 +15,7 @@ pub(super) async fn blocking<R: Runtime, T: Send + 'static>(
     R::blocking(move || guarded(work)).await
 }
 
-/// Runs `work`. Converts a panic to the error of a damaged database.
+/// Runs `work`, and converts a panic to [`Error::Damaged`].
 ///
 /// redb does not verify the pages that it reads, and some damage makes it panic. The member must then end with a clear
 /// message instead of silently losing one task. The storage holds no lock on its data during calls to redb, and does

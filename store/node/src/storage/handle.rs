@@ -178,8 +178,8 @@ impl<R: Runtime> Storage<R> {
         R::blocking(move || shared.guard(|| scan(&shared, from, to, budget))).await
     }
 
-    /// Makes all staged changes durable. Returns the last applied entry of the durable state, which may include changes
-    /// that were staged later.
+    /// Makes all staged changes durable, and returns the durable mark. It may also cover changes staged during this
+    /// call.
     pub async fn flush(&self) -> Result<Mark, Error> {
         let wanted = self.shared.state().queue.want();
         self.shared.wake.notify_one();
@@ -218,7 +218,7 @@ impl<R: Runtime> Storage<R> {
         SnapshotWriter::begin(Arc::clone(&self.shared)).await
     }
 
-    /// The file size after the last commit, and the total size of keys and values, including staged changes.
+    /// Returns the file size after the last commit, and [`used_bytes`](Self::used_bytes) capped at that size.
     pub fn size(&self) -> (u64, u64) {
         let total = self.shared.state().size.total;
         (total, self.used_bytes().min(total))

@@ -94,8 +94,8 @@ impl<R: Runtime> SnapshotWriter<R> {
         else {
             return Err(Error::Interrupted);
         };
-        // After the new file has replaced the old one, no commit may go to the old database, even if the caller stops
-        // waiting. So the blocking work below owns this lock.
+        // The blocking task owns this lock, so that cancelling the caller cannot release it early and let a commit go
+        // to the replaced database.
         let turn = Arc::clone(&self.shared.turn).lock_owned().await;
         self.shared.check()?;
         self.shared.check_not_behind(&mark)?;

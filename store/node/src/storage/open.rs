@@ -23,8 +23,8 @@ pub struct Recovered {
     /// log only if it ends at exactly this index. That happens if power fails after the installation but before the log
     /// is reset.
     pub received: Option<u64>,
-    /// Whether an empty state was created, because there was none. If the log is not empty, the member has lost its
-    /// state.
+    /// Whether no database existed, so that an empty one was created. Together with a non-empty log, this means that
+    /// the member has lost its database.
     pub created: bool,
     /// Names of the temporary files that a crash left behind. Opening the storage has removed them.
     pub removed: Vec<String>,

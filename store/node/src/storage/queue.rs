@@ -20,7 +20,7 @@ pub(super) struct Batch {
     bytes: usize,
 }
 
-/// Staged batches that are not being written yet, and when to write them.
+/// Staged batches that wait for the flusher, and their flush deadline.
 #[derive(Debug)]
 pub(super) struct Queue<I> {
     batches: VecDeque<Batch>,

@@ -54,7 +54,7 @@ pub(super) struct State<R: Runtime> {
     pub(super) size: Size,
     pub(super) stopping: bool,
     pub(super) flusher: Option<R::JoinHandle<()>>,
-    /// Number of received snapshots and copies that were started. It makes the names of their files unique.
+    /// Counts the snapshot installations and defragmentations started, to give their temporary files unique names.
     pub(super) installs: u64,
     /// Names of the files into which snapshots or copies are being written.
     pub(super) installing: BTreeSet<String>,
@@ -64,15 +64,14 @@ pub(super) struct State<R: Runtime> {
     progress: Sender<R, Progress>,
 }
 
-/// The state of defragmentation.
 #[derive(Debug, Default)]
 pub(super) struct Defragments {
     /// Number of defragmentations started so far.
     pub(super) begun: u64,
     /// The sequence number of the last completed defragmentation.
     pub(super) done: u64,
-    /// Revisions of removed rows that the running defragmentation still has to remove from its copy. `None` if none is
-    /// running.
+    /// Rows removed from the database that the running defragmentation must still remove from its copy. `None` if no
+    /// defragmentation is running.
     pub(super) removed: Option<Vec<Revision>>,
 }
 

@@ -159,8 +159,8 @@ impl Decoder {
         Ok(())
     }
 
-    /// Takes the next complete frame from the buffer. Also returns the checksum of the stream so far without the
-    /// frame's last 4 bytes, because an end frame stores the expected checksum there.
+    /// Takes the next complete frame from the buffer. Also returns the stream's CRC up to, but excluding, the frame's
+    /// last 4 bytes, where an `END` frame stores the expected CRC.
     fn split(&mut self) -> Result<Option<(Frame, u32)>, SnapshotError> {
         let offset = self.offset;
         let Some(mut prefix) = self.buffer.get(..PREFIX_BYTES) else { return Ok(None) };

@@ -153,7 +153,7 @@ impl View {
         }))
     }
 
-    /// Fails if the table's number of rows differs from the number of rows found.
+    /// Fails if `found` differs from the row count of the history table.
     pub(super) fn verify_count(&self, found: u64) -> Result<(), Error> {
         let expected = self.history.len().map_err(self.database.error("count rows"))?;
         if found != expected {

@@ -61,8 +61,8 @@ impl Cache {
         *self = Self { first: next, ..Self::new(self.bytes_max) };
     }
 
-    /// Drops the oldest entries until the cache is within its limit. Keeps all entries from index `durable` on, because
-    /// they are not durable yet.
+    /// Evicts the oldest entries until the cache is within its limit. `durable` is the exclusive end of the durable
+    /// entries; only those may be evicted.
     pub(super) fn shrink(&mut self, durable: u64) {
         while self.bytes > self.bytes_max && self.first < durable && !self.entries.is_empty() {
             self.pop();

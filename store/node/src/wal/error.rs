@@ -47,7 +47,6 @@ pub enum Damage {
     Header,
     #[error("the file is larger than a segment can be")]
     Length,
-    /// The segment's header does not match its file name.
     #[error("the header does not match the file name")]
     Name,
     /// The checkpoint is missing or damaged, or contradicts earlier segments.
@@ -79,7 +78,6 @@ pub enum Refusal {
     /// The entry is beyond the end of the log.
     #[error("there is no entry {index}")]
     Absent { index: u64 },
-    /// The entry was purged.
     #[error("entry {index} is gone, the log is purged up to {purged}")]
     Purged { index: u64, purged: u64 },
     /// The log contains another entry at this index.
@@ -93,7 +91,7 @@ pub enum Refusal {
     TooLarge { bytes: usize, bytes_max: usize },
 }
 
-/// Creates the error of a failed disk operation.
+/// Returns a `map_err` closure that adds the operation and the file name to an I/O error.
 pub(super) fn failed(operation: &'static str, file: &str) -> impl FnOnce(io::Error) -> Error {
     let file = file.to_owned();
     move |source| Error::Io { operation, file, source }

@@ -100,9 +100,8 @@ impl<R: Runtime> Log<R> {
         Ok((Self { handle: Arc::new(handle) }, recovered))
     }
 
-    /// Appends entries, which are readable when this returns. `done` is called when they are durable or have failed.
-    /// These calls come in the order of the appends. A caller that does not wait for `done` must wait for
-    /// [`Log::room`].
+    /// Appends entries, which are readable when this returns. `done` is called, in append order, when they are durable
+    /// or have failed. For backpressure, a caller that does not wait for `done` must wait for [`Log::room`].
     pub fn append(&self, entries: Vec<Entry>, done: impl FnOnce(io::Result<()>) + Send + 'static) {
         let refused = {
             let mut state = self.handle.shared.state();
@@ -178,8 +177,8 @@ impl<R: Runtime> Log<R> {
         .await
     }
 
-    /// Drops the entries up to and including `upto` immediately. The returned future waits until this is durable.
-    /// Before that, the entries may be back after a restart. Disk space is freed later, in whole segments.
+    /// Drops the entries up to and including `upto` immediately. The returned future resolves once the purge is
+    /// durable; until then, a crash may bring the entries back. Disk space is freed later, in whole segments.
     pub fn purge(&self, upto: Position) -> impl Future<Output = Result<(), Error>> + Send {
         let (done, outcome) = waiter();
         let queued = self.queue(
@@ -253,7 +252,7 @@ impl<R: Runtime> Log<R> {
         self.handle.shared.state().durable()
     }
 
-    /// The position on disk up to which the log is durable. Later data was never acknowledged.
+    /// Returns a handle that reports the file offset up to which the log is durable. Later data was never acknowledged.
     pub fn reached(&self) -> Reached {
         self.handle.shared.state().reached.clone()
     }
@@ -263,7 +262,7 @@ impl<R: Runtime> Log<R> {
         self.handle.shared.state().subscribe()
     }
 
-    /// Writes all queued operations and the commit index, and ends the writing task. Later calls fail.
+    /// Writes all queued operations and the commit index, and ends the writing task. Later reads and writes fail.
     pub async fn stop(&self) {
         self.handle.shared.begin_stop();
         let mut task = self.handle.task.lock().await;
@@ -341,7 +340,6 @@ fn enqueue_parts<R: Runtime>(
     state.queue.push(Op::Append(part), done);
 }
 
-/// The blocking part of opening a log.
 fn open_blocking<R: Runtime>(setting: &Setting) -> Result<(State<R>, Recovered, Writer), Error> {
     let recovery = recover(&setting.disk, setting.identity, &setting.options)?;
     let log_ids = &recovery.replay.log_ids;

@@ -35,7 +35,6 @@ pub(super) fn next_after(position: Option<Position>) -> u64 {
 }
 
 impl LogIds {
-    /// Starts with the positions from a checkpoint.
     pub(super) fn from_checkpoint(
         purged: Option<Position>,
         last: Option<Position>,
@@ -58,8 +57,8 @@ impl LogIds {
         self.committed
     }
 
-    /// The commit index, if this log contains the entry or has purged it. Otherwise, the commit index may have come
-    /// with a snapshot that was never installed.
+    /// The commit index, if this log contains or has purged that entry. Any other commit index is ignored, because it
+    /// may have come with a snapshot that was never installed.
     pub(super) fn reliable_committed(&self) -> Option<Position> {
         let known = |mark: &Position| {
             mark.index < next_after(self.purged) || self.at(mark.index) == Some(*mark)
@@ -95,7 +94,7 @@ impl LogIds {
         }
     }
 
-    /// Fails if an entry from `first` on is committed, because committed entries must stay.
+    /// Fails if dropping the entries from `first` on would drop a committed entry.
     fn check_committed(&self, first: u64) -> Result<(), Refusal> {
         match self.committed {
             Some(committed)

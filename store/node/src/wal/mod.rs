@@ -42,8 +42,8 @@
 //! anything else is written. Damage in any earlier segment is always a hole, because a segment is complete and synced
 //! before the next one begins. A hole is an [`Error::Corrupt`], and nothing is changed.
 //!
-//! One case is undetectable here: damage to the last batch after its sync, without any later write, looks like a batch
-//! that was never completed. Only the other members, and checksums below the file system, can help then.
+//! One case is undetectable here: if the last batch is damaged after its sync, it looks like a torn tail. Only the
+//! other members, or checksums below the file system, can help then.
 
 mod cache;
 mod commit;
@@ -136,6 +136,6 @@ pub struct Recovered {
     pub purged: Option<Position>,
     /// The last entry, or the purged position if no entry follows.
     pub last: Option<Position>,
-    /// Size in bytes of an incomplete batch at the end of the log, which was removed.
+    /// Size in bytes of the torn tail that recovery discarded.
     pub torn_tail_bytes: u64,
 }

@@ -33,7 +33,7 @@ pub(super) struct Queued {
 /// Operations that are made durable with one sync.
 pub(super) struct Batch {
     pub ops: Vec<Queued>,
-    /// The operations take at most this many bytes in the file.
+    /// Upper bound of the encoded size in bytes.
     pub bytes: usize,
 }
 
@@ -48,7 +48,7 @@ pub(super) struct Queue {
 }
 
 impl Op {
-    /// The operation takes at most this many bytes in the file.
+    /// Upper bound of the encoded size in bytes.
     fn bytes(&self) -> usize {
         match self {
             Self::Append(entries) => {

@@ -80,7 +80,6 @@ impl Plan {
         }
     }
 
-    /// Whether all entries are in memory.
     pub(super) fn is_cached(&self) -> bool {
         self.stored.is_empty()
     }
@@ -97,7 +96,7 @@ impl Plan {
 }
 
 impl Stretch {
-    /// Reads the entries and verifies each of them again.
+    /// Reads the entries, and verifies the checksum and index of each.
     fn read(&self, entries: &mut Vec<Entry>) -> Result<(), Error> {
         let Segment { name, seed, file, .. } = &self.segment;
         let length = usize::try_from(self.end - self.begin).expect("32 bits fit");

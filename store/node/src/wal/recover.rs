@@ -146,9 +146,9 @@ fn next_frame(bytes: &[u8], seed: u32, end: End) -> Option<Frame<'_>> {
 }
 
 impl Scanned {
-    /// Checks that the segment with the header `next` directly follows this one. A segment is complete and synced
-    /// before the next one begins, and the next header contains the checksum of its last frame. So if the checksum
-    /// differs, a frame of this segment is damaged.
+    /// Checks that the segment with header `next` directly follows this one. `next.previous` must be the checksum of
+    /// this segment's last frame. A mismatch is corruption, not a torn write, because a segment is synced before the
+    /// next one begins.
     fn check_follower(&self, next: &Header) -> Result<(), Error> {
         let expected = self.segment.sequence + 1;
         if next.sequence > expected {

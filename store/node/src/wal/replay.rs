@@ -46,8 +46,8 @@ impl Replay {
         Self { cache: Cache::new(cache_bytes_max), ..Self::default() }
     }
 
-    /// Processes the checkpoint, which is the first frame of a segment. If this is the `oldest` segment, the log starts
-    /// with the state in the checkpoint. Otherwise, the checkpoint must match the content so far.
+    /// Replays a segment's checkpoint frame. In the `oldest` segment, it sets the initial state. In later segments, it
+    /// must match the state replayed so far.
     pub(super) fn begin(&mut self, frame: &Frame<'_>, oldest: bool) -> Result<(), Misfit> {
         let Record::Checkpoint(checkpoint) = record(frame)? else {
             return Err(Misfit::Damage(Damage::Checkpoint));

@@ -42,7 +42,7 @@ pub(super) struct Segment {
     pub file: Arc<dyn File>,
 }
 
-/// The end of a segment.
+/// The append position in a segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct End {
     /// The offset of the next frame.

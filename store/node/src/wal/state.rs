@@ -44,8 +44,8 @@ pub(super) struct State<R: Runtime> {
 struct Durable<R: Runtime> {
     /// The index after the last written entry, reduced by later truncations.
     next: u64,
-    /// For each truncation that is not durable yet, the index after the last entry that it keeps. From the lowest of
-    /// these indexes on, the readable log may already contain new entries while the disk still contains the old ones.
+    /// The first dropped index of each truncation that is not durable yet. From the lowest of them on, readers may
+    /// already see new entries while the disk still holds the old ones.
     cuts: VecDeque<u64>,
     sender: <R::Watch as Watch>::Sender<Option<u64>>,
 }
@@ -94,7 +94,6 @@ impl Ended {
 }
 
 impl<R: Runtime> State<R> {
-    /// Starts with a recovered log.
     pub(super) fn new(recovery: Recovery) -> Self {
         let Recovery { replay, segments, .. } = recovery;
         let next = replay.log_ids.next();
@@ -163,7 +162,7 @@ impl<R: Runtime> State<R> {
         }
     }
 
-    /// The next batch, if anything must be written. A commit index alone can wait until the log stops.
+    /// Takes the next batch to write. A commit index alone causes no write, unless the log is stopping.
     pub(super) fn next_batch(&mut self, bytes_max: usize) -> Option<Batch> {
         let due = self.ended.is_some() || self.queue.is_urgent();
         if due { self.queue.take(bytes_max) } else { None }

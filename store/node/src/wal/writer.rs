@@ -207,7 +207,8 @@ fn create(
     Ok((segment, Tail { end, begin, allocated: u64::from(begin) }))
 }
 
-/// Removes empty segments, oldest first. Each removal is durable before the next, so a crash never leaves a gap.
+/// Removes segments without live entries, oldest first. Each removal is durable before the next, so a crash never
+/// leaves a gap.
 pub(super) fn remove(disk: &dyn Disk, segments: &[Segment]) -> Result<(), Error> {
     for Segment { name, .. } in segments {
         disk.remove(name).map_err(failed("remove", name))?;

@@ -8,19 +8,19 @@ use futures_util::future::BoxFuture;
 
 /// Gives watchers read access to past revisions.
 ///
-/// It may be ahead of the [published](super::Hub::publish) revision, never behind it.
+/// The history may be ahead of the [published](super::Hub::publish) revision, but never behind it.
 pub trait History: Send + Sync + 'static {
     fn revision(&self) -> i64;
 
-    /// The revision of the last compaction, which is the oldest one with all its events; -1 before the first
+    /// The compacted revision: the oldest revision whose events are all still available. -1 before the first
     /// compaction.
     fn compact_revision(&self) -> i64;
 
-    /// All events from revision `from` up to and including `to`, or until a limit is reached. Returns at least one
-    /// revision, whatever its size, and only complete revisions.
+    /// Returns the events of revisions `from..=to`, stopping early at `revisions_max` or `bytes_max`. Never splits a
+    /// revision, and returns at least one, whatever its size.
     ///
-    /// If a compaction removes revisions during the read, the whole read fails, so that no event is missing. `from`
-    /// must not be lower than the compacted revision.
+    /// Fails with [`HistoryError::Compacted`] if `from` is compacted before or during the read, so that no event is
+    /// silently skipped.
     fn events(
         &self,
         from: i64,
@@ -49,8 +49,7 @@ pub struct Batch {
 pub enum HistoryError {
     #[error("the history before revision {compact_revision} is compacted")]
     Compacted {
-        /// The revision of the last compaction, which is the oldest one with all its events; -1 before the first
-        /// compaction.
+        /// The oldest revision whose events are all still available.
         compact_revision: i64,
     },
     #[error("the member is stopping")]

@@ -124,7 +124,6 @@ impl Hub {
         self.state().queues.values().map(|queue| queue.bytes()).sum()
     }
 
-    /// The source of earlier events.
     pub fn history(&self) -> &Arc<dyn History> {
         &self.shared.history
     }
@@ -202,9 +201,9 @@ impl Hub {
         state.queue(id).push(Output::Canceled { watch_id: id.watch, revision });
     }
 
-    /// Queues a progress notification for the watcher `watch_id`, or for the whole stream with [`NO_WATCHER`].
-    /// `latest_start` is the latest start revision of these watchers. The notification is queued after the events that
-    /// it covers (etcd #15220).
+    /// Queues a progress notification for `watch_id`, or for the whole stream if that is [`NO_WATCHER`]. `latest_start`
+    /// is the highest start revision of the watchers concerned. The notification is queued after the events that it
+    /// covers (etcd #15220).
     pub(super) fn promise(&self, queue: &Queue, watch_id: i64, latest_start: i64) -> Promise {
         let state = self.state();
         let revision = state.revision;
@@ -222,8 +221,8 @@ impl Hub {
         Promise::Given
     }
 
-    /// Queues events for lagging watchers, and synchronizes those that have caught up. Both happen under one lock, so
-    /// that no revision is skipped (etcd #17529).
+    /// Queues history events for lagging watchers, and moves those that have caught up back into the index. Both happen
+    /// under one lock, so that no revision is skipped (etcd #17529).
     pub(super) fn hand_over(&self, caught_up: Vec<(Lagging, Option<Delivery>)>) {
         let mut state = self.state();
         for (lagging, delivery) in caught_up {
@@ -257,8 +256,7 @@ impl State {
         self.queues.get(&id.stream).expect("a stream is known as long as it has watchers")
     }
 
-    /// Resumes a watcher at revision `next`. If `next` is not published yet, the watcher gets published revisions from
-    /// now on. Otherwise, it first catches up from the history.
+    /// Resumes a watcher at revision `next`: as synced if `next` is not published yet, otherwise as lagging.
     fn resume(&mut self, watcher: Arc<Watcher>, next: i64) {
         if next > self.revision {
             self.index.insert(Synced { watcher, from: next });

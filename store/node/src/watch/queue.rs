@@ -86,8 +86,8 @@ pub(super) struct Lagging {
 
 /// The messages that wait for the client of one stream, and the lagging watchers of this stream.
 ///
-/// The queue accepts a published revision, and the stream starts a read of the history, only while the queue is smaller
-/// than `bytes_max`. The events that are then added may exceed this limit.
+/// `bytes_max` is a soft limit: it is checked before a published revision is queued and before a history read starts,
+/// so the added events may exceed it.
 #[derive(Debug)]
 pub(super) struct Queue {
     bytes_max: usize,

@@ -39,9 +39,9 @@ pub enum KeyRange {
 }
 
 impl KeyRange {
-    /// Decodes the range of a request (G39). An empty `key` means the smallest key, which is a single zero byte. An
-    /// empty `range_end` means only `key`, and a single zero byte means all keys from `key` on. Returns `None` if the
-    /// range contains no keys. The keys are copied, because a watcher outlives the buffer of its request.
+    /// Decodes the range of a request (G39); `None` if the range is empty. An empty `key` means `\0`, the smallest key.
+    /// An empty `range_end` selects only `key`, and a `range_end` of `\0` selects all keys from `key` on. The keys are
+    /// copied, because a watcher outlives its request buffer.
     pub fn from_wire(key: &[u8], range_end: &[u8]) -> Option<Self> {
         let start = Bytes::copy_from_slice(if key.is_empty() { &[0] } else { key });
         match range_end {

@@ -82,8 +82,8 @@ pub(super) fn previous_needed(delivery: &Delivery, compact_revision: i64) -> Vec
     delivery.events.iter().filter(whole).filter_map(|event| event.prev).collect()
 }
 
-/// Splits a response of at least `bytes_max` bytes into smaller fragments (G48). Only a fragment with a single event
-/// may still be that large. All fragments except the last are marked with `fragment: true`.
+/// Splits a response into fragments smaller than `bytes_max` (G48). A single event is never split, so its fragment may
+/// be larger. All fragments except the last have `fragment: true`.
 pub fn fragments(response: WatchResponse, bytes_max: usize) -> Vec<WatchResponse> {
     if response.events.len() < 2 || response.encoded_len() < bytes_max {
         return vec![response];

@@ -30,7 +30,7 @@ use crate::stop::Stop;
 /// The task stops reading requests while this many control messages (those without events) are queued.
 const CONTROL_COUNT_MAX: usize = 16;
 
-/// Maximum number of responses that are sent before the task looks at requests and other events again.
+/// Maximum number of responses sent per iteration of the `select!` loop.
 const SENT_TOGETHER_MAX: usize = 16;
 
 /// The state of a stream's task.
@@ -76,7 +76,7 @@ impl<R: Runtime> Session<R> {
             }
             let accepts = requests_open && self.subscription.control_count() < CONTROL_COUNT_MAX;
             let sends = !self.ready.is_empty() || !self.subscription.is_quiet();
-            // The branches are checked in this order. Frequent events come last, so that they do not starve the others.
+            // Branches are polled in order. The busiest come last, so that they do not starve the others.
             tokio::select! {
                 biased;
                 end = &mut ends => return end,
@@ -119,7 +119,7 @@ impl<R: Runtime> Session<R> {
                 self.subscription.cancel(request.watch_id);
             }
             Some(RequestUnion::ProgressRequest(_)) => self.subscription.request_progress(),
-            // This member does not know the kind of request. etcd ignores such requests, too.
+            // Unknown request types are ignored, as in etcd.
             None => {}
         }
     }

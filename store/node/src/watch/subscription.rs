@@ -30,7 +30,7 @@ pub struct Subscription {
     next_id: i64,
     /// The id at which the round-robin search for the next lagging watcher starts.
     turn: i64,
-    /// The client requested a progress notification that has to wait, because a watcher lags.
+    /// Whether a requested progress notification is deferred because a watcher lags.
     progress_awaited: bool,
 }
 
@@ -87,8 +87,8 @@ impl Subscription {
         self.queue.push(Output::Refused { revision: self.hub.revision(), reason });
     }
 
-    /// Ends a watcher. If a compaction has already ended it, only its id becomes free. An unknown id gets no response
-    /// (G51).
+    /// Cancels a watcher and frees its id, even if a compaction has already ended the watcher. An unknown id gets no
+    /// response (G51).
     pub fn cancel(&mut self, watch_id: i64) {
         if self.watchers.remove(watch_id) || self.ended.remove(&watch_id) {
             self.hub.cancel(WatcherId { stream: self.stream, watch: watch_id });
