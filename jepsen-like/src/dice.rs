@@ -30,7 +30,7 @@ impl Dice {
         least + self.below(most.saturating_sub(least) + 1)
     }
 
-    /// Returns true with a probability of `percent` in 100.
+    /// Returns true with a probability of `percent` / 100.
     pub fn percent(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }

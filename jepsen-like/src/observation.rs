@@ -92,8 +92,8 @@ pub enum Fact {
     Durable {
         last: LogId,
     },
-    /// The member reported the log as durable up to this entry, but a power loss would damage this
-    /// part of the log. The simulated disk reports this.
+    /// Reported by the simulated disk: the member claims that its log is durable up to `last`, but a power loss could
+    /// still damage it.
     AtRisk {
         last: LogId,
         /// The file that a power loss would change.
@@ -119,16 +119,16 @@ pub enum Fact {
     Purged {
         last: LogId,
     },
-    /// A leader starts to confirm its leadership for waiting reads.
+    /// A leader starts a ReadIndex round for its pending reads.
     ReadBegun,
-    /// The leadership is confirmed: a member may answer the reads after it has applied this entry.
+    /// The ReadIndex round succeeded: the reads may be served once `last` is applied.
     ReadGranted {
         /// The leader's term, and the read index.
         last: LogId,
     },
-    /// A follower starts to ask the leader for a read index.
+    /// A follower requests a read index from the leader.
     ReadAsked,
-    /// The leader answered: the follower may answer the reads after it has applied this entry.
+    /// The follower received its read index: the reads may be served once `last` is applied.
     ReadAnswered {
         /// The leader's term, and the read index.
         last: LogId,

@@ -4,8 +4,8 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
-/// Additional shell commands: `eventually` repeats a command until it succeeds and prints its last
-/// output; `not` succeeds if a command fails.
+/// Shell helpers: `eventually CMD` retries until CMD succeeds and prints its final output; `not CMD` inverts the exit
+/// status.
 const WORDS: &str = r#"
 etcdctl() { "$BINARY" "$@"; }
 not() { ! "$@" > /dev/null; }

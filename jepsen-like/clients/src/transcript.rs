@@ -165,7 +165,7 @@ impl<'a> Stage<'a> {
         Self { members, words, newcomer, addresses: cluster.addresses() }
     }
 
-    /// Looks up the new member's id when a line first uses the placeholder for the id.
+    /// Resolves the newcomer's id placeholder, such as `{id4}`, the first time that a line uses it.
     async fn meet(&mut self, line: &str) {
         let word = format!("{{id{}}}", self.members.len() + 1);
         if !line.contains(&word) || self.words.contains_key(&word) {
@@ -200,8 +200,7 @@ fn newcomer(cluster: &Cluster) -> Member {
     newcomer
 }
 
-/// Waits until the member has a leader and serves reads, and exactly `names` entries of its member
-/// list have a name.
+/// Waits until the member has a leader, serves reads, and lists exactly `names` started (named) members.
 async fn serves(member: &Member, names: usize) {
     let what = format!("{} serves", member.name);
     eventually(&what, async || {

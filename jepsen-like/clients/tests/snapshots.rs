@@ -9,7 +9,6 @@ use clients::daemon_binary;
 use clients::etcd::Release;
 use clients::etcdctl::Etcdctl;
 
-/// A server that a test fills and reads.
 struct Store<'a> {
     etcdctl: &'a Etcdctl,
     endpoint: String,
@@ -67,7 +66,7 @@ impl Store<'_> {
         lease
     }
 
-    /// The data that `fill` has written, as the server reports it.
+    /// Reads back what `fill` wrote, as `(command, output)` pairs.
     fn tell(&self, lease: &str) -> Vec<(String, String)> {
         let root = "etcdctl --user root:top";
         let lines = [

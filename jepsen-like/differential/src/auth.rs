@@ -111,7 +111,7 @@ pub async fn send(
     })
 }
 
-/// Describes the format of a token: the length of each part, and the separators.
+/// Reduces a token to its format, such as `16 letters.number`, so that tokens of different servers can be compared.
 fn shape(token: &str) -> String {
     token
         .split('.')

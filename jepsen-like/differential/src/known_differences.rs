@@ -159,7 +159,7 @@ pub const RULES: &[Rule] = &[
 const NOT_PERMITTED: &str =
     "\"rpc error: code = PermissionDenied desc = etcdserver: permission denied\"";
 
-/// The elements of a list in the answer, in a fixed order.
+/// The elements of the repeated field `list`, sorted for an order-independent comparison.
 fn elements(fields: &Fields, list: &str) -> Vec<BTreeMap<String, String>> {
     let mut all: BTreeMap<&str, BTreeMap<String, String>> = BTreeMap::new();
     for (path, value) in fields.range(list.to_owned()..) {
@@ -193,7 +193,7 @@ fn refused_by_the_state(fields: &Fields, answer: &str) -> bool {
     reasons.iter().any(|reason| text == Some(reason.message()))
 }
 
-/// The number of uses of each rule.
+/// How many differing fields each rule has explained, by rule id.
 pub type Hits = BTreeMap<&'static str, u64>;
 
 /// Returns the differences that no rule explains, and counts the uses of rules.

@@ -1,10 +1,9 @@
 //! Compares detcd with etcd: both receive the same requests, and every field of their answers is
 //! compared.
 //!
-//! A [program](generate::program) is a list of requests generated from a seed and a number. It runs
-//! on a fresh member of each server ([`pair`]). Differences must match one of the
-//! [`known_differences`]. Otherwise, the program is shortened while the servers still answer it
-//! differently ([`shrink`]).
+//! A [program](generate::program) is a list of requests generated from a seed and a program number. It runs on an
+//! emptied single-member cluster of each server ([`pair`]). If a difference matches none of the [`known_differences`],
+//! the program is minimized ([`shrink`]).
 //!
 //! Both servers are treated as black boxes, so that only behaviour that clients can observe is
 //! compared.

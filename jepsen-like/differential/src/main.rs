@@ -34,7 +34,7 @@ enum Command {
         /// Random seed from which the requests are generated.
         #[arg(long, default_value_t = 1)]
         seed: u64,
-        /// The kind of requests.
+        /// API area to generate requests for.
         #[arg(long, value_enum, default_value = "kv")]
         area: Area,
         /// Stop after this many requests.
@@ -46,13 +46,13 @@ enum Command {
     },
     /// Runs one program on fresh servers, and prints every request with its differences.
     Replay {
-        /// The seed of the run.
+        /// The --seed of the original run.
         #[arg(long)]
         seed: u64,
-        /// The kind of requests of the run.
+        /// The --area of the original run.
         #[arg(long, value_enum, default_value = "kv")]
         area: Area,
-        /// The number of the program.
+        /// Program number, as printed by the original run.
         #[arg(long)]
         program: u64,
         /// Send only the requests with these indexes, separated by commas.
@@ -68,7 +68,7 @@ struct Servers {
     /// The binary of etcd 3.5.1.
     #[arg(long, global = true)]
     etcd: Option<PathBuf>,
-    /// Download folder for etcd, if no binary is given.
+    /// Folder to download etcd into, unless --etcd is given.
     #[arg(long, global = true)]
     cache: Option<PathBuf>,
     /// The binary of detcd.

@@ -90,8 +90,7 @@ impl Pair {
         Ok(Some(Finding { index: end - 1, differences: vec![difference] }))
     }
 
-    /// Empties both servers and advances them to the same revision, compacting everything before
-    /// it.
+    /// Empties both servers. If they have diverged, also advances them to the same revision and compacts there.
     async fn align(&mut self) -> io::Result<()> {
         for session in [&mut self.etcd, &mut self.detcd] {
             session.clear().await.map_err(io::Error::other)?;

@@ -24,7 +24,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long to wait for a response. A timeout is compared like any other result.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The longest time until a compaction has removed old rows. etcd commits removals every 100 ms.
+/// Upper bound on how long a compaction takes to physically remove rows. etcd commits removals every 100 ms.
 const REMOVED_AFTER: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]

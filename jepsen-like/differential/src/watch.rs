@@ -1,9 +1,7 @@
-//! Runs a whole watch stream as one request of a program, with its watchers and the writes in
-//! between.
+//! Runs a watch stream, including its interleaved writes, as a single request of a program.
 //!
-//! Servers may pack events into responses differently and let watchers catch up at different times.
-//! So the answer is not the list of responses, but what each watcher received: its start, its
-//! events in order, and its end.
+//! Servers may batch events differently and sync lagging watchers at different times. So the comparison is per watcher,
+//! not per response: its creation, its events in order, and its cancellation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -35,7 +33,7 @@ const PROBE_WATCH_ID: i64 = 424_242;
 #[derive(Debug, Clone, PartialEq)]
 pub enum Step {
     Create(WatchCreateRequest),
-    /// Cancels a watcher that may not exist.
+    /// Cancels the watcher with this id, which need not exist.
     Cancel(i64),
     Write(Box<Request>),
 }
@@ -47,8 +45,7 @@ pub async fn run(
     known: &mut ServerState,
 ) -> Result<Fields, Status> {
     let (requests, receiver) = mpsc::channel(16);
-    // etcd sends the response headers only with the first response. To get a response at once, the
-    // client creates a watcher and cancels it.
+    // etcd withholds the response headers until its first message, so create and cancel a dummy watcher to force one.
     let cancel = WatchCancelRequest { watch_id: PROBE_WATCH_ID };
     let first =
         WatchCreateRequest { key: "first".into(), watch_id: PROBE_WATCH_ID, ..Default::default() };
@@ -122,8 +119,7 @@ impl Stream {
         if lives {
             return self.until(|received| !received.live.contains(&watch_id)).await;
         }
-        // The server still responds if a compaction has ended the watcher. Waits for that response
-        // before the next write.
+        // The server still acknowledges the cancel of a compacted watcher. Drain that response before the next write.
         self.expects_more = true;
         self.drain().await
     }

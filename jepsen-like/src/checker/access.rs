@@ -113,9 +113,8 @@ fn changes(history: &History) -> BTreeMap<UserId, Changes> {
     changes
 }
 
-/// The time of the response, and whether the operation was admitted. `None` if the response does not show the
-/// permission: the outcome is unknown, the request failed for another reason, or it is a serializable read, which may
-/// come from a state of any age.
+/// Returns the response time and whether the operation was admitted. `None` if the operation says nothing about the
+/// permission: its outcome is unknown, it failed for another reason, or it is a (possibly stale) serializable read.
 fn decided(operation: &Operation<'_>) -> Option<(Micros, bool)> {
     if matches!(operation.request, Request::Range(range) if range.serializable) {
         return None;

@@ -70,7 +70,7 @@ fn forbids(kind: AlarmKind, request: &Request) -> bool {
         (Request::Range(_), _) => false,
         (Request::Put(_), _) => true,
         (Request::Txn(txn), AlarmKind::NoSpace) => puts(txn),
-        // A transaction is allowed if it only reads. A transaction that contains another one counts as a write.
+        // Only read-only transactions are allowed; a nested transaction counts as a write.
         (Request::Txn(txn), AlarmKind::Corrupt) => !reads_only(txn),
         (
             Request::Lease(LeaseRequest::Grant { .. }) | Request::Lock(LockRequest::Lock { .. }),

@@ -117,7 +117,7 @@ fn findings_of_neighbours(a: &Applied, b: &Applied, findings: &mut Findings) {
     }
 }
 
-/// In the end, every member must have applied everything that any member had applied by `due`.
+/// Checks that, by the end of the run, every member has applied all entries that any member had applied at time `due`.
 fn findings_of_ends(
     history: &History,
     last: &BTreeMap<MemberId, &Applied>,

@@ -1,5 +1,5 @@
-//! The guarantees that a violation can name. For each of them, a test falsifies a history so that the checker reports
-//! it (`tests/suite/checkers/guarantees.rs`).
+//! The guarantees that a violation can name. For each one, `tests/suite/checkers/guarantees.rs` corrupts a history and
+//! expects the checker to report it.
 
 /// The name of a guarantee, and the rule that a correct store follows.
 pub type Guarantee = (&'static str, &'static str);

@@ -1,5 +1,5 @@
-//! Hashes of the key space: all members return the same hash for the same range of revisions, at any time and after any
-//! compaction (etcd's HashKV, the basis of its corruption check; contract G74).
+//! All members return the same hash for the same pair of compacted revision and revision (etcd's HashKV, the basis of
+//! its corruption check; contract G74).
 
 use std::collections::HashMap;
 

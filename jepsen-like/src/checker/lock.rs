@@ -45,8 +45,8 @@ pub fn check(operations: &Operations<'_>, committed: Option<&Committed<'_>>) -> 
     findings.verdict()
 }
 
-/// The periods of ownership by lock, sorted by revision. The order of the responses can differ, because a response may
-/// arrive only after the lock is lost again.
+/// The `Hold`s of each lock. Sorted by revision rather than response time, because a delayed response can arrive after
+/// its client has already lost the lock.
 fn holds(operations: &Operations<'_>) -> BTreeMap<Blob, Vec<Hold>> {
     let mut returned: BTreeMap<&Blob, Micros> = BTreeMap::new();
     for operation in &operations.list {
@@ -100,7 +100,7 @@ fn check_overlaps(holds: &[Hold], committed: &Committed<'_>, findings: &mut Find
     }
 }
 
-/// Whether the owner had lost the lock by a revision, through the end of its lease or the deletion of its key.
+/// Whether the owner had lost the lock by revision `by`, because its lease ended or its key was deleted.
 fn has_lost(hold: &Hold, by: i64, committed: &Committed<'_>) -> bool {
     let changes = committed.state.changes_of(hold.key.as_bytes());
     let changes = changes.iter().filter_map(|&at| committed.state.changes().get(at));

@@ -18,11 +18,11 @@
 //! | [`election`] | an observer of an election sees its leaders in order |
 //! | [`linearizability`] | linearizability of any model, by search, for histories without revisions |
 //!
-//! The [`online`] checkers run during a simulation. They judge what does not depend on the order of all writes: the
-//! members' reports, the age of responses, and each watch by itself. All other checkers need a history.
-//! [`check_beginning`] checks an unfinished history, and can be called as often as necessary.
+//! The [`online`] checkers run during a simulation and need no total order of writes: they check the members' reports,
+//! stale responses, and each watch in isolation. All other checkers need a recorded history. [`check_beginning`] checks
+//! an unfinished history and can be called repeatedly.
 //!
-//! A checker never panics because of a history. A history that makes no sense is a violation or inconclusive.
+//! Checkers never panic on a malformed history; they report a violation or are inconclusive.
 
 pub mod access;
 pub mod alarms;
@@ -72,10 +72,9 @@ pub fn check(history: &History, options: &Options) -> Report {
     Report { verdicts, statistics: analysis.statistics }
 }
 
-/// Checks an unfinished history, and returns the first violation that is certain whatever events
-/// follow. Refusals, elections and alarms are not checked, because later events may explain them.
-/// Snapshots are not checked, because they are read only after a run. The [`online`] checkers cover
-/// the members' reports.
+/// Checks an unfinished history and returns the first violation that no later event can explain. Skips refusals,
+/// elections and alarms (later events may explain them), snapshots (restored only after the run), and the members'
+/// reports (covered by [`online`]).
 pub fn check_beginning(history: &History, options: &Options) -> Option<Violation> {
     let options = Options { is_beginning: true, ..options.clone() };
     let operations = history.operations();
@@ -89,7 +88,7 @@ pub fn check_beginning(history: &History, options: &Options) -> Option<Violation
     })
 }
 
-/// Runs the checkers that also work on an unfinished history. They need the order of all writes.
+/// Runs the checkers that also work on an unfinished history.
 fn of_beginnings(
     history: &History,
     operations: &Operations<'_>,

@@ -29,17 +29,17 @@ impl<S: Copy> Staircase<S> {
         Self { steps: facts }
     }
 
-    /// The highest value known strictly before a moment.
+    /// The maximum strictly before `time`.
     pub(super) fn before(&self, time: Micros) -> Option<&Step<S>> {
         self.last_of(self.steps.partition_point(|step| step.time < time))
     }
 
-    /// The highest value known at a moment.
+    /// The maximum at or before `time`.
     pub(super) fn by(&self, time: Micros) -> Option<&Step<S>> {
         self.last_of(self.steps.partition_point(|step| step.time <= time))
     }
 
-    /// The first increase to `value` or more.
+    /// The first step that reaches at least `value`.
     pub(super) fn reaching(&self, value: i64) -> Option<&Step<S>> {
         self.steps.get(self.steps.partition_point(|step| step.value < value))
     }

@@ -60,8 +60,8 @@ fn violation(guarantee: &'static str, operation: &Operation<'_>, text: &str) -> 
     Violation::new(CHECKER, guarantee, text).at(*op, time)
 }
 
-/// Checks that the answer matches the model at the same revision, and that this revision could be
-/// committed by then.
+/// Checks that the response matches the model at its header revision, and that this revision could have been committed
+/// when the response arrived.
 fn findings_of_state(
     committed: &Committed<'_>,
     operation: &Operation<'_>,

@@ -1,6 +1,6 @@
 //! Iterators over the operations of a transaction, including those of its nested transactions.
 //!
-//! They return operations in the order of execution, and a nested transaction before its own operations.
+//! The traversal is pre-order: a nested transaction comes before the operations inside it.
 
 use crate::history::{RequestOp, ResponseOp, TxnRequest, TxnResponse};
 

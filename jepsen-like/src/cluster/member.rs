@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::resources::{LogLines, Usage};
 
-/// Time limit for a member to exit after SIGTERM. Then it is killed.
+/// Grace period between SIGTERM and SIGKILL.
 const STOP_PATIENCE: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(20);
 
@@ -228,7 +228,7 @@ impl Member {
         }
     }
 
-    /// The exit status, if the process has just ended.
+    /// Reaps the process if it has exited, and returns its exit status.
     fn ended(&mut self) -> Option<ExitStatus> {
         let status = self.child.as_mut()?.try_wait().ok()??;
         self.child = None;

@@ -69,7 +69,7 @@ impl Cluster {
         self.start_on(number, Disk::default())
     }
 
-    /// Starts a member if it is down. A slow or failing disk lasts as long as the process.
+    /// Like `start_member`, with a disk fault that lasts until the process exits.
     pub(crate) fn start_on(&mut self, number: usize, disk: Disk) -> io::Result<()> {
         let member = self.member(number);
         member.start(disk)?;

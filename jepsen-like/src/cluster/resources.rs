@@ -39,7 +39,7 @@ impl Usage {
     }
 }
 
-/// The number after a name in `/proc/PID/status`.
+/// Parses the numeric field `name` of `/proc/PID/status`.
 fn field(status: &str, name: &str) -> Option<u64> {
     let value = status.lines().find_map(|line| line.strip_prefix(name))?;
     value.split_whitespace().next()?.parse().ok()
@@ -93,7 +93,7 @@ impl LogLines {
         io::copy(&mut self.end(COPIED_BYTES)?, &mut File::create(to)?).map(drop)
     }
 
-    /// Opens the log at `bytes` before its end.
+    /// Opens the log and seeks to its last `bytes` bytes.
     fn end(&self, bytes: u64) -> io::Result<File> {
         let mut file = File::open(&self.log)?;
         let length = file.metadata()?.len();

@@ -43,7 +43,7 @@ pub(super) struct Options {
     /// The server program.
     #[arg(long, default_value = "target/release/detcd")]
     server: PathBuf,
-    /// Members of the cluster: 1, 3 or 5.
+    /// Cluster size: 1, 3 or 5.
     #[arg(long, default_value_t = 3, value_parser = members)]
     members: usize,
     /// How long faults are injected, such as 90s, 10m or 2h.
@@ -59,10 +59,10 @@ pub(super) struct Options {
     /// and have the same data.
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = span)]
     round: Duration,
-    /// Requests per second, of all clients together.
+    /// Total requests per second across all clients.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=5_000))]
     rate: u32,
-    /// A further flag for every member; may be given more than once.
+    /// Extra flag to pass to every member; may be repeated.
     #[arg(long = "server-flag", value_name = "FLAG", allow_hyphen_values = true)]
     server_flags: Vec<String>,
     /// Folder for the report pages.
@@ -104,7 +104,7 @@ impl Options {
         if !has_tracer {
             super::complain("strace is not installed: there will be no slow and no failing disks");
         }
-        // A soak test never restarts one member, because a restart would hide a slow leak.
+        // A soak test exempts one member from restarts, which would hide a slow leak.
         let veteran = (is_soak && self.members > 1)
             .then(|| usize::try_from(self.seed % self.members as u64).unwrap_or_default() + 1);
         let abilities = Abilities { members: self.members, has_tracer, veteran };

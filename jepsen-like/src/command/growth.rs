@@ -50,8 +50,8 @@ impl Limits {
     }
 }
 
-/// The tolerated increase: a fraction of the first value, plus an absolute amount for small values. The disk usage
-/// varies by a log segment of 64 MiB.
+/// The tolerated growth as `(fraction of the initial usage, absolute slack)`. The slack for disk usage covers one log
+/// segment of 64 MiB.
 fn tolerance(resource: Resource) -> (f64, f64) {
     match resource {
         Resource::Memory => (0.15, 16.0),

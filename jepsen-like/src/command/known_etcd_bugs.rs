@@ -23,8 +23,7 @@ struct Known {
     symptoms: &'static [&'static str],
 }
 
-/// A version above every patch release of `major.minor`, for bugs that this minor version never
-/// fixed.
+/// The `fixed` value for a bug that no `major.minor` release fixes.
 const fn end_of(major: u64, minor: u64) -> Version {
     [major, minor, u64::MAX]
 }

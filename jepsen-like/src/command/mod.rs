@@ -1,4 +1,4 @@
-//! The `jepsen-like` command: tests a cluster of real processes under load and faults, and writes a page about it.
+//! The `jepsen-like` command: tests a cluster of real processes under load and faults, and writes a report.
 
 mod arguments;
 mod growth;

@@ -16,10 +16,10 @@ use crate::faults::Fault;
 
 /// Minimum number of acknowledged writes for a pass.
 const ACKNOWLEDGED_MIN: u64 = 100;
-/// The file with the complete schedule. The page shows only its beginning.
+/// The file that holds the full fault schedule; the report shows only its beginning.
 const SCRIPT: &str = "faults.txt";
 
-/// Writes the pages, and prints the findings and the location of the pages.
+/// Writes the report, and prints the findings and the report's path.
 pub(super) fn write(settings: &Settings, ran: &Ran) -> io::Result<Verdict> {
     let campaign = record(settings, ran);
     let written = reports::write(&settings.report_dir, &campaign)?;

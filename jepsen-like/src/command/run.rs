@@ -67,7 +67,7 @@ struct Run<'a> {
     samples: Samples,
 }
 
-/// Runs the test and writes its page.
+/// Runs the test and writes the report.
 pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
     let signals = Signals::listen()?;
     say(&format!(
@@ -161,7 +161,7 @@ impl Run<'_> {
         self.collect(true).await
     }
 
-    /// Collects the findings of rounds whose check has finished. At the end of the run, waits for all checks.
+    /// Collects the findings of the finished `judging` tasks. With `is_end`, waits for all of them.
     async fn collect(&mut self, is_end: bool) -> io::Result<()> {
         let judging = std::mem::take(&mut self.judging);
         for round in judging {
@@ -251,7 +251,6 @@ impl Run<'_> {
         }
     }
 
-    /// Copies the members' logs to the report folder.
     fn copy_logs(&mut self) -> io::Result<()> {
         let folder = &self.settings.report_dir;
         for number in self.cluster.numbers() {

@@ -21,8 +21,7 @@ pub(crate) struct Abilities {
     pub(crate) veteran: Option<usize>,
 }
 
-/// Generates a random schedule of the given length. Most faults are followed by a pause, but some
-/// overlap.
+/// Generates a random schedule that lasts `length`. Most faults are followed by a quiet period, but some overlap.
 pub(crate) fn draw(seed: u64, abilities: &Abilities, length: Duration) -> Schedule {
     let mut random = StdRng::seed_from_u64(seed);
     let mut steps = Vec::new();

@@ -26,7 +26,7 @@ pub(crate) struct Moment {
     pub(crate) begins: bool,
 }
 
-/// The state into which the active faults put a running member.
+/// The combined effect of the active faults on a running member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 struct Condition {
     is_paused: bool,
@@ -46,8 +46,7 @@ impl Injector {
         Self { steps: schedule.steps, moments: moments.into(), active: BTreeMap::new() }
     }
 
-    /// The time of the next beginning or end of a fault, from the start of the schedule. `None` if
-    /// none is left.
+    /// When the next fault begins or ends, relative to the start of the schedule. `None` once the schedule is over.
     pub(crate) fn next(&self) -> Option<Duration> {
         self.moments.front().map(|moment| moment.at)
     }
@@ -61,8 +60,7 @@ impl Injector {
         &self.steps[step].fault
     }
 
-    /// Begins or ends the next fault in the schedule, without waiting for its time. `None` if none
-    /// is left.
+    /// Applies the next `Moment` immediately, even if it is not due yet. `None` once the schedule is over.
     pub(crate) async fn advance(&mut self, cluster: &mut Cluster) -> io::Result<Option<Moment>> {
         let Some(moment) = self.moments.pop_front() else { return Ok(None) };
         let fault = self.steps[moment.step].fault.clone();
@@ -143,7 +141,7 @@ async fn strike(fault: &Fault, cluster: &mut Cluster, number: usize) {
     }
 }
 
-/// The state into which these faults put a member; `None` if the member must be down.
+/// The combined effect of `faults` on member `number`; `None` if it must be down.
 fn condition<'a>(faults: impl Iterator<Item = &'a Fault>, number: usize) -> Option<Condition> {
     let mut condition = Condition::default();
     for fault in faults {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{Fault, Step};
 
-/// Maximum time in a script.
+/// Upper limit for any start time or duration in a script.
 const SPAN_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// Faults sorted by time.

@@ -15,7 +15,7 @@ pub type Micros = u64;
 pub type OpId = u64;
 /// A client is a session with one operation at a time. Jepsen calls it a process.
 pub type ClientId = u64;
-/// The number of a member in the run, not its id in the store.
+/// A member's number in the run, not its etcd member id.
 pub type MemberId = u64;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -64,7 +64,7 @@ pub enum Event {
     Applied(Applied),
     /// A log entry granted or ended a lease. Only simulated members report it.
     Lease(LeaseLine),
-    /// A member compacted its key history before a revision. Only simulated members report it.
+    /// A member compacted its MVCC history up to `revision`. Only simulated members report it.
     CompactedAt {
         time: Micros,
         member: MemberId,
@@ -112,7 +112,7 @@ pub struct Applied {
     pub revision: i64,
     /// A hash of the member's whole replicated state after the entry.
     pub digest: u64,
-    /// The client's operation in the entry, if it is known.
+    /// The client operation that proposed the entry, if known.
     #[serde(default, skip_serializing_if = "is_default")]
     pub op: Option<OpId>,
 }
@@ -174,7 +174,7 @@ impl From<InfoKind> for Info {
 pub enum InfoKind {
     /// The client or the store reported a timeout.
     Timeout,
-    /// The store reported that it could not serve, after it had received the request.
+    /// The store received the request but answered that it is unavailable.
     Unavailable,
     /// The connection broke before the response.
     ConnectionLost,

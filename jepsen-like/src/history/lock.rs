@@ -47,7 +47,7 @@ pub fn lock_prefix(name: &Blob) -> Blob {
     Blob::from([name.as_bytes(), b"/"].concat())
 }
 
-/// The key of the client that owns the lock, or waits for it, with this lease (G91).
+/// The key with which the holder of `lease` owns or waits for the lock `name` (G91).
 pub fn lock_key(name: &Blob, lease: LeaseId) -> Blob {
     Blob::from([name.as_bytes(), format!("/{lease:x}").as_bytes()].concat())
 }

@@ -51,7 +51,7 @@ pub struct History {
 }
 
 impl History {
-    /// The history begins with an empty key space at this revision, which is 1 for a new store.
+    /// The revision at which the history begins, with an empty key space; 1 for a new store.
     pub fn first_revision(&self) -> i64 {
         let began = self.events.iter().find_map(|event| match event {
             Event::Began { revision, .. } => Some((*revision).max(1)),

@@ -46,7 +46,6 @@ pub enum WatchRecord {
         start_revision: i64,
         revision: i64,
     },
-    /// One response with events.
     Events {
         /// The revision in the header.
         revision: i64,

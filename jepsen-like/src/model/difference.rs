@@ -9,7 +9,7 @@ use crate::history::{
 /// Maximum number of key-values that a message lists.
 const SHOWN_MAX: usize = 4;
 
-/// The first difference between the correct answer and the given one.
+/// Describes the first difference between the expected response `right` and the actual response `given`.
 ///
 /// The header's member and term are not compared. A header inside a transaction may contain the
 /// revision before the transaction, the revision after it, or 0, because etcd returns all three.

@@ -8,9 +8,8 @@ use crate::history::{
 };
 
 impl State {
-    /// Creates the next revision of a lock request. The first execution writes the waiting client's
-    /// key. A second execution deletes the key, as the service does when the client stops waiting.
-    /// An unlock request deletes the key.
+    /// Applies one write of the lock service. `Lock` puts the waiter's key, or deletes it if it already exists, which
+    /// models a client that stops waiting. `Unlock` deletes the key.
     pub(super) fn step_lock(&mut self, request: &LockRequest) -> Response {
         let revision = self.revision + 1;
         match request {

@@ -29,8 +29,8 @@ pub(super) fn header(revision: i64) -> Header {
 }
 
 impl State {
-    /// The store's answer when its revision is `current`, which may be in the past. An error if the
-    /// store would refuse the request, or if the request would change something.
+    /// The response that the store would give at revision `current`, which may be in the past. Fails if the request
+    /// would be refused or would change the state.
     pub fn answer_at(&self, request: &Request, current: i64) -> Result<Response, Unanswerable> {
         match request {
             Request::Range(range) => Ok(Response::Range(self.range_at(range, current)?)),
@@ -51,7 +51,7 @@ impl State {
         }
     }
 
-    /// Reads at the revision that the request names, or else at `current`.
+    /// Reads at `request.revision`, or at `current` if that is not positive.
     pub fn range_at(
         &self,
         request: &RangeRequest,

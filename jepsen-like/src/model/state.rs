@@ -37,7 +37,7 @@ impl Default for State {
 }
 
 impl State {
-    /// An empty key space at a revision, before which everything is compacted. A new store is empty at revision 1.
+    /// An empty key space at `revision`, with all earlier revisions compacted. A new store starts at revision 1.
     pub fn empty_at(revision: i64) -> Self {
         let compacted = if revision > 1 { revision } else { -1 };
         Self { revision, compacted, ..Self::default() }
@@ -73,8 +73,7 @@ impl State {
         self.log.get(self.position_of(revision)..end).unwrap_or(&[])
     }
 
-    /// The state of the key before the request that made the change at `position`. `None` if the change created the
-    /// key.
+    /// The `prev_kv` of the change at `position`; `None` if the change created the key.
     ///
     /// If a transaction changes a key twice, etcd reports the state before the transaction both times.
     pub fn before(&self, position: usize) -> Option<&KeyValue> {

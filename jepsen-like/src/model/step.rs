@@ -45,7 +45,7 @@ impl State {
         Ok(CompactResponse { header: header(self.revision) })
     }
 
-    /// Executes a deletion or transaction that changes something and is not refused.
+    /// Executes a deletion, transaction or lease revocation that is known to succeed and to change keys.
     fn change(&mut self, request: &Request) -> Response {
         let begin = self.revision;
         let response = match request {

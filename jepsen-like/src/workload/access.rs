@@ -19,7 +19,7 @@ use crate::history::{AccessRecord, Blob, PutRequest, RangeRequest, Refusal, Requ
 const PATIENCE: Duration = Duration::from_secs(2);
 /// Mean pause between two changes.
 const CHANGE_PACE: Duration = Duration::from_millis(150);
-/// Number of attempts at each step of the setup, during which there are no faults.
+/// Maximum attempts per setup step. No faults are injected during setup.
 const ATTEMPTS_MAX: usize = 40;
 
 fn role(user: UserId) -> String {
@@ -35,7 +35,7 @@ fn permission(user: UserId) -> Option<Permission> {
     Some(Permission { perm_type: permission::Type::Readwrite.into(), key, ..Permission::default() })
 }
 
-/// Adds root and users without permissions, and enables authentication. Returns false if this fails.
+/// Creates root and the users, who start without access, and enables authentication. Returns false on failure.
 pub async fn set_up<W: World>(
     session: &mut Session<W>,
     members: &Endpoints,
@@ -212,7 +212,7 @@ impl<W: World> User<W> {
     }
 }
 
-/// The refusal that is recorded if the client did not send a request, because its user has no token.
+/// The refusal recorded when a session cannot get a valid auth token.
 pub(super) fn no_token() -> Refusal {
     let kind = crate::history::RefusalKind::NotServed;
     Refusal { kind, text: "no token was given".to_owned() }

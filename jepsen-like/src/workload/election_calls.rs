@@ -13,7 +13,7 @@ use crate::history::{
     TxnRequest,
 };
 
-/// Sends the request to the election service. `None` if the service has no call for this request.
+/// Sends `request` as the equivalent election RPC; `None` if there is no equivalent.
 pub(super) async fn elect<C: Channel>(
     client: &Caller<C>,
     request: &Request,
@@ -61,9 +61,8 @@ fn guard(txn: &TxnRequest) -> Option<(&Blob, i64)> {
     }
 }
 
-/// The response to a campaign contains only the revision at which the candidate joined the election. So a second
-/// request asks the service for the leader, to find a revision at which the candidate was leader. If the service names
-/// another leader, a third request checks whether the candidate's key still exists.
+/// Calls `Campaign`, then `Leader` to get a revision at which the candidate led; `Campaign` returns only the revision
+/// at which it joined. Fails if the candidate's key is already gone by then.
 async fn campaign<C: Channel>(
     client: &Caller<C>,
     name: &Blob,
@@ -81,8 +80,8 @@ async fn campaign<C: Channel>(
         if client.kv().range(get).await?.into_inner().kvs.is_empty() {
             return Err(Status::unavailable("the lease has ended since"));
         }
-        // The service reported that this client had won, and the client's key still exists, but another client is
-        // leader. The checker reports this.
+        // `Campaign` succeeded and the key still exists, yet another candidate leads. Return success, so that the
+        // checker reports the violation.
     }
     Ok(LockResponse::Lock { header: head, key: Blob::from(own.as_ref()) })
 }

@@ -30,8 +30,7 @@ impl Endpoints {
         self.lock().len()
     }
 
-    /// The member at an index, which wraps around at the end of the list. Returns 0 if there are no
-    /// members.
+    /// The member at index `place` modulo the list length; 0 if the list is empty.
     pub fn at(&self, place: usize) -> usize {
         let members = self.lock();
         let place = place.checked_rem(members.len());

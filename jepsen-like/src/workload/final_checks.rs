@@ -16,8 +16,7 @@ const ATTEMPT: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
 /// Pause between two requests for the list of leases.
 const LEASE_POLL: Duration = Duration::from_millis(250);
-/// Pause between the writes that advance the revision. These writes are needed because a watch may
-/// start up to fifty revisions in the future.
+/// Pause between the writes that advance the store for watches that start up to 20 revisions in the future.
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A check that timed out although all faults had ended.
@@ -117,9 +116,8 @@ impl<W: World> Aftermath<'_, W> {
 
     /// Waits until every watch has received all events.
     ///
-    /// A watch without events learns its progress only from notifications. The store sends no notifications on a stream
-    /// with a watch for a future revision (contract G50). So this check writes slowly until the store reaches that
-    /// revision.
+    /// An idle watch advances only through progress notifications, which the store withholds while any watch on the
+    /// stream starts at a future revision (contract G50). So this check keeps writing to reach that revision.
     async fn watches(&self, session: &mut Session<W>, progress: &Progress) -> Result<(), Missed> {
         let since = self.machine.elapsed();
         let newest = self.recorder.knowledge(|known| known.revision);

@@ -90,7 +90,7 @@ impl<'a> Generator<'a> {
         if self.dice.percent(25) {
             range.revision = self.revision();
         }
-        // Most reads have no options, because options hide data that the checker could compare.
+        // Keep most reads plain, because options such as `limit` and `keys_only` hide data from the checker.
         if self.dice.percent(40) {
             self.add_options(&mut range);
         }

@@ -17,7 +17,7 @@ const TTL: std::ops::RangeInclusive<u64> = 1..=6;
 #[derive(Debug)]
 pub struct Holder<W: World> {
     pub session: Session<W>,
-    /// The client's number, which selects its stream of random choices.
+    /// The client's number, which seeds its `Dice`.
     pub number: usize,
     pub members: Endpoints,
     pub keys: usize,
@@ -97,7 +97,7 @@ impl<W: World> Holder<W> {
         }
     }
 
-    /// All clients write the same keys, so a key often moves to another lease or loses its lease.
+    /// Builds a put with `lease`. All clients share the keys, so keys often change or lose their lease.
     fn put(&self, op: u64, lease: LeaseId, dice: &mut Dice) -> Request {
         let key = key(dice.index(self.keys));
         let value = Blob::from(op.to_string().as_str());
@@ -111,8 +111,8 @@ pub(super) fn own_id(op: u64) -> LeaseId {
     i64::try_from(op).unwrap_or(i64::MAX)
 }
 
-/// Grants leases without a pause, each with a key, and never renews them. Stops early if no member
-/// answers.
+/// Grants `leases` leases back to back, attaches a key to each, and never renews them. Gives up after repeated
+/// failures.
 pub async fn grant_many<W: World>(
     session: &mut Session<W>,
     members: &Endpoints,

@@ -32,7 +32,7 @@ pub(super) fn election(dice: &mut Dice) -> Blob {
 #[derive(Debug)]
 pub struct Locker<W: World> {
     pub session: Session<W>,
-    /// The client's number, which selects its stream of random choices.
+    /// The client's number, which seeds its `Dice`.
     pub number: usize,
     pub members: Endpoints,
     pub pace: Duration,
@@ -114,7 +114,7 @@ impl<W: World> Locker<W> {
                 return;
             }
             if dice.percent(10) {
-                // Behaves like a paused program, which still believes that it owns the lock.
+                // Simulate a process pause longer than the TTL; the client still believes that it owns the lock.
                 let away = Duration::from_secs(owned.ttl.unsigned_abs()) + dice.millis(100..=2_500);
                 self.session.machine().sleep(away).await;
             } else if dice.percent(60) {

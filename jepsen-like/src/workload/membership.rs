@@ -15,12 +15,9 @@ use tonic::Status;
 use super::login::Caller;
 use super::{Channel, Session, World};
 
-/// Time limit for a change. The request timeout of a member is shorter, so the member can report
-/// that it gave up.
+/// Timeout for a change. Longer than the server's request timeout, so that the server's error arrives first.
 const PATIENCE: Duration = Duration::from_secs(8);
-/// Time limit for a connection; slower members are not used.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(1);
-/// Time limit for a list of members.
 const LIST_PATIENCE: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,7 +36,7 @@ pub enum Ask {
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Asked {
-    /// The change is complete. Contains the new members, or nothing after a transfer of leadership.
+    /// The change succeeded. Holds the resulting member list, which is empty for `MoveLeader`.
     Done(Vec<Member>),
     /// The change was refused and has no effect.
     Refused(Error),

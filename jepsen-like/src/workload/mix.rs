@@ -19,7 +19,7 @@ impl Mix {
     pub const READS: Self = Self { put: 25, range: 70, delete: 3, txn: 1, cas: 1, compact: 0 };
     pub const TRANSACTIONS: Self =
         Self { put: 10, range: 10, delete: 5, txn: 50, cas: 25, compact: 0 };
-    /// Concurrent writes, deletions and compactions.
+    /// A mix in which frequent compactions race with puts and deletions.
     pub const COMPACTIONS: Self =
         Self { put: 40, range: 25, delete: 15, txn: 8, cas: 4, compact: 8 };
 

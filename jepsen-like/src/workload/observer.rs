@@ -17,7 +17,7 @@ const STREAM_MILLIS: std::ops::RangeInclusive<u64> = 500..=8_000;
 #[derive(Debug)]
 pub struct Observer<W: World> {
     pub session: Session<W>,
-    /// The client's number, which selects its stream of random choices.
+    /// The client's number, which seeds its `Dice`.
     pub number: usize,
     pub members: Endpoints,
 }

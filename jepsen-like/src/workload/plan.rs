@@ -14,7 +14,7 @@ pub struct Workload {
     pub keys: usize,
     /// Mean pause of a client between two requests.
     pub pace: Duration,
-    /// Number of users whose permissions change; 0 disables authentication.
+    /// Number of users, whose permissions change during the run; 0 disables authentication.
     pub users: u64,
     /// Number of watching clients that stop reading for long periods.
     pub slow_watchers: usize,

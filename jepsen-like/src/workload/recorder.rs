@@ -68,7 +68,7 @@ impl Recorder {
         Self { clock: Arc::new(clock), state: Arc::default(), falsified_from: None }
     }
 
-    /// Falsifies the count in responses to reads from a given time on, to test the checkers.
+    /// Corrupts `count` in range responses recorded at or after `from`, to test the checkers.
     #[must_use]
     pub fn falsified(self, from: Option<Duration>) -> Self {
         Self { falsified_from: from, ..self }
@@ -204,12 +204,10 @@ impl Recorder {
         self.lock().tally
     }
 
-    /// The events from an index on.
     pub fn events_from(&self, number: usize) -> Vec<Event> {
         self.lock().events.get(number..).unwrap_or_default().to_vec()
     }
 
-    /// Removes and returns the events.
     pub fn take(&self) -> Vec<Event> {
         std::mem::take(&mut self.lock().events)
     }

@@ -24,8 +24,8 @@ pub(super) fn end_of(status: &Status) -> End {
     }
 }
 
-/// Returns the outcome of a request that the store executes in several steps. It is always unknown, because the first
-/// steps may have taken effect.
+/// The outcome of a failed multi-step request, such as `Lock`. Always unknown, because earlier steps may have taken
+/// effect.
 pub(super) fn unsettled(status: &Status) -> End {
     End::Info(Info { kind: silence(status), text: status.message().to_owned() })
 }

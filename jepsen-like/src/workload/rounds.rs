@@ -26,9 +26,8 @@ const POLL: Duration = Duration::from_millis(100);
 /// normally give up earlier, but a paused server gives up only after it resumes.
 const LATE_WRITES: Duration = Duration::from_secs(120);
 
-/// The cleanup before a round deletes this key last. A watch may start at the revision of this
-/// deletion. The key sorts before all keys of the workload, so such a watch does not receive the
-/// event.
+/// The key that `clear` deletes last. It sorts before the watched keys, so a watch that starts at the revision of this
+/// deletion does not receive it.
 const LAST_KEY: &[u8] = b"begin";
 
 /// A cluster of real servers that is used for several rounds.

@@ -157,7 +157,7 @@ impl<W: World> Session<W> {
         match end {
             End::Fail(refusal) => self.recorder.fail(op, refusal),
             End::Info(info) => {
-                // The last operation may still be running, so the session continues as a new client.
+                // The operation may still be pending, and a client has only one at a time, so take a new client id.
                 self.client = self.recorder.new_client();
                 if matches!(info.kind, InfoKind::Timeout | InfoKind::ConnectionLost) {
                     self.channels.remove(&member);

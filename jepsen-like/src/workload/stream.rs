@@ -37,9 +37,8 @@ pub(super) async fn range<C: Channel>(
     }
 }
 
-/// Replaces the error code with `Unavailable` once a chunk has arrived. A compaction can abort a
-/// running stream. The checker would wrongly conclude from that error that the revision was
-/// compacted before the stream began.
+/// Maps a mid-stream error to `Unavailable`. A compaction can abort a running stream, and the checker would take
+/// `Compacted` to mean that the revision was compacted before the stream began.
 fn cut(status: Status, is_first: bool) -> Status {
     if is_first { status } else { Status::unavailable(format!("cut: {}", status.message())) }
 }

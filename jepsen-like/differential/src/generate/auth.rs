@@ -83,9 +83,8 @@ fn request(draw: &mut Draw) -> Request {
     }
 }
 
-/// Returns a key-value request other than a compaction. etcd 3.5.1 lets every user compact and
-/// manage leases, but newer versions do not. The store's tests cover these requests with the newer
-/// answers.
+/// Generates a key-value request other than a compaction. Compactions and lease requests are left to the store's own
+/// tests, because etcd 3.5.1 allows them for every user and newer versions do not.
 fn of_user(draw: &mut Draw) -> Request {
     loop {
         let request = about_keys(draw);
@@ -95,7 +94,8 @@ fn of_user(draw: &mut Draw) -> Request {
     }
 }
 
-/// Sends the request as root in `percent` percent of cases, otherwise mostly as another user.
+/// Adds credentials to `request`: root's with a chance of `percent`%, otherwise usually an ordinary user's, and rarely
+/// an invalid token or none.
 fn by(draw: &mut Draw, percent: usize, request: Request) -> Request {
     let who = match draw.below(40) {
         _ if draw.chance(percent) => Credentials::User(ROOT.to_owned()),

@@ -17,8 +17,7 @@ use crate::request::Request;
 
 pub const PROGRAM_LENGTH: usize = 40;
 
-/// The number of requests before a watch stream. Such programs are shorter than others, because
-/// running the stream is slow.
+/// Number of requests before the watch stream. Less than `PROGRAM_LENGTH`, because the stream is slow to run.
 const WRITES_BEFORE_WATCH: usize = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -28,7 +27,7 @@ pub enum Area {
     Lease,
     /// Key-value, maintenance and membership requests.
     Maintenance,
-    /// User and role management, and key-value and lease requests sent as those users.
+    /// User and role management, and key-value and watch requests sent as those users.
     Auth,
 }
 

@@ -10,8 +10,8 @@ use super::kv;
 enum Writes {
     /// No writes. Read-only transactions take a separate code path in the server.
     ReadOnly,
-    /// Puts, including those with `ignore_value` or `ignore_lease`, but no deletions. Combining
-    /// both in one transaction can crash etcd 3.5.1.
+    /// Puts, possibly with `ignore_value` or `ignore_lease`. No deletions, because mixing them with these flags in one
+    /// transaction can crash etcd 3.5.1.
     Keep,
     Delete,
 }
@@ -66,7 +66,7 @@ fn compare(draw: &mut Draw) -> Compare {
     let key = draw.key();
     let range_end = if draw.chance(25) { draw.range_end(&key) } else { bytes::Bytes::new() };
     let mut target = draw.one(&[0, 1, 2, 3, 4]);
-    // Mostly, the value has the type that the compared field requires.
+    // Usually `target_union` matches `target`.
     let union = if draw.chance(90) { target } else { draw.one(&[0, 1, 2, 3, 4, 5]) };
     let target_union = match union {
         0 => Some(TargetUnion::Version(draw.one(&[0, 1, 1, 2, 3, -1, i64::MAX]))),
@@ -87,7 +87,7 @@ fn compare(draw: &mut Draw) -> Compare {
     Compare { result, target, key, target_union, range_end }
 }
 
-/// etcd allows 128 operations by default, so some of these transactions have one too many.
+/// Generates a transaction just below, at or above etcd's default limit of 128 operations.
 fn large(draw: &mut Draw) -> TxnRequest {
     let count = draw.one(&[127, 128, 129]);
     let read = || RequestOp { request: Some(Op::RequestRange(Default::default())) };

@@ -1,6 +1,5 @@
-//! A lease that is not renewed ends soon after its TTL, once faults have ended and the cluster has
-//! a leader (etcd's lease API; G60, G61). A new leader may restart the time of every lease and
-//! extend it.
+//! A lease that is not renewed expires soon after its TTL, once faults have ended and the cluster has a leader (etcd's
+//! lease API; G60, G61). A new leader may reset every lease to its full TTL, plus an extension.
 //!
 //! The checker ignores the time before all faults have ended, because faults can delay an expiry
 //! without limit.
@@ -39,8 +38,7 @@ pub(super) fn check(
         let due = from.saturating_add(time + options.clocks.extension + queue + NOTICE);
         let (ended, what) = match life.end {
             Some(end) => (end.time, "ended"),
-            // A missing end is a violation only if members report their applied entries. Otherwise,
-            // the lease may have ended unobserved.
+            // An unobserved expiry can be ruled out only if members report their applied entries.
             None if lives.are_told => (over, "had not ended"),
             None => continue,
         };
@@ -66,7 +64,7 @@ fn last_renewal(life: &Life) -> Micros {
     ends.max().unwrap_or(0)
 }
 
-/// The moment after which there are neither faults nor new leaders.
+/// The time of the last `Healed` event or the last leader election, whichever is later. `None` if never healed.
 fn calm(history: &History) -> Option<Micros> {
     let healed = history.events.iter().rev().find_map(|event| match event {
         Event::Healed { time } => Some(*time),

@@ -1,6 +1,5 @@
-//! A request fails because of a missing lease only if the lease was missing at some moment of the
-//! request. A grant fails because of a duplicate id only if that lease existed (etcd's errors; E12,
-//! E13).
+//! `LeaseNotFound` is legal only if the lease was missing at some moment during the request, and `LeaseExists` only if
+//! the lease had been granted (etcd's errors; E12, E13).
 
 use super::life::Lives;
 use super::violation;

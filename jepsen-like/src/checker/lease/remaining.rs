@@ -123,7 +123,7 @@ fn alone(asked: &Asked<'_>, lives: &Lives, options: &Options) -> Option<String> 
     (ttl > most).then(|| format!("has {ttl} s left of {granted} s"))
 }
 
-/// Whether a client may have renewed the lease in a period.
+/// Whether a renewal may have taken effect between `from` and `to`.
 fn renewed(life: &Life, from: Micros, to: Micros) -> bool {
     life.renewals.iter().any(|renewal| {
         let end = renewal.end.filter(|_| renewal.answer.is_some()).unwrap_or(Micros::MAX);

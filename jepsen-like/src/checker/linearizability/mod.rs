@@ -37,7 +37,7 @@ pub trait Model {
     ) -> Option<Self::State>;
 }
 
-/// An operation. Without an end and an output, it may take effect at any later time, or never.
+/// An operation. If `end` and `output` are `None`, it may take effect at any time after `call`, or never.
 #[derive(Debug, Clone)]
 pub struct Call<I, O> {
     pub op: OpId,
@@ -71,7 +71,7 @@ pub fn check<M: Model>(
     Search::new(model, calls).run(steps_max)
 }
 
-/// The position of the list's head. A link to it marks the end of the list.
+/// Index of the sentinel in the circular list `Search::entries`.
 const HEAD: usize = 0;
 
 #[derive(Debug, Clone, Copy)]

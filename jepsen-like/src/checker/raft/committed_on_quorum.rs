@@ -22,7 +22,7 @@ impl Property for CommittedOnQuorum {
         if leader.role != Some(Role::Leader) {
             return;
         }
-        // If the earlier configuration is unknown, the rule cannot be checked.
+        // The configuration in force at `last` may be unknown; then there is nothing to check.
         let before = leader.configurations.iter().rposition(|it| it.index <= last.index);
         let Some(before) = before else { return };
         let in_force = &leader.configurations[before..];
@@ -39,8 +39,7 @@ impl Property for CommittedOnQuorum {
     }
 }
 
-/// Whether a log that is durable up to `durable` contains the entry `last`. True if the member has
-/// not reported `durable`.
+/// Whether a log that is durable up to `durable` contains `last`. Assumed true if the member has reported nothing.
 fn holds(durable: Option<LogId>, last: LogId) -> bool {
     durable.is_none_or(|durable| durable.index >= last.index && durable.term >= last.term)
 }

@@ -20,11 +20,10 @@ use crate::observation::{Fact, LogId, Observation};
 #[derive(Debug, Default)]
 pub(super) struct ReadIndex {
     newest: Newest,
-    /// For each leader, the newest committed entries at the time when it began to confirm its
-    /// leadership.
+    /// For each leader, the value of `newest` at its pending `ReadBegun`.
     begun: BTreeMap<MemberId, Newest>,
-    /// For each follower, the newest committed entries at the time when it requested a read index.
-    /// A member that has just lost its leadership may also be in `begun`.
+    /// For each follower, the value of `newest` at its pending `ReadAsked`. A just-deposed leader may be in both
+    /// `asked` and `begun`.
     asked: BTreeMap<MemberId, Newest>,
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::history::MemberId;
 use crate::observation::{Fact, LogId, Observation, Role};
 
-/// The voters and learners that apply from the log entry at `index` on.
+/// The membership set by the log entry at `index`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Configuration {
     pub(super) index: u64,
@@ -79,7 +79,7 @@ impl Member {
                     last: Some(*last_log),
                     durable: Some(*last_log),
                     applied: Some(*applied).filter(|applied| *applied > 0),
-                    // The state at the start counts as a snapshot, because it covers all earlier entries.
+                    // The state recovered at startup counts as a snapshot up to `applied`.
                     snapshot: self.snapshot.max(*applied),
                     ..Self::default()
                 };
@@ -125,8 +125,7 @@ impl Member {
         self.snapshot = self.snapshot.max(last.index);
         if installed {
             self.applied = self.applied.max(Some(last.index));
-            // A commit index of 0 means that the member has not reported any. It stays 0, so that the member is not
-            // checked.
+            // Keep `committed` at 0 (not reported yet), which exempts the member from checks against it.
             if self.committed > 0 {
                 self.committed = self.committed.max(last.index);
             }

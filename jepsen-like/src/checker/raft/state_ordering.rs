@@ -3,10 +3,9 @@
 //! a snapshot covers only applied entries, and only entries that a snapshot covers are purged
 //! (section 7).
 //!
-//! While a member installs a received snapshot, it may build a snapshot of the new state and report
-//! the built snapshot first. The built snapshot then covers more than the member has reported as
-//! applied. This is a violation only if the member applies its next entry before it reports a
-//! received snapshot that reaches as far.
+//! A member that installs a snapshot may build its own snapshot of the new state and report that one first, so snapshot
+//! > applied is briefly legal. The member must then report an installed snapshot with at least the same index before it
+//! applies another entry.
 
 use std::collections::BTreeMap;
 
@@ -17,8 +16,7 @@ use crate::observation::{Fact, LogId, Observation};
 
 #[derive(Debug, Default)]
 pub(super) struct StateOrdering {
-    /// For each member, a snapshot that it built and that ends after its last reported applied
-    /// index.
+    /// For each member, a locally built snapshot that is ahead of its reported applied index.
     ahead: BTreeMap<MemberId, LogId>,
 }
 

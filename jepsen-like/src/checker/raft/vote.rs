@@ -3,10 +3,9 @@
 //! leader (openraft, tests-turmoil, `monotonic_vote`). Both rules hold across restarts. A member
 //! that loses its disk and returns under its old id could vote twice in a term.
 //!
-//! A candidate "votes for itself" (section 5.2). So a member that becomes a candidate after it
-//! voted for another member in the same term has voted twice. The reverse is legal: a member may
-//! start a campaign before its own vote is durable, and forget the campaign in a crash. So a
-//! campaign alone does not bind later votes.
+//! A candidate "votes for itself" (section 5.2), so campaigning after voting for another member in the same term is a
+//! double vote. The reverse order is legal: a candidate may crash before its self-vote is durable, and then vote for
+//! another member.
 
 use std::collections::BTreeMap;
 

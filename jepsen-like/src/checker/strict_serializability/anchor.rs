@@ -29,13 +29,11 @@ pub(super) struct Anchors<'h> {
     pub(super) operations: &'h [Operation<'h>],
     /// The history begins with an empty key space at this revision.
     pub(super) first: i64,
-    /// Acknowledged writes, as pairs of the revision that the write created and the operation's index. Sorted by
-    /// revision.
+    /// Acknowledged writes as `(created revision, operation index)`, sorted by revision.
     pub(super) writes: Vec<(i64, usize)>,
-    /// Operations that created no revision but saw exactly one state, as pairs of that state's revision and the
-    /// operation's index. Sorted by revision.
+    /// Operations with `Effect::Saw` as `(observed revision, operation index)`, sorted by revision.
     pub(super) readers: Vec<(i64, usize)>,
-    /// Indexes of operations that may have created revisions that no response shows. In the order of the calls.
+    /// Indexes, in call order, of lock requests and writes with unknown outcomes. They may have created any revision.
     pub(super) unknown: Vec<usize>,
     /// The maximum number of revisions that the store may have created on its own, by deleting the
     /// keys of ended leases or of abandoned lock requests.
@@ -108,7 +106,7 @@ impl<'h> Anchors<'h> {
             Some(Effect::Local | Effect::Aside) => {
                 return Some(Step { time, value: revision, source: Witness::Operation(index) });
             }
-            // The revision in the response to a compaction belongs to no particular moment, so it proves nothing.
+            // A compaction's header revision is not tied to a linearization point, so it proves nothing.
             Some(Effect::Compacted) => return None,
             None => {
                 let text =
@@ -226,7 +224,7 @@ pub(in crate::checker) enum Effect {
     Compacted,
 }
 
-/// Derives the effect of an operation from its response. `None` if the response has another type than the request.
+/// Derives an operation's effect from its response. `None` if the response type does not match the request.
 pub(in crate::checker) fn effect(request: &Request, response: &Response) -> Option<Effect> {
     Some(match (request, response) {
         (Request::Range(range), Response::Range(_)) if range.serializable => Effect::Local,
@@ -246,8 +244,8 @@ pub(in crate::checker) fn effect(request: &Request, response: &Response) -> Opti
     })
 }
 
-/// The response to a revocation does not show whether the revocation deleted keys and so created a revision. Either
-/// way, the lease has no keys at the revision in the response, so `Saw` is correct.
+/// A revoke counts as `Saw`: its response does not tell whether it created a revision by deleting keys, but either way
+/// the lease has no keys at the header revision.
 fn lease_effect(request: &LeaseRequest, response: &LeaseResponse) -> Option<Effect> {
     Some(match (request, response) {
         (LeaseRequest::Grant { .. }, LeaseResponse::Grant { .. })
@@ -259,8 +257,8 @@ fn lease_effect(request: &LeaseRequest, response: &LeaseResponse) -> Option<Effe
     })
 }
 
-/// The response does not show which revisions the lock service created. It shows only a revision at which the lock was
-/// owned or released.
+/// Lock and unlock count as `Saw`: the header revision is one at which the lock was held or released, not necessarily
+/// one that the request created.
 fn lock_effect(request: &LockRequest, response: &LockResponse) -> Option<Effect> {
     match (request, response) {
         (LockRequest::Lock { .. }, LockResponse::Lock { .. })
@@ -283,7 +281,7 @@ fn is_local(txn: &TxnRequest) -> bool {
     operations.all(|operation| matches!(operation, RequestOp::Range(range) if range.serializable))
 }
 
-/// Whether there is a state in which the request changes keys. Revocations of leases are excluded.
+/// Whether the request can modify keys. Lease revocations do not count.
 pub(super) fn may_write(request: &Request) -> bool {
     let writes =
         |operation: &RequestOp| matches!(operation, RequestOp::Put(_) | RequestOp::DeleteRange(_));

@@ -33,8 +33,7 @@ pub struct Committed<'h> {
     /// The earliest call time of any write that may have taken effect but was not assigned to a
     /// revision.
     first_unplaced: Option<Micros>,
-    /// For each revision, the earliest time at which it can exist. By this time, its writer and the
-    /// writers of all earlier revisions had been called.
+    /// For each revision, the earliest time at which it can exist: the latest call time among the writers up to it.
     latest_calls: Vec<Micros>,
 }
 

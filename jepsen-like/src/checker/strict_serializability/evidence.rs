@@ -1,6 +1,6 @@
-//! Finds out which operation created a revision if no response names this revision. The evidence comes from members'
-//! reports, watch events and values in responses. Every observed change has a writer that was not refused, and no write
-//! takes effect twice ("an operation either completes entirely or not at all": etcd's API guarantees, atomicity).
+//! Identifies the writers of revisions that no acknowledged write accounts for, using members' reports, watch events
+//! and values in responses. Checks that refused writes never take effect and that no write takes effect twice ("an
+//! operation either completes entirely or not at all": etcd's API guarantees, atomicity).
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -173,7 +173,7 @@ impl<'h> Evidence<'h> {
 
     /// Collects the changes that watches and responses show at revisions without an acknowledged write.
     fn collect(&mut self, history: &'h History, anchors: &Anchors<'h>) {
-        // `Anchors::too_many_revisions` has limited the number of revisions, so this list is not too large.
+        // `Anchors::too_many_revisions` bounds this allocation.
         let mut open = vec![true; anchors.revisions()];
         for (revision, _) in &anchors.writes {
             if let Some(open) = anchors.place(*revision).and_then(|place| open.get_mut(place)) {
@@ -264,8 +264,8 @@ impl<'h> Evidence<'h> {
         }
     }
 
-    /// Assigns a revision to its proven writer. Reports a violation and returns false if the writer was refused or has
-    /// another revision, or if the revision has another writer.
+    /// Records operation `index` as the writer of `revision`. Reports a violation and returns false if the operation
+    /// was refused, or if either of the two is already assigned.
     fn assign(
         &mut self,
         revision: i64,
@@ -333,7 +333,7 @@ impl Wrote {
     }
 }
 
-/// The log entries that created a revision: the store's revision after such an entry is one higher than before.
+/// The applied log entries that incremented the store's revision.
 fn makers(history: &History) -> Vec<&Applied> {
     let mut entries: BTreeMap<u64, &Applied> = BTreeMap::new();
     for event in &history.events {

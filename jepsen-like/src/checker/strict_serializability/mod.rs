@@ -116,7 +116,7 @@ pub fn made_its_revision(request: &Request, response: &Response) -> bool {
     matches!(anchor::effect(request, response), Some(anchor::Effect::Wrote))
 }
 
-/// Whether a response is that of a serializable read, which is not part of the global order.
+/// Whether this is a serializable read, which is not part of the global order.
 pub(super) fn is_local_answer(request: &Request, response: &Response) -> bool {
     matches!(anchor::effect(request, response), Some(anchor::Effect::Local))
 }

@@ -100,9 +100,8 @@ fn describe_witness(anchors: &Anchors<'_>, known: &Step<Witness>) -> (String, Op
 /// out, because their revisions are not known yet.
 #[derive(Debug, Default)]
 pub struct RealTime {
-    /// The most recent increases of the highest observed revision. An operation is compared only
-    /// with revisions observed strictly before its call. So the list keeps all increases with the
-    /// newest timestamp, and the one before them.
+    /// The latest increases of the highest observed revision: all with the newest timestamp, plus the preceding one,
+    /// because an operation is compared only with revisions observed strictly before its call.
     shown: Vec<Step<Shower>>,
     open: HashMap<OpId, Called>,
     violation: Option<Violation>,
@@ -233,8 +232,7 @@ mod tests {
         put(&mut real_time, 1, (10, 20), 2);
         read(&mut real_time, 2, 25);
         put(&mut real_time, 3, (30, 40), 3);
-        // This read need not see revision 3: its call has the same time as the response to the
-        // write.
+        // Called at the same instant as write 3 returns, so this read need not see revision 3.
         read(&mut real_time, 4, 40);
         read(&mut real_time, 5, 41);
         answer(&mut real_time, 2, 50, 2);

@@ -151,8 +151,7 @@ fn unjust_compaction(
         .then(|| format!("was done although the revision can only have been {possible} by then"))
 }
 
-/// The revisions that the request names in its reads. In a transaction, only the executed branches
-/// count.
+/// The explicit `revision`s of the request's reads. In a transaction, only the executed branches count.
 fn read_revisions(request: &Request, response: &Response) -> Vec<i64> {
     match (request, response) {
         (Request::Txn(txn), Response::Txn(answer)) => {

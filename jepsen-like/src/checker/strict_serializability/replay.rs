@@ -123,7 +123,7 @@ impl<'a, 'h> Replay<'a, 'h> {
         self.progress.state.skip_to(revision);
     }
 
-    /// Ends a lease on the model, because members reported that the end of this lease created the revision.
+    /// Expires `lease` in the model, and checks that this creates `revision` with the observed changes.
     fn expire(&mut self, revision: i64, lease: LeaseId) -> Option<Conflict<'h>> {
         let state = &mut self.progress.state;
         let length = state.changes().len();

@@ -1,10 +1,9 @@
 //! A backtracking search that assigns writes with unknown outcomes to the revisions whose writer is
 //! unknown.
 //!
-//! A candidate was called before the revision was observed, changes something at that revision, and contradicts no
-//! observation. The candidate with the latest call is tried first, because most writes take effect soon after their
-//! call. If a later response disagrees, the search returns to the last choice that could matter. The number of steps
-//! is limited, so that no history can block the checker.
+//! A write is a candidate for a revision if it was called before the revision was observed, changes a key, and
+//! contradicts no observation. The latest call is tried first, because most writes take effect soon after their call.
+//! On a conflict, the search backjumps to the last relevant choice. A step limit bounds the running time.
 
 use std::collections::BTreeSet;
 
@@ -54,7 +53,7 @@ pub(super) struct Search<'a, 'h> {
     /// The writes that are not assigned to a revision yet, as `(call time, operation index)`.
     pool: BTreeSet<(Micros, usize)>,
     decisions: Vec<Decision<'h>>,
-    /// The causes that were chosen when the first conflict occurred. If the search fails, their conflicts are reported.
+    /// `Progress::owners` at the first conflict. If the search fails, violations are reported for this assignment.
     first: Option<Vec<Owner>>,
     settled: bool,
     steps_left: usize,
@@ -288,9 +287,9 @@ impl<'a, 'h> Search<'a, 'h> {
         None
     }
 
-    /// The keys that a conflict may depend on: the keys of its request, or of all candidates if no candidate explains
-    /// the revision. If a write with an unknown outcome uses one of these keys, all keys of the write are included,
-    /// because its effect on one key may depend on another.
+    /// The key ranges that a conflict may depend on. Starts with the keys of the conflicting request (without one, of
+    /// all writes in `pool`). Then transitively adds the keys of overlapping writes with unknown outcomes, because a
+    /// write's effect on one key may depend on another key.
     fn involved(&self, conflict: &Conflict<'h>) -> Vec<Span<'h>> {
         let mut others: Vec<Vec<Span<'h>>> = self
             .anchors

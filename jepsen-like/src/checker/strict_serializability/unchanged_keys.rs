@@ -7,8 +7,7 @@ use super::anchor::{Anchors, Effect, effect};
 use crate::history::{Blob, KeyValue, Outcome, Request, Response};
 use crate::model::Change;
 
-/// For each key, sorted pairs `(s, m)`: the key did not change after revision `m` and up to
-/// revision `s`.
+/// For each key, sorted pairs `(until, modified)`: the key did not change in revisions `modified + 1..=until`.
 #[derive(Debug, Default)]
 pub(super) struct Quiet<'h> {
     keys: HashMap<&'h Blob, Vec<(i64, i64)>>,

@@ -5,7 +5,7 @@
 use super::recorded::Recorded;
 use super::{Checked, Due};
 
-/// Checks that `rest`, a missing event of the last delivered revision, does not arrive in a later response.
+/// Reports `ATOMIC` if a revision was split: `rest`, missing from this response, arrives in a later one.
 pub(super) fn check(recorded: Recorded<'_>, (_, rest): Due<'_>) -> Checked {
     if !recorded.later_has(rest) {
         return Ok(());

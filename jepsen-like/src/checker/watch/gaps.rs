@@ -8,8 +8,7 @@ use super::recorded::Recorded;
 use super::{Checked, Due, Violation, atomic, ordered, phantom, reliable, resumable, txn_order};
 use crate::history::KvEvent;
 
-/// Checks that `event` has the key and revision of `due`, the next change that the watch must
-/// receive. Returns that change.
+/// Returns `due`, the next expected change, if `event` has its key and revision. Otherwise, reports the gap.
 pub(super) fn none_before_event<'a>(
     received: &Received,
     recorded: Recorded<'_>,

@@ -20,8 +20,7 @@ pub(super) fn could_be_committed(recorded: Recorded<'_>, revision: i64) -> Check
     Err(recorded.breaks(GUARANTEE, &text))
 }
 
-/// Returns `due`, the change that should have come instead of the event. Reports a violation if the
-/// committed log does not contain the event.
+/// Reports `PHANTOM` if `event` is not in the committed log or no change is due. Otherwise, unwraps `due`.
 pub(super) fn is_of_the_log<'a>(
     recorded: Recorded<'_>,
     event: &KvEvent,

@@ -23,8 +23,7 @@ pub(super) struct Received {
     pub(super) last: i64,
     /// Whether no event has arrived since the last creation or resume.
     pub(super) fresh: bool,
-    /// The store's revision in the last confirmation or progress notification of the current
-    /// stream.
+    /// The header revision of the latest `Created`, `Resumed` or `Progress` record.
     pub(super) reported: i64,
     /// The highest revision that a progress notification covered.
     pub(super) bookmark: i64,

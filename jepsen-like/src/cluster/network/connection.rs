@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{Direction, Link, Processes, source};
 
-/// Maximum size of a packet, the unit of delays and losses.
+/// Maximum packet size. Delays and losses apply per packet.
 const PACKET_BYTES: usize = 16 << 10;
 /// Maximum number of packets in transit per direction of a connection.
 const PACKETS_MAX: usize = 256;
@@ -45,7 +45,7 @@ pub(super) async fn serve(
             connections.join_next().await;
         }
         let Ok((stream, from)) = listener.accept().await else {
-            // Probably no file descriptor is free; retry after some connection has ended.
+            // Probably out of file descriptors; back off until a connection closes.
             sleep(Duration::from_millis(100)).await;
             continue;
         };

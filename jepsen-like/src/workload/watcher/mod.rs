@@ -31,10 +31,10 @@ const OPEN_PATIENCE: Duration = Duration::from_secs(2);
 const TICK: Duration = Duration::from_millis(100);
 /// Flow-control window of a slow watcher.
 const SLOW_WINDOW_BYTES: u32 = 2 << 10;
-/// If a slow watcher has not finished this long after the `hurry` signal, it opens a new stream with a normal window.
-/// Large values pass through the small window at less than 1 MB/s, however fast the store is.
+/// How long after `hurry` a slow watcher reconnects with a normal flow-control window. `SLOW_WINDOW_BYTES` limits
+/// throughput to less than 1 MB/s, which is too slow to catch up on large values.
 const NARROW_PATIENCE: Duration = Duration::from_secs(10);
-/// The recorded reason for leaving a stream with a small window.
+/// The reason recorded when `NARROW_PATIENCE` runs out.
 const NO_ROOM: &str = "there is no room for what is left";
 /// A watcher abandons a stream after this many ticks without a response. The limit doubles each time, up to
 /// `SILENT_TICKS_MAX`.
@@ -86,7 +86,7 @@ pub enum Habit {
 pub struct Watcher<W: World> {
     pub machine: W,
     pub recorder: Recorder,
-    /// The watcher's number, which selects its stream of random choices.
+    /// The watcher's number, which seeds its `Dice`.
     pub number: usize,
     pub members: Endpoints,
     pub keys: usize,
@@ -144,7 +144,7 @@ impl<W: World> Watcher<W> {
         }
     }
 
-    /// Adds watches until there are enough for the next stream.
+    /// Tops up `watches` to a number that depends on the `Habit`.
     fn plan_watches(&self, watches: &mut Vec<Watch>, client: ClientId, dice: &mut Dice) {
         let wanted = match self.habit {
             Habit::Ordinary => 1 + dice.index(3),

@@ -43,8 +43,7 @@ pub(super) struct Watch {
     client: ClientId,
     member: usize,
     spec: Spec,
-    /// The next revision to receive. 0 means that the watch starts at the store's current revision, which is not known
-    /// yet.
+    /// The next revision to receive; 0 for a watch without a start revision, until its `Created` response arrives.
     next: i64,
     was_created: bool,
     cancel_asked: bool,
@@ -136,7 +135,7 @@ impl Watch {
         WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }
     }
 
-    /// Handles the store's confirmation of the watch.
+    /// Handles the `Created` response.
     pub(super) fn confirmed(&mut self, member: usize, response: WatchResponse) {
         self.member = member;
         self.stage = Stage::Active(response.watch_id);
@@ -189,7 +188,7 @@ impl Watch {
         }
     }
 
-    /// Handles the store's report that it has delivered everything up to `revision`.
+    /// Handles a progress notification.
     pub(super) fn progressed(&mut self, revision: i64) {
         if matches!(self.stage, Stage::Active(_)) {
             self.record(WatchRecord::Progress { revision });

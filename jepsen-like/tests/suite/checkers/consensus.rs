@@ -212,8 +212,7 @@ fn a_read_by_a_leader_that_was_superseded_is_told() {
         "READ_INDEX",
         &["index 5", "index 6 of term 2"],
     );
-    // The read-index rounds that a member begins as leader are independent of the read indexes that it requests as
-    // follower.
+    // A member's `ReadBegun` (as leader) and `ReadAsked` (as follower) are tracked independently.
     let (asked, answered) =
         ((1, Fact::ReadAsked), |term, index| Fact::ReadAnswered { last: id(term, index) });
     told(&[

@@ -24,8 +24,7 @@ impl Tale {
         Self { history: History::default(), time: 0, op: 0, revision: 1 }
     }
 
-    /// Adds a request that creates a revision. If `response` returns `None`, the candidate still waits for its
-    /// election.
+    /// Adds a request that creates a revision. If `response` returns `None`, the request stays pending.
     fn done(&mut self, request: Request, response: impl FnOnce(Header) -> Option<Response>) {
         self.time += 100;
         self.op += 1;

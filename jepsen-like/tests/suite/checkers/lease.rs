@@ -86,7 +86,7 @@ impl Tale {
         self.asked(call, LeaseRequest::TimeToLive { id, keys: keys.is_some() }, response);
     }
 
-    /// Adds a watch that receives the deletion of the key.
+    /// Adds a watch that receives the deletion of `keys` at `revision`.
     fn seen_deleted(&mut self, time: Micros, keys: &[Blob], revision: i64) {
         let created = WatchRecord::Created {
             key: vec![0].into(),
@@ -233,7 +233,7 @@ fn key_that_was_attached_anew_stays_when_its_former_lease_ends() {
     tale.put(2 * SECOND, "a", 8, 3);
     tale.line(6 * SECOND, 3, 7, LeaseChange::Expired);
     assert_eq!(tale.verdict(), None);
-    // The expiry created a revision, although the lease had no key to delete: the key no longer belonged to the lease.
+    // The expiry creates a revision although the lease's only key was detached.
     let mut wrong = Tale::default();
     wrong.grant(0, 7, 5, 1);
     wrong.put(SECOND, "a", 7, 2);
@@ -351,8 +351,7 @@ fn without_taps_the_order_of_events_shows_which_write_deleted_the_keys() {
     tale.history.push(Event::Invoke { time, op, client: op, member: 1, request });
     let error = Info::from(InfoKind::Timeout);
     tale.history.push(Event::Info { time: 4 * SECOND, op, error });
-    // The order of the events shows that the lease ended, which deletes its keys in key order. The transaction would
-    // have deleted `b` first.
+    // Deletions in key order point to the lease's expiry; the transaction would have deleted `b` first.
     tale.seen_deleted(6 * SECOND, &["a".into(), "b".into()], 4);
     tale.put(7 * SECOND, "c", 0, 5);
     assert_eq!(tale.without_taps().verdict(), None);

@@ -31,7 +31,7 @@ fn a_snapshot_holds_what_was_committed_at_its_revision() {
     snapshot(4, vec![]).breaks("snapshots", "SAME_STATE", &["ahead", "revision 3"]);
 }
 
-/// Two members report different hashes of the same revisions.
+/// A history with two different hashes for the same revision.
 pub(crate) fn hashes() -> Story {
     let hash = |hash| UpkeepRecord::Hash { revision: 3, compacted: -1, hash };
     asked(asked(begin(), hash(6)), hash(7))

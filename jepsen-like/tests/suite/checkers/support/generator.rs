@@ -216,8 +216,7 @@ impl Generator {
         }));
     }
 
-    /// Advances a watch: delivers the events of some revisions, sends a progress notification, or disconnects and
-    /// resumes the watch.
+    /// Advances a watch by one step: a batch of events, a progress notification, or a disconnect and resume.
     fn tell(&mut self, watch: u64) {
         let Some(&told) = self.told.get(&watch) else { return };
         let changes = self.state.changes();
