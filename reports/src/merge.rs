@@ -43,7 +43,7 @@ pub fn merge(files: &[(PathBuf, Results)]) -> Result<Campaign, MergeError> {
         for (name, run) in &results.runs {
             let (_, runs) = runs_of(&mut scenarios, name);
             let before = runs.insert(run.seed, run);
-            // If a seed appears twice, keeps the run whose determinism was checked, because that check may have failed.
+            // For a duplicate seed, prefers the run with a determinism result (`repeats`), above all a failed one.
             let tells_more = |before: &&Run| run.repeats.is_none() || before.repeats == Some(false);
             if let Some(before) = before.filter(tells_more) {
                 runs.insert(run.seed, before);

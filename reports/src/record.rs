@@ -119,11 +119,10 @@ impl Floor {
     }
 }
 
-/// How often a campaign covered one item: a kind of fault, a rare state, or a disk call at which faults can be
-/// injected.
+/// How often a campaign reached one fault kind, rare state or fault injection site.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage {
-    /// The category of the item: `fault`, `rare state` or `site` (a disk call).
+    /// `fault`, `state` (a rare state) or `site` (a fault in a disk call).
     pub group: String,
     pub name: String,
     pub runs: u64,
@@ -147,7 +146,6 @@ pub struct Campaign {
     /// Number of parallel runs.
     pub jobs: usize,
     pub floors: Vec<Floor>,
-    /// How often the campaign covered each kind of fault, rare state and fault injection site.
     #[serde(default)]
     pub coverage: Vec<Coverage>,
     pub scenarios: Vec<Scenario>,
@@ -236,7 +234,6 @@ pub struct Run {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
-    /// The checker that reports the finding.
     pub checker: String,
     /// The broken rule in one sentence, if the finding is the violation of a rule.
     #[serde(default, skip_serializing_if = "String::is_empty")]

@@ -1,5 +1,5 @@
-//! The results file of one process. It gets one line of JSON as soon as a run ends, so a killed process loses only its
-//! current runs.
+//! The results file of one process. Each finished run is appended at once as a JSON line, so a kill loses only the runs
+//! in progress.
 //!
 //! The first line describes the campaign, and the last line says that it is complete. [`merge`](crate::merge())
 //! combines the files of several shards.
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::record::Run;
 use crate::shard::Shard;
 
-/// The format of the file; files with another version are refused.
+/// The format tag in the first line; files with another tag are rejected.
 const FORMAT: &str = "detcd-sim-results/1";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,7 +87,7 @@ impl ResultsWriter {
         self.line(&Line::Run { scenario: Cow::Borrowed(scenario), run: Cow::Borrowed(run) })
     }
 
-    /// Marks the campaign as complete, after `wall_us` microseconds.
+    /// Writes the `end` line with the campaign's wall-clock duration, which marks the file as complete.
     pub fn end(&mut self, wall_us: u64) -> io::Result<()> {
         self.line(&Line::End { wall_us })
     }

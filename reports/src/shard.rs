@@ -5,8 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// A part of a campaign that is split into `of` equal parts. `index` counts from 0. The text form is `index/of`, such
-/// as `0/4`.
+/// One of `of` equal parts of a campaign, written like `0/4`. `index` is zero-based.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Shard {
@@ -23,7 +22,6 @@ pub enum ShardError {
 }
 
 impl Shard {
-    /// The whole campaign.
     pub const WHOLE: Self = Self { index: 0, of: 1 };
 
     /// Fails unless `index` is less than `of`.

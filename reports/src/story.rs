@@ -19,7 +19,7 @@ pub struct Story {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members_then: Option<TableAt>,
     pub members: Table,
-    /// A table of the run's assumptions, with the limit of each and the injected faults that affected it.
+    /// The fault model's assumptions, each with its limit and the faults of this run that tested it.
     #[serde(default)]
     pub ledger: Table,
     pub statistics: Vec<(String, String)>,

@@ -115,7 +115,7 @@ impl Story {
     }
 }
 
-/// Describes the removed shapes, so that nobody takes an empty part of a lane for inactivity.
+/// Describes the removed shapes, so that a gap in a lane is not mistaken for inactivity.
 fn what(cut: &[Shape]) -> String {
     let seen = cut.iter().filter(|shape| shape.worth < Worth::Covered);
     match seen.map(|shape| shape.distance).min() {

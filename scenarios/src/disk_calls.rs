@@ -1,4 +1,4 @@
-//! Lists all places where members call their disks, by kind of call and kind of file.
+//! Lists the fault injection sites: every combination of disk call and file kind that members use.
 //!
 //! Other modules choose the faults to inject into these calls.
 

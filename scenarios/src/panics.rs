@@ -47,7 +47,8 @@ pub struct Judged {
 }
 
 impl Slot {
-    /// Sends panics of this thread to the slot instead of standard error, except those that end the process.
+    /// Captures this thread's panics in the slot instead of printing them. Panics that abort the process are still
+    /// printed.
     pub fn enter(&self) {
         INSTALLED.call_once(|| {
             let before = panic::take_hook();

@@ -50,12 +50,11 @@ pub struct ClusterPlan {
     pub clock_offsets: Duration,
     /// Whether peers and clients connect with TLS.
     pub tls: bool,
-    /// Whether the founders find each other through a discovery service, under faults.
+    /// Whether the initial members bootstrap through a discovery service, with faults injected meanwhile.
     pub discovery: bool,
     pub speeds: Speeds,
     pub sizes: Sizes,
-    /// How many writes overwrite the same few keys after the faults, to check that memory and disks do not grow. 0
-    /// disables the check.
+    /// Writes per round of the final check that overwriting keys grows neither memory nor disk usage. 0 disables it.
     pub overwrites: u64,
 }
 

@@ -1,5 +1,4 @@
-//! Defines size limits that real members reach only with much data. With small limits, even a short run tests what
-//! happens when a member reaches them.
+//! Overrides a member's size limits, so that even a short run reaches limits that normally take a lot of data.
 
 use std::time::Duration;
 

@@ -36,8 +36,7 @@ pub const ABOUT: &str = "Everything from the seed: members, faults, timings and 
 /// The number of seeds that `kinds` samples. Their plans together contain every kind of fault.
 const KINDS_SEEDS: u64 = 400;
 
-/// The choices for the maximum wall clock error. They range from synchronised clocks to clocks that were not set for
-/// years.
+/// The choices for the maximum wall clock offset, from synchronised clocks to years of uncorrected drift.
 const CLOCK_OFFSETS: [Duration; 4] = [
     Duration::from_millis(100),
     Duration::from_secs(5),

@@ -12,7 +12,7 @@ const HEAD: f64 = 8.0;
 const FOOT: f64 = 22.0;
 /// Number of line colours; further lines reuse them.
 const COLOURS: usize = 5;
-/// Maximum number of points per line. Of several points at one pixel, the highest is drawn.
+/// Maximum number of points per line; longer lines are downsampled by `thinned`.
 const POINTS_MAX: usize = 500;
 
 pub(super) fn charts(body: &mut String, charts: &[Chart]) {

@@ -168,7 +168,6 @@ fn timeline(body: &mut String, story: &Story, view: &View, room: usize) -> usize
     drawing.svg.len().min(room)
 }
 
-/// States how many items were omitted.
 fn left_out(body: &mut String, count: usize, what: &str) {
     if count > 0 {
         let count = grouped(count as u64);
@@ -203,7 +202,7 @@ fn script(body: &mut String, script: &str) {
     }
     let shown = fit(script, SCRIPT_MAX);
     put!(body, "<h2>The run as a script</h2>\n<pre>{}</pre>\n", Escaped(&shown));
-    // A script that was cut ends with an ellipsis, so this count is three bytes too low.
+    // The ellipsis of a truncated script counts as shown, so `cut` is three bytes too low.
     let cut = script.len().saturating_sub(shown.len());
     left_out(
         body,

@@ -21,7 +21,6 @@ pub fn index_page(campaign: &Campaign) -> String {
     page(&campaign.title, &body)
 }
 
-/// The CSS class of a verdict.
 pub(super) fn verdict_class(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Pass => "pass",

@@ -6,8 +6,7 @@ use super::timeline::{Place, View};
 use super::{Escaped, put};
 use crate::story::{Bar, Lane, LaneGroup, Mark, Tone};
 
-/// A shape is drawn only if it extends at least this many pixels beyond the previous one. Otherwise, the two would look
-/// like one.
+/// A shape must end at least this many pixels after the previous one to be drawn; otherwise they look like one.
 const NEAR: f64 = 1.0;
 /// Minimum width of a bar in pixels, so that every bar is visible.
 const BAR_MIN: f64 = 1.2;
@@ -56,8 +55,8 @@ impl Shapes {
         self.list.iter().map(|shape| shape.svg.len()).sum()
     }
 
-    /// Writes as many shapes as fit. Evidence comes first, and omissions are spread evenly over the other shapes.
-    /// Returns the number of omitted shapes.
+    /// Writes as many shapes as fit into `room` bytes and returns how many were dropped. Evidence has priority; the
+    /// other shapes are thinned out evenly.
     pub(super) fn write(&self, out: &mut String, room: usize) -> usize {
         let bytes = |is_witness| -> usize {
             let these = self.list.iter().filter(|shape| shape.is_witness == is_witness);
@@ -68,8 +67,8 @@ impl Shapes {
         let (mut witnesses, mut others, mut passed, mut dropped) = (0, 0, 0, 0);
         for shape in &self.list {
             let size = shape.svg.len();
-            // The byte budget for shapes other than evidence grows in proportion to the bytes visited so far. This
-            // spreads the omissions evenly over the lane.
+            // Non-evidence shapes get their byte budget gradually, in proportion to `passed`, so that the dropped ones
+            // are spread evenly over the lane.
             let (used, limit) = if shape.is_witness {
                 (&mut witnesses, room)
             } else {

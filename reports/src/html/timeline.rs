@@ -71,7 +71,7 @@ pub(super) struct Drawing {
     pub(super) dropped: usize,
 }
 
-/// Draws a part of a timeline in about `room` bytes; lane names are not counted.
+/// Draws the part of a timeline within `view`, in about `room` bytes of SVG.
 pub(super) fn draw(timeline: &Timeline, view: &View, room: usize) -> Drawing {
     let mut drawing = Drawing::default();
     let out = &mut drawing.svg;
@@ -111,8 +111,7 @@ pub(super) fn draw(timeline: &Timeline, view: &View, room: usize) -> Drawing {
     drawing
 }
 
-/// Whether a lane is drawn. Empty lanes of clients and watches are omitted. Other lanes are always drawn, because it
-/// matters that nothing happened in them.
+/// Whether a lane is drawn. Empty client and watch lanes are hidden; for other lanes, being empty is informative.
 fn is_drawn(lane: &Lane, view: &View, end_us: u64) -> bool {
     matches!(lane.group, LaneGroup::Finding | LaneGroup::Fault | LaneGroup::Member)
         || !shapes::shown(lane, view, end_us).is_empty()

@@ -1,4 +1,4 @@
-//! The tables in `contracts/` are well formed, and comments quote only rows that exist.
+//! Tests that the tables in `contracts/` are well formed, and that every row ID cited in a comment exists.
 
 #![expect(clippy::unwrap_used, reason = "a failed test panics")]
 
@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The letters with which a quoted id may begin.
+/// The letters with which a cited row ID may begin.
 const FAMILIES: &str = "RGESKUHFCJ";
 /// Longest description of a row, in characters.
 const LINE_CHARS_MAX: usize = 130;
-/// The table whose ids have two digits.
+/// The table of seeded bugs. Its row IDs are zero-padded to two digits.
 const BREAKAGES: &str = "simulator.md";
 
 fn repository() -> PathBuf {
@@ -51,7 +51,8 @@ fn is_row(line: &str) -> bool {
     line.starts_with('|') && !line.starts_with("| row |") && !line.starts_with("|---")
 }
 
-/// The tests that the last column names. Cells are trimmed, so `none:` without a reason counts as a malformed name.
+/// The tests listed in a row's `covered_by` cell. A bare `none:` without a reason is returned as a name, which then
+/// fails validation.
 fn tests(covered_by: &str) -> Vec<&str> {
     if covered_by == "-" || covered_by.starts_with("none: ") {
         return Vec::new();
@@ -67,7 +68,7 @@ fn parts(id: &str) -> Option<(char, &str)> {
     number.then_some((letter, digits))
 }
 
-/// The rows quoted in a comment.
+/// The row IDs that a comment cites in parentheses.
 fn quotes(comment: &str) -> Vec<&str> {
     let inside = comment.split('(').skip(1).filter_map(|rest| rest.split_once(')'));
     inside
@@ -85,7 +86,7 @@ fn comment<'a>(path: &Path, line: &'a str) -> Option<&'a str> {
     }
 }
 
-/// Calls `see` with every file of a folder, except in hidden folders and those with built or generated files.
+/// Calls `see` for every file below `folder`, skipping `target`, `generated` and hidden folders.
 fn walk(folder: &Path, see: &mut impl FnMut(&Path)) {
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();

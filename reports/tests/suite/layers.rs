@@ -55,7 +55,7 @@ fn first_segments(text: &str) -> Vec<&str> {
     segments
 }
 
-/// The names that a file takes from the crate root, through `crate::` or `super::`. Comment lines are ignored.
+/// The top-level modules that a file refers to through `crate::` or `super::`. Comment lines are ignored.
 fn used_modules(file: &str, source: &str) -> BTreeSet<String> {
     let lines = source.lines().filter(|line| !line.trim_start().starts_with("//"));
     let code = lines.collect::<Vec<_>>().join("\n");

@@ -9,7 +9,7 @@ use reports::{
 const PAGE_MAX: usize = 1_000_000;
 const END_US: u64 = 600_000_000;
 
-/// Text of which every character becomes longer when it is escaped.
+/// Text in which every character needs HTML escaping.
 fn long_text(letters: usize) -> String {
     "<\"&'".repeat(letters / 4)
 }

@@ -34,8 +34,8 @@ pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Coverage> {
         .collect()
 }
 
-/// Returns the requirement that the swarm executes every kind of step. It applies only to `RUNS_MIN` or more runs.
-/// `None` if the campaign does not include the swarm.
+/// Returns the floor that the swarm must execute every step kind; it demands nothing below `RUNS_MIN` runs. `None` if
+/// the campaign does not include the swarm.
 pub(super) fn floor(subjects: &[&Subject], campaign: &Campaign) -> Option<Floor> {
     let place = subjects.iter().position(is_swarm)?;
     let runs = &campaign.scenarios.get(place)?.runs;

@@ -11,8 +11,8 @@ use crate::run::{Options, simulate};
 /// One out of this many runs is repeated.
 pub(super) const EVERY: usize = 20;
 
-/// Repeats a run and records whether the same events happen. Different events are an error of the harness. A run that
-/// ended with a panic is not repeated, because there is no hash of its events.
+/// Reruns the seed and sets `run.repeats` to whether the event hashes match. A mismatch is a harness error. A run
+/// aborted by a panic has no hash and is skipped.
 pub(super) fn confirm(subject: &Subject, run: &mut Run) {
     if run.digest.is_empty() {
         return;
@@ -26,7 +26,7 @@ pub(super) fn confirm(subject: &Subject, run: &mut Run) {
     run.repeats = Some(is_same);
 }
 
-/// Returns the requirement that every repeated run produces the same events again. `None` if no run was repeated.
+/// Returns the floor that every rerun must match its first run. `None` if nothing was rerun.
 pub(super) fn floor(campaign: &Campaign) -> Option<Floor> {
     let answers: Vec<bool> = campaign.runs().filter_map(|run| run.repeats).collect();
     let name = "run twice, the same".to_owned();

@@ -28,7 +28,6 @@ const DRIFTED: &str = "drifting clocks";
 const KILLS: &str = "kills";
 const PAUSES: &str = "pauses";
 const SLOW_DISKS: &str = "slow or stalled disks";
-/// The largest rate error of a clock in the run.
 const DRIFT_PPM: &str = "clock error in ppm";
 
 /// Counts the faults of a run by kind, and records the largest rate error of a clock.

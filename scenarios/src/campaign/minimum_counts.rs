@@ -17,7 +17,7 @@ const STATED: [Counter; 8] = [
     Counter::Locks,
 ];
 
-/// The minimum sum of a counter over a hundred swarm runs. In a single run, the counter may be 0.
+/// The minimum total of a counter per 100 swarm runs. A single run may contribute 0.
 fn per_hundred(counter: Counter) -> u64 {
     match counter {
         Counter::Acks => 5_000,

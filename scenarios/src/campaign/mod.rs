@@ -36,8 +36,8 @@ use self::watchdog::Watchdog;
 /// The maximum number of inconclusive runs per thousand.
 const INCONCLUSIVE_PER_THOUSAND_MAX: usize = 10;
 
-/// About this many failed runs per scenario save their histories. A history may take tens of megabytes, and every run
-/// can be repeated.
+/// Approximate limit on saved histories of failed runs, per scenario. A history can take tens of megabytes, and
+/// replaying its seed recreates it.
 const HISTORIES_MAX: u64 = 20;
 
 #[derive(Debug, Clone)]
@@ -146,7 +146,7 @@ pub fn run(settings: &Settings, listener: &mut impl Listener) -> Campaign {
     campaign
 }
 
-/// If the campaign was stopped before its minimum number of runs, returns this unmet requirement.
+/// Returns an unmet floor if the campaign was stopped before its minimum number of runs.
 fn stopped(settings: &Settings, campaign: &Campaign) -> Option<Floor> {
     let name = "runs that were asked for".to_owned();
     let reached = campaign.runs().count() as u64;
@@ -176,7 +176,7 @@ fn judge(campaign: &mut Campaign, subjects: &[&Subject], is_sample: bool) {
     campaign.verdict = verdict(campaign);
 }
 
-/// Returns `Violation` or, failing that, `HarnessError` if any run has this verdict.
+/// The worst verdict of any run, if it is `Violation` or `HarnessError`.
 fn failure(campaign: &Campaign) -> Option<Verdict> {
     [Verdict::Violation, Verdict::HarnessError]
         .into_iter()

@@ -10,7 +10,7 @@ use super::{Listener, Progress, Settings, StoryQuota};
 
 pub(super) struct Gathered {
     scenarios: Vec<Scenario>,
-    /// Finished runs by number. They wait here because a run with a lower number has not finished.
+    /// Runs that finished out of order, by task number. They wait here until all earlier runs have finished.
     early: BTreeMap<usize, (Task, Run)>,
     next: usize,
     stories: StoryQuota,

@@ -49,7 +49,7 @@ impl Subject {
     }
 }
 
-/// All scripted scenarios that are part of the program.
+/// All built-in scripted scenarios.
 pub fn scripted() -> Result<Vec<Subject>, UnknownScenario> {
     let plans = library::all()
         .map_err(|(name, source)| UnknownScenario::Script { name: name.to_owned(), source })?;

@@ -114,8 +114,8 @@ fn write_history(folder: &Path, name: &str, seed: u64, history: &History) -> std
     writer.finish().map(drop)
 }
 
-/// Builds the result of a run that a panic aborted. Usually, the harness panicked, because a run catches the panics of
-/// members. But the cleanup after a member's panic may panic again.
+/// Builds the result of a run aborted by a panic. This is usually a harness panic, because the run catches member
+/// panics; but the cleanup after a member panic may panic again.
 fn panicked(plan: &Plan, seed: u64, slot: &Slot) -> Run {
     let Judged { is_finding, message } = slot.judged().unwrap_or_else(|| {
         let message = slot.first().unwrap_or_else(|| "an unrecorded panic".to_owned());

@@ -55,7 +55,7 @@ impl Batch {
         self.until.map_or(all, |until| until.at_least.min(all))
     }
 
-    /// Whether the seed at this position of the range still has to be run.
+    /// Whether the seed at offset `place` should run: it is within the minimum, or can finish before the deadline.
     fn is_due(&self, place: u64, longest: &Longest) -> bool {
         let end = self.until.and_then(|until| until.end);
         place < self.least() || end.is_none_or(|end| Instant::now() + longest.get() < end)
@@ -76,8 +76,7 @@ pub(super) fn tasks(
     longest: &Longest,
 ) -> impl Iterator<Item = Task> {
     batches.iter().enumerate().flat_map(move |(number, batch)| {
-        // The positions of the seeds are counted from the start of each batch. Otherwise, the length of an earlier
-        // batch would move seeds to other shards.
+        // Seeds are sharded by their offset within the batch, so the assignment does not depend on earlier batches.
         let begin = batch.seeds.start;
         let seeds = batch.seeds.clone();
         seeds

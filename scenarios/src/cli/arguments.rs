@@ -29,7 +29,7 @@ pub(super) struct Common {
     /// The folder for reports; `run` uses its subfolder `runs`.
     #[arg(long, global = true, default_value = "target/sim-reports")]
     pub(super) report_dir: PathBuf,
-    /// Run part I of N (from 0); `merge` combines the parts.
+    /// Run only shard I of N, counted from 0; `merge` combines the results.
     #[arg(long, global = true, value_name = "I/N", default_value_t = Shard::WHOLE)]
     pub(super) shard: Shard,
     /// Do not repeat every twentieth run to check determinism.
@@ -56,48 +56,49 @@ pub(super) enum Command {
         /// The seed.
         #[arg(long, default_value_t = 0)]
         seed: u64,
-        /// Log with simulated times: -v members, -vv also their library, -vvv everything.
+        /// Log with simulated timestamps: -v info from members, -vv debug from members and info from libraries, -vvv
+        /// debug from everything.
         #[arg(short, long, action = clap::ArgAction::Count)]
         verbose: u8,
     },
     /// Runs scripted scenarios.
     Scripted {
-        /// The seeds, as FIRST..END without END.
+        /// Seed range FIRST..END; END is excluded.
         #[arg(long)]
         seeds: Option<SeedRange>,
-        /// End at the first violation.
+        /// Stop at the first violation.
         #[arg(long)]
         stop_at_first: bool,
-        /// Names [default: all].
+        /// Scenarios to run [default: all].
         names: Vec<String>,
     },
     /// Runs random scenarios.
     Swarm {
-        /// The seeds, as FIRST..END without END.
+        /// Seed range FIRST..END; END is excluded.
         #[arg(long, default_value = "0..50")]
         seeds: SeedRange,
-        /// End at the first violation.
+        /// Stop at the first violation.
         #[arg(long)]
         stop_at_first: bool,
     },
-    /// Runs every scripted scenario once, then random ones until the time is over, as in continuous integration.
+    /// Runs every scripted scenario once, then random ones until the time limit. Meant for CI.
     Check {
-        /// The time limit. Scripted scenarios and the seeds of `--least` run even after it.
+        /// Time limit. The scripted scenarios and the `--least` random ones always run, even if they exceed it.
         #[arg(long, default_value = "120s")]
         budget: Budget,
         /// The minimum number of random scenarios, even after the time limit.
         #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
         least: u64,
-        /// What the seeds are derived from: a number, or a name such as that of a commit [default: the commit].
+        /// The first seed, or a string to hash into one, such as a commit ID [default: the current commit].
         #[arg(long, value_name = "REV")]
         base_seed: Option<String>,
     },
-    /// Runs random scenarios until the time is over or the command is stopped, and prints failures immediately.
+    /// Runs random scenarios until the time limit or a signal, and prints failures immediately.
     Soak {
         /// The time limit, such as 8h [default: none].
         #[arg(long = "for", value_name = "TIME")]
         time: Option<Budget>,
-        /// What the seeds are derived from: a number, or a name such as that of a commit [default: the commit].
+        /// The first seed, or a string to hash into one, such as a commit ID [default: the current commit].
         #[arg(long, value_name = "REV")]
         base_seed: Option<String>,
     },
@@ -107,14 +108,13 @@ pub(super) enum Command {
         #[arg(required = true)]
         files: Vec<PathBuf>,
     },
-    /// Checks a saved history, such as the one beside the page of a failed run.
+    /// Checks a saved history, such as the `.jsonl` file of a failed run in the report folder.
     ///
-    /// A history does not contain the findings of the run itself, such as a cluster that did not serve in time. `run`
-    /// shows them.
+    /// Findings that do not come from the history, such as a missed liveness deadline, are shown only by `run`.
     Judge {
         /// The history as lines of JSON.
         file: PathBuf,
-        /// The run of the history, such as swarm:7, which determines the clock errors [default: from the file name].
+        /// The run that produced the history, such as swarm:7; sets the clock tolerances [default: from the file name].
         #[arg(long, value_name = "NAME:SEED")]
         of: Option<RunName>,
         /// The history is incomplete: report only violations that later events cannot resolve.
@@ -123,10 +123,10 @@ pub(super) enum Command {
     },
     /// Runs each seed several times and compares the events.
     Determinism {
-        /// The number of repetitions.
+        /// How often to run each seed.
         #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u32).range(2..=10_000))]
         times: u32,
-        /// The seeds, as FIRST..END without END.
+        /// Seed range FIRST..END; END is excluded.
         #[arg(long, default_value = "0..10")]
         seeds: SeedRange,
         /// The scenarios [default: swarm].
@@ -134,15 +134,15 @@ pub(super) enum Command {
     },
     /// Shows the first event that differs between two runs.
     Diff {
-        /// The first run, as NAME:SEED with a scripted scenario, `swarm` or the path of a script, such as swarm:7.
+        /// The first run as NAME:SEED, such as swarm:7. NAME is a scripted scenario, `swarm`, or the path of a script.
         left: RunName,
         /// The second run.
         right: RunName,
     },
     /// Runs up to a moment and shows the role, log, state and durable data of each member.
     Inspect {
-        /// The run, as NAME:SEED with a scripted scenario, `swarm` or the path of a script, such as swarm:7. A number
-        /// alone is a seed of `swarm`.
+        /// The run as NAME:SEED, such as swarm:7. NAME is a scripted scenario, `swarm`, or the path of a script. A bare
+        /// number is a `swarm` seed.
         run: RunName,
         /// The simulated time since the start.
         #[arg(long, value_name = "TIME")]
@@ -159,28 +159,28 @@ pub(super) enum Command {
         #[arg(long, default_value_t = 0)]
         seed: u64,
     },
-    /// Adds known bugs to the program and counts the seeds until each is found.
+    /// Plants known bugs (mutants) one at a time and counts the seeds needed to find each.
     ///
-    /// The table is `mutants.md` in the report folder, and is updated after each bug.
+    /// Results go to `mutants.md` in the report folder, which is updated after each mutant.
     Mutants {
-        /// Names [default: all].
+        /// Mutants to test [default: all].
         names: Vec<String>,
         /// The maximum number of seeds per campaign.
         #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
         seeds: u64,
-        /// The number of campaigns per bug, each with other seeds.
+        /// The number of campaigns per mutant, each with its own seed range.
         #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=100))]
         campaigns: u64,
-        /// What the seeds are derived from: a number, or a name such as that of a commit [default: 0].
+        /// The first seed, or a string to hash into one, such as a commit ID [default: 0].
         #[arg(long, value_name = "REV")]
         base_seed: Option<String>,
-        /// Skip bugs that the table in the report folder already contains for the same seeds and campaigns.
+        /// Skip mutants that already have a result for the same `--base-seed` and `--campaigns` in the report folder.
         #[arg(long, conflicts_with = "check")]
         resume: bool,
         /// Only check that each patch applies and passes `cargo check`.
         #[arg(long)]
         check: bool,
-        /// Check that all patches apply and compile, and test N of them, chosen by the commit.
+        /// Check that all patches apply and compile, then test N of them, picked by `--base-seed` or the commit hash.
         #[arg(long, value_name = "N", conflicts_with_all = ["check", "names"])]
         rotate: Option<usize>,
     },

@@ -50,8 +50,7 @@ pub(super) fn swarm(
     report(common, settings, Screen::new())
 }
 
-/// The subfolder for the pages of `run`. They must not replace the report of a campaign, because a failure in that
-/// report usually is the reason to call `run`.
+/// The subfolder for the pages of `run`, so that replaying a failure does not overwrite the campaign's report.
 const RUNS: &str = "runs";
 
 /// Runs one seed and writes its page, even if the run passes.
@@ -96,7 +95,6 @@ fn settings(common: &Common, title: &str, subjects: Vec<Subject>, seeds: Range<u
     batches(common, title, subjects.into_iter().map(batch).collect())
 }
 
-/// The settings of a campaign with these batches.
 pub(super) fn batches(common: &Common, title: &str, batches: Vec<Batch>) -> Settings {
     let words: Vec<String> = std::env::args().skip(1).collect();
     let dashes = if words.is_empty() { "" } else { " -- " };

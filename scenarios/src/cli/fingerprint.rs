@@ -1,5 +1,5 @@
-//! Identifies the running program. The commit of the tree is not enough, because the program may be older or built
-//! elsewhere, or from uncommitted changes.
+//! Identifies the running binary by its hash. The checked-out commit is not enough: the binary may be stale, built
+//! elsewhere, or built from uncommitted changes.
 
 use std::env;
 use std::fs::File;

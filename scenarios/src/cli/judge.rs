@@ -17,8 +17,7 @@ use crate::run::checker_options;
 /// The number of operations and timestamps shown for a violation.
 const WITNESSES_MAX: usize = 12;
 
-/// Runs all checkers on a history. `of` is the run that produced the history. `None` means that the file name
-/// determines the run.
+/// Runs all checkers on a history. `of` names the run that produced it, and defaults to the run in the file name.
 pub(super) fn judge(
     path: &Path,
     of: Option<&RunName>,

@@ -45,8 +45,7 @@ pub(super) fn mutants(
     try_out(&workshop, &chosen, trial, board)
 }
 
-/// Checks that all patches apply and compile, and tests `count` of them. The commit determines which patches are
-/// tested.
+/// Checks that all patches apply and compile, then tests `count` of them, picked by `base` or else the commit hash.
 pub(super) fn rotate(
     count: usize,
     base: Option<String>,
@@ -125,8 +124,7 @@ fn ending(mutant: &Mutant, trial: &Trial, fate: &Fate) -> String {
     }
 }
 
-/// Describes the campaigns that found a mutant: their numbers of seeds, the first checker that found it, and the total
-/// times.
+/// Formats a mutant's kills: the seeds needed (median and per campaign), the first kill's checker, and total times.
 fn told(kills: &[Kill]) -> String {
     let seeds: Vec<u64> = kills.iter().map(|kill| kill.seeds).collect();
     let middle = median(seeds.clone()).unwrap_or_default();
@@ -141,7 +139,7 @@ fn told(kills: &[Kill]) -> String {
     )
 }
 
-/// Returns a pass if all patches are good. Without any patch, the verdict is inconclusive.
+/// Passes if every patch gave the expected result; inconclusive if there are no patches.
 fn verdict(all: usize, good: usize) -> Verdict {
     match all {
         0 => Verdict::Inconclusive,

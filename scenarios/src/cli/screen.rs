@@ -1,4 +1,4 @@
-//! Prints results and progress to a terminal or a pipe, which may be closed.
+//! Prints results and progress. Write errors, such as a closed pipe, are ignored.
 
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};

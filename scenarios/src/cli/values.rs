@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::swarm;
 
-/// Seeds `A..B`, without `B`.
+/// Seed range `A..B`; `B` is excluded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct SeedRange(Range<u64>);
 

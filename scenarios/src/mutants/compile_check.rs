@@ -1,8 +1,8 @@
 //! Checks that all patches compile, without compiling each one alone.
 //!
 //! Patches that change different places are applied together and compiled once. If that fails, the group is split until
-//! the faulty patch is alone. A patch that compiles only together with another patch is not detected here, but when it
-//! is tested.
+//! the faulty patch is isolated. A patch that compiles only together with another passes this check, and fails later
+//! when it is built alone.
 
 use super::{Mutant, Result, Workshop};
 
@@ -24,7 +24,7 @@ impl Workshop {
 
 /// A tree to which patches are applied.
 trait Bench<P> {
-    /// Removes all patches. Only patches from `patches` may be added next.
+    /// Resets the tree to its unpatched state and prepares it for applying any of `patches`.
     fn clear(&mut self, patches: &[P]) -> Result<()>;
     /// Adds a patch, or returns why it does not apply.
     fn put(&mut self, patch: P) -> Result<Option<String>>;
@@ -83,10 +83,10 @@ fn misfits<P: Copy>(patches: &[P], bench: &mut impl Bench<P>) -> Result<Vec<(P, 
 mod tests {
     use super::*;
 
-    /// A fake patch: the number of the place that it changes, and whether it compiles.
+    /// A fake patch: (location that it changes, whether it compiles).
     type Patch = (u32, bool);
 
-    /// A simulated tree. Place 0 does not exist, and every other place can be patched only once.
+    /// A fake tree. A patch fails to apply at location 0 and at a location that is already patched.
     #[derive(Default)]
     struct Fake {
         put: Vec<Patch>,

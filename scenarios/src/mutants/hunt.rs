@@ -15,13 +15,12 @@ use crate::swarm;
 /// The maximum number of seeds per process. A process ends at the first finding.
 const BATCH: u64 = 20;
 
-/// How a campaign found a mutant.
+/// The result of a campaign that found a mutant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Kill {
     /// The number of seeds that the campaign needed, including the seed that failed.
     pub seeds: u64,
     pub seed: u64,
-    /// The checker that found the mutant.
     pub checker: String,
     /// The simulated time of the runs counted in `seeds`, in microseconds.
     pub simulated_us: u64,
@@ -72,8 +71,8 @@ impl Workshop {
         Ok(None)
     }
 
-    /// Runs the seeds with the unpatched tree, and returns the first seed that fails. This program was built from that
-    /// tree. Seeds in `passed` are not run again.
+    /// Returns the first of `seeds` that fails without the mutant, using the running executable as the unpatched build.
+    /// Skips the seeds in `passed`.
     pub(super) fn tree_fails(
         &self,
         mutant: &Mutant,

@@ -89,7 +89,7 @@ pub struct Workshop {
 type Result<T> = std::result::Result<T, MutantError>;
 
 impl Workshop {
-    /// Locks the workspace's copy for mutants. Fails if another process is using the copy.
+    /// Locks the scratch copy of the workspace. Fails with `Busy` if another process holds the lock.
     pub fn open() -> Result<Self> {
         let tree = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let tree = fs::canonicalize(&tree).map_err(|source| file(&tree, source))?;
@@ -143,8 +143,8 @@ impl Workshop {
         Ok(campaign::find(&mutant.scenario).err().map(|error| error.to_string()))
     }
 
-    /// Builds the patched tree and runs it until every campaign has found the mutant, or one campaign has used up its
-    /// seeds. The unpatched tree must pass the same seeds, except those that `passed` contains already.
+    /// Builds the mutant and runs the trial's campaigns, stopping at the first that fails to kill it. After each kill,
+    /// checks that the unpatched tree passes the same seeds; `passed` caches those results.
     pub fn try_out(&self, mutant: &Mutant, trial: &Trial, passed: &mut Passed) -> Result<Fate> {
         self.fresh(mutant.is_upstream)?;
         if let Some(why) = self.apply(mutant)? {

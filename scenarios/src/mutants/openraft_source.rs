@@ -57,7 +57,7 @@ pub(super) fn copy(source: &Path, root: &Path) -> Result<()> {
         .map_err(|error| file(&own, error))
 }
 
-/// A comment in the copy's manifest. It names the source folder, whose name contains the release.
+/// A marker comment for the copy's manifest. It holds the source path, which includes openraft's version.
 fn source_line(source: &Path) -> String {
     format!("# {}\n", source.display())
 }

@@ -124,8 +124,7 @@ impl Scoreboard {
         Ok(Self { resumes: true, ..Self::open(folder)? })
     }
 
-    /// The last result of a mutant with the same first seed and number of campaigns. `None` if existing results are not
-    /// reused.
+    /// The latest killed or survived row for this mutant, first seed and campaign count. Always `None` unless resuming.
     pub fn known(&self, mutant: &Mutant, trial: &Trial) -> Option<&Row> {
         let mut rows = self.rows.iter().rev().filter(|_| self.resumes);
         rows.find(|row| row.mutant == mutant.name && row.is_of(trial) && row.is_tried)
@@ -188,7 +187,7 @@ impl Scoreboard {
     }
 }
 
-/// Returns the median, which for an even count is the higher of the two middle values. `None` if there are no numbers.
+/// The median (the upper one for an even count); `None` if `numbers` is empty.
 pub fn median(mut numbers: Vec<u64>) -> Option<u64> {
     numbers.sort_unstable();
     numbers.get(numbers.len() / 2).copied()

@@ -49,7 +49,7 @@ impl Alike {
         }
     }
 
-    /// Returns the operation that created `revision`, which members first reported at the time `told`.
+    /// Returns the operation that created `revision`. `told` is when a member first reported applying it.
     fn take(&mut self, revision: i64, told: Micros) -> Option<OpId> {
         if let Some(op) = self.answered.get(&revision) {
             return Some(*op);
@@ -57,8 +57,8 @@ impl Alike {
         if self.unknown.last().is_some_and(|(call, _)| *call <= told) {
             return self.unknown.pop().map(|(_, op)| op);
         }
-        // No operation can have created this revision: the others were refused or reported other revisions. Returning
-        // one of them makes the checker report the contradiction.
+        // Every remaining candidate was refused or acknowledged with another revision. Returning one anyway makes the
+        // checker report the contradiction.
         self.refused.first().or_else(|| self.answered.values().next()).copied()
     }
 }

@@ -1,5 +1,5 @@
-//! Injects faults while the founders look for each other. Steps cannot do this, because they begin after the first
-//! election.
+//! Injects faults while the initial members (founders) bootstrap through discovery. Plan steps cannot do this, because
+//! they begin after the first election.
 
 use std::time::Duration;
 
@@ -19,12 +19,12 @@ const LIMIT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(50);
 
 impl Members {
-    /// Returns when the founders know each other. Does nothing in a cluster without discovery.
+    /// Injects the faults and waits for discovery to complete. Does nothing in a cluster without discovery.
     pub(super) async fn discover(&self, findings: &Findings) {
         let Some(service) = self.cluster.discovery() else { return };
         let mut dice = Dice::new(self.world.streams().source(Stream::Fault, "discovery"));
         let founders: Vec<usize> = self.all().collect();
-        // The others must wait for this founder, so the first faults cannot come too late.
+        // Holding one founder back keeps discovery from completing before the first faults hit.
         let late = *dice.pick(&founders);
         self.kill(late);
         service.prepared().await;
@@ -49,7 +49,7 @@ impl Members {
         self.end_discovery(service.host(), findings).await;
     }
 
-    /// Waits until all founders have data of their own, and stops the service, which they must not need again.
+    /// Waits until all founders have bootstrapped, then stops the discovery service: they must not need it again.
     async fn end_discovery(&self, service: &Host, findings: &Findings) {
         let healed = self.world.true_time();
         while let Some(founder) = self.all().find(|founder| !self.status(*founder).has_begun) {
@@ -64,7 +64,7 @@ impl Members {
         service.power_loss();
     }
 
-    /// Requests still arrive, so the founder cannot know whether it has registered.
+    /// Drops the service's responses but not the founder's requests, so the founder cannot tell whether it registered.
     async fn cut_from_service(&self, founder: usize, service: &Host, lasting: Duration) {
         let text = format!("answers of the discovery service to {founder} are lost");
         let fault = self.log.begin_incurable(Place::Network, text);

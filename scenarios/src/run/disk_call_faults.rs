@@ -104,8 +104,7 @@ impl Members {
         drop(SimRuntime::spawn(async move { members.await_call(fault).await }));
     }
 
-    /// Waits for the disk call that the fault hits, and then ends the fault. After a power loss, also records that the
-    /// process has ended.
+    /// Waits until a disk call triggers the fault, then ends the fault. For a power loss, also records the outage.
     async fn await_call(&self, fault: FaultId) {
         loop {
             SimRuntime::sleep(POLL).await;

@@ -47,12 +47,12 @@ impl Disks {
         self.0.lock().misdirected.remove(&member);
     }
 
-    /// Records that the member's start number `incarnation` must fail, because the log has a gap.
+    /// Records that this incarnation of the member must refuse to start, because its log has a gap.
     pub(super) fn must_refuse(&self, member: usize, incarnation: u64) {
         self.0.lock().must_refuse.insert((member, incarnation));
     }
 
-    /// The starts that must fail because of a gap in the log, as pairs of member and start number.
+    /// The `(member, incarnation)` pairs recorded by `must_refuse`.
     pub(super) fn all_that_must_refuse(&self) -> BTreeSet<(usize, u64)> {
         self.0.lock().must_refuse.clone()
     }

@@ -133,7 +133,6 @@ impl Chronicle {
         id
     }
 
-    /// Whether the fault is still active.
     fn lasts(&self, id: FaultId) -> bool {
         self.open.contains_key(&id)
     }

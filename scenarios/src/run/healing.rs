@@ -44,9 +44,9 @@ impl Members {
         self.log.end_curable();
     }
 
-    /// Resets half-open connections between a member and its clients, as their operating systems eventually would.
-    /// Linux gives up after a quarter of an hour (tcp(7), `tcp_retries2`), which is longer than a run. Nothing else
-    /// would close them: a client may only listen, and a member probes idle clients only every two hours.
+    /// Resets half-open connections between a member and its clients, in place of the TCP timeout: Linux takes about 15
+    /// minutes (tcp(7), `tcp_retries2`), longer than a run. Nothing else would close them, because a client may never
+    /// send, and a member probes idle clients only every two hours.
     ///
     /// Half-open connections between members stay, because members must detect them on their own.
     fn give_up_silent_clients(&self, member: usize) {

@@ -1,7 +1,7 @@
 //! Checks that a cluster without faults keeps its leader and serves, however slow its machines and links are.
 //!
-//! The check runs twice: between the first election and the first fault, and at the end, first without and then with
-//! clients.
+//! The check covers two periods: from the first election to the first fault, and the end of the run, where the cluster
+//! is first idle and then receives writes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -39,7 +39,7 @@ pub(super) fn may_depose(action: &Action) -> bool {
 }
 
 impl Members {
-    /// Reports every election after `from`, because no fault can have caused it.
+    /// Reports each election after `from` as a finding. The cluster must have been free of faults since then.
     pub(super) fn check_leaders(&self, from: Duration, findings: &Findings) {
         for (at, member, term) in elected_after(&self.records(), from) {
             let message = format!(
@@ -78,7 +78,7 @@ impl Liveness {
             patience += SERVING_PATIENCE + slack;
         }
         if plan.cluster.sizes.segment_bytes.is_some_and(|bytes| bytes <= SMALL_SEGMENT_BYTES) {
-            // Many writes begin a new log segment, which takes more syncs on each member.
+            // With small segments, writes often start a new segment, which costs each member extra syncs.
             patience += slack;
         }
         let settled = self.asked_from + settling_time(&plan.cluster);

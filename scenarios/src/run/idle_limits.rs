@@ -14,8 +14,8 @@ use crate::plan::{ClusterPlan, Plan};
 
 /// The number of extra log entries that are tolerated, because snapshots are slightly late and purges follow snapshots.
 const LOG_SLACK: u64 = 500;
-/// How long a member may keep too much data. A leader keeps entries for an unreachable member until the current attempt
-/// to send them times out, and then purges them. An attempt and the pause before it are shorter than this.
+/// How long a member may exceed a limit. A leader delays purging until its attempt to replicate to an unreachable
+/// member times out; this covers one attempt plus the backoff before it.
 const PATIENCE: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
 /// The maximum number of queued bytes per watch stream: the queue's limit plus one revision. A queue may stay full if
@@ -56,8 +56,8 @@ impl Liveness {
 fn excesses(view: &View, plan: &ClusterPlan, leases_are_over: bool) -> Vec<String> {
     let purged = view.log_purged.unwrap_or(0);
     let kept = view.raft.last.unwrap_or(0).saturating_sub(purged);
-    // A quarter of the entries between two snapshots stays in the log. Entries that were being sent during a snapshot
-    // are purged with the next one.
+    // `snapshot_count / 4` catch-up entries survive a purge. Entries being replicated during a snapshot are purged only
+    // with the next one, hence the factor 2.
     let allowed = 2 * plan.snapshot_count + plan.snapshot_count / 4 + LOG_SLACK;
     let mut excesses = Vec::new();
     if kept > allowed {

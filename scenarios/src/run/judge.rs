@@ -24,7 +24,7 @@ pub struct Judged {
     pub times: Vec<Micros>,
     /// The number of operations and watch events that were checked.
     pub checked: u64,
-    /// How often each kind of fault had an effect and each rare state was reached.
+    /// How often each rare state was reached and each disk call had a fault.
     pub reached: Reached,
     /// Statistics for the run's report page, as pairs of name and value.
     pub statistics: Vec<(String, String)>,
@@ -103,7 +103,7 @@ pub(super) fn micros(time: Duration) -> Micros {
 
 /// The reasons why a run without violations is inconclusive.
 fn doubts(plan: &Plan, ran: &Ran, report: &Report) -> Vec<Finding> {
-    // In a random run, faults may prevent all activity. The campaign requires activity only of all its runs together.
+    // Faults may block all activity in a swarm run, so activity is required only of the campaign as a whole.
     let verdicts = if is_random(plan) { &[] } else { report.verdicts.as_slice() };
     let mut doubts: Vec<Finding> = verdicts
         .iter()

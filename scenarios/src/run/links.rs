@@ -118,7 +118,8 @@ impl Members {
         }
     }
 
-    /// Degrades both directions of a link. Properties that are already worse stay as they are.
+    /// Degrades both directions of a link, replacing any earlier degradation. No property becomes better than on the
+    /// healthy link.
     pub(super) fn degrade_link(&self, link: Link, how: &Degradation) {
         let well = LinkOptions::default();
         let ill = match how {

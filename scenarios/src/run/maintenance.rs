@@ -12,8 +12,8 @@ use crate::workload::{Caretaker, Login, Machine, Recorder, Session, fill};
 /// The time limit of each attempt to delete all keys.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(5);
 
-/// The machine from which operators send requests. Only runs with such requests have this machine, because an
-/// additional machine would change the random choices that follow from a seed.
+/// The client machine for maintenance requests. It exists only if the plan has such requests, because an extra machine
+/// would change the seed's random draws.
 pub(super) struct Desk {
     pub(super) machine: Machine,
     pub(super) recorder: Recorder,

@@ -42,8 +42,7 @@ pub(super) fn stop(fault: &FaultRecord) -> Option<Event> {
     }))
 }
 
-/// Converts a member's report to events and appends them. If the simulated disk contradicts the report, that event
-/// comes first.
+/// Appends the events for a member's report, preceded by a `Damaged` or `AtRisk` fact if its disk had such a problem.
 pub(super) fn tell(record: &Record, names: &dyn Fn(u64) -> Option<usize>, events: &mut Vec<Event>) {
     let (time, member) = (micros(record.time), record.member as MemberId);
     let facts = witnessed(record).into_iter().chain(facts(record, names).into_iter().flatten());
@@ -96,7 +95,7 @@ fn started(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> [Option<Fac
     let vote = vote
         .map(|vote| Vote { candidate: name(vote.candidate, names), is_committed: vote.committed });
     let last_log = log_id(*last_term, *last_log);
-    // Applied entries are committed too, and may be newer than the commit index in the log.
+    // The stored commit index may lag behind the applied index, so it is reported only if it is ahead.
     let committed = (committed > applied)
         .then(|| Fact::Committed { last: log_id(*committed_term, *committed) });
     [Some(Fact::Started { term, vote, last_log, applied: *applied }), committed]
@@ -131,8 +130,7 @@ fn membership(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> Option<F
     Some(Fact::Membership { index: *index, voters, learners })
 }
 
-/// Converts a report about a member's log or state. The entry that founds the cluster has index 0, which checkers do
-/// not treat as an entry.
+/// Converts a report about a member's log or state. Skips the bootstrap entry at index 0, which checkers do not count.
 fn log(record: &Record) -> Option<Fact> {
     Some(match record.observation {
         Observation::Committed { index: 0, .. }

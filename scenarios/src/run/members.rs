@@ -22,7 +22,7 @@ use crate::plan::ClusterPlan;
 use crate::workload::Endpoints;
 use sim::cluster::{ClientHost, Cluster, ClusterConfig, Record, Status};
 
-/// The lowest cost of bcrypt, because password hashes slow down a run.
+/// bcrypt's minimum cost, because password hashing slows down a run.
 const BCRYPT_COST: u32 = 4;
 
 /// Possible intervals between database commits.
@@ -54,8 +54,7 @@ pub(super) struct State {
     /// The number of completed membership changes.
     pub(super) changes: u64,
     pub(super) learners: BTreeSet<usize>,
-    /// The crash count of each member's disk when a power loss in a disk call was last recorded. It prevents duplicate
-    /// records.
+    /// Each member's disk crash counter as of the last `tell_power_loss`, so that no power loss is recorded twice.
     pub(super) losses_told: BTreeMap<usize, u64>,
     /// Maps each new member to the member that it replaces.
     pub(super) successors: BTreeMap<usize, usize>,
@@ -203,8 +202,8 @@ impl Members {
         self.log.begin_outage(member, outage);
     }
 
-    /// Starts a stopped member, with two exceptions. A single founder that lost its disk would create a new cluster, as
-    /// with etcd, and must be replaced. A member that cannot detect that its log lost data must not return.
+    /// Restarts a stopped member. Two kinds stay down: a sole founder that lost its disk, which would bootstrap a new
+    /// cluster (as etcd does) and must be replaced; and a member whose log lost data undetectably.
     pub(super) fn restart(&self, member: usize) {
         let is_lone_founder = self.cluster.founders() == 1 && member == 1;
         if is_lone_founder && self.disks.is_lost(member) {

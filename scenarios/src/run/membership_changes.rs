@@ -22,12 +22,12 @@ use crate::workload::{Ask, Asked, Operator, StopSign};
 
 /// Pause before the next attempt.
 const RETRY: Duration = Duration::from_millis(300);
-/// The time after which a request with an unknown outcome can no longer take effect. A member tries for five seconds
-/// and two election timeouts of at most two seconds each. Before that, the request may wait equally long for its turn.
+/// How long a request with an unknown outcome may still take effect: a member's request timeout is 5 s plus two
+/// election timeouts (at most 2 s each), and the request may be queued equally long first.
 const OPEN_FOR: Duration = Duration::from_secs(18);
 /// The interval between checks for newly queued changes.
 const TICK: Duration = Duration::from_millis(50);
-/// How long clients still send requests to a removed member, which must start to refuse these requests.
+/// How long clients keep sending requests to a removed member, to test that it refuses them.
 const FAREWELL: Duration = Duration::from_secs(3);
 /// The maximum number of attempts to move the leadership. The target may be down.
 const MOVES_MAX: u32 = 3;
@@ -98,8 +98,8 @@ impl Changes {
         orders.iter().for_each(|order| self.members.dropped(order));
     }
 
-    /// Whether retrying a refused change is useless. This is so if the learner to promote is down with a bad disk, or
-    /// if the change depends on a replacement or promotion that will not be requested.
+    /// Whether a refused change can never succeed: the learner to promote is down with a lost or damaged disk, or the
+    /// change needs a replacement or promotion first and the queue is closed.
     fn is_hopeless(&self, ask: &Ask, error: Error) -> bool {
         let members = &self.members;
         let is_broken = |member| {
@@ -132,7 +132,7 @@ impl Changes {
         inner.orders.is_empty() && !inner.is_busy
     }
 
-    /// Until when the operator waits for a request with an unknown outcome, if it is waiting.
+    /// If the operator is waiting out a request with an unknown outcome, the time when that wait ends.
     pub(super) fn waits_until(&self) -> Option<Duration> {
         self.lock().waits_until
     }
@@ -316,7 +316,8 @@ impl Working {
         None
     }
 
-    /// Retries the request until the change is confirmed or permanently refused. Returns the member list or the error.
+    /// Retries until the change is confirmed (`Ok` with the member list) or permanently refused (`Err`). `None` if the
+    /// operator gave up or was stopped.
     async fn until_certain(
         &mut self,
         ask: &Ask,
@@ -402,7 +403,7 @@ fn passes(error: Error) -> bool {
     )
 }
 
-/// Returns the expected error if the request promotes a member that is not in `members`.
+/// Returns `MemberNotFound` if `ask` promotes a member that is not in `members`.
 fn asked_for_nothing(ask: &Ask, members: &[Member]) -> Option<Error> {
     match ask {
         Ask::Promote(id) if members.iter().all(|member| member.id != *id) => {

@@ -1,10 +1,10 @@
 //! Implements the step `misdirect-write`: a member's next write goes to a wrong offset. The data is missing at the
-//! intended offset and overwrites other data. In contrast, the step `stray-write` in [`super::damage`] only overwrites
-//! a stored sector and does not affect the member's own writes.
+//! intended offset and overwrites other data. In contrast, `stray-write` (see `data_corruption`) only overwrites a
+//! stored sector and does not affect the member's own writes.
 //!
-//! The member continues with its state in memory and counts as lost, as after other damage (see [`super::damage`]):
-//! the cluster must not depend on data that the member acknowledged but does not have. When a member reads such a
-//! disk, it must detect the damage and stop, and must never return with less data than it acknowledged.
+//! The member keeps running from memory, but the run counts it as lost, as after any corruption: the cluster must not
+//! depend on data that the member acknowledged but does not have. On reading the damage, the member must stop. It must
+//! never rejoin with less data than it acknowledged.
 //!
 //! A member cannot detect that the *last* write to its log is missing, because the log then looks as if the power had
 //! failed earlier. In this case, the run does not restart the member, as if its disk were lost, and records this
@@ -32,7 +32,7 @@ pub(super) struct Aimed {
     member: usize,
     at: Duration,
     fault: FaultId,
-    /// The number of earlier misdirected writes of the disk.
+    /// The disk's `writes_astray` counter when the fault was armed.
     before: u64,
 }
 

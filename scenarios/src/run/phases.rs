@@ -43,8 +43,8 @@ use sim::cluster::{Cluster, Status};
 const ELECTION_TIMEOUTS: u32 = 10;
 /// Additional time for the recovery of a healed cluster.
 const LIVENESS_LIMIT: Duration = Duration::from_secs(20);
-/// A new cluster refuses additions and removals for five seconds. Without this wait, early changes would miss the faults
-/// that are aimed at them.
+/// A new cluster refuses to add or remove members for five seconds. Without this wait, early changes would be delayed
+/// past the faults meant to overlap them.
 const WARM_UP: Duration = Duration::from_secs(5);
 
 /// What a run records.
@@ -57,7 +57,7 @@ pub struct Options {
     /// Where to store panics. If set, a member's panic becomes a finding and ends the run early. If `None`, the panic
     /// aborts the run and is printed to standard error.
     pub panics: Option<Slot>,
-    /// From this time on, reads are recorded with a wrong count, to test the checkers.
+    /// From this time on, read responses are recorded with a falsified `count`, to test the checkers.
     pub falsified_from: Option<Duration>,
 }
 

@@ -20,7 +20,7 @@ impl ReportedMembership {
         self.voters.iter().flatten().chain(&self.learners).copied()
     }
 
-    /// Whether `core` is a quorum, even if all learners outside the core are promoted meanwhile.
+    /// Whether `core` is a quorum, and would remain one if all learners outside it were promoted.
     pub(super) fn is_held_by(&self, core: &BTreeSet<usize>) -> bool {
         let to_come = self.learners.difference(core).count();
         let is_quorum =

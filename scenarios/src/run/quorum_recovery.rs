@@ -22,7 +22,7 @@ enum Outside {
     Down,
     /// The member is disconnected from the core.
     Cut,
-    /// The member receives nothing from the core but can send to it, so the member will start elections.
+    /// The member can send to the core but receives nothing from it, so it keeps starting elections.
     Deaf,
     /// The member receives messages from the core but cannot answer.
     Mute,

@@ -122,13 +122,13 @@ struct Looking {
     terms: BTreeMap<u64, Term>,
     /// Members that believe they are the leader.
     leading: BTreeSet<usize>,
-    /// The last elected leader, and how often its process had been started by then.
+    /// The last elected leader, as `(member, incarnation)`.
     last_leader: Option<(usize, u64)>,
     /// When leaders were elected, in chronological order.
     elections: Vec<Duration>,
     durable: BTreeMap<usize, u64>,
     began: BTreeSet<usize>,
-    /// The members that are in joint consensus, each with the leader at the time when the member first reported this.
+    /// Maps each member in joint consensus to the leader at the time it first reported the joint membership.
     joint: BTreeMap<usize, Option<usize>>,
     places: BTreeMap<WatchId, MemberId>,
 }
@@ -175,8 +175,7 @@ impl Looking {
             Observation::Membership { voters, .. } => {
                 let leader = self.last_leader.map(|(leader, _)| leader);
                 if voters.len() > 1 {
-                    // A restarted member reports an unfinished change again. The leader of the first report stays
-                    // recorded.
+                    // A restarted member reports the joint membership again; keeps the leader from the first report.
                     self.joint.entry(member).or_insert(leader);
                 } else if let Some(began_by) = self.joint.remove(&member)
                     && began_by != leader

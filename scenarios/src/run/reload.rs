@@ -1,4 +1,4 @@
-//! Executes the step `reload`, and checks that members refuse exactly the broken settings.
+//! Executes the step `reload`, and checks that members accept valid settings and refuse invalid ones.
 
 use detcd_node::config::{Config, Retention};
 use openraft_rt::AsyncRuntime;
@@ -9,7 +9,7 @@ use crate::dice::Dice;
 use crate::step::{OtherKind, Reload, Who};
 
 impl Steps {
-    /// Returns before the members have reloaded, so that the next fault can interrupt them.
+    /// Starts the reloads in the background, so that the next fault can interrupt them.
     pub(super) async fn reload(&self, who: &Who, reload: Reload, dice: &mut Dice) {
         for member in self.members.resolve(who, dice).await {
             let (members, findings) = (self.members.clone(), self.findings.clone());
@@ -39,7 +39,7 @@ fn edit(config: &mut Config, reload: Reload) {
         config.auto_compaction = Retention::Period(period);
     }
     if reload.is_broken && config.peer_tls.has_certificate() {
-        // The member notices this late, after the settings themselves have passed validation.
+        // A missing key file passes config validation, so the reload fails at a later stage.
         config.peer_tls.key_file = "/missing.key".to_owned();
     } else if reload.is_broken {
         config.max_request_bytes = usize::MAX;

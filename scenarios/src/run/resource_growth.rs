@@ -1,8 +1,8 @@
 //! Checks that memory and disk usage do not grow while the same keys are overwritten.
 //!
-//! The members overwrite a few keys, compact their history, and are measured. Then they do the same once more. Anything
-//! that is larger the second time grows with every write and would fill a machine in weeks, although no response shows
-//! this. Until the compaction, a member keeps the history, and may use about as much memory as was written.
+//! Each round overwrites a few keys, compacts the history and measures every member. Growth between rounds is a leak
+//! that no response reveals, but that would fill a machine in weeks. Before the compaction, memory may grow in
+//! proportion to the bytes written.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,8 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// The wait after a compaction. It is long enough for a snapshot, the purge of the log, and the database commit.
 const REST: Duration = Duration::from_secs(3);
 
-/// The bytes of memory that one write may use for its value and index entry. It may use them twice: in the history and
-/// in the log.
+/// Memory allowance in bytes for one write's value and index entry. Granted once for the history and once for the log.
 const MEMORY_PER_WRITE: u64 = 4 * VALUE_BYTES as u64;
 /// How many bytes of memory growth are tolerated between two idle moments. Buffers and tables grow in steps.
 const MEMORY_SLACK: u64 = 256 << 10;
@@ -40,8 +39,8 @@ struct Weight {
 }
 
 impl Liveness {
-    /// Overwrites the same keys in rounds of `writes` writes, and checks that the last round does not increase memory
-    /// or disk usage.
+    /// Runs rounds of `plan.overwrites` writes to the same keys, and checks that the last round grows neither memory
+    /// nor disk usage.
     pub(super) async fn stay_level(&mut self, plan: &ClusterPlan) {
         let writes = plan.overwrites;
         // The maximum length of the log. After a snapshot, a quarter of `snapshot_count` entries stays, and a snapshot

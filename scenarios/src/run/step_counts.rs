@@ -59,7 +59,7 @@ impl StepCounts {
         self.counts.lock().reason = Some(reason);
     }
 
-    /// Clears the reason for omitting the previous step. Call this before each step.
+    /// Clears the previous step's skip reason. Call this before each step.
     pub(super) fn begin_step(&self) {
         self.counts.lock().reason = None;
     }

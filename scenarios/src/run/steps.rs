@@ -23,7 +23,6 @@ pub(super) const SERVING_PATIENCE: Duration = Duration::from_millis(500);
 pub(super) struct Steps {
     pub(super) world: World,
     pub(super) members: Members,
-    /// The queue of membership changes.
     pub(super) changes: Changes,
     /// Sessions for the steps that send requests.
     pub(super) sessions: Vec<Session>,

@@ -244,7 +244,7 @@ impl Parser {
         if groups.len() < 2 || groups.iter().any(BTreeSet::is_empty) {
             return line.error("a partition has two groups or more, such as {1} {2 3}");
         }
-        // The groups need to name every member only if no member joins or leaves during the run.
+        // The groups must list every member, unless an earlier step adds members.
         let is_fixed = self.numbers() == self.plan.cluster.members;
         if is_fixed && seen.len() != self.plan.cluster.members {
             return line.error("a partition names every member");

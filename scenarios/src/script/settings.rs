@@ -11,8 +11,8 @@ use crate::plan::{Mix, Plan};
 use crate::span::Span;
 
 pub(super) const MEMBERS_MAX: u64 = 9;
-/// The shortest period for automatic compaction. Members record the revision ten times per period, and each time takes
-/// a few milliseconds or more.
+/// The shortest auto-compaction period. Members sample the revision ten times per period, and a sample takes at least a
+/// few milliseconds.
 pub(crate) const AUTO_COMPACTION_MIN: Duration = Duration::from_millis(100);
 
 /// The limit for `--max-request-bytes`, and therefore for the size of values. A run keeps many copies of each value in
@@ -34,7 +34,7 @@ const PACE_MIN: Duration = Duration::from_millis(1);
 /// The shortest duration of a run. A duration of 0 would leave no time for faults.
 const DURATION_MIN: Duration = Duration::from_millis(1);
 
-/// All settings. Words that set the same property are in one list, so a script may contain only one of them.
+/// All setting keywords. Keywords in the same inner list set the same property and are mutually exclusive.
 const SETTINGS: &[&[&str]] = &[
     &["members"],
     &["snapshot-count"],

@@ -65,9 +65,9 @@ pub enum MachineFault {
     },
     /// The process is killed, and its disk is erased.
     LoseDisk,
-    /// Every disk operation takes `times` times longer than usual.
+    /// Disk operations are slower by the factor `times`.
     SlowDisk { times: u32, lasting: Duration },
-    /// For the time `lasting`, syncs of the selected files block until the fault ends.
+    /// Syncs of the selected files block until the fault ends, after `lasting`.
     StallDisk { files: String, lasting: Duration },
     /// The disk has no free space.
     FillDisk { lasting: Duration },

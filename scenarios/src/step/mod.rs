@@ -49,7 +49,7 @@ pub enum Action {
     Restart(Who),
     /// Changes settings of the selected members while they run.
     Reload(Who, Reload),
-    /// Heals all links.
+    /// Reconnects all cut links. Degraded links stay degraded.
     Heal,
     /// Compacts the history.
     Compact {
@@ -130,8 +130,7 @@ impl Action {
         }
     }
 
-    /// Whether the step needs the machine for maintenance requests. Membership changes do not, because they are sent
-    /// from another machine.
+    /// Whether the step is sent from the maintenance client's machine. Membership changes use a separate machine.
     pub fn is_upkeep(&self) -> bool {
         matches!(self, Self::Upkeep(..) | Self::Fill(_) | Self::Empty)
     }

@@ -6,12 +6,12 @@ use std::time::Duration;
 use crate::script::{AUTO_COMPACTION_MIN, Cursor, Parsed};
 use crate::span::Span;
 
-/// `None` keeps a setting.
+/// The new settings of a `reload` step. A `None` field leaves that setting unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reload {
     pub quota: Option<u64>,
     pub auto_compaction: Option<Duration>,
-    /// Whether another setting is invalid, so that the member must refuse all of them.
+    /// Whether to add an invalid setting, so that the member must reject the whole reload.
     pub is_broken: bool,
 }
 
@@ -24,7 +24,7 @@ impl Reload {
     }
 }
 
-/// Each word has a space before it.
+/// Prints each option with a leading space, to follow `reload WHO`.
 impl Display for Reload {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         if let Some(quota) = self.quota {

@@ -14,7 +14,7 @@ const ROUND_TRIPS_US: [u64; 7] = [100, 2_000, 20_000, 60_000, 120_000, 200_000, 
 /// disk.
 const FSYNCS_US: [u64; 7] = [100, 3_000, 10_000, 40_000, 100_000, 350_000, 500_000];
 const BANDWIDTHS: [u64; 3] = [500_000, 2_000_000, 10_000_000];
-/// The duration from which an fsync counts as slow: it exceeds a client's pause between two requests.
+/// An fsync at least this long counts as slow, because it exceeds a client's pause between two requests.
 const SLOW_FSYNC: Duration = Duration::from_millis(100);
 /// etcd's default heartbeat interval and election timeout.
 const DEFAULT_FLAGS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
@@ -48,8 +48,7 @@ pub(super) fn holders(speeds: &Speeds) -> usize {
     if longest(&speeds.fsync) >= SLOW_FSYNC { 8 } else { 0 }
 }
 
-/// Draws a range of durations. Its end is one of `longest_us`, and its start is between a tenth of the end and the end
-/// itself.
+/// Draws a duration range whose end is one of `longest_us` and whose start is 10% to 100% of that.
 fn range(dice: &mut Dice, longest_us: &[u64]) -> RangeInclusive<Duration> {
     let longest = *dice.pick(longest_us);
     let shortest = longest / *dice.pick(&[1, 2, 5, 10]);

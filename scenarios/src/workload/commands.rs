@@ -64,8 +64,8 @@ fn forget_where_to_read(txn: &mut rpc::TxnRequest) {
     }
 }
 
-/// Sets the expected creation revision to 0 in the command that deletes a candidate's key. The service deletes the key
-/// only if the key still has this revision, but a client whose call ended early does not know the revision.
+/// Zeroes the `create_revision` comparison in the transaction that deletes a candidate's key. A client whose call ended
+/// early never learned that revision, so matching must ignore it.
 fn forget_own_revision(txn: &mut rpc::TxnRequest) {
     if let ([compare], [op], []) = (&mut txn.compare[..], &txn.success[..], &txn.failure[..])
         && let Some(request_op::Request::RequestDeleteRange(deleted)) = &op.request
@@ -102,7 +102,7 @@ fn deletion(key: &Blob) -> Command {
     Command::DeleteRange(rpc::DeleteRangeRequest { key: bytes(key), ..Default::default() })
 }
 
-/// The command that removes a candidate whose call ended.
+/// The transaction that deletes a candidate's key after its call failed.
 fn resignation(key: &Blob) -> Command {
     let delete = rpc::DeleteRangeRequest { key: bytes(key), ..Default::default() };
     let delete = request_op::Request::RequestDeleteRange(delete);

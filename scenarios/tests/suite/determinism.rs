@@ -1,4 +1,4 @@
-//! Tests that features which the swarm does not draw repeat with their seed too.
+//! Tests determinism with TLS and discovery, which swarm plans never enable.
 
 use reports::Verdict;
 use scenarios::library;

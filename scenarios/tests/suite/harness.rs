@@ -79,7 +79,7 @@ fn h5_a_fault_that_hits_nobody_shows_nothing() {
 
 #[test]
 fn what_is_done_to_a_member_that_is_gone_hits_nobody() {
-    // The member that replaces member 2 uses the same machine. A full disk of the removed member 2 must not affect it.
+    // Member 2's replacement reuses its machine, so `fill-disk 2` must not hit the replacement.
     let script = "members 3\nclients 2\nduration 12s\nat 1s lose-disk 2\nat 2s replace-member 2\n\
                   at 8s fill-disk 2 for 2s\nat 8s burst 50\n";
     let run = run(plan(script));

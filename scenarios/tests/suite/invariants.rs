@@ -45,7 +45,7 @@ fn facts() -> impl DoubleEndedIterator<Item = (usize, MemberId, &'static Fact)> 
     })
 }
 
-/// The last fact of this kind, with its position.
+/// The last fact that matches `is_meant`, with its event index and member.
 fn last(is_meant: impl Fn(&Fact) -> bool) -> (usize, MemberId, Fact) {
     let (at, member, fact) =
         facts().rfind(|(_, _, fact)| is_meant(fact)).expect("the run told such a fact");

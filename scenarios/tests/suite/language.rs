@@ -16,7 +16,7 @@ fn page() -> String {
     fs::read_to_string(root().join("docs/scenarios.md")).expect("the page exists")
 }
 
-/// Returns the script word of each table row, and the examples from the row's last cell, one per line.
+/// Returns each table row's keyword and the examples in its last cell, joined by newlines.
 fn rows(page: &str) -> Vec<(&str, String)> {
     page.lines()
         .filter_map(|line| line.strip_prefix("| `")?.strip_suffix("` |"))

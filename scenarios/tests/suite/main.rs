@@ -1,5 +1,4 @@
-//! Contains the integration tests of this package. They are one program, because linking each test program with the
-//! store takes long.
+//! All integration tests, in one binary because linking against the store is slow.
 
 mod beginnings;
 mod command;

@@ -1,9 +1,8 @@
 //! Builds the event table of a run: the evidence (the operations and events that prove a violation), and what happened
 //! to the members meanwhile.
 //!
-//! The evidence gets its rows first. The remaining rows go to the most important events (faults, elections, crashes),
-//! then to the processing of the requests that are evidence, then to other operations of the same clients and to
-//! routine events. Among equally important events, those closest to the evidence come first.
+//! Rows are allotted in the order of `Weight`, evidence first. Within one weight, the events closest in time to the
+//! evidence win.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,15 +23,14 @@ const WITNESS_ROWS_MAX: usize = 60;
 const TICKS_MAX: usize = 6;
 /// How long before the first evidence the table may start. The table's header shows the state at the first row.
 const LEAD: Micros = 2_000_000;
-/// The table shows events within a time window around the evidence. After the last evidence, the window is shorter by
-/// this factor.
+/// Divisor of `Weight::reach` for events after the last evidence.
 const AFTERWARDS: Micros = 10;
 /// The maximum length of a cell that combines simultaneous events.
 const CELL_BYTES_MAX: usize = 200;
 /// The maximum number of columns for clients and watches. If the evidence involves more of them, they share one column.
 const WITNESS_COLUMNS_MAX: usize = 3;
 
-/// The event table of a run with findings. `end` is the end of the part of the run that the page shows in detail.
+/// The event table of a run with findings. Without evidence, it shows the events near `end`, the end of the focus.
 pub(super) fn of(ran: &Ran, judged: &Judged, end: Micros) -> Plot {
     let mut moments = table_events::of(ran, judged);
     let mut anchors: Vec<Micros> =
@@ -109,7 +107,7 @@ fn rows(moments: &[Moment], anchors: &[Micros], actors: &[Actor]) -> (Vec<PlotRo
     (joined(rows), left_out)
 }
 
-/// Merges consecutive rows that show the same millisecond and have their only text in the same column.
+/// Merges consecutive non-evidence rows of the same millisecond if both fill only one column, the same one.
 fn joined(rows: Vec<PlotRow>) -> Vec<PlotRow> {
     let only = |row: &PlotRow| {
         let mut filled = (0..row.cells.len()).filter(|column| !row.cells[*column].is_empty());

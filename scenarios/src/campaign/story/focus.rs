@@ -9,7 +9,7 @@ use crate::run::{Judged, Ran};
 const MARGIN_US: Micros = 150_000;
 /// How much time the page shows before a finding that has no evidence. Only earlier events can explain such a finding.
 const BEFORE_US: Micros = 1_000_000;
-/// How much of the end of the run the page shows if no finding has a timestamp.
+/// If no finding has a timestamp, the focus is this last part of the run.
 const END_US: Micros = 2_000_000;
 /// The maximum length of the focus. A longer focus would show no details.
 const MAX_US: Micros = 3_000_000;

@@ -54,8 +54,8 @@ fn leases(operation: &Operation<'_>) -> impl Iterator<Item = LeaseId> + use<> {
     requested.into_iter().chain(granted).filter(|lease| *lease != 0)
 }
 
-/// Finds the member that proposed an entry, and the time: the proposer appends the entry first. Members whose logs no
-/// longer contained the entry when it was applied are ignored.
+/// Returns the entry's proposer and the time of the proposal, taken from the earliest append at its index. Appends that
+/// were truncated or overwritten before the entry was applied are ignored.
 fn proposal(history: &History, applied: &LeaseLine) -> Option<(MemberId, Micros)> {
     let mut appended: BTreeMap<MemberId, Micros> = BTreeMap::new();
     for event in history.events.iter().take_while(|event| event.time() <= applied.time) {

@@ -95,8 +95,7 @@ mod tests {
         }
     }
 
-    /// A finding of the run itself, such as a missed deadline, has no operations as evidence, and the run continues
-    /// long after it.
+    /// Findings such as a missed deadline have no operations as evidence, and the run continues long after them.
     #[test]
     fn what_the_run_finds_is_told_at_its_time_and_not_at_the_end() {
         let script = "# A test.\nmembers 3\nduration 12s\nat 2s kill all\n\

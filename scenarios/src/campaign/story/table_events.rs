@@ -62,7 +62,7 @@ pub(super) enum Weight {
     Turn,
     /// A step in the processing of a request from the evidence, or another event of a member or watch.
     Detail,
-    /// An operation that is not evidence, but that the same client sent shortly before or after the evidence.
+    /// Another operation of a client that appears in the evidence.
     Beside,
     /// Routine events.
     Tick,
@@ -97,8 +97,7 @@ impl Moment {
         self.weight == Weight::Witness
     }
 
-    /// The time between the event and the closest of `anchors`, which must be sorted. 0 if the effect of the event
-    /// lasts until an anchor.
+    /// The distance from the span `at..=until` to the nearest of the sorted `anchors`; 0 if the span contains one.
     pub(super) fn distance(&self, anchors: &[Micros]) -> Micros {
         let next = anchors.partition_point(|anchor| *anchor < self.at);
         let after = anchors.get(next).map(|anchor| anchor.saturating_sub(self.until));
@@ -241,8 +240,7 @@ fn of_fault(fault: &FaultRecord, run_end: Micros) -> impl Iterator<Item = Moment
     let to = fault.to.map(micros);
     let moment =
         |at, until, text| Moment { at, until, actor: Actor::Faults, weight: Weight::Turn, text };
-    // A fault that ended a process lasts until the restart, which the member itself reports. So the table needs no
-    // further event for the end of the fault.
+    // A kill or power loss gets no end event, because the member's own `Started` event already shows the restart.
     let over = to.filter(|to| fault.ended().is_none() && *to > from);
     let begins = if over.is_some() { format!("begin: {label}") } else { label.clone() };
     let begin = moment(from, to.unwrap_or(run_end), begins);

@@ -10,7 +10,7 @@ use super::descriptions::{self, answer, clip, record};
 use super::micros;
 use crate::run::{FaultRecord, Judged, Place, Ran};
 
-/// The maximum numbers of lanes. More lanes would be unreadable.
+/// Lane limits that keep the timeline readable.
 const CLIENT_LANES_MAX: usize = 40;
 const WATCH_LANES_MAX: usize = 12;
 /// The maximum length of a lane's name, in characters.
