@@ -10,8 +10,7 @@ use crate::process::cpu_time;
 
 /// Approximate requests per simulated second of one client, which waits for each answer.
 const CLIENT_RATE: u64 = 20;
-/// The pause of a client between requests. With the response time, one request takes about 50 ms, which gives
-/// `CLIENT_RATE`.
+/// A client's pause between requests. Pause plus response time is about 50 ms, which gives `CLIENT_RATE`.
 const PACE: &str = "45ms";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,8 +57,7 @@ impl fmt::Display for Speed {
 }
 
 impl Speed {
-    /// Operations per simulated second while the clients were active. The time before and after the load is not
-    /// counted.
+    /// Operations per simulated second of load; excludes the time before and after the load.
     pub fn rate(&self) -> f64 {
         self.operations as f64 / self.judged.seconds as f64
     }

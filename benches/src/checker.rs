@@ -15,7 +15,6 @@ use crate::process::cpu_time;
 
 const SEARCH_STEPS_MAX: usize = 1_000_000;
 
-/// The parameters of a history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Shape {
     pub operations: u64,

@@ -37,7 +37,7 @@ impl Step {
     pub const ALL: [Self; 6] =
         [Self::Load, Self::Scan, Self::Snapshot, Self::Overwrite, Self::Compact, Self::Defragment];
 
-    /// A scan fails unless it finds exactly `keys` keys.
+    /// Runs this step. `Scan` fails unless it finds exactly `keys` keys.
     pub async fn run(self, client: &Client<Channel>, keys: u32) -> Result<(), Status> {
         match self {
             Self::Load | Self::Overwrite => write(client, keys).await,
@@ -63,7 +63,7 @@ impl Step {
 
 async fn write(client: &Client<Channel>, keys: u32) -> Result<(), Status> {
     let put = |number: u32| {
-        // A multiplication by an odd number permutes the numbers.
+        // Multiplying by an odd constant is a bijection on `u32`, so the keys are shuffled but stay distinct.
         let key = format!("k{:08x}", number.wrapping_mul(0x9e37_79b1)).into();
         let put = PutRequest { key, value: VALUE.as_slice().into(), ..Default::default() };
         RequestOp { request: Some(Request::RequestPut(put)) }
@@ -85,7 +85,7 @@ async fn scan(client: &Client<Channel>, keys: u32) -> Result<(), Status> {
     }
 }
 
-/// Seconds, the server's CPU seconds, and the server's peak memory since its start in MB.
+/// `[wall seconds, server CPU seconds, server peak RSS in MB since its start]`.
 type Cost = [f64; 3];
 
 /// Runs all steps `rounds` times on new servers, and returns a Markdown table. `programs` are detcd and etcd.
@@ -129,7 +129,7 @@ async fn measure(step: Step, server: &Servers, keys: u32) -> Result<Cost, Error>
     Ok([elapsed.as_secs_f64(), cpu.as_secs_f64(), memory])
 }
 
-/// Shows the round with the median ratio, and the range of all ratios.
+/// Formats a table cell: the round with the median detcd/etcd ratio, then the lowest and highest ratio.
 fn cell(mut rounds: Vec<[f64; 2]>) -> String {
     let ratio = |[detcd, etcd]: [f64; 2]| detcd / etcd;
     rounds.sort_by(|a, b| ratio(*a).total_cmp(&ratio(*b)));

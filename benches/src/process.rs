@@ -32,8 +32,8 @@ pub fn peak_memory(pid: u32) -> Option<u64> {
     Some(kib * 1024)
 }
 
-/// Adds the fields `utime` and `stime`, number 14 and 15. The second field is the program's name in parentheses and may
-/// contain spaces and parentheses, so the fields are counted from the last closing parenthesis.
+/// Returns `utime + stime` (fields 14 and 15). Counts from the last `)`, because field 2, the program name in
+/// parentheses, may itself contain spaces and parentheses.
 fn ticks_of(stat: &str) -> Option<u64> {
     let (_, fields) = stat.rsplit_once(')')?;
     let mut fields = fields.split_whitespace().skip(11);

@@ -149,7 +149,7 @@ async fn open(client: Client<Channel>, watchers: usize) -> Result<Open, Status> 
     Ok(Open { responses, _requests: requests })
 }
 
-/// Reports for each put when all watchers of a stream have received its event.
+/// Sends `(put number, time)` to `arrived` once every watcher on `stream` has received that put's event.
 async fn listen(
     mut stream: Open,
     shape: Watchers,

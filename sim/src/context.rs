@@ -65,7 +65,7 @@ pub(crate) struct Node {
     spawn_count: AtomicU64,
     /// How many processes of this machine have ended so far.
     pub(crate) ended_count: AtomicU64,
-    /// The duration of the last blocking work of each kind, as an estimate for the next.
+    /// How long the last blocking work of each closure type took; used as the estimate for the next.
     blocking_nanos: Mutex<BTreeMap<TypeId, u64>>,
     /// The counter of this machine's allocated memory. `None` if memory is not measured.
     pub(crate) account: Option<Account>,
@@ -108,8 +108,7 @@ impl Node {
         self.lock_blocking().insert(kind, nanos);
     }
 
-    /// Resets the estimated durations of blocking work when a new process starts, because the disk may be healthy
-    /// again.
+    /// Clears the estimates when a process ends, because the disk may be healthy again for the next process.
     pub(crate) fn forget_blocking(&self) {
         self.lock_blocking().clear();
     }
@@ -123,7 +122,7 @@ impl Node {
         self.next(Stream::Disk, "blocking", &self.blocking_count)
     }
 
-    /// Counts a new task. Now and then, this also removes finished tasks from the executor.
+    /// Counts a spawn, and calls `forget_tasks` every `SPAWNS_PER_SWEEP` spawns.
     pub(crate) fn count_spawn(&self) {
         if self.spawn_count.fetch_add(1, Ordering::Relaxed).is_multiple_of(SPAWNS_PER_SWEEP) {
             forget_tasks();
@@ -165,8 +164,7 @@ pub(crate) fn enter(streams: Streams) -> Entered {
 
 impl Drop for Entered {
     fn drop(&mut self) {
-        // Dropping the run drops tasks that may use `RUN`. So the run is taken out first, and `RUN` is not borrowed
-        // meanwhile.
+        // Drops the run outside the borrow of `RUN`, because the destructors of its tasks may use `RUN`.
         let run = RUN.with_borrow_mut(Option::take);
         drop(run);
     }
@@ -176,8 +174,7 @@ fn current() -> Rc<Run> {
     RUN.with_borrow(Option::clone).expect("a simulated task runs inside sim::run")
 }
 
-/// Whether the caller runs inside a simulation. Destructors may also run after its end, and must not use the simulation
-/// then.
+/// Whether a simulation is running. Destructors must check this, because they may run after it has ended.
 pub(crate) fn is_running() -> bool {
     TimeHandle::try_current().is_some()
 }
@@ -267,8 +264,8 @@ pub(crate) fn at_end(ending: impl FnOnce() + 'static) {
     current().endings.borrow_mut().push(Box::new(ending));
 }
 
-/// Aborts all tasks except the calling one. Tasks hold wakers of each other and of themselves. Without the abort, these
-/// references would keep the tasks and the disks of the run in memory after its end.
+/// Aborts all tasks except the calling one. Their wakers form reference cycles, which would otherwise leak the run's
+/// tasks and disks.
 pub(crate) fn end_all() {
     let run = current();
     for ending in run.endings.take() {

@@ -12,8 +12,7 @@ use tracking_allocator::{
     AllocationGroupId, AllocationGroupToken, AllocationRegistry, AllocationTracker,
 };
 
-/// The size of the table of allocation counters. An account uses the counter at its ID modulo this size, so fewer
-/// accounts than this may be open at the same time.
+/// Length of `LIVE`. An account uses slot `id % COUNTERS`, so fewer than `COUNTERS` accounts may be open at once.
 const COUNTERS: usize = 1 << 12;
 
 static LIVE: [AtomicI64; COUNTERS] = [const { AtomicI64::new(0) }; COUNTERS];

@@ -109,7 +109,7 @@ impl World {
         &self.trace
     }
 
-    /// Simulated time since the start of the run. The clocks of the machines deviate from it.
+    /// Simulated time since the start of the run, free of any machine's clock drift and offset.
     pub fn true_time(&self) -> Duration {
         Duration::from_nanos(context::true_nanos())
     }
@@ -298,7 +298,7 @@ impl Host {
         self.machine.node.clock.step_wall(nanos);
     }
 
-    /// Sets the wall clock to the true time, like a time service.
+    /// Sets the wall clock to the true time, as NTP would.
     pub fn set_wall_clock_right(&self) {
         self.event("clock set");
         self.machine.node.set_wall_clock_right();

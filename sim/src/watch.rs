@@ -226,7 +226,7 @@ mod tests {
             assert!(poll_changed(&mut receivers[name], &waker).is_pending());
         }
         sender.send(1).unwrap();
-        // The last receiver subscribed first.
+        // `receivers[3]` is `first`, the oldest subscription.
         assert_eq!(*woken.lock().unwrap(), [3, 0, 1, 2]);
         for receiver in &mut receivers {
             assert_eq!(poll_changed(receiver, Waker::noop()), Poll::Ready(Ok(())));

@@ -34,7 +34,7 @@ enum Command {
     Load(LoadFlags),
     /// Runs the same loads alternately on detcd and on a real etcd.
     SideBySide(SideBySideFlags),
-    /// Scans, saves, compacts and defragments many keys on detcd and a real etcd in turns.
+    /// Measures scan, snapshot, compaction and defragmentation of a large store on detcd and etcd.
     LargeStore(LargeStoreFlags),
     /// Measures how long events take to reach many watchers of a running server.
     Watchers(WatchersFlags),
@@ -188,7 +188,7 @@ struct JudgedFlags {
 
 #[derive(Args, Debug)]
 struct CheckerFlags {
-    /// Number of operations in each history, separated by commas.
+    /// History sizes in operations; each comma-separated value is measured separately.
     #[arg(long, value_delimiter = ',', default_value = "500,1000,100000,1000000")]
     operations: Vec<u64>,
     /// Histories with at most this many operations are also checked by exhaustive search.

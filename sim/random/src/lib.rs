@@ -46,7 +46,7 @@ impl Streams {
         Draw(mix(root.rotate_left(17) ^ key.0))
     }
 
-    /// A sequence of random numbers for code that does not use keys. `name` distinguishes the sequence from others.
+    /// A sequential generator for code that has no per-event `Key`. Each `name` gives an independent sequence.
     pub fn source(&self, stream: Stream, name: &str) -> Source {
         let Draw(state) = self.draw(stream, Key::of(name));
         Source { state }

@@ -21,7 +21,6 @@ use crate::runtime::SimRuntime;
 const IP: &str = "10.0.2.1";
 const RETRY: Duration = Duration::from_millis(100);
 
-/// Clones share the service.
 #[derive(Debug, Clone)]
 pub struct DiscoveryService {
     host: Host,
@@ -49,12 +48,12 @@ impl DiscoveryService {
         &self.host
     }
 
-    /// Waits until the service knows the size of the cluster. A founder that starts earlier fails.
+    /// Waits until the cluster size is stored in the service. A founder started before that would fail.
     pub async fn prepared(&self) {
         self.has_size.wait().await;
     }
 
-    /// Replaces the list of members in a founder's settings by the address of this service.
+    /// Configures a founder to use this service instead of `initial_cluster`.
     pub(super) fn refer(&self, founder: Config) -> Config {
         let endpoints = vec![format!("http://{IP}:{CLIENT_PORT}")];
         let discovery = Discovery { endpoints, token: self.token.clone(), ..Discovery::default() };

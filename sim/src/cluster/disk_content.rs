@@ -63,7 +63,7 @@ pub enum View {
     Durable,
 }
 
-/// How many of the log's last entries [`Content::log`] contains at most.
+/// Maximum length of the log tail in [`Content::log`].
 const ENTRIES_MAX: u64 = 12;
 /// Maximum length of the description of an entry, in characters.
 const LETTERS_MAX: usize = 160;

@@ -26,7 +26,7 @@ pub struct Newcomer {
 pub(super) struct Settings {
     /// Clones share it, so that a restart keeps the changes of a reload.
     config: Arc<Mutex<Config>>,
-    /// Set if the member joins an existing cluster. Each start then adds these URLs to its settings.
+    /// Set if the member joins an existing cluster. Each start then rebuilds `initial_cluster` from these URLs.
     whereabouts: Option<Whereabouts>,
 }
 
@@ -51,8 +51,8 @@ impl Settings {
         *self.config.lock().unwrap_or_else(PoisonError::into_inner) = config;
     }
 
-    /// Whether a failed start is worth a retry. This is so for a joining member whose member list was outdated or whose
-    /// peers did not answer.
+    /// A failed start is retried only for a joining member whose member list was outdated or whose peers did not
+    /// answer.
     pub(super) fn is_worth_another_start(&self, error: &StartError) -> bool {
         let is_joiner = self.whereabouts.is_some();
         let passes = |error: &BootstrapError| match error {
@@ -136,7 +136,7 @@ impl Cluster {
         host.disk().lose_everything();
     }
 
-    /// Marks a member as removed after the cluster has removed it, and kills its process.
+    /// Kills a member that the cluster has removed, and marks it as gone in the roster.
     pub fn retire(&self, member: usize) {
         if self.is_up(member) {
             self.kill(member);

@@ -43,7 +43,7 @@ pub struct ClusterConfig {
     pub member: Config,
     /// The hardware of members and clients.
     pub hardware: Hardware,
-    /// Members with different hardware, by number.
+    /// Overrides of `hardware`, by member number.
     pub exceptions: BTreeMap<usize, Hardware>,
     /// The extra time that a response may take because the simulated machines are slow.
     pub slack: Duration,
@@ -87,7 +87,7 @@ fn member_ip(member: usize) -> String {
     format!("10.0.0.{member}")
 }
 
-/// The settings of a member, except for how it finds its cluster.
+/// A member's config with its name, URLs and TLS options. The caller adds `initial_cluster` or discovery.
 fn place(config: &ClusterConfig, member: usize, ip: &str) -> Config {
     let placed = Config {
         name: format!("n{member}"),
@@ -116,7 +116,7 @@ impl Cluster {
     /// Adds the machines to the world and starts all members.
     pub fn boot(world: &World, config: &ClusterConfig) -> Self {
         if config.uses_tls {
-            // ring takes the keys of a handshake from the operating system, so the encrypted bytes differ in each run.
+            // The `ring` crate seeds handshake keys from the operating system, so the ciphertext differs between runs.
             world.network().trace_only_lengths();
         }
         let cluster = Self {
@@ -183,8 +183,8 @@ impl Cluster {
         self.live.access(member).map(|access| access.window.look(keys_max))
     }
 
-    /// Lets a running member reload its edited settings. If it accepts them, its later starts use them too. Returns
-    /// `None` if the member is down, is still starting, or ends meanwhile.
+    /// Applies `edit` to a member's config and reloads it. An accepted config also survives restarts. Returns `None` if
+    /// the member is down, is still starting, or stops during the reload.
     pub async fn reload(
         &self,
         member: usize,

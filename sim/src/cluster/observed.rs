@@ -53,7 +53,7 @@ pub struct Status {
     pub snapshots_installed: u64,
     /// When the member learned that the cluster has removed it.
     pub removed_at: Option<Duration>,
-    /// Whether the member has ever started with data of its own.
+    /// Whether the member has ever reported `Observation::Started`.
     pub has_begun: bool,
     pub has_lost_disk: bool,
 }
@@ -93,8 +93,8 @@ impl Observed {
         self.inner().records.iter().skip(skip).cloned().collect()
     }
 
-    /// Passes all observations except the first `skip` to `look`. The observations are locked meanwhile, so `look` must
-    /// not call methods of this type.
+    /// Passes all observations except the first `skip` to `look`. Holds the lock, so `look` must not call back into
+    /// `self`.
     pub fn look_from<T>(&self, skip: usize, look: impl FnOnce(&[Record]) -> T) -> T {
         let inner = self.inner();
         look(inner.records.get(skip..).unwrap_or_default())
@@ -136,7 +136,6 @@ impl Observed {
         self.inner().statuses[member - 1].removed_at.get_or_insert(now);
     }
 
-    /// Records that the member has lost its disk with all durable data.
     pub(super) fn lost_disk(&self, member: usize) {
         self.inner().statuses[member - 1].has_lost_disk = true;
     }

@@ -53,7 +53,7 @@ impl Call {
         }
     }
 
-    /// Whether the call concerns the directory instead of a file.
+    /// Whether the call targets the directory rather than one file.
     pub fn is_about_names(self) -> bool {
         matches!(self, Self::List | Self::SyncDirectory)
     }

@@ -114,8 +114,8 @@ impl SimDisk {
         change(&mut self.shared.state().faults);
     }
 
-    /// Changes the faults for a limited time. Stalls and slowdowns end after `lasting`, even for an operation that is
-    /// in progress or was stalled several times. Other faults have no time limit.
+    /// Like [`Self::set_faults`], but stalls and slowdowns end after `lasting`, even for operations in progress or
+    /// stalled repeatedly. Other faults stay set.
     pub fn set_faults_for(&self, lasting: Duration, change: impl FnOnce(&mut Faults)) {
         let end = context::true_nanos() + nanos(lasting);
         self.set_faults(|faults| {
@@ -175,9 +175,8 @@ impl SimDisk {
         Some(state.stored(file).image.durable())
     }
 
-    /// Checks whether a power loss could remove or change some of the first `bytes` bytes of a file. Returns the offset
-    /// of the first such byte, or 0 if the file's directory entry is not durable. `None` means that all these bytes are
-    /// safe.
+    /// The lowest offset below `bytes` that a power loss could change or lose; `None` if there is none. `Some(0)` if
+    /// the file's directory entry is not durable.
     pub fn at_risk(&self, name: &str, bytes: u64) -> Option<u64> {
         let state = self.shared.state();
         let file = state.directory.get(name);
@@ -189,7 +188,7 @@ impl SimDisk {
         stored.image.at_risk(bytes).map(|byte| byte as u64)
     }
 
-    /// Whether a fault has changed data or made it unreadable since the disk was new.
+    /// Whether `flip_bit`, `break_sector` or `misplace_sector` has hit the disk since it was last replaced.
     pub fn is_damaged(&self) -> bool {
         self.shared.state().is_damaged
     }

@@ -95,8 +95,8 @@ pub struct Faults {
     /// Calls that fail and do nothing. Data that a failed sync should have saved is lost, even if a later sync
     /// succeeds.
     pub fails: BTreeMap<Call, Aim>,
-    /// Calls during which the machine loses power. A sync of a file or of the directory then has no effect. Any other
-    /// call is executed, and its effect may or may not survive. This setting stays when the process ends.
+    /// Calls during which the machine loses power. An interrupted sync has no effect; any other call is executed, but
+    /// its effect may be lost. The fault stays armed across restarts.
     pub loses_power: BTreeMap<Call, Aim>,
     /// Syncs that report success without making anything durable.
     pub sync_lies: Aim,
@@ -105,7 +105,7 @@ pub struct Faults {
     pub write_misdirected: Aim,
     /// Capacity of the disk. Writes beyond it fail. `None` means no limit.
     pub capacity_bytes: Option<u64>,
-    /// Extra time of each operation, as a multiple of its normal time.
+    /// Each operation takes `1 + slowdown` times its normal duration.
     pub slowdown: u32,
     /// When stalls and slowness end, in nanoseconds of true time. `None` means that they last until they are switched
     /// off.

@@ -1,7 +1,7 @@
 //! The content of one file, now and after a power loss.
 //!
-//! Only sectors that were written since the last sync are stored twice. The image keeps the durable content of such a
-//! pending sector. A sync drops this copy, and a power loss may restore it.
+//! A sector written since the last sync is *pending*. Only for these sectors does the image keep a second copy, the old
+//! durable content. A sync drops the copy, and a power loss may restore it.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -96,8 +96,8 @@ impl Image {
     }
 
     pub(super) fn set_len(&mut self, len: usize) {
-        // Removed bytes may return after a power loss, so their durable content is saved. This is not necessary for
-        // added bytes, because they are zeros both now and after a power loss.
+        // A power loss may undo a truncation, so the truncated sectors are saved. Growth needs no copy, because the new
+        // bytes are zeros either way.
         for sector in len / SECTOR..self.current.len().min(self.durable_len).div_ceil(SECTOR) {
             self.touch(sector);
         }

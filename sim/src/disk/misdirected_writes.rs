@@ -23,14 +23,14 @@ pub struct Astray {
     pub is_followed: bool,
 }
 
-/// What the disk knows about a misdirected write.
+/// The internal record from which an [`Astray`] is built.
 #[derive(Debug)]
 pub(super) struct Stray {
     file: FileId,
     meant: u64,
     landed: u64,
     is_missing: bool,
-    /// Whether data beyond the intended offset was written since the last sync.
+    /// Whether data was written beyond `meant`. The next successful sync then sets `is_followed`.
     has_pending: bool,
     is_followed: bool,
 }
@@ -44,8 +44,8 @@ impl State {
         self.strays.push(Stray { file, meant, landed, is_missing, has_pending, is_followed });
     }
 
-    /// Records a normal write. If it lies beyond the intended offset of a misdirected write, it can reveal the gap once
-    /// it is synced.
+    /// Records a correctly placed write. Once synced, it can reveal the hole that a misdirected write left at a lower
+    /// offset.
     pub(super) fn wrote_behind(&mut self, file: FileId, offset: u64) {
         for stray in self.strays.iter_mut().filter(|it| it.file == file && it.meant < offset) {
             stray.has_pending = true;

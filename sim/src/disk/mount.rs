@@ -39,8 +39,7 @@ impl Target<'_> {
     }
 }
 
-/// Whether a call is still executed if the machine loses power during it. A sync is not, so the data that it should
-/// have saved may be lost.
+/// Whether a call is still executed when a power loss interrupts it. Syncs are not, so their data may be lost.
 fn has_effect(call: Call) -> bool {
     !matches!(call, Call::Sync | Call::SyncDirectory)
 }

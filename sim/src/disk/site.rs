@@ -1,7 +1,7 @@
 //! Fault sites: the places where a program calls its disk, by call and kind of file.
 //!
-//! Fault sites serve the same purpose as FoundationDB's BUGGIFY and etcd's gofail points. The simulated disk finds them
-//! at the `Disk` trait. So the program needs no code for them, and no call can be forgotten.
+//! They serve the same purpose as FoundationDB's BUGGIFY and etcd's gofail points. Here, every call through the `Disk`
+//! trait is a site, so the program needs no instrumentation and no call can be missed.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,9 +15,8 @@ pub enum Strike {
     Failure,
     /// The machine loses power during the call.
     PowerLoss,
-    /// The disk is full.
     NoSpace,
-    /// The data is unreadable.
+    /// The read hits a bad sector.
     Unreadable,
     /// The write goes to a wrong offset in the file.
     Astray,

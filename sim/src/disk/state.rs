@@ -46,7 +46,7 @@ pub(super) struct State {
     pub(super) counters: Counters,
     /// A scheduled power loss: it happens when `counters.operations` reaches this number.
     pub(super) power_until: Option<u64>,
-    /// Whether a fault has changed data or made it unreadable.
+    /// Set by `SimDisk::flip_bit`, `break_sector` and `misplace_sector`.
     pub(super) is_damaged: bool,
     pub(super) strays: Vec<Stray>,
     pub(super) sites: Sites,
@@ -89,7 +89,6 @@ impl State {
         self.streams.draw(Stream::Disk, self.key.text(what).number(number))
     }
 
-    /// Counts a fault in a call.
     pub(super) fn struck(&mut self, strike: Strike, place: Place) {
         self.sites.struck(strike, place);
     }
@@ -137,7 +136,7 @@ impl State {
         Ok(())
     }
 
-    /// Fails if the disk has no space for a file of `len` bytes.
+    /// Fails with `StorageFull` if growing `file` to `len` bytes would exceed the disk's capacity.
     pub(super) fn reserve(&mut self, place: Place, file: FileId, len: u64) -> io::Result<()> {
         let Some(capacity) = self.faults.capacity_bytes else { return Ok(()) };
         let others = self.files.iter().filter(|(id, _)| **id != file);
@@ -245,7 +244,7 @@ impl State {
         self.be_idle();
     }
 
-    /// Cancels all operations in progress.
+    /// Resets `busy_until`, so that new operations do not queue behind earlier ones.
     pub(super) fn be_idle(&mut self) {
         self.busy_until = context::true_nanos();
     }

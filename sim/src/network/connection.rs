@@ -77,7 +77,6 @@ pub(super) struct Segment {
     pub(super) arrival: Arrival,
 }
 
-/// When a segment arrives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Arrival {
     /// The segment is held back until the link is healed and the receiving host is up.
@@ -138,7 +137,7 @@ impl Pipe {
             || self.segments.back().is_some_and(|segment| segment.arrival == Arrival::Held)
     }
 
-    /// Makes all data arrive at `latest` or earlier. Returns whether this changed an arrival time.
+    /// Caps all scheduled arrival times at `latest`. Returns whether any of them changed.
     pub(super) fn hasten(&mut self, latest: u64) -> bool {
         let mut is_changed = false;
         let arrivals = self.segments.iter_mut().map(|segment| &mut segment.arrival);

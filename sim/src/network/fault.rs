@@ -64,8 +64,7 @@ impl State {
             if self.connections[&id].route(side) == (from, to) {
                 self.retransmit(id, side, wakers);
                 self.acknowledge(id, side.other(), wakers);
-                // A closed end answers the peer's data with a reset. The reset is sent now, because the cut link
-                // blocked it before.
+                // If this end is closed, sends the reset that the cut link blocked.
                 self.refuse(id, side, self.now, wakers);
             }
         }

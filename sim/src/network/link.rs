@@ -31,7 +31,7 @@ impl Default for LinkOptions {
 }
 
 impl LinkOptions {
-    /// Takes the worse value of each property of two links.
+    /// Combines two links, taking the worse value of each option.
     pub fn worst_of(one: &Self, other: &Self) -> Self {
         let (a, b) = (&one.latency, &other.latency);
         Self {
@@ -75,8 +75,8 @@ impl Link {
         (departure + nanos(delay)).max(self.clogged_until)
     }
 
-    /// Sets the link's options. If the bandwidth grows, queued data arrives earlier; the result is then the time by
-    /// which all of it arrives.
+    /// Sets the link's options. If the bandwidth grows, flushes the send queue and returns the latest arrival time for
+    /// the queued data.
     pub(super) fn change(&mut self, options: LinkOptions, now: u64) -> Option<u64> {
         let before = std::mem::replace(&mut self.options, options).bandwidth?;
         let is_wider = self.options.bandwidth.is_none_or(|bandwidth| bandwidth > before);

@@ -44,7 +44,6 @@ pub use self::host::{HostId, HostNetwork};
 pub use self::link::LinkOptions;
 pub use self::state::Counters;
 
-/// Options of all connections.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetworkOptions {
     /// The default link of a host.

@@ -149,8 +149,7 @@ impl State {
         self.is_up(to) && !self.link(from, to).is_cut
     }
 
-    /// Whether data that `side` sends now will arrive: the receiving host is up, the link is not cut, and no device
-    /// between the hosts has dropped the connection's state.
+    /// Whether data that `side` sends now will arrive: the link is passable, and the pipe is not silenced.
     pub(super) fn is_heard(&mut self, id: u64, side: Side) -> bool {
         let Some(connection) = self.connections.get_mut(&id) else { return false };
         let (from, to) = connection.route(side);

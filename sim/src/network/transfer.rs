@@ -1,4 +1,4 @@
-//! Sends and delivers data, ends of streams, and resets.
+//! Sends and delivers data, FINs and resets.
 
 use std::io;
 
@@ -63,7 +63,7 @@ impl State {
         Some(count)
     }
 
-    /// Sends the end of the stream from `side` to the other end.
+    /// Sends a FIN from `side`.
     pub(super) fn send_end(&mut self, id: u64, side: Side, wakers: &mut Wakers) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let end = &mut connection.pipe_from(side).end;
@@ -73,8 +73,7 @@ impl State {
         }
     }
 
-    /// Sends all held data of `side` after `delay` nanoseconds. If the link does not pass data now, the data stays
-    /// held.
+    /// Sends all held data of `side` after `delay` nanoseconds. The data stays held if `is_heard` is false.
     pub(super) fn transmit(&mut self, id: u64, side: Side, delay: u64, wakers: &mut Wakers) {
         let Some(connection) = self.connections.get(&id) else { return };
         let (key, (from, to)) = (connection.key.number(side as u64), connection.route(side));
@@ -122,7 +121,7 @@ impl State {
         }
     }
 
-    /// Sends a reset from `side` at `at`, unless the link is cut.
+    /// Sends a reset from `side` at time `at`, unless the peer is unreachable.
     fn send_reset(&mut self, id: u64, side: Side, at: u64, wakers: &mut Wakers) {
         let Some(connection) = self.connections.get(&id) else { return };
         let (key, (from, to)) = (connection.key.number(side as u64), connection.route(side));

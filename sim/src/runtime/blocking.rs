@@ -20,8 +20,8 @@ thread_local! {
     static TIME: Cell<Option<BlockingTime>> = const { Cell::new(None) };
 }
 
-/// The upper limit for the sleep before blocking work, in nanoseconds. The sleep is estimated from earlier work of the
-/// same kind. A higher estimate would come from a disk stall, which may be over.
+/// Caps the estimated duration of blocking work, and thus the sleep before it, in nanoseconds. A higher estimate would
+/// stem from a disk stall that may be over by now.
 const AHEAD_MAX: u64 = 1_000_000_000;
 
 /// The start and end of the current blocking work, in nanoseconds of simulated time.
@@ -83,7 +83,7 @@ struct Due<T: Send + 'static, W: FnOnce() -> T + Send + 'static> {
     started: u64,
     at: u64,
     node: Arc<Node>,
-    /// How many processes of the machine had ended when the work was requested.
+    /// `Node::ended_count` when the work was requested.
     ended: u64,
 }
 

@@ -126,7 +126,7 @@ impl detcd_node::runtime::Runtime for SimRuntime {
         blocking::blocking(work).await
     }
 
-    /// Sleeps for a millisecond, the shortest sleep, so that messages can arrive and timers can fire meanwhile.
+    /// Sleeps so that messages can arrive and timers can fire. `Sleep::of` rounds the drawn duration up to 1 ms.
     async fn yield_now() {
         Sleep::of(Duration::from_micros(context::node().draw_blocking().below(200))).await;
     }

@@ -39,8 +39,8 @@ impl Deadline {
         let now = context::true_nanos();
         match self {
             Self::Local(node, deadline) if node.clock.now() >= *deadline => None,
-            // If the clock was slowed down, the last timer fired too early, and this computes the next one. The result
-            // must lie in the future.
+            // Also reached when a timer fired early because the clock has slowed down. `arm` needs a time in the
+            // future, hence `now + 1`.
             Self::Local(node, deadline) => Some(node.clock.true_nanos_at(*deadline).max(now + 1)),
             Self::True(deadline) => (*deadline > now).then_some(*deadline),
         }

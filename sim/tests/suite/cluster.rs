@@ -1,5 +1,5 @@
 //! A whole cluster in one thread: it elects a leader, serves through every member, survives the loss of its leader, and
-//! repeats its events.
+//! replays deterministically.
 
 use std::time::Duration;
 

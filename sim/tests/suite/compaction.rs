@@ -1,4 +1,4 @@
-//! Compactions that take a long time, or that happen after one.
+//! Slow physical compactions, and the schedule of auto-compaction.
 
 use std::time::Duration;
 

@@ -25,7 +25,7 @@ const GOAWAY: u8 = 7;
 const WINDOW_UPDATE: u8 = 8;
 const END_STREAM: u8 = 1;
 
-/// Connects to a member with large receive windows and opens a watch on stream 1.
+/// Connects to the member, advertises large receive windows, and opens a watch on stream 1.
 async fn connect(network: &dyn Network, port: u16) -> Connection {
     let mut connection = network.connect(&format!("10.0.0.1:{port}")).await.expect("it listens");
     // The setting 4 is INITIAL_WINDOW_SIZE.

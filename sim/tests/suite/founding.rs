@@ -56,7 +56,7 @@ fn lose_a_disk(seed: u64, at: Duration, choice: Choice) {
         cluster.lose_disk(wiped);
         cluster.restart(wiped);
         SimRuntime::sleep(Duration::from_millis(20)).await;
-        // Without the leader, the next election needs the vote of the member that lost its disk.
+        // Takes the leader down, so that the next election needs the wiped member's vote.
         let leader = cluster.leader().filter(|leader| *leader != wiped);
         if let Some(leader) = leader {
             cluster.power_loss(leader);

@@ -76,7 +76,7 @@ impl Kv for Counter {
     }
 }
 
-/// Answers every request of a watch stream, and ends the stream at the first progress request.
+/// Answers each create request, and ends the watch stream at the first request of another kind.
 struct Echo;
 
 #[tonic::async_trait]
@@ -211,7 +211,7 @@ fn a_request_and_its_answer_are_one_segment_each() {
     });
 }
 
-/// A request stream that closes a channel when it is dropped.
+/// A request stream that signals its drop through a oneshot channel.
 struct Requests {
     left: BoxStream<'static, rpc::WatchRequest>,
     _dropped: oneshot::Sender<()>,

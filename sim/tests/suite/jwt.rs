@@ -1,5 +1,5 @@
-//! Signed tokens in a cluster: every member accepts them, even after its restart, until they expire or the users change
-//! (G80, G81; E41, E43).
+//! JWTs in a cluster: every member accepts a token, even after a restart, until the token expires or the auth revision
+//! changes (G80, G81; E41, E43).
 
 use std::time::Duration;
 

@@ -70,8 +70,8 @@ impl Asker {
         .await;
     }
 
-    /// Renews a lease. Returns the time at which the request was sent, because the full TTL begins no earlier. `None`
-    /// means that the lease does not exist.
+    /// Renews a lease and returns the send time, the earliest moment at which the TTL can have restarted. `None` if the
+    /// lease does not exist.
     async fn renew(&self, id: i64) -> Option<SimInstant> {
         self.until_answered(|client| async move {
             let called = SimInstant::now();

@@ -62,7 +62,7 @@ async fn send(channel: &Channel, path: &str, body: Vec<u8>) -> Code {
     Code::from_bytes(status)
 }
 
-/// A gRPC message. Its prefix of five bytes may be wrong.
+/// Frames `content` as a gRPC message with an arbitrary, possibly invalid, compression flag and length.
 fn message(compressed: u8, length: u32, content: &[u8]) -> Vec<u8> {
     let mut body = vec![compressed];
     body.extend(length.to_be_bytes());

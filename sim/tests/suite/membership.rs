@@ -17,12 +17,12 @@ async fn connect(client: &ClientHost, member: usize) -> Client<Channel> {
     Client::new(channel, http::Uri::from_static("http://member"))
 }
 
-/// Asks the member `through` to add a member. Returns the message of a refusal.
+/// Sends `MemberAdd` for a voter to member number `through`. `Err` holds the status message.
 async fn add(client: &ClientHost, through: usize) -> Result<(), String> {
     add_at(client, through, 99, false).await.map(drop)
 }
 
-/// Returns the id of the new member, whose address ends with `number`.
+/// Adds a member with the peer IP `10.0.0.<number>` and returns its id.
 async fn add_at(
     client: &ClientHost,
     through: usize,

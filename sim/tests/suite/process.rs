@@ -56,8 +56,8 @@ fn the_destructors_of_a_killed_process_reach_neither_disk_nor_network() {
     }
 }
 
-/// Runs blocking work that panics several times on one machine. Returns the first caught panic, and the result of later
-/// work on that machine.
+/// Panics in several blocking jobs on one machine. Returns the first caught panic and the result of a later job on the
+/// same machine.
 fn panicking(is_kept: bool) -> std::thread::Result<(Option<Panic>, usize)> {
     catch_unwind(move || {
         run(3, move || async move {
@@ -134,7 +134,7 @@ fn a_paused_process_stands_still_and_goes_on() {
         R::sleep(SECOND).await;
         let after = ticks.load(Ordering::Relaxed);
         assert!((before + 9..before + 12).contains(&after), "{before} {after}");
-        // A machine that was paused and killed does not continue.
+        // A process killed while paused must not resume after the restart.
         host.pause();
         host.kill(Farewell::Closed);
         host.restart();
@@ -200,7 +200,7 @@ fn a_disk_that_stalled_before_its_machine_was_started_again_holds_nothing_up() {
                 async move {
                     for _ in 0..3 {
                         let mount = around.disk.clone();
-                        // While the disk stalls, each of these five syncs stalls.
+                        // Five syncs in one job, so that a stall hits the job repeatedly.
                         let work = move || (0..5).try_for_each(|_| mount.sync_dir());
                         R::blocking(work).await.expect("the disk is that of this process");
                         count.fetch_add(1, Ordering::Relaxed);

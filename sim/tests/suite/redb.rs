@@ -17,7 +17,6 @@ use sim::{Stream, Streams, Trace};
 const ROWS: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("rows");
 const META: TableDefinition<'_, &str, u64> = TableDefinition::new("meta");
 
-/// A file as a storage backend of redb.
 #[derive(Debug)]
 struct Backend(Arc<dyn File>);
 

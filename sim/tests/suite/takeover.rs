@@ -1,4 +1,4 @@
-//! A takeover of etcd's files ends with etcd's state, wherever the power is lost (K25).
+//! Taking over etcd's data directory yields etcd's state, whichever disk call a power loss interrupts (K25).
 
 use std::error::Error;
 use std::sync::{Arc, OnceLock};
@@ -85,7 +85,8 @@ async fn attempt(host: &Host, etcd: &Folders) -> bool {
     kept_power
 }
 
-/// Cuts the power at this disk call, and again during the recovery. Returns false if a start has fewer calls.
+/// Cuts the power at the `call`-th disk call, and again during recovery. Returns false if startup finishes before that
+/// call.
 async fn lose_power_at(call: u64) -> bool {
     let world = World::new(Trace::default(), NetworkOptions::default());
     let etcd = Folders {

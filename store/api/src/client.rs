@@ -16,7 +16,7 @@ use crate::health::health_client::HealthClient;
 use crate::v3electionpb::election_client::ElectionClient;
 use crate::v3lockpb::lock_client::LockClient;
 
-/// The largest message that the client accepts: the limit of a 32-bit length, as in etcd's client.
+/// Maximum size of a sent or received message: `i32::MAX`, as in etcd's client.
 pub const MESSAGE_BYTES_MAX: usize = (1 << 31) - 1;
 
 /// A client over a gRPC channel.

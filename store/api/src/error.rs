@@ -36,8 +36,8 @@ macro_rules! errors {
     };
 }
 
-// These are the codes that clients of etcd receive. etcd declares other codes for some errors: for example, clients
-// receive `MemberNotEnoughStarted` and `RequestTooManyRequests` as `Unknown`.
+// These are the codes that etcd sends on the wire, which sometimes differ from those declared in its source. For
+// example, `MemberNotEnoughStarted` and `RequestTooManyRequests` arrive as `Unknown`.
 errors! {
     E1 EmptyKey => InvalidArgument, "etcdserver: key is not provided";
     E2 KeyNotFound => InvalidArgument, "etcdserver: key not found";
@@ -118,7 +118,7 @@ errors! {
 }
 
 impl Error {
-    /// Recognises an error by the text of a status. The code may differ.
+    /// Recognises an error by the status message alone, ignoring the code.
     pub fn from_status(status: &Status) -> Option<Self> {
         Self::ALL.iter().copied().find(|error| error.message() == status.message())
     }

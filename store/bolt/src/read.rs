@@ -74,8 +74,8 @@ impl<'a> Database<'a> {
         let first = read_meta(source, 0)?;
         let second_at = match &first {
             Ok(meta) => Some(u64::from(meta.page_bytes)),
-            // The first meta page is invalid, so the page size, which is the offset of the second meta page, is
-            // unknown. Tries every possible page size.
+            // The second meta page starts one page into the file. Without a valid first one, the page size is unknown,
+            // so every size is tried.
             Err(_) => (9..=16).map(|bits| 1 << bits).find(|at| {
                 matches!(read_meta(source, *at), Ok(Ok(meta)) if u64::from(meta.page_bytes) == *at)
             }),
@@ -122,7 +122,7 @@ impl<'a> Database<'a> {
         Entries::new(self, bucket)
     }
 
-    /// The number of pages in the file. No walk through a tree may visit more pages.
+    /// The number of allocated pages in the file; an upper bound on the pages that a tree walk may visit.
     pub(crate) fn pages(&self) -> u64 {
         self.meta.end.min(self.len / u64::from(self.meta.page_bytes))
     }

@@ -92,7 +92,7 @@ impl Writer {
     ///
     /// # Panics
     ///
-    /// If the content needs other pages than the [`Layout`] has computed.
+    /// If the root page or the page count differs from what the [`Layout`] computed.
     pub fn finish(&mut self) {
         self.end_bucket();
         let mut top = Tree::new();

@@ -35,8 +35,7 @@ impl Compaction {
 
     pub(crate) fn restored(promised: i64, done: i64) -> Self {
         assert!(done <= promised, "compacted to {done}, but only {promised} was asked for");
-        // The progress of a pass is not stored, so assumes that rows up to the compacted revision may already be
-        // removed.
+        // A pass's progress is not persisted, so rows superseded at or before `promised` may already be gone.
         Self { promised, done, begun: promised, pass: None }
     }
 
@@ -81,8 +80,8 @@ impl Machine {
         self.compaction.done < self.compaction.promised
     }
 
-    /// Whether a reader pinned at `pinned` stops all progress of [`compact_step`](Self::compact_step). If not, every
-    /// step makes progress, even a step that removes nothing.
+    /// Whether a reader at revision `pinned` blocks [`compact_step`](Self::compact_step). An unblocked step always
+    /// advances through the index, even if it removes nothing.
     #[must_use]
     pub fn compaction_blocked(&self, pinned: i64) -> bool {
         self.compaction.is_blocked(self.compaction.promised.min(pinned))

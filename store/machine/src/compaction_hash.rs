@@ -18,8 +18,7 @@ use crate::row::Revision;
 /// The number of hashes that etcd keeps.
 const HASHES_MAX: usize = 10;
 
-/// A hash covers all rows after `compact_revision` up to `revision`, and the older rows that are still visible at
-/// `revision`.
+/// The rows that a hash covers: all in `(compact_revision, revision]`, plus older ones still visible at `revision`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HashSpan {
     /// The last compacted revision; -1 if nothing was compacted.
@@ -41,8 +40,8 @@ pub enum HashSource {
     Rows(HashSpan),
 }
 
-/// The newest compactions, oldest first, each with the hash of the rows before the compaction. `None` means that this
-/// hash must still be computed.
+/// The last `HASHES_MAX` compactions in order, each with the hash of its rows before removal; `None` until that hash is
+/// computed.
 #[derive(Debug, Default)]
 pub(crate) struct CompactionHashes(VecDeque<(HashSpan, Option<u32>)>);
 
@@ -122,7 +121,7 @@ impl Machine {
         vec![self.hashes.change()]
     }
 
-    /// Whether the row that was written for `key` at `revision` is the version that a read at revision `at` returns.
+    /// Whether a read of `key` at revision `at` returns the row written at `revision`.
     #[must_use]
     pub fn is_seen_at(&self, key: &[u8], revision: Revision, at: i64) -> bool {
         let bound = Revision { main: at, sub: i64::MAX };

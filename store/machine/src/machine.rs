@@ -352,8 +352,8 @@ impl Machine {
         self.digest.alarm(is_active, alarm.kind.tag(), alarm.member);
     }
 
-    /// Builds the result of an accepted command. The digest changes only with the state, so it is stored only if there
-    /// are other changes.
+    /// Builds the result of an accepted command. Appends the new digest to `changes`, unless the command changed
+    /// nothing.
     pub(crate) fn applied(
         &self,
         outcome: Outcome,

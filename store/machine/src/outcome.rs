@@ -54,7 +54,7 @@ pub struct DeleteRangeOutcome {
 pub struct RangeOutcome {
     /// The matching key-values. Their values are empty for a keys-only request.
     pub kvs: Vec<Arc<KeyValue>>,
-    /// Whether more keys match than the limit allowed to return.
+    /// Whether `limit` truncated the result.
     pub more: bool,
     /// Number of keys in the range at the revision, ignoring limit and filters.
     pub count: i64,
@@ -106,8 +106,8 @@ pub struct Event {
     pub kind: EventKind,
     /// The key-value after the change. For a delete, only `key` and `mod_revision` are set.
     pub kv: Arc<KeyValue>,
-    /// The revision of the key's previous key-value, from before the request that caused this event; `None` if the key
-    /// did not exist then.
+    /// The revision of the event's `prev_kv`: the key's row before the whole request. `None` if there was none, or for
+    /// a put to a key that the request has re-created.
     pub prev: Option<Revision>,
 }
 

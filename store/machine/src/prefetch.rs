@@ -79,14 +79,13 @@ impl Machine {
         }
     }
 
-    /// The rows that a read inside a transaction may need, after earlier operations have put or deleted up to `touched`
-    /// keys. Each such write can bring at most one other key within the limit, regardless of sort order and filters. So
-    /// the limit is raised by `touched`.
+    /// The rows that a read inside a transaction may need. Earlier operations may put or delete up to `touched` keys,
+    /// and each such write can shift at most one other key into the result, whatever the sort order and filters. So the
+    /// limit is raised by `touched`.
     fn rows_of_range(&self, range: &Range, touched: i64) -> Vec<Revision> {
         let mut range = range.clone();
-        // The index knows only the newest lease of a key. So a read at an older revision needs the row even if it
-        // returns only keys. This also applies if the request names the current revision, because an earlier operation
-        // of the transaction may already have changed the key.
+        // The index holds only a key's latest lease, so a `keys_only` read at an explicit revision still needs the
+        // rows. That includes the current revision, which an earlier write in the transaction may supersede.
         range.keys_only &= range.revision <= 0;
         if range.limit > 0 {
             range.limit = range.limit.saturating_add(touched);

@@ -181,8 +181,8 @@ fn take_value(history: &mut History, revision: Revision, value: ValueHeader) -> 
             }
             continues
         }
-        // A generation begins with version 1, unless compaction has removed its first puts. This is possible only in
-        // the oldest remaining generation.
+        // A generation begins with version 1. Only a key's oldest generation may begin higher, because compaction may
+        // have removed its first puts.
         None => {
             let is_first = version == 1 && create_revision == revision.main;
             let is_rest = (2..i64::MAX / 2).contains(&version)

@@ -85,9 +85,9 @@ fn check_after<'a>(
     Ok(())
 }
 
-/// Checks that the requested revision is readable (G32). The revision that this transaction creates counts as a future
-/// revision. Unlike outside a transaction, a negative revision does not simply mean the current revision. As in etcd,
-/// it is refused if it is below the compacted revision.
+/// Checks that the requested revision is readable (G32); the transaction's own new revision counts as future. As in
+/// etcd, even a negative revision fails with `Compacted` if it is below the compact revision, although outside a
+/// transaction it always means the current revision.
 fn check_range(machine: &Machine, range: &Range) -> Result<(), Rejection> {
     if range.revision == 0 {
         Ok(())

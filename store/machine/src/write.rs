@@ -1,6 +1,6 @@
 //! Executes one write request. All changes of the request share one main revision (G5).
 //!
-//! The request was checked before, so no operation here can fail, and nothing must be undone.
+//! The request has already been checked, so no operation can fail and no rollback is needed.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -115,8 +115,8 @@ impl<'a> Write<'a> {
         if current.revision.main <= self.before {
             return Some(current.revision);
         }
-        // This request has already changed the key, so reuses the previous revision from the key's first event. A
-        // linear search is enough, because few requests change a key twice.
+        // This request has already changed the key, so its first event has the right `prev`. A linear search is enough,
+        // because few requests change a key twice.
         self.effects.events.iter().find(|event| event.kv.key == *key)?.prev
     }
 

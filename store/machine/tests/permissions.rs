@@ -12,7 +12,7 @@ use detcd_machine::{
 };
 use proptest::prelude::*;
 
-/// Sample keys, chosen so that any two different ranges of this test differ in at least one of them.
+/// Probe keys: for any two distinct ranges in this test, some key lies in only one of them.
 const KEYS: [&str; 12] =
     ["\0", "a", "a\0", "a\0\0", "b", "b\0", "c", "c\0", "d", "d\0", "e", "e\0"];
 const STARTS: [&str; 5] = ["a", "b", "c", "d", "e"];

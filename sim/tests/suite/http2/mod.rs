@@ -51,8 +51,7 @@ pub(crate) fn frame(kind: u8, flags: u8, stream: u32, content: &[u8]) -> Vec<u8>
     frame
 }
 
-/// Whether the server closes the connection. Returns false when the server has sent nothing for a second. The content
-/// of all frames is ignored.
+/// Discards incoming data until the server closes the connection (true) or is silent for a second (false).
 pub(crate) async fn has_ended(connection: &mut Connection) -> bool {
     let mut bytes = [0; 1024];
     loop {

@@ -4,7 +4,8 @@ use bytes::Bytes;
 
 use super::Permission;
 
-/// `Authenticate` changes no machine state. The command is replicated so that every member learns the token.
+/// A replicated auth command. `Authenticate` changes no machine state; it is replicated only so that every member
+/// learns the token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AuthCommand {
     Enable,
@@ -50,8 +51,7 @@ pub enum AuthCommand {
     /// both) changes.
     RoleGrantPermission {
         role: String,
-        /// The permission to grant. `None` if the client's request contained no permission. The command is then
-        /// refused.
+        /// `None` if the request had no permission; the command then fails with `PermissionNotGiven`.
         permission: Option<Permission>,
     },
     /// Revokes the permission on exactly this range.

@@ -1,6 +1,6 @@
 //! Users, roles and permissions, which are replicated state.
 //!
-//! Every command contains its [`Requester`]. [`Machine::apply`](crate::Machine::apply) checks the requester's
+//! Every command is replicated with its [`Requester`]. [`Machine::apply`](crate::Machine::apply) checks the requester's
 //! permission, so all members make the same decision. This module stores only password hashes. Hashing passwords and
 //! creating tokens need randomness, so both happen outside the state machine.
 
@@ -59,8 +59,7 @@ pub struct Auth {
     revision: u64,
     users: BTreeMap<String, User>,
     roles: BTreeMap<String, Role>,
-    /// For each user, the combined permissions of the user's roles. They are computed from `users` and `roles`, and not
-    /// stored.
+    /// Each user's effective permissions. Derived from `users` and `roles`; not persisted.
     permits: BTreeMap<String, Permits>,
 }
 

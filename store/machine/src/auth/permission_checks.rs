@@ -20,8 +20,8 @@ impl Auth {
         self.check_keys(requester, |permits| permits.write(key, range_end))
     }
 
-    /// While authentication is enabled, only members and users with the role `root` pass this check. Unlike
-    /// `check_read` and `check_write`, it ignores the auth revision (G85).
+    /// While authentication is enabled, requires `Requester::Member` or a user with the role `root`. Unlike
+    /// `check_read` and `check_write`, ignores the auth revision (G85).
     pub fn check_admin(&self, requester: &Requester) -> Checked {
         if !self.enabled {
             return Ok(());

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::encoding::DecodeError;
 
-/// A cluster version has no patch level.
+/// A cluster version: `major.minor`, without a patch level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
     pub major: u32,

@@ -10,8 +10,7 @@ const FANOUT_MAX: usize = 32;
 /// A node with fewer entries or children is merged with a neighbour.
 const FANOUT_MIN: usize = FANOUT_MAX / 4;
 
-/// Number of entries by which the capacity of a full leaf grows. A `Vec` would double its capacity, and much of the
-/// memory would stay unused.
+/// A leaf's capacity grows by this many entries at a time, because `Vec`'s doubling would waste memory.
 const GROWTH: usize = 4;
 
 #[derive(Debug)]

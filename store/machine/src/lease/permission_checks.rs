@@ -26,7 +26,7 @@ impl Machine {
         requester: &Requester,
         lease: i64,
     ) -> Result<(), AuthRejection> {
-        // Unlike `check_write`, `check_admin` accepts root's requests even if the auth revision is old.
+        // Root passes even with a stale auth revision, which `check_write` would reject.
         if self.auth().check_admin(requester).is_ok() {
             return Ok(());
         }

@@ -39,7 +39,7 @@ pub struct RangeReader {
     pinned: i64,
     /// The part of the range whose keys are not visited yet; `None` after the last key.
     unwalked: Option<Span>,
-    /// Number of live keys in the range, if the index knew the number without visiting the keys.
+    /// Number of keys in the range at `pinned`; `None` if the walk has to count them.
     count: Option<i64>,
     /// Number of keys found at the pinned revision (`met`), and how many of them pass the revision filters (`passed`).
     met: i64,
@@ -200,8 +200,7 @@ impl RangeReader {
             self.pick(key, seen);
             return false;
         }
-        // The result is complete, and there are more keys than the limit. The walk must go on only if the keys still
-        // have to be counted.
+        // The limit is exceeded, so `more` is known. The walk continues only if it still has to count the keys.
         self.count.is_some()
     }
 

@@ -42,7 +42,7 @@ pub(crate) enum Action {
 const CURRENT: i64 = 1 << 40;
 const COMPACTED: i64 = 1 << 41;
 
-/// Converts a generated revision into a real one.
+/// Resolves the `CURRENT` and `COMPACTED` placeholders against `model`.
 pub(crate) fn resolve(revision: i64, model: &Model) -> i64 {
     if revision >= COMPACTED - 100 {
         model.compacted + (revision - COMPACTED)
