@@ -82,7 +82,7 @@ impl<R: Runtime> Compactor<R> {
         let command = Command::Compact(Compact { revision });
         let proposal = Proposal::new(&Requester::Member, &command);
         match self.local.propose_in_term(proposal, term).await {
-            // Nothing was written since the last compaction.
+            // Already compacted up to `revision`, for example because nothing was written since the last run.
             Ok(Reply {
                 answer: Some(Answer { outcome: Err(Rejection::Compacted), .. }), ..
             }) => true,

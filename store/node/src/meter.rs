@@ -101,7 +101,7 @@ impl<K, V> Default for Few<K, V> {
 }
 
 impl<K, V> Few<K, V> {
-    /// Returns the value for `key`, which `make` creates at the first call. `None` if there are too many keys.
+    /// Returns the value for `key`, inserting `make()` if it is absent. `None` if the key is new and the map is full.
     pub(crate) fn get<Q>(&self, key: &Q, make: impl Fn() -> V) -> Option<&V>
     where
         Q: ToOwned<Owned = K> + PartialEq + ?Sized,

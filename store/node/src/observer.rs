@@ -23,7 +23,7 @@ pub enum Observation {
         /// The last index in the log; 0 for none.
         last_log: u64,
         last_term: u64,
-        /// Number of bytes of an incomplete batch that was cut from the log.
+        /// Size of the torn batch that recovery cut from the end of the log.
         torn_tail_bytes: u64,
         /// The vote in the log; `None` if the member has never voted.
         vote: Option<Vote>,
@@ -40,14 +40,14 @@ pub enum Observation {
         /// The leader of that term, if it is known; this member itself if it is leader.
         leader: Option<u64>,
         is_leader: bool,
-        /// Whether the member is a candidate in that term and has not lost.
+        /// Whether the member is currently campaigning in `term`.
         is_candidate: bool,
     },
     /// Log entries were appended and are readable, but they are not durable yet.
     Appended { from: u64, from_term: u64, last: u64, last_term: u64 },
     /// All entries after `index` are about to be deleted, because they conflict with the leader's log.
     Truncated { index: u64, term: u64 },
-    /// Entries up to `index` are durable on this member. Reported before Raft counts them.
+    /// Entries up to `index` are durable on this member. Reported before they count towards a quorum.
     Durable {
         index: u64,
         term: u64,
@@ -71,8 +71,8 @@ pub enum Observation {
     SnapshotInstalled { index: u64, term: u64, revision: i64, digest: u64 },
     /// Log entries up to `index` were purged.
     Purged { index: u64, term: u64 },
-    /// From now on, the member uses this membership for quorums, because it is the latest one in its log or its
-    /// snapshot.
+    /// The effective membership changed. It is the latest one in the log or snapshot, and determines quorums from now
+    /// on.
     Membership {
         /// The log index of the membership; 0 for the initial membership.
         index: u64,
@@ -87,20 +87,19 @@ pub enum Observation {
         /// The id of the member that got the vote, which may be this member.
         candidate: u64,
     },
-    /// The member has stored that this leader was elected. Reported before it answers the leader.
+    /// The member has persisted `leader` as the elected leader of `term`. Reported before it replies to that leader.
     Acknowledged {
         term: u64,
         /// The id of the leader, which may be this member.
         leader: u64,
     },
-    /// On the leader: a round of linearizable reads begins, for all readers that are waiting.
+    /// On the leader: a read-index round begins for all waiting readers.
     ReadBegun,
-    /// On the leader: a round of linearizable reads is complete. Members that have applied `index` may answer these
-    /// readers.
+    /// On the leader: a read-index round is complete. Its reads may be served once `index` is applied.
     ReadGranted { index: u64, term: u64 },
-    /// On a follower: a round of linearizable reads begins, for all readers that are waiting.
+    /// On a follower: a read index is requested from the leader for all waiting readers.
     ReadAsked,
-    /// On a follower: the leader has answered. Members that have applied `index` may answer these readers.
+    /// On a follower: the leader returned a read index. The reads may be served once `index` is applied.
     ReadAnswered {
         index: u64,
         /// The leader's term.
@@ -114,7 +113,7 @@ pub enum Observation {
 pub trait Observer: Send + Sync + 'static {
     fn observe(&self, observation: Observation);
 
-    /// Called when a client's gRPC call begins. `None` means that the observer ignores the end of this call.
+    /// Called when a client's gRPC call begins. The returned callback, if any, runs when the call ends.
     fn begin_call(&self, _path: &str, _headers: &http::HeaderMap) -> Option<EndCall> {
         None
     }

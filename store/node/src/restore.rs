@@ -32,8 +32,8 @@ pub enum RestoreError {
     Membership(String),
 }
 
-/// Restores `content` into `disk`. `state` is the metadata of `content`, which the caller may have changed. The caller
-/// must have verified both.
+/// Restores `content` into `disk`. `state` is the result of `content.state()`, possibly modified. The caller must have
+/// verified both `content` and `state`.
 pub async fn restore<R: Runtime>(
     disk: Arc<dyn Disk>,
     cluster: &InitialCluster,

@@ -58,7 +58,7 @@ impl<R: Runtime> Tasks<R> {
         &self.stop
     }
 
-    /// Runs a task that must end by itself after the stop signal.
+    /// Spawns a task that the stop signal does not cancel. The task is responsible for exiting on its own.
     pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         let counted = Counted::new(&self.running);
         drop(R::spawn(async move {

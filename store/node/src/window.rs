@@ -49,7 +49,7 @@ pub struct View {
     pub compact_revision: i64,
     /// Number of keys, including deleted keys with history.
     pub known_keys: usize,
-    /// The first live keys, up to the requested number.
+    /// The first `keys_max` live keys.
     pub keys: Vec<LiveKey>,
     pub live_keys: usize,
     pub leases: usize,

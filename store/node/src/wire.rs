@@ -61,8 +61,7 @@ mod tests {
             let given = Permission { kind, key: "k".into(), range_end: "l".into() };
             assert_eq!(permission_from(permission(&given)), Some(given));
         }
-        // If an unknown kind became the default kind, it would grant a read permission that no administrator has
-        // granted.
+        // An unknown kind must not fall back to the default, `Read`, which would grant access that nobody intended.
         let unknown = authpb::Permission { perm_type: 3, ..authpb::Permission::default() };
         assert_eq!(permission_from(unknown), None);
     }

@@ -116,8 +116,8 @@ impl<R: Runtime> Answers<R> {
         web_socket::accept(request, Box::new(|request| Box::pin(self.answer(request))))
     }
 
-    /// Whether authentication is enabled and the client's certificate names a user. The client then expects to be this
-    /// user, but the gateway ignores certificates, as in etcd.
+    /// Whether auth is enabled and the client's certificate has a common name. As in etcd, the gateway refuses such
+    /// requests: it ignores certificates, so the client would not act as the user it expects.
     fn names_user(&self, request: &Request<Body>) -> bool {
         let user = request.extensions().get::<grpc::CertificateUser>();
         user.is_some() && self.replica.with_auth(Auth::is_enabled)

@@ -32,8 +32,8 @@ pub(super) struct Call<R: Runtime> {
     received: Arc<Received>,
     sent: Messages,
     sent_bytes: u64,
-    /// The status of the call. It is `Cancelled` until headers or trailers contain another status. In etcd, calls that
-    /// exceed their deadline count as cancelled, too.
+    /// `Cancelled` until the response's headers or trailers carry a status. A call that exceeds its deadline therefore
+    /// counts as cancelled, as in etcd.
     code: Code,
     end: Option<EndCall>,
 }

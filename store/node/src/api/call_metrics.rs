@@ -119,7 +119,6 @@ const CODES: [&str; 17] = [
     "Unauthenticated",
 ];
 
-/// The header with the version of the client's API.
 const CLIENT_VERSION: &str = "client-api-version";
 /// Maximum length of a client's version string. A longer string is counted as an unknown version.
 const CLIENT_VERSION_BYTES_MAX: usize = 64;

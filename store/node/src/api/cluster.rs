@@ -49,7 +49,7 @@ impl<R: Runtime> Cluster for ClusterService<R> {
         Ok(Response::new(MemberListResponse { header, members: members(self.replica.members()) }))
     }
 
-    /// Adds a member. As in etcd, the new id depends on the current time, so it is computed only once, on this member
+    /// As in etcd, the new member's id depends on the wall clock, so it is computed once, before the change is proposed
     /// (R13).
     async fn member_add(
         &self,

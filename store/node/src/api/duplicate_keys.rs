@@ -3,8 +3,8 @@
 //! Both branches are checked, whichever of them will run. The two branches of a nested transaction may change the same
 //! keys, because only one of them runs. Deletions may overlap.
 //!
-//! A deletion of all keys from `key` onwards (`range_end` is a zero byte) counts as empty. As in etcd, a transaction
-//! may therefore contain such a deletion and also put one of the deleted keys.
+//! As in etcd, an open-ended deletion (`range_end` is a zero byte) is treated as an empty range, so it never conflicts
+//! with a put.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

@@ -6,11 +6,10 @@ use http_body_util::BodyExt;
 use tonic::body::Body;
 use tonic::{Code, Status};
 
-/// Methods whose clients send a stream of messages. If a later message is malformed, the response has already begun, so
-/// the error is in its trailers.
+/// Client-streaming methods. A decode error after the response has begun is reported in the trailers, not the headers.
 const STREAMS: [&str; 2] = ["/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"];
 
-/// tonic's text about a malformed message starts with these words.
+/// Prefix of tonic's error message for a malformed request.
 const MALFORMED: &str = "failed to decode Protobuf message: ";
 
 /// Rewords tonic's errors about messages that are too large (E78), malformed or compressed with an unknown algorithm,

@@ -12,7 +12,7 @@ use crate::grpc::CertificateUser;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 
-/// Methods that a learner serves. The KV service itself refuses ranges that are not serializable.
+/// Methods that a learner serves. `Range` must also be serializable, which `KvService` checks.
 const FOR_LEARNERS: [&str; 3] = [
     "/etcdserverpb.KV/Range",
     "/etcdserverpb.Maintenance/Status",
@@ -41,8 +41,8 @@ pub(super) async fn guard<R: Runtime>(
     error_texts::like_grpc(response, path)
 }
 
-/// Refuses most calls on a learner (G69), and calls that require a leader while there is none (G93). The closures are
-/// called only if the call depends on their result.
+/// Refuses most calls on a learner (G69), and `hasleader` calls while there is no leader (G93). The closures are
+/// evaluated only when needed.
 fn admit(
     path: &str,
     headers: &HeaderMap,

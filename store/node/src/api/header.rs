@@ -10,7 +10,6 @@ pub(super) fn at<R: Runtime>(replica: &Replica<R>, revision: i64) -> Option<Resp
     Some(ResponseHeader { revision, ..current(replica) })
 }
 
-/// The header with the current revision.
 pub(super) fn now<R: Runtime>(replica: &Replica<R>) -> Option<ResponseHeader> {
     Some(current(replica))
 }

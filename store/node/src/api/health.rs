@@ -1,5 +1,5 @@
-//! The gRPC service `grpc.health.v1.Health` (G95). It knows only the service with the empty name, which is healthy as
-//! long as the member answers.
+//! The gRPC service `grpc.health.v1.Health` (G95). Only the empty service name (the whole server) is known, and it is
+//! always `SERVING`.
 
 use std::pin::Pin;
 

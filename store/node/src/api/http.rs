@@ -21,7 +21,7 @@ const TEXT: [(header::HeaderName, &str); 2] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
 ];
 
-/// etcd's answer to a JSON request with a client certificate that names a user (J23).
+/// etcd's response to a gateway request whose client certificate has a common name (J23).
 pub(super) fn refuse_certificate_user() -> Response<tonic::body::Body> {
     let text = "CommonName of client sending a request against gateway will be ignored and not \
                 used as expected\n";

@@ -58,7 +58,7 @@ fn accepted(answer: Answer) -> Result<(i64, Outcome), Error> {
 enum Path {
     /// The transaction is replicated through the Raft log.
     Propose,
-    /// The transaction reads this member's state after the member has caught up with the leader.
+    /// The transaction reads local state after a read barrier.
     Linearizable,
     /// The transaction reads this member's state immediately, even if it is stale.
     Serializable,

@@ -26,7 +26,7 @@ pub(crate) const TTL_MAX: i64 = 9_000_000_000;
 /// Number of bytes that the quota check assumes for a new lease (G72).
 const GRANT_BYTES: u64 = 64;
 
-/// Maximum number of concurrent renewals in one stream. The responses have the order of the requests.
+/// Maximum number of concurrent renewals per stream. Responses are sent in request order.
 const RENEWALS_MAX: usize = 64;
 
 #[derive(Debug, Clone)]
@@ -89,7 +89,7 @@ impl<R: Runtime> LeaseService<R> {
     ) -> Result<LeaseKeepAliveResponse, Status> {
         let by = identity::requester(&self.replica, metadata).await?;
         self.replica.check_renewable(&by, id).map_err(status::auth)?;
-        // The header is read before the renewal, because a later revision might no longer contain the lease (G56).
+        // Take the header before renewing: at a later revision, the lease might already be revoked (G56).
         let header = header::now(&self.replica);
         let ttl = self.replica.renew_lease(id).await.map_err(not_renewed)?;
         Ok(LeaseKeepAliveResponse { header, id, ttl: ttl.unwrap_or(0) })

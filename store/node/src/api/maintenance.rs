@@ -120,8 +120,8 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
         Ok(Response::new(DefragmentResponse::default()))
     }
 
-    /// Hashes all applied commands (G75). Members with the same applied index have the same hash, whereas etcd's hash
-    /// depends on the pages of the database file.
+    /// Returns the running hash of all applied commands (G75). It is equal on members with the same applied index,
+    /// whereas etcd's hash depends on the pages of the database file.
     async fn hash(&self, _: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
         let header = header::now(&self.replica);
         Ok(Response::new(HashResponse { header, hash: self.replica.hash() }))

@@ -14,8 +14,8 @@ pub(super) struct Messages {
 }
 
 impl Messages {
-    /// Consumes the next part of the body. Returns the number of messages that start in it, and its size without
-    /// prefixes.
+    /// Consumes a chunk of the body. Returns the number of messages whose prefix ends in this chunk, and the number of
+    /// payload bytes in it.
     pub(super) fn add(&mut self, mut data: &[u8]) -> (u64, u64) {
         let (mut count, mut bytes) = (0, 0);
         while let Some((first, others)) = data.split_first() {

@@ -14,7 +14,7 @@ use crate::replica::{MemberStatus, Replica};
 use crate::runtime::{Process, Runtime};
 use crate::version;
 
-/// Metrics with the current values of the member's state. They are created anew for each request.
+/// A registry of point-in-time metrics, rebuilt for each scrape.
 #[derive(Default)]
 struct Page(Registry);
 

@@ -74,8 +74,8 @@ pub use self::answers::Answers;
 pub(crate) use self::lease::TTL_MAX as LEASE_TTL_MAX;
 pub use self::validate::Limits;
 
-/// Returns the handler for `--listen-metrics-urls`, which serves no gRPC calls (H12). `meters` are the metrics of the
-/// log and of watches, to which the replica has no access.
+/// Returns the HTTP-only handler for `--listen-metrics-urls` (H12). `meters` supplies the WAL and watch metrics, which
+/// are not reachable through `replica`.
 pub(crate) fn pages<R: Runtime>(
     replica: Replica<R>,
     meters: &[&dyn Meter],
@@ -89,7 +89,7 @@ pub(crate) fn pages<R: Runtime>(
     Answers::new(replica, monitor, observer)
 }
 
-/// Returns the handler for the client URLs, which also serves the same `pages`. Lock and election calls run in `tasks`,
+/// Extends `pages` with the gRPC services and the gateway, for the client URLs. Lock and election calls run in `tasks`,
 /// because they must finish even if the client disconnects.
 pub fn answers<R: Runtime>(
     pages: Answers<R>,

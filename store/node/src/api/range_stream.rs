@@ -64,12 +64,11 @@ struct Reading<R: Runtime> {
     replica: Replica<R>,
     /// The client. Its permissions are checked again for each chunk.
     by: Requester,
-    /// The part of the range that was not read yet. Its limit is the number of keys that the client still expects; 0
-    /// means no limit.
+    /// The unread rest of the range. Its `limit` counts down with each chunk; 0 means no limit.
     range: Range,
     chunk_keys: i64,
     chunk_bytes: usize,
-    /// The header and the total count, from the first chunk. Only the last chunk contains them.
+    /// The header and the total count. Captured when the first chunk is read, but sent only with the last.
     whole: Option<Whole>,
 }
 
@@ -81,7 +80,8 @@ struct Whole {
 
 impl<R: Runtime> Reading<R> {
     fn new(replica: Replica<R>, by: Requester, request: RangeRequest, chunk_bytes: usize) -> Self {
-        // The next chunk starts after the last key, so a result in another order must be one chunk.
+        // Chunking resumes after the last key sent, which works only in key order. With any other sort target, the
+        // whole result is one chunk.
         let is_by_key = request.sort_target() == SortTarget::Key;
         let chunk_keys = if is_by_key { FIRST_CHUNK_KEYS } else { i32::MAX.into() };
         Self { replica, by, range: convert::range(request), chunk_keys, chunk_bytes, whole: None }

@@ -13,7 +13,7 @@ use tonic::body::Body;
 use tonic::server::NamedService;
 use tower_service::Service;
 
-/// The future response to a call. The future never fails, because a gRPC error is also a response.
+/// Infallible, because gRPC errors are returned as responses.
 type Answering = BoxFuture<'static, Result<Response<Body>, Infallible>>;
 pub(super) type Answer = dyn Fn(Request<Body>) -> Answering + Send + Sync;
 

@@ -22,7 +22,7 @@ const ENVELOPE_BYTES: usize = 15;
 pub struct Limits {
     /// Maximum number of comparisons, or of operations in a branch. Nested transactions count towards this limit (G26).
     pub max_txn_ops: usize,
-    /// Maximum size of a request in bytes, including what etcd adds to the request in its log.
+    /// Maximum size of a request in bytes, including etcd's `InternalRaftRequest` wrapper.
     pub max_request_bytes: usize,
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn range(request: &RangeRequest) -> Result<(), Error> {
     if sort_known { Ok(()) } else { Err(Error::InvalidSortOption) }
 }
 
-/// Checks all rules for a put (G20) that do not depend on the state.
+/// The stateless checks of a put (G20).
 pub(crate) fn put(request: &PutRequest) -> Result<(), Error> {
     key(&request.key)?;
     if request.ignore_value && !request.value.is_empty() {

@@ -1,4 +1,4 @@
-//! Implements the interface through which the Watch service uses this member.
+//! Implements `watch::Member` for `Replica`.
 
 use bytes::Bytes;
 use detcd_api::Error;

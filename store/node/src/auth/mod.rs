@@ -19,8 +19,7 @@ use crate::runtime::Runtime;
 /// The metadata keys that may contain a token, in order of precedence (G80).
 const TOKEN_KEYS: [&str; 2] = ["token", "authorization"];
 
-/// HTTP clients put this scheme before a token. etcd accepts it under both metadata keys, but only in this exact
-/// spelling.
+/// Optional token prefix. etcd accepts it under both `TOKEN_KEYS`, case-sensitively.
 const SCHEME: &[u8] = b"Bearer ";
 
 /// The metadata key for the user that the client's certificate names. Only [`certify`] may set it.
@@ -72,7 +71,7 @@ pub enum Tokens<R: Runtime> {
 /// Why a token cannot be issued.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    /// This member has only the key for checking tokens.
+    /// This member has the public key but no private key.
     #[error("auth: token signing attempted with verify-only key")]
     VerifyOnly,
     #[error("auth: {0}")]
@@ -89,8 +88,7 @@ pub fn decode_base64(text: &str) -> Option<Vec<u8>> {
 pub enum Owner {
     /// The token is unknown or expired.
     Nobody,
-    /// This member has not yet applied the entry at this index, which may create the token. Check the token again
-    /// afterwards.
+    /// The token refers to this log index, which is not applied here yet. Wait for it, then look the token up again.
     KnownAt(u64),
     /// The user of a simple token.
     User(String),
@@ -115,8 +113,8 @@ impl<R: Runtime> Tokens<R> {
         }
     }
 
-    /// Returns the token for a client that has logged in. `index` is the log index of the login command, and `random`
-    /// is the random part in that command.
+    /// Returns the token for a successful `Authenticate` command. `index` is the command's log index, and `random` is
+    /// the value from [`Self::draw`] that it carried.
     pub fn issued(
         &self,
         random: &str,

@@ -15,7 +15,7 @@ use crate::runtime::Runtime;
 const LETTERS: &[u8; 52] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 /// Number of random letters in a token.
 const LENGTH: usize = 16;
-/// Maximum number of tokens on a member. At this limit, the member drops the half that would expire first.
+/// Maximum number of tokens per member. On reaching it, the half of the tokens closest to expiry is evicted.
 const TOKENS_MAX: usize = 100_000;
 /// Expired tokens are not removed until the member holds at least this many tokens.
 const TOKENS_SWEPT_MIN: usize = 64;

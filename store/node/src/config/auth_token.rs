@@ -25,9 +25,9 @@ pub enum AuthToken {
 pub struct JwtOptions {
     /// The signing algorithm from the option `sign-method`, such as `RS256`.
     pub method: String,
-    /// The content of the file in the option `pub-key`; empty without this option.
+    /// Contents of the `pub-key` file; empty if the option is not set.
     pub public_key: Vec<u8>,
-    /// The content of the file in the option `priv-key`. For HMAC, this is the shared secret.
+    /// Contents of the `priv-key` file. For HMAC, this is the shared secret.
     pub private_key: Vec<u8>,
     /// How long a token is valid after it was issued.
     pub ttl: Duration,
@@ -41,7 +41,7 @@ impl fmt::Debug for JwtOptions {
     }
 }
 
-/// Why the flag is invalid. The text starts with etcd's error text, which does not give the reason.
+/// An invalid `--auth-token`. Displays as etcd's generic error followed by the reason.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {reason}", Error::InvalidAuthOptions.message())]
 pub struct AuthTokenError {

@@ -36,7 +36,7 @@ fn suites() -> impl Iterator<Item = (String, bool)> {
     ring::ALL_CIPHER_SUITES.iter().map(describe)
 }
 
-/// Whether `given` is a name of this suite. Go also accepts old names, which lack the hash function.
+/// Whether `given` names `suite`. Like Go, also accepts the legacy `CHACHA20_POLY1305` names without `_SHA256`.
 fn means(given: &str, suite: &str) -> bool {
     given == suite
         || (given.ends_with("_CHACHA20_POLY1305") && suite.strip_suffix("_SHA256") == Some(given))
@@ -74,7 +74,7 @@ fn all() -> CryptoProvider {
     ring::default_provider()
 }
 
-/// The algorithms that the settings allow. As in Go, all suites of TLS 1.3 are always allowed.
+/// A provider restricted to `--cipher-suites`. As in Go, TLS 1.3 suites are always enabled.
 pub(crate) fn provider(config: &Config) -> CryptoProvider {
     let mut provider = all();
     if !config.cipher_suites.is_empty() {

@@ -1,4 +1,4 @@
-//! The settings for finding the founding members through another cluster (K4).
+//! Settings for v3 discovery, where founding members find each other through another etcd cluster (K4).
 
 use std::time::Duration;
 
@@ -50,7 +50,7 @@ impl Discovery {
             client_cert_file: self.cert.clone(),
             client_key_file: self.key.clone(),
             trusted_ca_file: self.cacert.clone(),
-            // With `auto_tls`, a member does not verify servers.
+            // `auto_tls` is set only for its side effect of skipping server verification.
             auto_tls: self.insecure_skip_tls_verify,
             ..TlsOptions::default()
         }

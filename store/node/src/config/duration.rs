@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Units in nanoseconds. `ms` comes before `m`, because the first unit that matches the beginning of the text is used.
+/// Nanoseconds per unit. `ms` must precede `m`, because the first prefix match wins.
 const UNITS: [(&str, f64); 8] = [
     ("ns", 1.0),
     ("us", 1e3),

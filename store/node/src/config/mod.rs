@@ -27,15 +27,14 @@ pub use url::{Url, UrlError};
 pub struct Config {
     /// `--name`, unique in the cluster.
     pub name: String,
-    /// `--listen-client-urls`: the URLs on which the member listens for clients.
     pub listen_client_urls: Vec<String>,
-    /// `--listen-client-http-urls`: if set, these URLs serve plain HTTP, and the client URLs serve only gRPC.
+    /// `--listen-client-http-urls`: if set, non-gRPC requests are served here, and `listen_client_urls` serve only
+    /// gRPC.
     pub listen_client_http_urls: Vec<String>,
     /// `--advertise-client-urls`: the URLs that clients are told to connect to.
     pub advertise_client_urls: Vec<String>,
     /// `--listen-metrics-urls`: extra URLs that serve only metrics and health checks.
     pub listen_metrics_urls: Vec<String>,
-    /// `--listen-peer-urls`: the URLs on which the member listens for peers.
     pub listen_peer_urls: Vec<String>,
     /// `--initial-advertise-peer-urls`: the URLs that peers are told to connect to. The member's id is derived from
     /// these URLs.
@@ -117,20 +116,20 @@ pub struct Config {
     pub compact_hash_check: bool,
     /// `--compact-hash-check-time`: interval at which the leader compares the hashes of compactions.
     pub compact_hash_check_time: Duration,
-    /// A starting member defragments its database if this much of it is unused; 0 for never.
+    /// Defragment at startup if at least this many MiB of the database are unused; 0 disables this.
     pub bootstrap_defrag_threshold_megabytes: u64,
     /// Maximum size of a log segment in bytes; not a flag.
     pub wal_segment_bytes: u64,
     /// Maximum time until an applied change is committed to the database; not a flag.
     pub flush_interval: Duration,
-    /// Interval at which the leader checkpoints the remaining TTL of leases. Leases that expire sooner are skipped. Not
-    /// a flag.
+    /// Interval at which the leader checkpoints the remaining TTL of leases; not a flag. Leases that expire within one
+    /// interval are not checkpointed.
     pub lease_checkpoint_interval: Duration,
     /// Sizes of batches and caches.
     pub sizes: Sizes,
 }
 
-/// Maximum value of `--max-request-bytes`. A batch of such requests must fit into one message between members.
+/// Upper bound for `--max-request-bytes`. A batch of requests of this size must fit into one peer message.
 const REQUEST_BYTES_LIMIT: usize = 64 << 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -233,14 +232,14 @@ impl Config {
         InitialCluster::new(self)
     }
 
-    /// The peer URLs of each other member in `--initial-cluster`, which need not list this member. Empty if the flag is
-    /// invalid.
+    /// The peer URLs of the other members in `--initial-cluster`, one list per member; empty if the flag is invalid.
+    /// Unlike [`Self::cluster`], works even if the flag omits this member.
     pub fn others(&self) -> Vec<Vec<String>> {
         cluster::others(self)
     }
 
-    /// Validates the settings and returns one error message per problem. If etcd reports the same problem, the text is
-    /// the same. The member list is not checked, because only a member without data uses it (K2).
+    /// Returns one error message per invalid setting, in etcd's wording where etcd has the same check. Skips
+    /// `--initial-cluster`, because only a member without data needs it to be valid (K2).
     pub fn validate(&self) -> Result<(), Vec<String>> {
         let mut problems = Vec::new();
         let (heartbeat, election) = (self.heartbeat_interval_ms, self.election_timeout_ms);

@@ -3,7 +3,7 @@
 use super::{Config, TlsOptions};
 
 impl TlsOptions {
-    /// The checks of certificates, and whether each one is on.
+    /// Each certificate check by flag name, and whether it is enabled.
     fn checks(&self) -> [(&'static str, bool); 4] {
         [
             ("trusted-ca-file", !self.trusted_ca_file.is_empty()),
@@ -15,8 +15,8 @@ impl TlsOptions {
 }
 
 impl Config {
-    /// Fails if `new` turns off a check of certificates. A half-written configuration file must not open the member
-    /// to everyone.
+    /// Fails if `new` disables a certificate check, so that reloading a half-written configuration file cannot open the
+    /// member to everyone.
     pub(crate) fn keeps_tls_checks(&self, new: &Self) -> Result<(), Vec<String>> {
         let mut problems = Vec::new();
         for (kind, old, new) in [
@@ -33,7 +33,7 @@ impl Config {
         if problems.is_empty() { Ok(()) } else { Err(problems) }
     }
 
-    /// Returns these settings with the reloadable values of `new`.
+    /// Returns a copy of `self` with the reloadable fields taken from `new`.
     #[must_use]
     pub fn reloaded(&self, new: &Self) -> Self {
         Self {

@@ -24,8 +24,8 @@ pub struct Sizes {
     /// `--compaction-sleep-interval`: pause between two compaction steps, so that a large compaction does not block
     /// other work.
     pub compaction_pause: Duration,
-    /// Number of attempts to read the rows of a read-only transaction while other requests write its keys. After the
-    /// last attempt, the transaction goes through the log like a write.
+    /// How many times a read-only transaction is attempted locally when concurrent writes keep invalidating it. After
+    /// that, it goes through the Raft log like a write.
     pub txn_attempts: usize,
     /// Number of bytes that a defragmentation or a received snapshot writes between two fsyncs.
     pub unsynced_bytes: usize,

@@ -2,8 +2,8 @@
 
 use super::{Config, Url};
 
-/// The TLS settings of one kind of connection: with clients or with peers. The fields are named after etcd's flags; the
-/// flags for peers start with `--peer-`.
+/// TLS settings for either client or peer connections. The fields are named after etcd's flags, without the `--peer-`
+/// prefix.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct TlsOptions {
     pub cert_file: String,
@@ -17,10 +17,10 @@ pub struct TlsOptions {
     pub allowed_cn: Vec<String>,
     pub allowed_hostname: Vec<String>,
     pub skip_client_san_verification: bool,
-    /// `--auto-tls`: the member creates its certificate itself. Others cannot verify this certificate, so connections
-    /// are only encrypted.
+    /// `--auto-tls`: use a generated self-signed certificate. Connections are then encrypted but not authenticated.
     pub auto_tls: bool,
-    /// Refuses a common name in `cert_file`. All clients of a proxy would act as the user with this name.
+    /// Requires `cert_file` to have no common name. Meant for proxies, whose clients would otherwise all be
+    /// authenticated as that user.
     pub is_anonymous: bool,
 }
 
@@ -31,7 +31,6 @@ pub enum TlsVersion {
 }
 
 impl TlsOptions {
-    /// Whether the member has a certificate for this kind of connection.
     pub fn has_certificate(&self) -> bool {
         !self.cert_file.is_empty() || !self.key_file.is_empty()
     }
@@ -40,7 +39,7 @@ impl TlsOptions {
         self.has_certificate() || self.auto_tls
     }
 
-    /// Whether clients must have a certificate. As in etcd, a CA file alone has this effect too.
+    /// As in etcd, `trusted_ca_file` implies this even without `client_cert_auth`.
     pub fn requires_client_certificate(&self) -> bool {
         self.client_cert_auth || !self.trusted_ca_file.is_empty()
     }
@@ -138,12 +137,12 @@ impl Config {
             .any(|urls| secure(urls).next().is_some())
     }
 
-    /// Whether the member needs the files of `peer_tls`. Other members may listen with TLS even if this one does not.
+    /// Whether the `peer_tls` files must be loaded. Even a member that listens without TLS may need them to dial peers.
     pub(crate) fn uses_peer_tls(&self) -> bool {
         self.serves_peers_over_tls() || self.peer_tls.can_listen()
     }
 
-    /// The TLS settings whose files the member needs.
+    /// Those of `peer_tls` and `client_tls` whose files must be loaded.
     pub fn used_tls(&self) -> impl Iterator<Item = &TlsOptions> {
         let peer = self.uses_peer_tls().then_some(&self.peer_tls);
         let client = self.serves_clients_over_tls().then_some(&self.client_tls);

@@ -4,7 +4,7 @@ use detcd_api::etcdserverpb as rpc;
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_machine::{Alarm, AlarmCommand, AlarmKind};
 
-/// Decodes the alarm type of a request. `None` if the request means all kinds of alarms, or names an unknown kind.
+/// Returns `None` for an unknown type and for `AlarmType::None`, which in a request means all types.
 pub(crate) fn kind_of(alarm: i32) -> Option<AlarmKind> {
     match rpc::AlarmType::try_from(alarm) {
         Ok(rpc::AlarmType::Nospace) => Some(AlarmKind::NoSpace),

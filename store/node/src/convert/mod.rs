@@ -22,6 +22,6 @@ pub(crate) use self::response::{
     compact_response, delete_range_response, put_response, range_response, txn_response,
 };
 
-/// Maximum depth of nested transactions, including the outermost one. Protobuf decoders accept 100 levels of messages,
-/// and each transaction takes two of them. The rest is for the messages around and inside the transactions.
+/// Maximum nesting depth of transactions, including the outermost one. Protobuf decoders have a recursion limit of 100,
+/// and each transaction uses two levels. The remaining 20 are for enclosing and leaf messages.
 pub(crate) const TXN_DEPTH_MAX: usize = 40;

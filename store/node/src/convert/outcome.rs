@@ -1,4 +1,4 @@
-//! Converts outcomes that the leader returns to a member that has forwarded a command.
+//! Encodes and decodes the outcomes of commands that were forwarded to the leader.
 
 use std::sync::Arc;
 

@@ -71,12 +71,11 @@ fn txn_op(op: Op) -> TxnOp {
     }
 }
 
-/// Converts a comparison. The request's `target` selects the field to compare. If the union contains a value for
-/// another field, the comparison uses zero.
+/// `target` selects the field to compare. If `target_union` holds a different field, the operand is zero or empty.
 ///
-/// Unknown enum values have the same effect as in etcd. With an unknown target, both sides count as equal. An unknown
-/// relation always holds, except for the value of a missing key. A comparison that always or never holds still names
-/// its keys, because the requester needs the permission to read them.
+/// Unknown enum values behave as in etcd. With an unknown `target`, both sides count as equal. With an unknown
+/// `result`, the comparison is true unless it tests the value of a missing key. Such comparisons are rewritten as
+/// version comparisons on the same keys, so that read permission is still checked.
 fn compare(request: rpc::Compare) -> Compare {
     let relation = match compare::CompareResult::try_from(request.result) {
         Ok(compare::CompareResult::Equal) => Some(CompareResult::Equal),
@@ -132,7 +131,6 @@ pub(crate) fn compact(request: &rpc::CompactionRequest) -> Compact {
     Compact { revision: request.revision }
 }
 
-/// Converts a range within a transaction to the message that the log stores.
 pub(super) fn range_request(range: &Range) -> rpc::RangeRequest {
     rpc::RangeRequest {
         key: range.key.clone(),
@@ -163,7 +161,6 @@ pub(super) fn range_request(range: &Range) -> rpc::RangeRequest {
     }
 }
 
-/// Converts a put to the message that the log stores.
 pub(super) fn put_request(put: &Put) -> rpc::PutRequest {
     rpc::PutRequest {
         key: put.key.clone(),
@@ -175,7 +172,6 @@ pub(super) fn put_request(put: &Put) -> rpc::PutRequest {
     }
 }
 
-/// Converts a deletion to the message that the log stores.
 pub(super) fn delete_range_request(delete: &DeleteRange) -> rpc::DeleteRangeRequest {
     rpc::DeleteRangeRequest {
         key: delete.key.clone(),
@@ -184,7 +180,6 @@ pub(super) fn delete_range_request(delete: &DeleteRange) -> rpc::DeleteRangeRequ
     }
 }
 
-/// Converts a transaction to the message that the log stores.
 pub(super) fn txn_request(txn: &Txn) -> rpc::TxnRequest {
     rpc::TxnRequest {
         compare: txn.compare.iter().map(compare_request).collect(),

@@ -43,11 +43,11 @@ pub(crate) fn delete_range_response(
     }
 }
 
-/// Headers inside a transaction contain only a revision, and the headers of nested transactions are empty (G2). Without
-/// `header`, the responses inside the transaction have no headers either.
+/// The header of each operation's response has only `revision` set, and a nested transaction's header is empty (G2). If
+/// `header` is `None`, all inner headers are `None` too.
 ///
-/// Until the first change, the headers inside contain the revision before the transaction. From the first change on,
-/// they contain the new revision (G34).
+/// Operations before the first write report the old revision. The first write and all later operations report the new
+/// one (G34).
 pub(crate) fn txn_response(
     outcome: &TxnOutcome,
     header: Option<rpc::ResponseHeader>,

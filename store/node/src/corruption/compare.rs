@@ -18,9 +18,8 @@ pub(super) fn unequal(local: &HashAnswer, peers: &[PeerHash]) -> Vec<u64> {
     peers.iter().filter(differs).map(|peer| peer.member_id).collect()
 }
 
-/// Compares the leader's hash with those of its followers, and returns the first corrupt member (K21). `before` is the
-/// leader's hash from before it queried the followers. `after` is its hash once it had applied every entry that they
-/// could have applied.
+/// Returns the first corrupt member, if any (K21). The leader hashes twice: `before` querying its followers, and
+/// `after` a subsequent read barrier. No healthy follower can be ahead of `after`.
 pub(super) fn damaged(
     leader: u64,
     (before, after): (&HashAnswer, &HashAnswer),
@@ -45,7 +44,7 @@ pub(super) enum Verdict {
     Equal,
     /// Some members did not answer or compacted differently; the others are equal.
     Unknown,
-    /// The ids of the members that differ from the majority. Contains only id 0 if there is no majority.
+    /// The ids of the members that differ from the majority, or just `ANYONE` if there is no majority.
     Damaged(Vec<u64>),
 }
 

@@ -1,4 +1,4 @@
-//! Compares the data of the members, to find damage that checksums on one member cannot show.
+//! Compares key-space hashes across members, to detect corruption that local checksums cannot.
 
 mod compare;
 
@@ -38,7 +38,7 @@ impl<R: Runtime> Checker<R> {
         ))
     }
 
-    /// Compares the newest data regularly while this member is the leader (K21).
+    /// Compares hashes at the current revision every `interval` while this member is the leader (K21).
     pub(crate) async fn check_regularly(&self, interval: Duration) {
         loop {
             R::sleep(interval).await;
@@ -71,7 +71,7 @@ impl<R: Runtime> Checker<R> {
         }
     }
 
-    /// Checks the newest compaction that all members know, if it is newer than `checked`.
+    /// Checks the compactions after revision `checked`, newest first, until one gives a conclusive verdict.
     async fn check_new_compactions(&self, checked: &mut i64) {
         let (revision, hashes) = self.replica.state().with_machine(|machine| {
             (machine.revision(), machine.compaction_hashes().collect::<Vec<_>>())

@@ -8,7 +8,7 @@ use super::{RowKey, encode_row};
 /// Whether a row is visible at the compacted revision and at the hashed revision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RowSeen {
-    /// The row is visible at the compacted revision. Always true for later rows.
+    /// The row is visible at the compacted revision, or was written after it.
     before: bool,
     /// The row is visible at the hashed revision.
     after: bool,
@@ -19,8 +19,8 @@ pub struct RowSeen {
 pub struct RowHasher {
     span: HashSpan,
     crc: u32,
-    /// A second hash that also covers superseded rows. etcd returns this one by mistake if no key exists at the hashed
-    /// revision. `None` once a live key has been found.
+    /// Reproduces an etcd bug: if no key is live at the hashed revision, etcd also hashes superseded rows. This is the
+    /// CRC for that case; `None` once a live key is found.
     crc_of_nothing: Option<u32>,
     buffer: Vec<u8>,
 }

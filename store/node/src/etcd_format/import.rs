@@ -54,8 +54,7 @@ impl<'a> SnapshotContent<'a> {
         self.database.size()
     }
 
-    /// Passes all entries of all buckets to `take`, in order. Before the entries of a bucket, `take` gets the bucket's
-    /// name and `None`.
+    /// For each bucket in order, calls `take(name, None)` and then `take(name, Some(entry))` for each of its entries.
     pub fn everything(
         &self,
         mut take: impl FnMut(&[u8], Option<(&[u8], &[u8])>),
@@ -70,8 +69,8 @@ impl<'a> SnapshotContent<'a> {
         Ok(())
     }
 
-    /// Passes all rows to `take`, in order. Returns the newest revision in the file. This revision may belong to a row
-    /// without a key, which is not passed to `take`.
+    /// Passes the rows to `take` in revision order, and returns the highest revision. Rows with an empty key count
+    /// towards that revision but are not passed to `take`.
     pub fn rows(
         &self,
         mut take: impl FnMut(Revision, Row) -> Result<(), ImportError>,

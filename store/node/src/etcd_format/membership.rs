@@ -1,5 +1,5 @@
-//! Reads the log position, the members and the cluster version from a database file. Only a member that takes the file
-//! over needs them, because a restored cluster begins with new members.
+//! Reads the applied index, the members and the cluster version from an etcd database. Only a takeover needs them; a
+//! restore starts with a new membership.
 
 use detcd_machine::Version;
 use serde::Deserialize;

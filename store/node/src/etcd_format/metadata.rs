@@ -38,7 +38,7 @@ pub struct FileState {
     pub members: Vec<FileMember>,
 }
 
-/// Returns the buckets that come before the rows in the file, with their names.
+/// The buckets whose names sort before `key`.
 pub fn before_rows(machine: &Machine) -> Vec<(&'static str, Entries)> {
     let auth = machine.auth();
     vec![
@@ -51,7 +51,7 @@ pub fn before_rows(machine: &Machine) -> Vec<(&'static str, Entries)> {
     ]
 }
 
-/// Returns the buckets that come after the rows in the file, with their names.
+/// The buckets whose names sort after `key`.
 pub fn behind_rows(machine: &Machine, state: &FileState) -> Vec<(&'static str, Entries)> {
     let members = state.members.iter().map(|member| {
         let value = serde_json::to_vec(member).expect("a member has only texts and numbers");

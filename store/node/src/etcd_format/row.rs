@@ -78,7 +78,7 @@ fn put_integer(field: u32, value: i64, out: &mut Vec<u8>) {
     }
 }
 
-/// Decodes the value of a row. `None` means that the row has no key, and only records that its revision exists.
+/// Returns `None` for a placeholder row with an empty key, which only records its revision.
 pub fn decode_row(key: RowKey, value: &[u8]) -> Result<Option<Row>, prost::DecodeError> {
     let kv = mvccpb::KeyValue::decode(value)?;
     if kv.key.is_empty() {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
-/// Bodies are charged in multiples of this size, rounded down. Small requests therefore cost nothing, and large ones
-/// cannot lock them out.
+/// Bodies are charged in whole units of this size, rounded down. Smaller bodies are free, so large requests cannot
+/// starve them.
 const UNIT_BYTES: usize = 64 << 10;
 /// The memory budget for all request bodies. It exceeds the largest body that `--max-request-bytes` can allow.
 const TOTAL_BYTES: usize = 256 << 20;

@@ -10,8 +10,7 @@ const PREFIX: &str = "grpc-metadata-";
 /// gRPC itself uses metadata with this prefix, so clients cannot set it.
 const RESERVED: &str = "grpc-";
 
-/// Returns the metadata for the call: the token in `Authorization`, the timeout in `Grpc-Timeout`, and all headers
-/// whose names begin with `Grpc-Metadata-`, without this prefix.
+/// Forwards `Authorization`, `Grpc-Timeout`, and each `Grpc-Metadata-*` header with its prefix stripped.
 pub(super) fn of_request(headers: &HeaderMap) -> Result<MetadataMap, Status> {
     let mut metadata = HeaderMap::new();
     for (name, value) in headers {

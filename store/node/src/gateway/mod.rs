@@ -31,7 +31,7 @@ use self::requests::Values;
 use crate::config::Config;
 use crate::runtime::Runtime;
 
-/// Maximum number of open streams of all clients. Like a stream of a gRPC client, each one needs memory in the member.
+/// Maximum number of open gateway streams across all clients, to bound their memory.
 const STREAMS_MAX: usize = 10_000;
 
 /// The gateway's limits on open streams and on memory for request bodies. Clones share the limits.
@@ -134,8 +134,8 @@ impl Gateway {
     }
 }
 
-/// Parses the messages of a streaming request. The first message is parsed before the call starts, so that a parse
-/// error can still be returned to the client. As in etcd, a malformed later message ends the stream.
+/// Parses the messages of a streaming request. The first is parsed before the call starts, so that its error can be
+/// returned to the client. As in etcd, a later parse error silently ends the request stream.
 async fn messages<R: Runtime>(
     method: &'static Method,
     mut values: Values,

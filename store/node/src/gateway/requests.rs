@@ -10,10 +10,9 @@ use tonic::body::Body;
 use super::budget::Share;
 use crate::runtime::Runtime;
 
-/// Timeout for receiving one request. A stream may be idle between two requests for any time.
+/// Timeout for receiving one request. Idle time between the requests of a stream is not limited.
 const ARRIVAL_LIMIT: Duration = Duration::from_secs(60);
 
-/// Returns the whole body.
 pub(super) async fn whole<R: Runtime>(mut body: Body, mut share: Share) -> Result<Bytes, Status> {
     let reading = async move {
         let mut buffer = BytesMut::new();
@@ -109,7 +108,7 @@ impl Values {
                         let bytes = std::mem::take(&mut self.object).bytes;
                         let value = self.buffer.split_to(bytes).freeze();
                         if self.buffer.len() < bytes {
-                            // Without a copy, the short rest would keep the memory of the whole value.
+                            // Copy the short remainder, so that it does not keep the value's large allocation alive.
                             self.buffer = BytesMut::from(&self.buffer[..]);
                         }
                         return Ok(value);

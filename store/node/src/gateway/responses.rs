@@ -26,7 +26,7 @@ pub(super) fn message(
     Ok(answer)
 }
 
-/// Returns an error response. etcd has omitted the key `error` since 3.6, but clients of older releases need it (J17).
+/// Builds an error response. Includes the legacy `error` field, which etcd dropped in 3.6 but older clients need (J17).
 pub(super) fn refusal(status: &Status) -> Response<Body> {
     let (code, message) = (i32::from(status.code()), status.message());
     let body = json!({ "error": message, "code": code, "message": message });
@@ -41,7 +41,7 @@ pub(super) fn refusal(status: &Status) -> Response<Body> {
     answer
 }
 
-/// Returns a stream with one line for each message, and one for an error (J11). Keeps `permit` until the stream ends.
+/// Streams each message or error as one line of JSON (J11). Holds `permit` until the stream ends.
 ///
 /// The HTTP status depends on whether the stream begins with an error, so this waits for the first message.
 pub(super) async fn lines(

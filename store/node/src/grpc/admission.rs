@@ -1,7 +1,7 @@
 //! Limits the number of connections.
 //!
-//! Opening a connection costs a client nothing. If the maximum number of connections is open, a new connection replaces
-//! the oldest one that has not carried a request yet. If all of them have, the new connection is refused.
+//! Idle connections cost a client nothing to open. So at the limit, a new connection evicts the oldest one that has not
+//! carried a request yet. If there is none, the new connection is refused.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,7 +23,7 @@ pub(super) struct Admission {
 #[derive(Debug, Default)]
 struct Unused {
     next: u64,
-    /// The signal that closes each connection, in the order in which the connections were opened.
+    /// Each connection's eviction signal, oldest first.
     connections: BTreeMap<u64, Stop>,
 }
 

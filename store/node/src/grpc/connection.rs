@@ -95,13 +95,13 @@ const HTTP1_HEADERS_MAX: usize = 1_000;
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 /// Flow-control window of a connection in bytes.
 ///
-/// This window is much larger than a stream's window, so a service that does not read its stream cannot block the
-/// others. h2 also derives a limit for waiting frames from this window, one frame per 256 bytes, and closes a
-/// connection that exceeds the limit. A stream full of the smallest messages needs less than half of this limit.
+/// Much larger than the stream window, so that one unread stream cannot block the others. h2 also closes a connection
+/// that buffers more than one frame per 256 bytes of this window. A stream window full of the smallest messages stays
+/// below half of that limit.
 const CONNECTION_WINDOW_BYTES: u32 = 128 << 20;
 /// How long the server waits after GOAWAY, so that the client can read the reason; as in grpc-go.
 const PARTING_TIME: Duration = Duration::from_secs(1);
-/// Maximum number of requests on a connection that h2 refuses itself, for example because they are malformed.
+/// h2 closes a connection once it has reset this many streams, for example for malformed requests.
 const REFUSED_BY_HTTP2_MAX: usize = 100_000;
 
 fn builder<R: Runtime>(options: &ServerOptions) -> auto::Builder<Executor<R>> {
@@ -132,7 +132,7 @@ fn builder<R: Runtime>(options: &ServerOptions) -> auto::Builder<Executor<R>> {
 /// Serves a connection until it ends. After `stop` is raised, the connection ends when its running requests are
 /// answered.
 ///
-/// The user is `None` without TLS, and empty if the client's certificate names no user.
+/// `user` is `None` without TLS, and an empty string if the client's certificate names no user.
 pub(super) async fn serve<R: Runtime>(
     (connection, user): (Connection, Option<CertificateUser>),
     handler: Handler,
@@ -181,7 +181,7 @@ pub(super) async fn serve<R: Runtime>(
     if let Err(error) = result {
         tracing::debug!(%error, "connection ended");
     } else if let Some(protocol) = after_upgrade.take() {
-        // The pause lets the protocol answer a running request and close properly.
+        // On shutdown, give the upgraded protocol `PARTING_TIME` to finish its request and close cleanly.
         let parting = async {
             stop.stopped().await;
             R::sleep(PARTING_TIME).await;
@@ -190,7 +190,7 @@ pub(super) async fn serve<R: Runtime>(
     }
 }
 
-/// Resolves when a connection that has never carried a request must be closed, because it was evicted or has timed out.
+/// Resolves on eviction or after `unused_timeout`, but never once the connection has carried a request.
 async fn given_up<R: Runtime>(place: &Place, options: &ServerOptions) {
     R::select2(place.evicted(), R::sleep(options.unused_timeout)).await;
     if place.is_used() {

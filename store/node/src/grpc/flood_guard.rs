@@ -97,8 +97,8 @@ impl<C, N: Fn() -> Duration, S> FloodGuard<C, N, S> {
         if self.protocol != Protocol::Http2 {
             return;
         }
-        // If these bytes exceed a rate limit, they are dropped. GOAWAY then names the last stream before them, so the
-        // client knows that it can retry the later requests on another connection.
+        // If `bytes` exceeds a rate limit, all of it is dropped. GOAWAY must then carry the last stream id from before
+        // this read, so that the client knows it can retry later streams on another connection.
         let latest = self.floods.latest_stream();
         let (at, floods) = ((self.now)(), &mut self.floods);
         let mut flood = None;
@@ -137,8 +137,8 @@ where
 {
     /// Sends GOAWAY, and waits until the client closes the connection or the timer ends.
     ///
-    /// If the server closed a connection with unread data, the connection would be reset, and the client's system might
-    /// discard GOAWAY. Therefore the server reads and drops the data.
+    /// Drains incoming data meanwhile: closing a socket with unread data sends a TCP reset, which may make the client's
+    /// kernel discard the GOAWAY.
     fn part(&mut self, context: &mut Context<'_>) -> Poll<()> {
         if ready!(self.say_goaway(context)).is_err() {
             return Poll::Ready(());

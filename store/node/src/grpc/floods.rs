@@ -21,7 +21,7 @@ impl Floods {
     pub(super) fn new(ping_distance: Option<Duration>) -> Self {
         Self {
             pings: Pings::new(ping_distance),
-            // Clients change their settings when they learn the connection's bandwidth.
+            // Clients send SETTINGS as they adapt their windows to the measured bandwidth.
             settings: Allowance::new(1_000, Duration::from_secs(1)),
             // A client may cancel all its requests, and a busy client may do so often.
             resets: Allowance::new(20_000, Duration::from_micros(100)),
@@ -33,7 +33,6 @@ impl Floods {
         self.pings.latest_stream()
     }
 
-    /// Records a frame from the server.
     pub(super) fn sent(&mut self, frame: Frame) {
         self.pings.sent(frame);
     }

@@ -73,8 +73,7 @@ impl Frames {
         self.header_bytes > 0 || self.content_bytes > 0 || self.in_headers
     }
 
-    /// Number of bytes left in the current frame's payload. If the payload is complete, the number left in the next
-    /// header.
+    /// Bytes remaining in the payload or frame header that is being read.
     pub(super) fn rest_bytes(&self) -> usize {
         if self.content_bytes > 0 { self.content_bytes } else { HEADER_BYTES - self.header_bytes }
     }

@@ -15,8 +15,7 @@ use super::call;
 
 pub(super) type Answering = BoxFuture<'static, Result<http::Response<Body>, Infallible>>;
 
-/// Answers requests with a service. Hides the type of the service, so that the server is compiled only once. Clones
-/// share the service.
+/// A type-erased service, so that the server code is compiled only once. Clones share the service.
 #[derive(Clone)]
 pub struct Handler(Arc<dyn Fn(http::Request<Incoming>) -> Answering + Send + Sync>);
 

@@ -1,8 +1,8 @@
 //! Limits the pings of clients (G96).
 //!
-//! The rules are those of gRPC's Go servers, because clients are configured for them. Pings must keep a minimum
-//! interval, which is longer while no stream is open. The first ping after a response is always allowed. After that,
-//! the third ping that comes too early closes the connection.
+//! Follows grpc-go's keepalive enforcement, because clients are configured for it. A ping within the minimum interval
+//! of the previous one is a strike, and the third strike closes the connection. The interval is longer while no stream
+//! is open. The first ping after the server has sent DATA or HEADERS is always allowed and clears the strikes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::frames::{ACK, END_STREAM, Frame, kind};
 
 /// Minimum interval between pings without open streams.
 const IDLE_DISTANCE: Duration = Duration::from_secs(2 * 60 * 60);
-/// How many pings may violate the minimum interval before the connection is closed.
+/// Number of too-early pings that are tolerated; one more closes the connection.
 const STRIKES_MAX: u32 = 2;
 
 /// The pings and the open streams of one connection.
@@ -54,7 +54,6 @@ impl Pings {
         self.latest
     }
 
-    /// Records a frame from the server.
     pub(super) fn sent(&mut self, frame: Frame) {
         match frame.kind {
             kind::DATA | kind::HEADERS => {

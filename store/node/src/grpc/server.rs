@@ -18,8 +18,8 @@ const HANDSHAKES_MAX: usize = 512;
 
 #[derive(Debug, Clone, Copy)]
 pub struct ServerOptions {
-    /// Maximum number of connections on all addresses together. Beyond that, a new connection replaces the oldest one
-    /// that has not carried a request yet. If all of them have, the new connection is refused.
+    /// Connection limit across all addresses. At the limit, a new connection evicts the oldest one that has not carried
+    /// a request yet, or is refused if there is none.
     pub connections_max: usize,
     /// Maximum number of concurrent streams on an HTTP/2 connection.
     pub concurrent_streams_max: u32,
@@ -78,12 +78,12 @@ impl Server {
         }
     }
 
-    /// Returns a server for addresses with TLS. Both servers share their limits on connections.
+    /// Returns a TLS-enabled copy that shares this server's connection limits.
     pub fn secured(&self, tls: Acceptor) -> Self {
         Self { tls: Some(tls), ..self.clone() }
     }
 
-    /// Returns a server with another handler. Both servers share their limits on connections.
+    /// Returns a copy that uses `handler` and shares this server's connection limits.
     pub(crate) fn with_handler(&self, handler: Handler) -> Self {
         Self { handler, ..self.clone() }
     }

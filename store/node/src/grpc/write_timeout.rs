@@ -10,8 +10,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// A connection whose writes fail if the client accepts no data for too long. Otherwise a client could open streams,
 /// read nothing, and keep all queued data in memory.
 ///
-/// A slow client is fine, because any progress restarts the timeout. The limit applies only if the client reads nothing
-/// at all from the connection. Streams that the client does not read have their own limits.
+/// Any progress restarts the timeout, so slow clients are not affected. This covers only a stalled socket; individual
+/// unread streams have their own limits.
 pub(super) struct WriteTimeout<C, S> {
     connection: C,
     /// Creates the timer for a write that makes no progress.

@@ -71,7 +71,7 @@ pub enum StartError {
     Listen { url: String, source: io::Error },
     #[error("raft: {0}")]
     Raft(String),
-    /// An error after the start of Raft and before the member served clients.
+    /// A failure after Raft started but before the member began serving clients.
     #[error("the member failed while it was starting: {0}")]
     Failed(String),
     /// A member without data could not bootstrap or join a cluster.
@@ -116,10 +116,10 @@ pub enum Ending {
 
 /// A removed member keeps running for this time, so that other members receive its last messages, as in etcd.
 const REMOVED_GRACE: Duration = Duration::from_secs(1);
-/// Timeout for serving existing clients during shutdown. A request ends after
-/// [`Config::request_timeout`](crate::config::Config::request_timeout), which can be longer.
+/// How long shutdown waits for in-flight client requests. May be shorter than
+/// [`Config::request_timeout`](crate::config::Config::request_timeout).
 const CLIENTS_LIMIT: Duration = Duration::from_secs(8);
-/// Timeout for the transfer of leadership, and for answering requests from other members.
+/// Shutdown waits at most this long for the leadership transfer, and as long again for forwarded requests.
 const HAND_OVER_LIMIT: Duration = Duration::from_secs(3);
 /// How long shutdown waits for the member's background tasks to finish.
 const TASKS_LIMIT: Duration = Duration::from_secs(1);
@@ -211,8 +211,8 @@ impl<R: Runtime> Node<R> {
         };
         let limit = self.replica.config().election_timeout().min(HAND_OVER_LIMIT);
         if R::timeout(limit, handed_over).await.is_ok() {
-            // The next leader commits the entries that this member has proposed. This member waits for them, so that it
-            // can still answer their clients.
+            // Wait for the new leader to commit this member's pending proposals, so that their clients still get an
+            // answer.
             let _ = R::timeout(HAND_OVER_LIMIT, self.replica.settled()).await;
         } else {
             tracing::warn!(successor = format!("{successor:x}"), "leadership transfer timed out");
@@ -222,8 +222,8 @@ impl<R: Runtime> Node<R> {
 
 /// Waits until the log, Raft or the database fails, and returns the reason.
 pub(crate) async fn failure<R: Runtime>(raft: &Raft<R>, storage: &Storage<R>) -> String {
-    // The full metrics change with every request and would wake this task each time. Therefore the task waits until the
-    // server metrics channel closes, and only then looks for an error.
+    // Waits for `server_metrics` to close and only then reads the error from `metrics`. Watching `metrics` directly
+    // would wake this task on every request.
     let mut told = raft.server_metrics();
     let raft = async {
         while told.changed().await.is_ok() {}

@@ -16,7 +16,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> ByteStream for T {}
 
 pub type Connection = Box<dyn ByteStream>;
 
-/// Connects to other machines and accepts connections. [`UNIX_PREFIX`] describes the addresses.
+/// Opens and accepts connections. An address is `host:port`, or [`UNIX_PREFIX`] followed by a path.
 ///
 /// Fault model: a stream may stall for any time, be reset, or become half-open (one side is gone and the other is not
 /// notified). The received bytes are a prefix of the sent bytes. Different connections are not ordered.
@@ -33,7 +33,7 @@ pub trait Network: Send + Sync + 'static {
         let _ = name;
         Box::pin(ready(Err(io::ErrorKind::Unsupported.into())))
     }
-    /// Maximum number of client connections. With more connections, the store might be unable to open its own files.
+    /// Maximum number of client connections that leaves enough file descriptors for the store's own files.
     fn connections_max(&self) -> usize {
         usize::MAX
     }

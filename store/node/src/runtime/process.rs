@@ -12,7 +12,6 @@ pub struct Process {
     pub cpu_time: Duration,
     pub resident_bytes: u64,
     pub virtual_bytes: u64,
-    /// Number of open file descriptors.
     pub open_files: u64,
     /// The limit on open file descriptors.
     pub open_files_max: u64,

@@ -25,8 +25,8 @@ struct Context {
 }
 
 impl Members {
-    /// Takes the members from etcd's database and corrects them with `voting` from its log. The database of etcd 3.5
-    /// can still contain members that were removed, and learners that were promoted.
+    /// Takes the members from etcd's database and corrects them with `voting` from its WAL. An etcd 3.5 database can be
+    /// stale: it may still list removed members, or show promoted members as learners.
     pub(super) fn new(
         members: Vec<FileMember>,
         removed: Vec<u64>,

@@ -1,10 +1,8 @@
 //! Takes over the data directory of an etcd member.
 //!
-//! The new member continues etcd's Raft log. It keeps the term, the vote and the commit index. Each entry that etcd's
-//! database does not contain yet becomes a command with the same effect and the same log id. So the members of a
-//! cluster need not have applied the same entries, and a follower may hold acknowledged entries that it has not
-//! applied. Raft chooses a leader that has all committed entries, and the others follow it, as if all members had
-//! restarted.
+//! The new member continues etcd's Raft log with the same term, vote and commit index. Each entry not yet applied to
+//! etcd's database becomes an equivalent command with the same log id. Members may therefore be taken over at different
+//! applied indexes without losing acknowledged entries. To Raft, a takeover looks like a restart of the whole cluster.
 //!
 //! etcd's files are only read.
 
@@ -106,8 +104,8 @@ struct NewLog {
     entries: Vec<wal::Entry>,
 }
 
-/// Converts etcd's data into files with temporary names on `disk`. They come into effect with [`publish`], after which
-/// the caller must call [`conclude`]. If the member stops in between, [`is_staged`] tells the next start to repeat both.
+/// Converts etcd's data into staged files on `disk`. The caller must then call [`publish`] and [`conclude`]. After a
+/// crash, it must repeat both calls if [`is_staged`] returns true.
 ///
 /// `lease_ttl_min` is the minimum TTL of a lease in seconds.
 pub async fn stage<R: Runtime>(
@@ -174,7 +172,8 @@ fn convert<R: Runtime>(
 
     let (cluster_id, member_id) = (log.owner.cluster_id, log.owner.node_id);
     let mut state = content.state()?;
-    // Members with the same applied entry must get the same digest, although their files can differ in old revisions.
+    // Members at the same applied index must get the same digest. It cannot depend on the rows, because their files may
+    // differ in old revisions.
     state.digest = cluster_id ^ applied.rotate_left(32);
     state.members = members.attributes();
     state.removed = members.removed();
@@ -202,7 +201,7 @@ fn convert<R: Runtime>(
         entries.push(codec::entry_to_wal::<R>(&entry));
     }
     let last = entries.last().map_or(position, |last| last.position);
-    // etcd does not save each change of the commit index, so the database can be ahead of it.
+    // etcd does not persist every commit index, so `commit` can be below `applied`. `position` is used in that case.
     let committed = entries.iter().rev().find(|entry| entry.position.index <= log.state.commit);
     let vote = RaftVote {
         leader_id: LeaderId { term: log.state.term.max(last.term), voted_for: log.state.vote },

@@ -1,7 +1,7 @@
 //! Adds several files to a directory atomically.
 //!
-//! The files are written under temporary names. A marker file is created when they are complete. From then on, every
-//! start gives them their final names, until the marker is removed.
+//! The files are written under temporary names, and creating a marker file is the commit point. If a start finds the
+//! marker, it finishes renaming the files and then removes the marker.
 
 use std::io;
 use std::sync::Arc;
@@ -9,8 +9,7 @@ use std::sync::Arc;
 use crate::runtime::{Disk, File};
 use crate::storage;
 
-/// The suffix of temporary file names. A prefix would not work, because the start of a name selects the directory if
-/// `--wal-dir` is set.
+/// Marks temporary files. Not a prefix, because `SplitDisk` routes files to `--wal-dir` by their name prefix.
 const SUFFIX: &str = ".taken-over";
 const MARKER: &str = "takeover";
 
@@ -19,7 +18,7 @@ pub fn staged_state() -> String {
     temporary(storage::STATE_FILE)
 }
 
-/// A disk on which every file gets a temporary name. Its users see only the final names.
+/// A disk that transparently appends `SUFFIX` to every file name.
 #[derive(Debug)]
 pub(super) struct Staging {
     pub(super) disk: Arc<dyn Disk>,

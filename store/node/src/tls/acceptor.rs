@@ -27,8 +27,8 @@ pub struct Acceptor {
 /// A connection after its handshake.
 pub struct Accepted {
     pub connection: Connection,
-    /// The common name in the client's certificate; empty if the certificate names no user. Always `Some`, because the
-    /// server reserves `None` for connections without TLS.
+    /// The common name in the client's certificate; empty if it has none or `client_cert_auth` is off. Always `Some`,
+    /// because the server reserves `None` for connections without TLS.
     pub user: Option<String>,
 }
 

@@ -38,7 +38,7 @@ impl Credentials {
     /// `options` is either the client or the peer TLS options of `config`. The files are read at the first handshake,
     /// or by [`Credentials::check`].
     pub fn new(disk: Arc<dyn Disk>, config: &Config, options: &TlsOptions) -> Self {
-        // The client TLS options are used only for incoming connections.
+        // Only peer options are used to dial. If both sets of options are equal, assume these are the peer options.
         let dials = *options != config.client_tls || *options == config.peer_tls;
         let (config, options) = (config.clone(), options.clone());
         let (latest, source) = (Mutex::default(), Mutex::default());
@@ -68,9 +68,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Inner {
-    /// Reloads the files. Keeps the previous certificates if a file is missing or broken, or if the certificate and key
-    /// do not match. This happens while an operator replaces a certificate and then its key. The current revocation
-    /// list applies nevertheless.
+    /// Reloads the files. Keeps the previous certificates if a file is missing or invalid, or if certificate and key do
+    /// not match, as in the middle of a rotation. A changed revocation list takes effect even then.
     fn refresh<R: Runtime>(&self) -> Result<Arc<RustlsConfigs>, FileError> {
         let previous = lock(&self.latest).clone();
         let mut source = match (self.source.try_lock(), previous) {

@@ -14,7 +14,6 @@ pub struct FileError {
     pub problem: String,
 }
 
-/// The path and the content of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct File {
     path: String,

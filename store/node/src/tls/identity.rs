@@ -50,7 +50,7 @@ pub(super) fn common_name(identity: &CertifiedKey) -> Option<&str> {
     Certificate::parse(identity.cert.first()?)?.common_name().filter(|name| !name.is_empty())
 }
 
-/// Sorts the chain: after each certificate comes the certificate of its issuer. Other certificates come last.
+/// Orders the chain leaf first, each certificate followed by its issuer. Unrelated certificates come last.
 fn ordered(
     own: CertificateDer<'static>,
     mut others: Vec<CertificateDer<'static>>,

@@ -1,8 +1,7 @@
 //! TLS on top of the [`Network`](crate::runtime::Network) trait, so that production and simulation run the same code.
 //!
-//! As in etcd, the files are read again for every handshake. The client files and the peer files each form a group. If
-//! one file is invalid, its whole group keeps its previous content, except that a new revocation list still takes
-//! effect.
+//! As in etcd, the files are reread for every handshake. If any client TLS file is invalid, the previous versions of
+//! all client TLS files stay in use; likewise for the peer files. A new revocation list takes effect even then.
 
 mod acceptor;
 mod certificate;

@@ -90,8 +90,8 @@ pub(super) struct RustlsConfigs {
     pub(super) until: Option<Duration>,
 }
 
-/// The member's clock and entropy for rustls. Only the keys of a key exchange come from ring's own generator, which
-/// cannot be replaced. Their values do not affect a simulation.
+/// Gives rustls the runtime's clock and entropy. Ephemeral key-exchange keys still come from ring's own generator,
+/// which cannot be replaced, but their values do not affect a simulation.
 struct FromRuntime<R>(PhantomData<fn() -> R>);
 
 impl<R> fmt::Debug for FromRuntime<R> {

@@ -60,7 +60,7 @@ impl ServerVerifier {
     }
 }
 
-/// Verifies servers as a member does, for clients that read their CA file themselves.
+/// Returns the server verifier that members use, for client programs that load the CA `certificates` themselves.
 pub fn server_verifier(
     provider: Arc<CryptoProvider>,
     certificates: Vec<CertificateDer<'static>>,
@@ -75,8 +75,8 @@ pub fn server_verifier(
 }
 
 impl<V: ?Sized> Verifier<V> {
-    /// Re-examines a certificate that webpki has rejected with `error`. webpki rejects a CA certificate that is used as
-    /// a leaf, such as one from `openssl req -x509`. Like Go, this function accepts it if the CA file contains it.
+    /// Fallback after webpki has rejected `certificate` with `error`. webpki never accepts a CA certificate as a leaf,
+    /// such as one from `openssl req -x509`. Like Go, this accepts any certificate that is itself in the CA file.
     fn reconsider(
         &self,
         error: Error,

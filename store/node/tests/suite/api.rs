@@ -267,8 +267,8 @@ async fn compressed_requests_are_answered_alike() {
     assert_eq!(refused.message(), text);
 }
 
-/// Every user may read its own data (G85). A client without a token has the empty user name, so it may ask for the user
-/// with that name, who never exists.
+/// Any user may call `UserGet` on itself (G85). An anonymous client has the empty name, so asking for that name passes
+/// the permission check and fails with "not found".
 #[tokio::test]
 async fn nobody_may_ask_for_nobody() {
     let (_member, client) = client().await;

@@ -113,7 +113,7 @@ impl State {
         named.sum()
     }
 
-    /// Returns an error if there is no space for a file of this length.
+    /// Fails if growing `inode` to `len` bytes would exceed `capacity`.
     fn reserve(&self, inode: u64, len: usize) -> io::Result<()> {
         let Some(capacity) = self.capacity else { return Ok(()) };
         let old = self.inodes[&inode].bytes.len();

@@ -42,7 +42,7 @@ async fn hashes_of_the_key_space_are_those_of_etcd() {
 async fn cluster_and_maintenance_are_answered_as_by_etcd() {
     // This recording covers R13 to R25, G62, G65, G67, G70, G71, G77 and G78.
     let recording = include_str!("golden/cluster_maintenance.jsonl");
-    // The recording adds a learner, to which the member connects. So the learner's address must belong to this test.
+    // The member will dial the learner that the recording adds, so substitute an address that this test owns.
     let learner = TcpNetwork.listen("127.0.0.1:0").await.unwrap();
     let address = format!("\"http://{}\"", learner.local_address());
     assert_eq!(replay(&recording.replace("\"http://localhost:9\"", &address)).await, 28);
@@ -101,8 +101,8 @@ async fn replay(lines: &str) -> usize {
             _ => {}
         }
         let (mut status, mut answer) = send(&caller, &path, &request).await;
-        // When etcd answered these requests, leases had just expired. So the test repeats each of these requests until
-        // the expired leases and their keys are gone.
+        // These responses were recorded just after leases had expired. Retry until the leases and their keys are gone
+        // here too.
         let lists = path == "/v3/lease/leases";
         let stays = |answer: &Json| {
             waits && has_keys(answer) || lists && answer["leases"] != response["leases"]
@@ -196,8 +196,8 @@ fn has_keys(range: &Json) -> bool {
     range.get("kvs").is_some()
 }
 
-/// Reads as many stream messages as were recorded from etcd (within one second), and compares them. A keep-alive stream
-/// must then end, because its client has sent only one request.
+/// Compares the stream's first messages with those that etcd sent during one second of recording. A keep-alive stream
+/// must then end, because only one request was sent.
 async fn stream(caller: &Caller<'_>, path: &str, request: &Json, response: &Json) {
     let mut answer = http_json::post(caller.member, path, caller.token, request.to_string()).await;
     for expected in response.as_array().into_iter().flatten() {
@@ -209,8 +209,8 @@ async fn stream(caller: &Caller<'_>, path: &str, request: &Json, response: &Json
     }
 }
 
-/// Sends one request on a watch stream, and compares as many responses as etcd sent. Then creates a second watcher. The
-/// next response must belong to this watcher, otherwise the member sent too many responses to the first request.
+/// Sends one watch request and compares the responses with etcd's. To detect surplus responses, then creates a probe
+/// watcher, whose `created` response must come next.
 async fn watch(caller: &Caller<'_>, request: &Json, response: &Json) {
     let (requests, received) = mpsc::channel(2);
     requests.send(request.to_string()).await.unwrap();
@@ -235,7 +235,7 @@ async fn watch(caller: &Caller<'_>, request: &Json, response: &Json) {
     assert_eq!(created["created"], true, "{request}: {created}");
 }
 
-/// Builds the real request for a recorded one. In place of a very long request, the recording has only a description.
+/// Expands the placeholders that the recording uses for very long requests.
 fn spell_out(request: &Json) -> Json {
     let put = |n: usize| json!({ "request_put": { "key": base64(&format!("k{n}")) } });
     match request.as_str() {
@@ -261,8 +261,8 @@ fn base64(text: &str) -> String {
     STANDARD.encode(text)
 }
 
-/// Asserts that a response equals etcd's, except for Raft's term, which must only be present. Where the recording
-/// describes a long response in words, only the number of its elements is compared.
+/// Asserts that a response equals etcd's, ignoring the value of `raft_term`. Where the recording has a placeholder for
+/// a long list, only the length is compared.
 fn assert_same(answer: &Json, expected: &Json, at: &str) {
     let mut answer = answer.clone();
     let mut expected = expected.clone();

@@ -49,7 +49,7 @@ fn revision(header: Option<ResponseHeader>) -> i64 {
     header.unwrap().revision
 }
 
-/// Returns the current value of the key from the response to a failed write.
+/// The range response from the failure branch of a transaction.
 fn conflict(response: &TxnResponse) -> &RangeResponse {
     assert!(!response.succeeded);
     let Some(OpResponse::ResponseRange(range)) = &response.responses[0].response else {

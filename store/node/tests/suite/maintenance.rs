@@ -86,7 +86,7 @@ async fn a_corrupt_cluster_answers_reads_only() {
     client.kv().put(put("a", b"")).await.unwrap();
 }
 
-/// A compaction removes rows in steps with pauses. A physical compaction gets its response after the last step (G37).
+/// Compaction removes rows in batches. With `physical`, the response waits for the last batch (G37).
 #[tokio::test]
 async fn a_physical_compaction_answers_when_the_rows_are_gone() {
     let member = member::start().await;
@@ -181,7 +181,7 @@ async fn only_what_can_be_read_can_be_hashed() {
     assert_eq!(hash(-1).await.unwrap().into_inner().hash, nothing, "before the first revision");
     let after = hash(3).await.unwrap().into_inner();
     assert_eq!((after.hash, after.compact_revision), (before.hash, -1));
-    // Nothing was stored before revision 0, so the hash covers no rows. etcd returns the same hash.
+    // At a negative revision, the hash covers no rows. etcd returns the same value.
     for revision in [-1, i64::MIN] {
         let nothing = hash(revision).await.unwrap().into_inner();
         assert_eq!((nothing.hash, nothing.compact_revision), (1_084_519_789, 3));

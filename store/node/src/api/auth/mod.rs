@@ -1,7 +1,7 @@
 //! The gRPC service `etcdserverpb.Auth`.
 //!
-//! Changes are proposed as commands, which are accepted or refused when they are applied. Reads are answered from this
-//! member's state, after the member has caught up.
+//! Changes are proposed as commands, which are accepted or refused when they are applied. Reads are served from local
+//! state after a read barrier.
 
 mod steps;
 
@@ -150,8 +150,8 @@ impl<R: Runtime> Auth for AuthService<R> {
         Ok(Response::new(AuthUserChangePasswordResponse { header }))
     }
 
-    /// Checks the password against this member's state, and then proposes an entry that creates the token (G80, G86).
-    /// If users or roles have changed when the entry is applied, the password is checked again.
+    /// Checks the password against local state, then proposes an entry that creates the token (G80, G86). Starts over
+    /// if the auth revision changes between the check and the apply.
     async fn authenticate(
         &self,
         request: Request<AuthenticateRequest>,

@@ -31,7 +31,7 @@ impl<R: Runtime> AuthService<R> {
         identity::requester(&self.replica, metadata).await
     }
 
-    /// Checks the size of a request, converts the request to a command, and applies the command.
+    /// Like `change`, but first checks the request's size and converts it with `command`.
     pub(super) async fn change_as<T: Message>(
         &self,
         request: Request<T>,
@@ -42,7 +42,7 @@ impl<R: Runtime> AuthService<R> {
         self.change(&metadata, command(request)?).await
     }
 
-    /// Applies a command for the requester that the metadata identifies.
+    /// Proposes `command` on behalf of the caller and waits until it is applied.
     pub(super) async fn change(
         &self,
         metadata: &MetadataMap,
@@ -55,7 +55,7 @@ impl<R: Runtime> AuthService<R> {
         Ok(header::at(&self.replica, answer.revision))
     }
 
-    /// Reads the current auth state for the requester that the metadata identifies.
+    /// Linearizable read: calls `look` with the auth state and the caller's identity.
     pub(super) async fn look<T>(
         &self,
         metadata: &MetadataMap,
@@ -127,7 +127,7 @@ pub(super) struct Answered {
     pub(super) token: String,
 }
 
-/// Decodes a base64 hash that the client has computed itself.
+/// Decodes a request's base64 `hashed_password`.
 pub(super) fn given_hash(encoded: &str) -> Result<Bytes, Error> {
     auth::decode_base64(encoded).map(Into::into).ok_or(Error::NoPasswordUser)
 }

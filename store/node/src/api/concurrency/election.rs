@@ -27,7 +27,7 @@ use super::{
 use crate::runtime::Runtime;
 use crate::stop::Stop;
 
-/// Maximum number of responses to `Observe` that wait for a slow client.
+/// Maximum number of `Observe` responses buffered for a slow client.
 const OBSERVED_MAX: usize = 16;
 
 pub(crate) struct ElectionService<R: Runtime> {

@@ -141,7 +141,8 @@ impl<R: Runtime> Client<R> {
         Ok(Session { lease, is_new: true })
     }
 
-    /// If the call failed, revokes the lease that it created. No client knows that lease, so none could revoke it.
+    /// If the call failed and had granted its own lease, revokes that lease. The caller never learns its id, so it
+    /// could not do so itself.
     async fn close_unless(&self, succeeded: bool, session: Session) {
         if session.is_new && !succeeded {
             let revoke = LeaseRevokeRequest { id: session.lease };
@@ -165,7 +166,7 @@ fn own_key(name: &[u8], lease: i64) -> Bytes {
     [name, format!("/{lease:x}").as_bytes()].concat().into()
 }
 
-/// The end of the range of all keys with `prefix`. The last byte of `prefix` is a slash, so adding 1 cannot overflow.
+/// The `range_end` for `prefix`. The prefix ends in a slash, so incrementing its last byte cannot overflow.
 fn prefix_end(prefix: &[u8]) -> Bytes {
     let mut end = prefix.to_vec();
     if let Some(last) = end.last_mut() {
@@ -209,8 +210,8 @@ fn revision(response: &TxnResponse) -> i64 {
     response.header.as_ref().map_or(0, |header| header.revision)
 }
 
-/// Converts the error of a request to the error of the whole call. Like etcd, keeps only the text. The only exception
-/// is the error of a member that is stopping: clients need its code to fail over to another member.
+/// Like etcd, keeps an inner request's error message but changes its code to `Unknown`. `Stopped` keeps its code, which
+/// clients need to fail over to another member.
 fn error(status: Status) -> Status {
     if status.message() == Error::Stopped.message() {
         return Error::Stopped.into();

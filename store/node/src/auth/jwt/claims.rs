@@ -43,7 +43,7 @@ impl Claims {
     }
 }
 
-/// Returns a claim that contains a time. As in etcd's library, 0 counts as missing.
+/// Reads a timestamp claim (`exp` or `nbf`). As in etcd's JWT library, 0 counts as absent.
 fn time(claims: &Map<String, Value>, name: &'static str) -> Result<Option<f64>, InvalidClaim> {
     let Some(value) = claims.get(name) else { return Ok(None) };
     let seconds = value.as_f64().ok_or(InvalidClaim(name))?;

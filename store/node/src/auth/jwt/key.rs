@@ -39,7 +39,7 @@ pub(super) fn algorithm(method: &str) -> Result<Algorithm, KeyError> {
     })
 }
 
-/// The public key checks tokens. The private key signs them; `None` if this member can only check tokens.
+/// `public` verifies tokens and `private` signs them. `private` is `None` on a verify-only member.
 pub(super) struct Keys {
     pub(super) private: Option<EncodingKey>,
     pub(super) public: DecodingKey,

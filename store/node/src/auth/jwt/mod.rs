@@ -1,8 +1,8 @@
 //! Signed tokens (G80). A token contains the name of its user, the auth revision at which it was issued, and its expiry
 //! time. Members store no signed tokens: any member with the key can check them.
 //!
-//! The `jsonwebtoken` library signs tokens and checks signatures. It would compare the expiry time with the system
-//! clock, so this module compares it with the runtime's clock instead.
+//! The `jsonwebtoken` library signs tokens and verifies signatures. Its expiry check is disabled because it reads the
+//! system clock; this module checks expiry against `Runtime::wall_clock`.
 //!
 //! `ES512` is missing because the library does not support it.
 

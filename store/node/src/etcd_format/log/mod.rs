@@ -26,7 +26,7 @@ pub enum LogError {
     TwoOwners,
 }
 
-/// The part of etcd's log that follows `applied`, the last entry that etcd's database contains.
+/// etcd's WAL after index `applied`, the consistent index of its database.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct EtcdLog {
     pub owner: walpb::Metadata,
@@ -75,7 +75,7 @@ impl LogReader {
         Self { applied, ..Self::default() }
     }
 
-    /// Reads the next file. `is_last` says that no file follows.
+    /// Reads the next file. Only the last file (`is_last`) may end in a torn record.
     pub fn file(&mut self, name: &str, bytes: &[u8], is_last: bool) -> Result<(), LogError> {
         let sequence = sequence_of(name).unwrap_or_default();
         match self.next_sequence {

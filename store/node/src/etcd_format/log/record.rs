@@ -36,7 +36,7 @@ impl<'a> Records<'a> {
         self.crc
     }
 
-    /// Returns the next record. `None` at the end of the file, or at a record that was never written completely.
+    /// Returns `None` at the end of the file, or at a torn record in the last file.
     pub(super) fn next(&mut self) -> Result<Option<walpb::Record>, LogError> {
         let rest = self.bytes.get(self.offset..).unwrap_or_default();
         let Some((length, rest)) = rest.split_first_chunk::<LENGTH_BYTES>() else {
@@ -72,7 +72,8 @@ impl<'a> Records<'a> {
         Ok(Some(record))
     }
 
-    /// Like etcd, ignores a last record that was not written completely, because etcd never acknowledged its content.
+    /// Treats a torn record in the last file as the end of the log, as etcd does: it was never acknowledged. Any other
+    /// `problem` is an error.
     fn torn_or(
         &mut self,
         problem: &'static str,

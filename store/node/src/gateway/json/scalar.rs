@@ -44,7 +44,7 @@ pub(super) fn read(kind: &Kind, token: &str) -> Result<Option<Value>, Invalid> {
     value.map(Some).ok_or(Invalid)
 }
 
-/// Returns the content of a string, or `None` for another token.
+/// Unquotes and unescapes a JSON string; `None` if the token is not a string.
 pub(super) fn string(token: &str) -> Option<String> {
     serde_json::from_str(token).ok()
 }
@@ -52,7 +52,7 @@ pub(super) fn string(token: &str) -> Option<String> {
 fn bytes(text: &str) -> Option<Vec<u8>> {
     // Some encoders add line breaks, which Go ignores.
     let text = text.replace(['\r', '\n'], "");
-    // Padding is optional, but it must be complete.
+    // Padding may be omitted, but partial padding is invalid.
     if text.ends_with('=') && !text.len().is_multiple_of(4) {
         return None;
     }

@@ -36,8 +36,8 @@ impl<R: Runtime> KeepAliveTimer<R> {
         self.heard_at = <R as AsyncRuntime>::Instant::now();
     }
 
-    /// Resolves if a ping was not answered in time. `is_idle` means that no request is running. Then no ping is sent,
-    /// unless [`KeepAlive::while_idle`] is set.
+    /// Resolves when a ping times out. While `is_idle` (no request in flight), pings are sent only if
+    /// [`KeepAlive::while_idle`] is set.
     pub(super) fn poll_end(
         &mut self,
         task: &mut Context<'_>,

@@ -28,8 +28,8 @@ use crate::runtime::{Connection, Network, Runtime};
 
 pub use self::answer::ResponseBody;
 
-/// Keep-alive settings for detecting a dead peer. After `interval` without traffic, it sends a ping. If there is no
-/// response within `timeout`, the connection ends.
+/// Detects a dead peer: the client pings after `interval` without incoming data, and closes the connection if no pong
+/// arrives within `timeout`.
 #[derive(Debug, Clone, Copy)]
 pub struct KeepAlive {
     pub interval: Duration,
@@ -139,7 +139,6 @@ pub async fn connect<R: Runtime>(
     connect_with_window::<R>(network, address, keep_alive, STREAM_WINDOW_BYTES).await
 }
 
-/// Connects with a flow-control window of `stream_window_bytes` for each stream.
 pub async fn connect_with_window<R: Runtime>(
     network: &dyn Network,
     address: &str,

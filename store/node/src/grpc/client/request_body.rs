@@ -21,10 +21,10 @@ pub(super) struct Sending {
     stream: SendStream<Bytes>,
     /// Data that is not sent yet.
     chunk: Option<Bytes>,
-    /// The frame after `chunk`, if the body has already returned it.
+    /// One frame of lookahead after `chunk`.
     next: Option<Next>,
-    /// Whether no chunk was sent yet. The first chunk does not wait for the flow-control window, because a stream has
-    /// no window before it is open.
+    /// True until the first chunk is sent. That chunk skips the wait for flow-control capacity, because a stream has
+    /// none until it is open.
     is_first: bool,
     answer_over: Option<oneshot::Receiver<()>>,
 }
@@ -37,7 +37,7 @@ impl Sending {
         Self { body, stream, chunk: None, next: None, is_first: true, answer_over: None }
     }
 
-    /// Also ends the future when the sender of `answer_over` is dropped. Used if the body is sent in its own task.
+    /// Makes the future stop early when the sender of `answer_over` is dropped. For bodies sent from a spawned task.
     pub(super) fn until(mut self, answer_over: oneshot::Receiver<()>) -> Self {
         self.answer_over = Some(answer_over);
         self

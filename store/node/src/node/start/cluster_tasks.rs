@@ -86,8 +86,8 @@ async fn follow_members<R: Runtime>(raft: Raft<R>, peers: Peers<R>) {
     }
 }
 
-/// Detects that this member was removed while it was unreachable, by asking other members (K2). It also asks the
-/// members in `--initial-cluster`, because the members in its own data may all have been replaced.
+/// Polls the other members while out of contact, to learn whether this member was removed (K2). Also asks those in
+/// `--initial-cluster`, because every member in the local membership may have been replaced since.
 async fn notice_removal<R: Runtime>(replica: Replica<R>, dialer: Dialer, removed: Stop) {
     let patience = replica.config().election_timeout();
     loop {
@@ -117,7 +117,7 @@ async fn follow_role<R: Runtime>(raft: Raft<R>, replica: Replica<R>, observer: A
     loop {
         let now = {
             let now = metrics.borrow_and_update();
-            // A candidate that could not store its new vote still shows its previous vote here.
+            // `state` alone is not enough: a candidate that failed to persist its self-vote still reports its old vote.
             let is_candidate = now.state == ServerState::Candidate
                 && now.vote.leader_id.voted_for == now.id
                 && !now.vote.committed;

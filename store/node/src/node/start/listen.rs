@@ -89,7 +89,7 @@ pub(super) async fn to_monitors<R: Runtime>(
     Ok(pages)
 }
 
-/// Serves clients. `tasks` contains only the tasks for clients, because they end before the rest of the member.
+/// `tasks` must be the separate set for client tasks, which shutdown stops before all others.
 pub(super) async fn to_clients<R: Runtime>(
     config: &Config,
     environment: &Environment,

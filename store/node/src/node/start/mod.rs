@@ -119,9 +119,9 @@ async fn bring_up<R: Runtime>(
         Some(founders) => bootstrap::confirm_new::<R>(&config, founders, dialer).await?,
         None => 0,
     };
-    // Normally, openraft bootstraps the cluster with an election in the first term. But if other members have already
-    // reached a term, this member may have voted in it before it lost its disk. It must then start with a stored vote,
-    // so that it cannot vote again in that term.
+    // `reached` is the term that the other founders have reached. If it is 0, openraft bootstraps normally. Otherwise
+    // this member may have voted in that term and then lost its disk, so it starts with a stored vote that prevents a
+    // second one.
     let late = origin.founders.as_ref().filter(|_| reached > 0);
     let late = late.map(|founders| (nodes(founders), reached));
     let parts = assemble(&config, (&environment, dialer), ids, late, begun).await?;
@@ -158,12 +158,12 @@ async fn bring_up<R: Runtime>(
         }
         let reaching = (peers, dialer.clone());
         cluster_tasks::spawn(&tasks, &replica, &raft, &environment, reaching, removed.clone());
-        // A member serves clients only after the cluster knows its name. Otherwise, if it lost its disk, the others
-        // could mistake it for a member that has never started.
+        // Serve clients only once this member's name is published. Without a name, a member that later loses its disk
+        // would look as if it had never started.
         let is_known = || replica.is_founded() && (!is_new || replica.is_published());
         cluster_tasks::until::<R>(is_known, &removed).await.map_err(StartError::from)
     };
-    // If the log, the storage or Raft fails, the member would wait forever, so a failure ends the wait.
+    // `known` would never resolve after a WAL, storage or Raft failure.
     match R::select2(Box::pin(known), Box::pin(node::failure(&raft, state.storage()))).await {
         Select2::First(known) => known?,
         Select2::Second(reason) => return Err(StartError::Failed(reason)),
@@ -204,8 +204,8 @@ async fn identify<R: Runtime>(
     }
 }
 
-/// Tells the log store which membership is effective. The membership comes from openraft's state, because the metrics
-/// are empty until openraft's core first reports.
+/// Seeds the log store with the committed and effective memberships. Reads them from openraft's state, because its
+/// metrics are still empty at this point.
 async fn begin_memberships<R: Runtime>(
     raft: &Raft<R>,
     memberships: LogStore<R>,

@@ -54,8 +54,8 @@ impl DirectoryDisk {
             .take_while(|directory| !directory.as_os_str().is_empty() && !directory.exists())
             .collect();
         fs::DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(path)?;
-        // The new directories must be durable first. Otherwise, a crash could remove them together with files that are
-        // durable.
+        // Fsync the parent of each new directory. Otherwise a crash could lose the directory, including files already
+        // synced in it.
         for directory in missing {
             let parent = directory.parent().filter(|parent| !parent.as_os_str().is_empty());
             fs::File::open(parent.unwrap_or(Path::new(".")))?.sync_all()?;

@@ -66,9 +66,9 @@ impl Network for TcpNetwork {
 
 /// Binds the same address as etcd would.
 ///
-/// A name such as `localhost` can have several addresses. IPv4 addresses come first, whatever the order in the hosts
-/// file, so that clients can always use IPv4. The next address is tried only if this machine does not have the previous
-/// one. If the port is taken, binding fails; otherwise, the server would listen at an unexpected address.
+/// A name such as `localhost` can resolve to several addresses. IPv4 is tried first, regardless of the hosts file, so
+/// that IPv4 clients always work. Only `AddrNotAvailable` moves on to the next address. A port in use is an error, so
+/// that the server does not end up on an unexpected address.
 async fn bind(address: &str) -> io::Result<TcpListener> {
     let mut missing =
         io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address");

@@ -7,7 +7,7 @@ use rustix::process::{Resource, getrlimit};
 
 use crate::runtime::Process;
 
-/// `/proc` counts time in ticks. Their length is the same on all common architectures.
+/// `USER_HZ`, the unit of times in `/proc`. It is the same on all common architectures.
 const TICKS_PER_SECOND: u64 = 100;
 
 /// `None` on systems without `/proc`.

@@ -29,7 +29,7 @@ struct Bound {
 }
 
 impl Listener for Bound {
-    /// The clients of a Unix socket have no address, so they get the address of the socket.
+    /// Unix socket clients have no address, so the listener's own address is returned instead.
     fn accept(&self) -> BoxFuture<'_, io::Result<(Connection, String)>> {
         Box::pin(async move {
             let (stream, _) = self.listener.accept().await?;

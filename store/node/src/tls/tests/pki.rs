@@ -33,7 +33,7 @@ impl Authority {
         self.0.pem()
     }
 
-    /// A certificate for `name` with the given host names and IP addresses. `change` can make it invalid.
+    /// Issues a certificate with common name `name` and SANs `hosts`. `change` edits the parameters before signing.
     pub fn issue_with(
         &self,
         name: &str,

@@ -40,7 +40,7 @@ pub(crate) async fn start() -> Member {
     start_with(Config::default()).await
 }
 
-/// Starts a member in a new directory. Free ports replace the addresses in `config`.
+/// Starts a member in a new directory. Overrides the listen URLs in `config` with ephemeral loopback ports.
 pub(crate) async fn start_with(config: Config) -> Member {
     let number = STARTED.fetch_add(1, Ordering::Relaxed);
     let name = format!("detcd-test-{}-{number}", std::process::id());

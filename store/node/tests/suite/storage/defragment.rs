@@ -30,8 +30,7 @@ async fn remove_most(storage: &Storage<TokioRuntime>, model: &mut Model) {
     old.iter().for_each(|revision| drop(model.rows.remove(revision)));
 }
 
-/// Runs a defragmentation while `steps` are staged and flushed one by one. Returns its result and the number of steps
-/// until it ended.
+/// Defragments while staging and flushing `steps` one by one. Returns the result and the number of steps staged.
 async fn defragment_beside(
     storage: &Storage<TokioRuntime>,
     steps: &[Step],

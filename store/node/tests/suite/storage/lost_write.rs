@@ -1,7 +1,7 @@
 //! Tests lost writes: the disk reports success, but keeps the old data.
 //!
-//! The old data is intact, so its own checksum is correct, and redb does not verify its page checksums. So the storage
-//! needs a checksum of the whole state.
+//! Stale data still passes its own checksum, and redb does not verify its page checksums. Only a checksum of the whole
+//! state detects the loss.
 
 use detcd_node::storage::ChunkSize;
 

@@ -128,8 +128,7 @@ fn stopping_writes_what_the_log_covers_and_no_more() {
 
 #[test]
 fn a_commit_does_not_cover_the_first_entry_before_the_log_does() {
-    // The first entry has index 0. An empty log, which does not contain this entry, must not count as durable up to
-    // index 0.
+    // Index 0 is a real entry, so an empty log (`None`) must not be treated as durable up to index 0.
     run(async {
         let mark = Mark::default();
         assert_eq!(mark.position.index, 0);

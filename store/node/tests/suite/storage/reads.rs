@@ -157,7 +157,7 @@ fn room_waits_until_enough_is_durable() {
             tokio::task::yield_now().await;
         }
         assert!(!room.is_finished());
-        // The queue is full, so the storage flushes it without a request as soon as the log is durable.
+        // `pending_bytes` is exceeded, so the storage flushes by itself as soon as the log is durable.
         member.log.reach(u64::MAX);
         room.await.unwrap();
         assert_eq!(member.storage.durable().as_ref(), Some(&history[39].mark));

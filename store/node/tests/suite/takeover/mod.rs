@@ -1,7 +1,7 @@
 //! A member that takes over an etcd member's files has the same state (K25).
 //!
-//! The files are from an etcd that was killed. Its database lacks most of the log: writes, transactions, leases, a new
-//! learner, and a write that needs the permission of its user.
+//! The files come from a killed etcd, so most WAL entries are not in its database yet. They include writes,
+//! transactions, leases, a new learner, and a write that is subject to a permission check.
 
 use std::io;
 use std::sync::Arc;

@@ -44,8 +44,7 @@ async fn ask(log: TestLog, request: Request, answer: impl FnOnce(io::Result<()>)
     answer(outcome.map_err(io::Error::other));
 }
 
-/// The states that a recovery may return. `states` lists every state that the requests passed through, and a recovery
-/// must return one at index `acknowledged` or later.
+/// `states` lists every state that the requests passed through. Recovery must yield one of `states[acknowledged..]`.
 struct Promise {
     states: Vec<Model>,
     acknowledged: usize,
@@ -56,7 +55,7 @@ impl Promise {
         Self { states: vec![model.clone()], acknowledged: 0 }
     }
 
-    /// Sends up to `count` random requests, and only sometimes waits for their results before it continues.
+    /// Sends up to `count` random requests, pipelining most of them, and then stops the log.
     async fn ask(&mut self, log: &TestLog, rng: &mut Rng, count: usize) {
         let answers = Answers::default();
         let mut waiting = Vec::new();

@@ -97,7 +97,7 @@ struct Listener {
     /// Create requests that have no response yet.
     asked: Vec<WatchCreateRequest>,
     watchers: BTreeMap<i64, Heard>,
-    /// Ended watchers whose ids are in use again.
+    /// Ended watchers whose ids were reused.
     past: Vec<Heard>,
     /// The revision of the last progress notification.
     progress: i64,

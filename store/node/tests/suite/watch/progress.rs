@@ -7,7 +7,7 @@ use detcd_node::watch::{Interest, KeyRange, Limits, Output, Subscription};
 
 use super::world::{OFTEN, World, everything, from, key, revision, settle, words};
 
-/// Creates a subscription with one watcher that wants progress notifications, and reads the message about its creation.
+/// Subscribes one watcher with `progress_notify` and consumes its `Created` response.
 fn notified(world: &World, request: WatchCreateRequest) -> Subscription {
     let mut subscription = world.hub.subscribe();
     let range = KeyRange::from_wire(&request.key, &request.range_end).unwrap();

@@ -188,7 +188,6 @@ impl Client {
         self.requests = None;
     }
 
-    /// Waits for the next response.
     pub(crate) async fn next(&mut self) -> WatchResponse {
         self.responses.next().await.expect("the stream goes on").expect("the stream is whole")
     }
@@ -231,7 +230,7 @@ impl Client {
 
 /// Yields until all other tasks are blocked.
 pub(crate) async fn settle() {
-    // Tasks wake each other, but the longest chain of such tasks has far fewer than 20 steps.
+    // 20 yields far exceed the longest chain of task wake-ups.
     for _ in 0..20 {
         tokio::task::yield_now().await;
     }
