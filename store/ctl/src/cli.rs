@@ -64,7 +64,7 @@ pub struct Cli {
     pub command: Command,
 }
 
-/// The number of arguments is checked by each command, with etcdctl's error messages.
+/// Each command checks its own argument count instead of leaving that to clap, to give etcdctl's error messages.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Command {
     /// Put a key: put <key> <value>; without a value, it is read from stdin

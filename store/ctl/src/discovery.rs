@@ -3,7 +3,8 @@
 use crate::cli::Global;
 use crate::failure::Failure;
 
-/// Returns the flags with the discovered endpoints. As in etcdctl, `--endpoints` applies if no record is acceptable.
+/// Returns `global` with its endpoints replaced by the discovered ones. As in etcdctl, keeps `--endpoints` if all
+/// records are rejected as insecure.
 pub(crate) async fn with_endpoints(global: &Global) -> Result<Global, Failure> {
     let mut endpoints = Vec::new();
     if !global.discovery_srv.is_empty() {

@@ -8,7 +8,7 @@ use openraft_rt::AsyncRuntime;
 /// A time on the monotonic clock.
 pub(crate) type Moment = <TokioRuntime as AsyncRuntime>::Instant;
 
-/// Parses a duration with the units h, m, s, ms, us and ns. Only 0 needs no unit.
+/// Parses a duration with the units h, m, s, ms, us and ns. A unit is required, except for `0`.
 pub fn parse(text: &str) -> Result<Duration, String> {
     let invalid = || format!("invalid duration \"{text}\"");
     if text == "0" {
@@ -39,8 +39,7 @@ pub fn parse(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Formats a duration in the largest of the units ns, µs, ms and s in which it is at least 1, such
-/// as `1.5ms`.
+/// Formats a duration like `1.5ms`, using the largest fitting unit from ns to s.
 pub fn text(duration: Duration) -> String {
     let nanos = duration.as_nanos();
     match nanos {

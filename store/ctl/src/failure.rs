@@ -4,7 +4,7 @@ use tonic::Status;
 
 /// An error of the server or the network.
 const ERROR: u8 = 1;
-/// No endpoint could be reached.
+/// The login or a lease keep-alive failed. An unreachable endpoint gives `ERROR` instead.
 const BAD_CONNECTION: u8 = 2;
 /// Invalid input on stdin.
 const INVALID_INPUT: u8 = 3;
@@ -12,7 +12,6 @@ const INVALID_INPUT: u8 = 3;
 const BAD_FEATURE: u8 = 4;
 /// The command was interrupted.
 const INTERRUPTED: u8 = 5;
-/// Invalid arguments.
 const BAD_ARGUMENTS: u8 = 128;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +40,8 @@ impl Failure {
         Self { code: BAD_CONNECTION, ..self }
     }
 
-    /// Whether the server refused the connection, for example because of a wrong password.
+    /// Whether the exit code is `BAD_CONNECTION`. After a connection attempt, this means that the login was rejected,
+    /// so retrying is pointless.
     pub fn is_of_connection(&self) -> bool {
         self.code == BAD_CONNECTION
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Arg, ArgAction, Command};
 
-/// Minimum width of the column with the names of commands.
+/// Minimum width of the command name column.
 const NAMES_WIDTH: usize = 11;
 
 /// The groups of detcdctl's commands.
@@ -34,7 +34,8 @@ pub(crate) fn with_help(command: Command, program: &str) -> Command {
     with_texts(command, program, is_grouped, (&before, &after))
 }
 
-/// `around` contains the texts before and after the line that explains `--help`.
+/// Sets the help text of `command` and, recursively, of its subcommands. `around.0` goes before the `Use "... --help"`
+/// hint, and `around.1` after it.
 fn with_texts(command: Command, path: &str, is_root: bool, around: (&str, &str)) -> Command {
     let mut text = if is_root { root(&command, path) } else { page(&command, path) };
     text += around.0;
@@ -103,7 +104,7 @@ fn flags(arguments: impl Iterator<Item = Arg>) -> String {
     rows.iter().map(|(name, text)| format!("{name:width$}   {text}\n")).collect()
 }
 
-/// The two columns of a flag's help line: its name and type, and its description and default value.
+/// Returns the two columns of a flag's help line, such as `--order string` and `Sort order (default ...)`.
 fn flag(argument: &Arg) -> (String, String) {
     let long = argument.get_long().unwrap_or_default();
     let name = match argument.get_short() {

@@ -1,6 +1,6 @@
 //! Converts key arguments, `--prefix` and `--from-key` to a key range.
 
-/// This range end means all keys from `key` on.
+/// As `range_end`, this means "no upper bound". As `key`, it is the smallest key.
 const OPEN: &[u8] = b"\0";
 
 /// `key` and `range_end` as in the API.

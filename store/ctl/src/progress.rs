@@ -27,7 +27,7 @@ impl Progress {
         Self { what, begin: Moment::now(), shown: None, is_visible: stderr().is_terminal() }
     }
 
-    /// Shows that `done` of `total` parts are done.
+    /// Redraws the progress line for the fraction `done / total`, at most once per `PAUSE`.
     pub(crate) fn at(&mut self, done: u64, total: u64) {
         if !self.is_visible || self.shown.is_some_and(|shown| shown.elapsed() < PAUSE) {
             return;

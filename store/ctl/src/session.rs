@@ -58,10 +58,9 @@ macro_rules! repeated {
 }
 pub(crate) use repeated;
 
-/// The error of a failed request.
 pub(crate) struct Unanswered {
     pub(crate) failure: Failure,
-    /// Whether the connection was lost, so that a retry in a new session may succeed.
+    /// Whether the connection was lost or the request timed out, so that a retry in a new session may succeed.
     pub(crate) is_lost: bool,
 }
 
@@ -92,7 +91,7 @@ impl Session {
         Self::begin(endpoints, global.limit(), Login::of(global)?, transport).await
     }
 
-    /// Opens another session of the same user, who is not asked for the password again.
+    /// Opens a session to `endpoints` with the same credentials, without prompting for the password again.
     pub async fn reopen(&self, endpoints: Vec<String>) -> Result<Self, Failure> {
         Self::begin(endpoints, self.limit, self.login.clone(), self.transport.clone()).await
     }
@@ -104,7 +103,7 @@ impl Session {
         Ok(())
     }
 
-    /// Tries until an endpoint can be reached. Fails if the server refuses the user.
+    /// Keeps reconnecting until an endpoint is reachable. Fails only if the login is rejected.
     pub(crate) async fn recover(&mut self) -> Result<(), Failure> {
         loop {
             TokioRuntime::sleep(PAUSE).await;
@@ -123,7 +122,7 @@ impl Session {
         Ok(())
     }
 
-    /// Opens a session with the destination of `make-mirror`. `global` contains its endpoint and its user.
+    /// Opens a session to the destination of `make-mirror`. `global` must hold the destination's endpoint and user.
     pub(crate) async fn open_destination(global: &Global) -> Result<Self, Failure> {
         let login = Login::with_password(&global.user, &global.password, "Destination Password: ")?;
         let endpoints = global.endpoints.clone();
@@ -185,7 +184,7 @@ impl Session {
         self.attempt(request).await.map_err(|unanswered| unanswered.failure)
     }
 
-    /// Like [`Self::repeat`], for commands that continue in another session after a lost connection.
+    /// Like [`Self::repeat`], but the error also tells whether reconnecting may help.
     pub(crate) async fn attempt<T: Send, F>(
         &self,
         request: impl Fn() -> F + Send + Sync,
@@ -241,14 +240,14 @@ fn login_failure(status: Status) -> Failure {
     if is_lost { failure } else { failure.of_connection() }
 }
 
-/// Whether the status comes from a lost connection. Some of etcd's own errors have the same codes.
+/// Whether the status means a lost connection, as opposed to an etcd error with the same gRPC code.
 fn is_lost(status: &Status) -> bool {
     let codes = [Code::Unavailable, Code::Unknown, Code::Internal, Code::Cancelled];
     codes.contains(&status.code()) && Error::from_status(status).is_none()
 }
 
-/// Whether a call for a lock or an election may succeed in another session. These services preserve an error's
-/// message, but not its gRPC code.
+/// Whether a failed Lock or Election call is worth retrying in a new session. These services drop the gRPC code of an
+/// etcd error, so the code is recovered from the message.
 pub(crate) fn is_transient(status: &Status) -> bool {
     is_lost(status)
         || Error::from_status(status).is_some_and(|error| error.code() == Code::Unavailable)

@@ -35,7 +35,7 @@ impl Files<'_> {
     }
 }
 
-/// `trust_all` accepts any certificate of the server.
+/// Builds the client's TLS configuration. `trust_all` skips verification of the server certificate.
 pub(crate) fn config(files: &Files<'_>, trust_all: bool) -> Result<ClientConfig, Failure> {
     for (flag, file) in [("--cacert", files.cacert), ("--cert", files.cert), ("--key", files.key)] {
         if file.as_ref().is_some_and(String::is_empty) {
@@ -72,7 +72,7 @@ fn provider() -> CryptoProvider {
     ring::default_provider()
 }
 
-/// If the system has no CA certificates, the handshake fails with a message about the unknown CA.
+/// Loads the system's CA certificates. An empty store is not an error here: the handshake then reports an unknown CA.
 fn system_roots() -> RootCertStore {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);

@@ -27,13 +27,14 @@ const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
 pub(crate) struct Transport {
     /// The TLS configuration from the flags; `None` if no flag enables TLS.
     tls: Option<Arc<ClientConfig>>,
-    /// The name that all certificates must contain. With discovery, a host name is only as trustworthy as the DNS.
+    /// With secure SRV discovery, the domain to verify server certificates against. The discovered host names are not
+    /// used for this, because they are only as trustworthy as the DNS.
     server_name: Option<String>,
     dial_timeout: Duration,
     keep_alive: KeepAlive,
 }
 
-/// The protocol of a connection. TLS announces it (ALPN), because servers may offer both on one port.
+/// The HTTP version to request through ALPN, because a server may offer both on one port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Protocol {
     Http1,
@@ -41,14 +42,14 @@ pub(crate) enum Protocol {
 }
 
 impl Transport {
-    /// Reads the certificates.
+    /// Fails if the certificate files in the flags cannot be loaded.
     pub(crate) fn new(global: &Global) -> Result<Self, Failure> {
         let domain = global.discovery_srv.trim_end_matches('.');
         let verifies_domain = !domain.is_empty() && !global.insecure_discovery;
         let files = Files { cacert: &global.cacert, cert: &global.cert, key: &global.key };
         let is_asked = files.any() || global.insecure_skip_tls_verify || !global.insecure_transport;
         let tls = is_asked.then(|| tls::config(&files, global.insecure_skip_tls_verify));
-        // Servers disconnect clients that ping more often (G96). gRPC's Go client enforces this minimum as well.
+        // Servers disconnect clients that ping too often (G96). grpc-go enforces the same minimum interval.
         let interval = global.keepalive_time.max(PING_INTERVAL_MIN);
         Ok(Self {
             tls: tls.transpose()?.map(Arc::new),
@@ -114,7 +115,7 @@ impl Transport {
     }
 }
 
-/// Connects to one endpoint. gRPC needs this as a [`Network`].
+/// A [`Network`] that dials one fixed endpoint, for use with `grpc::connect`.
 struct Dialer {
     endpoint: Endpoint,
     tls: Option<Arc<ClientConfig>>,

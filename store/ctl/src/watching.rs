@@ -97,8 +97,8 @@ impl Watching {
         }
     }
 
-    /// Waits for the next response on the current stream, and notes the revision from which another stream must
-    /// continue.
+    /// Waits for the next response on the current stream, and advances `create.start_revision` so that a resumed watch
+    /// continues after it.
     async fn receive(&mut self) -> Result<Option<WatchResponse>, Status> {
         let responses = match &mut self.responses {
             Some(responses) => responses,

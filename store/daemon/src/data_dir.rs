@@ -34,8 +34,8 @@ impl DataDir {
         self.path.join("member")
     }
 
-    /// Opens and locks the member's folders. If another process uses them, waits until that process has ended. The next
-    /// pod of a StatefulSet may start before the previous pod has ended.
+    /// Opens and locks the member's folders. Waits if another process holds the lock, because a StatefulSet may start
+    /// the new pod before the old one has exited.
     pub(crate) async fn lock(&self) -> Result<Arc<dyn Disk>, String> {
         warn_if_accessible(&self.path);
         warn_if_accessible(&self.member());

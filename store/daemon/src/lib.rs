@@ -1,7 +1,7 @@
 //! Starts and stops a member on tokio.
 //!
-//! Nothing here is generic, so the member is compiled once in this package, and not again in every program that uses
-//! it.
+//! These wrappers are not generic, so the member's code is monomorphized once here instead of in every dependent
+//! binary.
 
 use futures_util::future::BoxFuture;
 

@@ -92,7 +92,7 @@ fn rotated(log: &Path) -> io::Result<Vec<PathBuf>> {
         }
     }
     paths.sort();
-    // After an interrupted compression, both files exist. Only the original is complete.
+    // An interrupted compression leaves both the original and a partial `.gz` file. List only the original.
     paths.dedup_by(|packed, original| *packed == original.with_added_extension("gz"));
     paths.reverse();
     Ok(paths)

@@ -77,7 +77,7 @@ impl Logging {
         Ok(())
     }
 
-    /// Begins to log. Fails if a log file cannot be opened.
+    /// Installs the global subscriber. Fails if a log file cannot be opened.
     pub(crate) fn start(&self) -> Result<Log, String> {
         let mut writer = BoxMakeWriter::new(io::sink);
         let mut files = Vec::new();
@@ -134,7 +134,7 @@ impl Log {
 }
 
 fn targets(level: LevelFilter) -> Targets {
-    // openraft warns about every failed request, and h2 has a debug message for every frame.
+    // Quiet noisy dependencies: openraft warns about every failed request, and h2 logs every frame at debug level.
     let openraft = if level == LevelFilter::DEBUG { LevelFilter::WARN } else { LevelFilter::ERROR };
     Targets::new()
         .with_default(level)

@@ -79,8 +79,8 @@ fn main() -> ExitCode {
         tracing::warn!("{warning}");
     }
     raise_descriptor_limit();
-    // Saves memory, because a huge page stays in memory as long as any part of it is used. The member also works if
-    // this call fails.
+    // Disable transparent huge pages to save memory: a huge page stays resident while any part of it is in use. A
+    // failure here is harmless.
     let _ = rustix::thread::disable_transparent_huge_pages(true);
     match live(*settings, log) {
         Ok(Reason::Signal(signal)) => signals::end_by(signal),
@@ -161,7 +161,7 @@ async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reas
     Ok(reason)
 }
 
-/// Fails if the member could not start with the TLS files that its settings name.
+/// Checks that all configured TLS files are usable.
 async fn check_tls(config: &Config, disk: &Arc<dyn Disk>) -> Result<(), String> {
     for options in config.used_tls() {
         let checked = Credentials::new(disk.clone(), config, options).check::<TokioRuntime>().await;
@@ -190,7 +190,7 @@ async fn start(settings: Settings) -> Result<Option<daemon::Member>, String> {
         config.cluster()?;
     }
     let disk = place.lock().await?;
-    // This must precede `prepare`, which can take over the data of an etcd member. etcd cannot use the data afterwards.
+    // Check TLS before `prepare`: if the start failed after a takeover, etcd could no longer use its data either.
     check_tls(&config, &disk).await?;
     place.prepare(&disk, config.lease_ttl_min()).await?;
     if let Some(srv) = srv {

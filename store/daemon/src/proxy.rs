@@ -43,7 +43,7 @@ fn live(mut command: Command) -> Result<c_int, String> {
     let signal = EndSignal::listen().map_err(|error| format!("cannot handle signals: {error}"))?;
     let runtime = tokio::runtime::Runtime::new().map_err(|error| error.to_string())?;
     let ended = runtime.block_on(serve(command, signal));
-    // A blocking thread may hang in a name lookup.
+    // Do not wait for blocking threads: one may hang in a DNS lookup.
     runtime.shutdown_background();
     ended
 }

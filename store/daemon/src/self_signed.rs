@@ -11,7 +11,8 @@ use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, KeyUsag
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-/// Creates the certificates that are missing or unusable, and adds all of them to the settings.
+/// For each side (client, peer) with `auto_tls`, points `config` at a self-signed certificate. Generates it first if it
+/// is missing or unusable.
 pub(crate) fn provide(config: &mut Config, data_dir: &Path, years: u32) -> Result<(), String> {
     let Config { client_tls, peer_tls, listen_client_urls, listen_peer_urls, .. } = config;
     for (kind, tls, urls) in
@@ -53,7 +54,7 @@ pub(crate) fn provide_in(
     Ok(())
 }
 
-/// Whether the file has a key that the member can use. etcd creates keys for P-521, which ring does not support.
+/// Whether `path` holds a supported private key. etcd generates P-521 keys, which `ring` does not support.
 fn has_usable_key(path: &Path) -> io::Result<bool> {
     match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),

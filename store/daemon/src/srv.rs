@@ -20,8 +20,8 @@ pub(crate) struct Srv {
 }
 
 impl Srv {
-    /// Sets the initial cluster. A member with data needs it only if its first start was interrupted, so this member
-    /// starts even if the DNS lookup fails.
+    /// Sets `config.initial_cluster` from DNS. If the member already has data, a failed lookup is only a warning: it
+    /// then needs the initial cluster only if its first start was interrupted.
     pub(crate) async fn discover(
         &self,
         config: &mut Config,
@@ -44,7 +44,8 @@ impl Srv {
         let found = detcd_srv::initial_cluster(&self.domain, &self.service_name, name, urls).await;
         *initial_cluster = found.map_err(|problem| format!("--discovery-srv: {problem}"))?;
         tracing::info!(%initial_cluster, "got bootstrap from DNS for etcd-server");
-        // The others derive this member's id from its records, which may have a host name where the flag has an address.
+        // Advertise the URLs exactly as in the SRV records, because peers derive this member's id from them. The flag
+        // may have an IP address where the record has a host name.
         let own = format!("{name}=");
         *urls = initial_cluster
             .split(',')

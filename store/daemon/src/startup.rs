@@ -47,7 +47,7 @@ pub(crate) fn log_settings(config: &Config, data_dir: &str, has_data: bool) {
     );
 }
 
-/// Logs the addresses. As soon as the member knows a leader, reports to the log and to systemd that it is ready.
+/// Logs the client addresses, and spawns a task that reports readiness (log and systemd) once a leader is known.
 pub(crate) fn announce_readiness(node: &Member) {
     for address in node.client_addresses() {
         tracing::info!(address, "serving client traffic");

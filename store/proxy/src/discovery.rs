@@ -19,7 +19,8 @@ pub(crate) struct Endpoint {
     pub(crate) weight: u16,
 }
 
-/// Returns at least one endpoint. `is_secure` applies to those without a scheme, and `verifier` to discovered ones.
+/// Returns the discovered endpoints, or else `--endpoints`; never empty. `is_secure` makes `https` the default scheme
+/// for `--endpoints`. `verifier` checks the certificates of discovered endpoints.
 pub(crate) async fn endpoints(
     flags: &Addresses,
     is_secure: bool,
@@ -74,7 +75,7 @@ async fn verify(url: &Url, verifier: Option<&Dialer>) -> Result<(), String> {
     connected.map_err(|_| "it does not answer")?.map(drop).map_err(|error| error.to_string())
 }
 
-/// Whether a connection to `url` arrives at the listener. False if the host cannot be resolved.
+/// Whether `url` points back at this proxy's `listen_address`. False if the host cannot be resolved.
 pub(crate) async fn leads_to(url: &Url, listen_address: &str) -> bool {
     if url.address().starts_with(UNIX_PREFIX) {
         return false;
@@ -83,7 +84,7 @@ pub(crate) async fn leads_to(url: &Url, listen_address: &str) -> bool {
         lookup_host(address).await.into_iter().flatten().collect()
     };
     let (targets, own) = (resolve(&url.address()).await, resolve(listen_address).await);
-    // Only an address of this machine can be bound.
+    // Binding succeeds only if the IP address belongs to this machine.
     let is_local = |target: &SocketAddr| UdpSocket::bind((target.ip(), 0)).is_ok();
     own.iter().any(|own| {
         let mut targets = targets.iter().filter(|target| target.port() == own.port());

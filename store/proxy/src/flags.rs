@@ -16,7 +16,7 @@ pub enum Command {
     GrpcProxy(Box<GrpcProxy>),
 }
 
-/// Why no proxy starts.
+/// Text to print instead of starting a proxy.
 #[derive(Debug)]
 pub enum Exit {
     Help(String),
@@ -25,10 +25,10 @@ pub enum Exit {
 
 #[derive(Args, Debug)]
 pub struct Addresses {
-    /// Address for clients
+    /// Address to listen on for clients, as host:port
     #[arg(long, default_value = "127.0.0.1:23790", value_parser = listen_address)]
     pub listen_addr: String,
-    /// Members of the cluster, separated by commas
+    /// Client endpoints of the cluster's members, separated by commas
     #[arg(long, value_delimiter = ',', default_value = "127.0.0.1:2379")]
     pub endpoints: Vec<String>,
     /// Domain whose SRV records name the endpoints
@@ -37,7 +37,7 @@ pub struct Addresses {
     /// Suffix of the service name in the SRV records
     #[arg(long, default_value = "")]
     pub discovery_srv_name: String,
-    /// Also use discovered endpoints without TLS
+    /// Accept discovered endpoints unverified, even those without TLS
     #[arg(long)]
     pub insecure_discovery: bool,
 }
@@ -47,10 +47,10 @@ pub struct Addresses {
 pub struct Gateway {
     #[command(flatten)]
     pub addresses: Addresses,
-    /// CA certificates that verify discovered endpoints
+    /// CA file for verifying discovered endpoints
     #[arg(long, default_value = "")]
     pub trusted_ca_file: String,
-    /// Time for which a failed endpoint is avoided
+    /// Delay before a failed endpoint is used again
     #[arg(long, default_value = "1m", value_parser = parse_duration)]
     pub retry_delay: Duration,
 }
@@ -60,73 +60,73 @@ pub struct Gateway {
 pub struct GrpcProxy {
     #[command(flatten)]
     pub addresses: Addresses,
-    /// Pause between updates of the endpoints from the member list; 0 for no updates
+    /// Interval for refreshing the endpoints from the member list; 0 disables it
     #[arg(long, default_value = "0s", value_parser = parse_duration)]
     pub endpoints_auto_sync_interval: Duration,
     /// URL that serves only metrics and health checks
     #[arg(long, default_value = "")]
     pub metrics_addr: String,
-    /// Address of this proxy in the member list; if empty, clients see the real members
+    /// Address to report for this proxy in member list responses; if empty, clients see the real members
     #[arg(long, default_value = "127.0.0.1:23790")]
     pub advertise_client_url: String,
-    /// Prefix of the keys under which proxies register
+    /// Key prefix under which this proxy registers its address
     #[arg(long, default_value = "")]
     pub resolver_prefix: String,
-    /// TTL of the registration in seconds
+    /// TTL of the --resolver-prefix registration, in seconds
     #[arg(long, default_value_t = 0)]
     pub resolver_ttl: u32,
-    /// Prefix for all keys
+    /// Prefix that the proxy adds to all keys, invisibly to clients
     #[arg(long, default_value = "")]
     pub namespace: String,
     /// Maximum age of a cached serializable read; 0 for no cache
     #[arg(long, default_value = "1s", value_parser = parse_duration)]
     pub cache_ttl: Duration,
-    /// Maximum size of a request
+    /// Maximum request size in bytes
     #[arg(long, default_value_t = SEND_BYTES_DEFAULT)]
     pub max_send_bytes: usize,
-    /// Maximum size of a response
+    /// Maximum response size in bytes
     #[arg(long, default_value_t = detcd_api::MESSAGE_BYTES_MAX)]
     pub max_recv_bytes: usize,
     /// Maximum number of concurrent calls on a client's connection
     #[arg(long, default_value_t = u32::MAX, value_parser = value_parser!(u32).range(1..))]
     pub max_concurrent_streams: u32,
-    /// Minimum interval between pings of a client
+    /// Minimum interval that a client must leave between its keepalive pings
     #[arg(long, default_value = "5s", value_parser = parse_duration)]
     pub grpc_keepalive_min_time: Duration,
     /// Idle time before the proxy pings a client
     #[arg(long, default_value = "2h", value_parser = parse_duration)]
     pub grpc_keepalive_interval: Duration,
-    /// Time for a client to answer a ping
+    /// Time to wait for a client's response to a ping
     #[arg(long, default_value = "20s", value_parser = parse_duration)]
     pub grpc_keepalive_timeout: Duration,
-    /// Idle time before the proxy pings a member, at least 10s; 0 for 2h
+    /// Idle time before the proxy pings a member (minimum 10s); 0 means 2h
     #[arg(long, default_value = "0s", value_parser = parse_duration)]
     pub dial_keepalive_time: Duration,
-    /// Time for a member to answer a ping
+    /// Time to wait for a member's response to a ping
     #[arg(long, default_value = "20s", value_parser = parse_duration)]
     pub dial_keepalive_timeout: Duration,
     /// Also ping members while no call is running
     #[arg(long)]
     pub permit_without_stream: bool,
-    /// Certificate that the proxy shows to members; it must have no common name
+    /// Client certificate for connections to members; its common name must be empty
     #[arg(long, default_value = "")]
     pub cert: String,
-    /// Key of --cert
+    /// Private key file for --cert
     #[arg(long, default_value = "")]
     pub key: String,
-    /// CA certificates that verify members
+    /// CA file for verifying the members' certificates
     #[arg(long, default_value = "")]
     pub cacert: String,
-    /// Accept any certificate of a member; only for tests
+    /// Skip verification of the members' certificates; only for tests
     #[arg(long)]
     pub insecure_skip_tls_verify: bool,
-    /// Certificate that the proxy shows to clients
+    /// Server certificate for connections from clients
     #[arg(long, default_value = "")]
     pub cert_file: String,
-    /// Key of --cert-file
+    /// Private key file for --cert-file
     #[arg(long, default_value = "")]
     pub key_file: String,
-    /// CA certificates that verify clients, which then need a certificate
+    /// CA file for verifying client certificates; if set, clients must present one
     #[arg(long, default_value = "")]
     pub trusted_ca_file: String,
     /// List of revoked client certificates
@@ -135,19 +135,19 @@ pub struct GrpcProxy {
     /// Cipher suites for clients with TLS 1.2, separated by commas
     #[arg(long, value_delimiter = ',')]
     pub listen_cipher_suites: Vec<String>,
-    /// Oldest version for clients: TLS1.2 or TLS1.3
+    /// Minimum TLS version for client connections: TLS1.2 or TLS1.3
     #[arg(long, default_value = "TLS1.2", value_parser = |text: &str| version(text, TlsVersion::V1_2))]
     pub tls_min_version: TlsVersion,
-    /// Newest version for clients: TLS1.2 or TLS1.3
+    /// Maximum TLS version for client connections: TLS1.2 or TLS1.3
     #[arg(long, default_value = "TLS1.3", value_parser = |text: &str| version(text, TlsVersion::V1_3))]
     pub tls_max_version: TlsVersion,
-    /// Create a certificate if there is no --cert-file
+    /// Generate a self-signed certificate if --cert-file is not set
     #[arg(long)]
     pub auto_tls: bool,
-    /// Validity of a created certificate in years
+    /// Validity of the generated self-signed certificate, in years
     #[arg(long, default_value_t = 1, value_parser = value_parser!(u32).range(1..=100))]
     pub self_signed_cert_validity: u32,
-    /// Directory for a created certificate
+    /// Directory for the generated self-signed certificate
     #[arg(long, default_value = "default.proxy")]
     pub data_dir: String,
     /// Write debug messages to the log

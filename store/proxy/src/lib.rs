@@ -25,7 +25,7 @@ const DIAL_LIMIT: Duration = Duration::from_secs(5);
 /// How long a stopping proxy waits for running calls.
 const STOP_LIMIT: Duration = Duration::from_secs(5);
 
-/// A running proxy. Its addresses contain the real ports.
+/// A running proxy. Its addresses are the bound ones, with port 0 resolved.
 pub struct Proxy {
     pub address: String,
     pub metrics_address: Option<String>,

@@ -14,14 +14,14 @@ pub(crate) fn towards_members(flags: &GrpcProxy) -> Option<TlsOptions> {
         cert_file: flags.cert.clone(),
         key_file: flags.key.clone(),
         trusted_ca_file: flags.cacert.clone(),
-        // A dialer with this option accepts every certificate.
+        // On a dialer, `auto_tls` disables verification of the server certificate.
         auto_tls: flags.insecure_skip_tls_verify,
         ..TlsOptions::default()
     };
     (options != TlsOptions::default()).then_some(TlsOptions { is_anonymous: true, ..options })
 }
 
-/// Without options, the CAs of the system verify `https` endpoints.
+/// Builds the dialer for members. If `options` is `None`, `https` endpoints are verified against the system's CAs.
 pub(crate) async fn dialer(options: Option<TlsOptions>) -> Result<Dialer, String> {
     let has_files = options.is_some();
     let config = Config { peer_tls: options.unwrap_or_default(), ..Config::default() };

@@ -40,7 +40,7 @@ pub(crate) async fn name_members(
     Ok(members.join(","))
 }
 
-/// Whether the record names this member. `own` has its advertised URLs with their addresses.
+/// Whether `target` is this member. `own` pairs each advertised peer URL with its resolved addresses.
 async fn is_own(target: &Target, own: &[(&String, Vec<SocketAddr>)]) -> Result<bool, String> {
     let addresses = resolve(&target.address).await?;
     match own.iter().find(|(_, own)| own.iter().any(|own| addresses.contains(own))) {

@@ -31,7 +31,7 @@ async fn over_udp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
     let mut answer = vec![0; u16::MAX.into()];
     loop {
         let length = socket.recv(&mut answer).await?;
-        // The first two bytes are the id of the query.
+        // Ignore datagrams whose id (the first two bytes) differs from the query's.
         if length >= HEADER_BYTES && answer[..2] == query[..2] {
             answer.truncate(length);
             return Ok(answer);
@@ -66,7 +66,7 @@ fn records(answer: &[u8], name: &Name<'_>) -> io::Result<Vec<SRV<'static>>> {
     Ok(records.collect())
 }
 
-/// DNS allows any byte in a name, but a target becomes part of URLs and of lists with commas.
+/// Whether `name` is a plain host name. DNS allows any byte, but targets end up in URLs and comma-separated lists.
 fn is_host(name: &str) -> bool {
     !name.trim_matches('.').is_empty()
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))

@@ -12,7 +12,7 @@ use crate::target::{self, Target};
 use crate::{cluster, exchange};
 
 const CONFIG_FILE: &str = "/etc/resolv.conf";
-/// Names a server as `ip:port` and overrides [`CONFIG_FILE`], which allows only port 53.
+/// Environment variable with a name server as `ip:port`. Overrides [`CONFIG_FILE`], which allows only port 53.
 const SERVER_VARIABLE: &str = "DETCD_DNS_SERVER";
 
 #[derive(Debug, Clone)]
@@ -37,13 +37,13 @@ impl Resolver {
         Ok(Self::configured(&text))
     }
 
-    /// Asks these servers in order, without search domains.
+    /// Creates a resolver that queries `servers` in order, without search domains.
     pub fn at(servers: Vec<SocketAddr>) -> Self {
         Self { servers, config: Config::new() }
     }
 
     fn configured(text: &[u8]) -> Self {
-        // The C library also ignores lines that it does not understand.
+        // Like libc, ignore lines that cannot be parsed.
         let (config, _) = Config::parse_with_errors(text);
         let servers = config.get_nameservers_or_local().into_iter();
         Self { servers: servers.map(|ip| SocketAddr::new(ip.into(), 53)).collect(), config }
@@ -54,8 +54,8 @@ impl Resolver {
         self.targets("etcd-client", domain, service_name).await
     }
 
-    /// The value for `--initial-cluster`. Records with the address of an advertised URL get `member_name`, and the
-    /// others get numbers as names.
+    /// Builds the value of `--initial-cluster`. Records that resolve to one of `advertised_peer_urls` are named
+    /// `member_name`; the others are named 0, 1, and so on.
     pub async fn initial_cluster(
         &self,
         domain: &str,
@@ -111,7 +111,7 @@ impl Resolver {
         Err(problem)
     }
 
-    /// The name alone and with each search domain, in the order of resolv.conf(5).
+    /// The names to query: `name` itself and `name` under each search domain, ordered by resolv.conf's `ndots` rule.
     fn candidates(&self, name: &str) -> Vec<String> {
         if let Some(absolute) = name.strip_suffix('.') {
             return vec![absolute.to_owned()];

@@ -1,4 +1,4 @@
-//! A server that an SRV record names.
+//! The target of an SRV record.
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
@@ -22,7 +22,7 @@ impl Target {
 /// Sorts by priority, and then randomly by weight (RFC 2782).
 pub(crate) fn sort(targets: &mut [Target]) {
     targets.sort_by_cached_key(|target| {
-        // With exponentially distributed delays, a target's chance to come first is proportional to its weight.
+        // Weighted shuffle: with sort keys drawn from Exp(weight), the chance to come first is proportional to weight.
         let delay = rand::random::<f64>().ln().abs() / f64::from(target.weight.max(1));
         // Positive floats have the same order as their bits.
         (target.priority, target.weight == 0, delay.to_bits())

@@ -43,7 +43,7 @@ async fn a_long_answer_comes_over_tcp() {
 
 #[tokio::test]
 async fn the_next_name_server_replaces_a_broken_one() {
-    // The bytes are the response code, the number of answers, and a letter of the name.
+    // Each case corrupts one byte of the response: RCODE, ANCOUNT, or a letter of the queried name.
     for (at, byte, reason) in
         [(3, 2, "ServerFailure"), (7, 9, "malformed"), (14, b'x', "another question")]
     {

@@ -38,7 +38,7 @@ const SWITCHES: [&str; 28] = [
 /// Flags without a value that cannot be written as `--flag=true`.
 const OTHER_SWITCHES: [&str; 6] = ["-i", "--interactive", "-l", "-h", "--help", "--version"];
 
-/// Boolean flags that are true by default, so that clap must see their value.
+/// Boolean flags that default to true. `--flag=false` must reach clap instead of being dropped.
 const SWITCHES_WITH_VALUE: [&str; 3] =
     ["dest-insecure-transport", "insecure-discovery", "insecure-transport"];
 

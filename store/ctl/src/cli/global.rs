@@ -19,7 +19,7 @@ pub struct Global {
     /// File with the client certificate
     #[arg(long, global = true)]
     pub cert: Option<String>,
-    /// Time limit to connect, and then for each response (default 5s; none for snapshots)
+    /// Timeout for connecting and, separately, for each response (default 5s; none for a snapshot download)
     #[arg(long, global = true, value_parser = duration::parse)]
     pub command_timeout: Option<Duration>,
     /// Accepted for compatibility
@@ -40,14 +40,14 @@ pub struct Global {
     /// Print keys and values as hexadecimal digits
     #[arg(long, global = true)]
     pub hex: bool,
-    /// With =false, discovered endpoints need TLS and a certificate for the domain
+    /// If false, discovered endpoints must use TLS with a certificate for the --discovery-srv domain
     #[arg(long, global = true, default_value = "true", default_missing_value = "true",
         num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
     pub insecure_discovery: bool,
-    /// Accept any certificate of the server; only for tests
+    /// Skip verification of the server certificate; only for tests
     #[arg(long, global = true)]
     pub insecure_skip_tls_verify: bool,
-    /// With =false, use TLS for endpoints without a scheme
+    /// If false, use TLS for endpoints without a scheme
     #[arg(long, global = true, default_value = "true", default_missing_value = "true",
         num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
     pub insecure_transport: bool,
@@ -63,13 +63,13 @@ pub struct Global {
     /// Accepted for compatibility; responses may have any size
     #[arg(long, global = true, default_value_t = 0)]
     pub max_recv_bytes: i64,
-    /// Accepted for compatibility; the server limits requests
+    /// Accepted for compatibility; only the server limits the request size
     #[arg(long, global = true, default_value_t = 0)]
     pub max_request_bytes: i64,
     /// The user's password, if --user has only the name
     #[arg(long, global = true, default_value = "")]
     pub password: String,
-    /// The password that the user has typed. Clones share it, so that a command asks only once.
+    /// Caches the password from the prompt. Shared between clones, so that a command prompts only once.
     #[arg(skip)]
     pub typed_password: Arc<OnceLock<String>>,
     /// User, as name or name:password
@@ -87,7 +87,7 @@ pub struct Global {
 }
 
 impl Global {
-    /// Time limit to connect, and then for each response.
+    /// Timeout for connecting and, separately, for each response.
     #[must_use]
     pub fn limit(&self) -> Duration {
         self.command_timeout.unwrap_or(Duration::from_secs(5))

@@ -92,7 +92,7 @@ pub struct Del {
     /// All keys greater than or equal to the given key
     #[arg(long)]
     pub from_key: bool,
-    /// Delete a range without a warning and a delay
+    /// Skip the warning and the delay before deleting KEY to RANGE_END
     #[arg(long)]
     pub range: bool,
 }
@@ -134,7 +134,7 @@ pub struct Watch {
     /// Print the previous key-value
     #[arg(long)]
     pub prev_kv: bool,
-    /// Print progress when there are no events
+    /// Print periodic progress notifications while there are no events
     #[arg(long)]
     pub progress_notify: bool,
     /// Command to run for each event; ETCD_WATCH_KEY and similar variables describe the event

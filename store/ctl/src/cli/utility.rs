@@ -5,7 +5,7 @@ use clap::{ArgAction, Args, Subcommand};
 /// `make-mirror` (C37).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct MakeMirror {
-    /// The endpoint of the other cluster
+    /// Endpoint of the destination cluster
     #[arg(value_name = "DESTINATION")]
     pub arguments: Vec<String>,
     /// File with the CA certificates that verify the destination
@@ -14,7 +14,7 @@ pub struct MakeMirror {
     /// File with the client certificate for the destination
     #[arg(long)]
     pub dest_cert: Option<String>,
-    /// With =false, use TLS for a destination without a scheme
+    /// If false, use TLS for a destination without a scheme
     #[arg(long, default_value = "true", default_missing_value = "true",
         num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
     pub dest_insecure_transport: bool,
@@ -24,7 +24,7 @@ pub struct MakeMirror {
     /// Password for the destination, if --dest-user has only the name
     #[arg(long, default_value = "")]
     pub dest_password: String,
-    /// Prefix in the destination, instead of --prefix
+    /// Prefix that replaces --prefix in the destination's keys
     #[arg(long, default_value = "")]
     pub dest_prefix: String,
     /// User of the destination, as name or name:password
@@ -39,7 +39,7 @@ pub struct MakeMirror {
     /// Mirror only keys with this prefix
     #[arg(long, default_value = "")]
     pub prefix: String,
-    /// Mirror only changes from this revision on; 0 mirrors the current keys first
+    /// Mirror only changes from this revision on; with 0 or 1, copy the current keys first
     #[arg(long, default_value_t = 0)]
     pub rev: i64,
 }

@@ -1,4 +1,4 @@
-//! The `auth` command (C40), and shared code of `user` and `role`.
+//! The `auth` command (C40), and code shared by the `user` and `role` commands.
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{

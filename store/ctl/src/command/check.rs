@@ -53,7 +53,7 @@ fn load(name: &str) -> Result<usize, Failure> {
     }
 }
 
-/// Writes for `time`, and fails if the cluster is too slow.
+/// Runs a write load for the duration `time`. Fails on write errors, or if throughput or latency misses its target.
 pub async fn perf(
     check: &CheckPerf,
     global: &Global,
@@ -111,7 +111,7 @@ async fn watched(
     }
 }
 
-/// The lines of the result, and whether the cluster is fast enough.
+/// Returns the report text and whether the check passed. `rate` and `wanted` are in writes per second.
 fn verdict(tally: &Tally, rate: f64, wanted: f64) -> (String, bool) {
     let whole = rate as u64 + 1;
     let (slowest, deviation) = (tally.slowest, tally.deviation());

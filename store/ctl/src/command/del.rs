@@ -40,7 +40,7 @@ pub fn request(del: &Del) -> Result<DeleteRangeRequest, Failure> {
     Ok(DeleteRangeRequest { key: key.into(), range_end: end.into(), prev_kv: del.prev_kv })
 }
 
-/// `del a b` deletes a range, but some users mean two keys. A warning and a delay let them cancel.
+/// Warns and pauses so that the user can cancel: `del a b` deletes the range from `a` to `b`, not two keys.
 pub async fn warn_of_range(del: &Del) {
     if let ([key, end], false) = (del.arguments.as_slice(), del.range) {
         let (key, end) = (key.display(), end.display());

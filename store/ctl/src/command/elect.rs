@@ -128,7 +128,7 @@ async fn print_leaders(
             match told {
                 Err(status) => break status,
                 Ok(None) => return Err(Failure::error("elect: observer lost")),
-                // Each new stream begins with the current leader.
+                // Skip a repeat: after a reconnect, the stream begins with the current leader again.
                 Ok(Some(LeaderResponse { kv, .. })) if kv == printed => {}
                 Ok(Some(LeaderResponse { header, kv })) => {
                     printed.clone_from(&kv);

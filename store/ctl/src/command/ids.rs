@@ -29,7 +29,7 @@ pub(super) fn transferee(text: &str) -> Result<u64, Failure> {
     u64::from_str_radix(text, 16).map_err(|_| Failure::arguments(invalid("ParseUint", text)))
 }
 
-/// Returns the only argument, or fails with `refusal` if the number of arguments is different.
+/// Returns the single argument. Fails with the message `refusal` unless there is exactly one.
 pub(super) fn one<'a>(arguments: &'a [String], refusal: &str) -> Result<&'a str, Failure> {
     match arguments {
         [one] => Ok(one),

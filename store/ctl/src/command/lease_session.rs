@@ -10,7 +10,7 @@ use crate::duration::Moment;
 use crate::failure::Failure;
 use crate::session::{Session, is_transient, repeated};
 
-/// Without a limit, a permanent error such as NOSPACE would be retried forever.
+/// Attempts to get a new lease after a lost connection. Limited, because errors such as NOSPACE are permanent.
 const GRANT_ATTEMPTS: u32 = 10;
 
 pub(super) struct Tenure {
@@ -22,17 +22,17 @@ impl Tenure {
     pub(super) async fn begin(session: &Session, ttl: i64) -> Result<Self, Failure> {
         let asked = Moment::now();
         let request = LeaseGrantRequest { ttl, id: 0 };
-        // If the request is executed twice, one lease expires unused.
+        // Retrying is safe: a duplicate grant only leaves an unused lease, which expires.
         let granted = repeated!(session, lease.lease_grant(request)).await?;
         let mut renewal = Renewal::new(session.clone(), granted.id);
         renewal.succeeded(asked, granted.ttl);
         Ok(Self { renewal, ttl })
     }
 
-    /// Waits for a lock or a leadership, which `ask` requests for a lease. Returns `None` if the lease expires first.
+    /// Waits for `ask`, a Lock or Campaign call with the given lease id. Returns `None` if the lease expires first.
     ///
-    /// After a lost connection, the wait continues with a new lease. The old member deletes the key of the old lease
-    /// when it notices the disconnect. A retry with the old lease could acquire the lock and then lose its key.
+    /// After a lost connection, retries with a new lease. Reusing the old lease would reuse its lock key, which the
+    /// previous member deletes when it notices the disconnect, possibly after the retry has acquired the lock.
     pub(super) async fn win<T, F>(
         &mut self,
         ask: impl Fn(Session, i64) -> F,
@@ -83,8 +83,8 @@ impl Tenure {
         self.renewal.lease
     }
 
-    /// Renews the lease. Returns when the lease is gone, or when it must have expired according to the local clock.
-    /// After a cancelled call, the next call continues with the same deadline.
+    /// Keeps renewing the lease, and returns once the server reports it gone or its TTL has run out on the local clock.
+    /// Cancel-safe: the next call keeps the same deadline.
     pub(super) async fn expired(&mut self) {
         loop {
             self.renewal.pause().await;

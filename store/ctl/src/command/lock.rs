@@ -91,7 +91,7 @@ async fn keep(
     }
 }
 
-/// Runs a command; its exit code becomes the exit code of this program.
+/// Runs `command` while renewing the lock's lease. The command's exit code becomes this program's.
 async fn under(
     held: &LockResponse,
     command: &[String],

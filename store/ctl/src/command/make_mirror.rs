@@ -26,10 +26,10 @@ use crate::watching::Watching;
 const REPORT_PAUSE: Duration = Duration::from_secs(30);
 /// Transactions are split at this size, to stay below the server's request limit of 1.5 MiB.
 const TXN_BYTES_MAX: usize = 1 << 19;
-/// Desired size of one response with keys.
+/// Target size of one page (range response) during the initial copy.
 const PAGE_BYTES: usize = 4 << 20;
 const PAGE_KEYS_MAX: usize = 1000;
-/// Number of keys in the first response, when their size is still unknown.
+/// Key limit for the first page, when the average key-value size is still unknown.
 const FIRST_PAGE_KEYS: usize = 10;
 
 /// Copies keys until a request fails or the program is interrupted.
@@ -77,7 +77,7 @@ fn destination_flags(mirror: &MakeMirror, destination: &str, global: &Global) ->
 /// Maps source keys to destination keys by replacing their prefix.
 struct Names {
     prefix: Bytes,
-    /// The prefix of the same keys in the destination.
+    /// Replaces `prefix` in the destination.
     new_prefix: Bytes,
 }
 
@@ -106,7 +106,7 @@ impl Names {
     }
 }
 
-/// Copies the current keys, and then each change. With `--rev`, only the changes.
+/// Copies the current keys, then mirrors each change. `--rev` above 1 skips the initial copy.
 async fn copy(
     mirror: &MakeMirror,
     mut from: Session,
@@ -166,14 +166,14 @@ async fn copy_all(
         limit = (PAGE_BYTES * found.kvs.len() / bytes.max(1)).clamp(1, PAGE_KEYS_MAX);
         target.write(found.kvs.into_iter().map(|kv| put(names.of(&kv.key), kv.value))).await?;
         match last {
-            // The next page starts directly after the last key, which is that key plus a zero byte.
+            // Appending a zero byte gives the smallest key after `last`.
             Some(last) if found.more => key = [&last[..], b"\0"].concat().into(),
             _ => return Ok(revision),
         }
     }
 }
 
-/// Repeats the request after a lost connection.
+/// Reads one page from the source, reconnecting and retrying if the connection is lost.
 async fn read(from: &mut Session, request: &RangeRequest) -> Result<RangeResponse, Failure> {
     loop {
         let reading = from.attempt(|| {

@@ -21,9 +21,8 @@ pub(super) struct Workload {
     pub(super) prefix: String,
     pub(super) key_bytes: usize,
     pub(super) value_bytes: usize,
-    /// Maximum number of keys.
     pub(super) keys_max: u64,
-    /// Maximum rate; `None` for as fast as possible.
+    /// Maximum writes per second over all clients; `None` for no limit.
     pub(super) per_second: Option<u32>,
 }
 
@@ -37,7 +36,7 @@ pub(super) struct Benchmark {
     next: Mutex<Moment>,
 }
 
-/// How long the writes took in seconds, and how often each error occurred.
+/// Write latency statistics in seconds, and a count per error message.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Tally {
     pub(super) count: u64,

@@ -8,11 +8,10 @@ use crate::cli::Txn;
 use crate::failure::Failure;
 use crate::txn_script;
 
-/// Prompts for the three parts in interactive mode.
+/// The prompts that `--interactive` prints before each part of the transaction.
 const PROMPTS: [&str; 3] =
     ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"];
 
-/// Reads the transaction from stdin.
 pub fn request_from_stdin(txn: &Txn, say: &mut impl FnMut(&[u8])) -> Result<TxnRequest, Failure> {
     let told = |error: std::io::Error| Failure::input(format!("reading stdin: {error}"));
     let mut lines = std::io::stdin().lock().lines();

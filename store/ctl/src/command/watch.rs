@@ -17,7 +17,8 @@ use crate::print::{Answer, Style, quoted};
 use crate::session::Session;
 use crate::watching::Watching;
 
-/// The key comes from the arguments, or from ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.
+/// Builds the create request. The key range comes from the arguments, or from `ETCDCTL_WATCH_KEY` and
+/// `ETCDCTL_WATCH_RANGE_END`.
 pub fn request(watch: &Watch, global: &Global) -> Result<WatchCreateRequest, Failure> {
     let (key, end) = (&global.watch_key, &global.watch_range_end);
     let given: Vec<&OsStr> = match (key.is_empty(), end.is_empty()) {

@@ -17,7 +17,7 @@ pub struct Cli {
     /// The name by which the program was called.
     #[arg(skip)]
     pub program: String,
-    /// Time to wait for a member that uses the data directory; 0 waits for ever
+    /// Time to wait for a running member to release the data directory; 0 waits forever
     #[arg(long, global = true, value_parser = duration::parse, default_value = "10s")]
     pub timeout: Duration,
     /// Format of the output: simple, fields, json, table
@@ -27,7 +27,6 @@ pub struct Cli {
     pub command: Command,
 }
 
-/// What to do.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Command {
     /// Inspect and restore snapshot files
@@ -47,7 +46,7 @@ pub enum Command {
         /// The data directory
         #[arg(long, default_value = "")]
         data_dir: String,
-        /// The directory of the log, if the member runs with --wal-dir
+        /// Directory of the write-ahead log, if the member uses --wal-dir
         #[arg(long, default_value = "")]
         wal_dir: String,
     },
@@ -65,7 +64,7 @@ pub struct Migrate {
     /// The data directory
     #[arg(long, default_value = "")]
     pub data_dir: String,
-    /// Accept an unknown version
+    /// Accept a target version newer than any known one
     #[arg(long)]
     pub force: bool,
     /// The version, such as 3.6; at least 3.5
@@ -109,13 +108,13 @@ pub struct Restore {
     /// Skip the hash check; a file copied from a data directory has no hash
     #[arg(long)]
     pub skip_hash_check: bool,
-    /// Number of revisions to skip, so that clients of the old cluster see no revision twice
+    /// Amount to add to the revision, so that it never goes backwards for clients of the old cluster
     #[arg(long, default_value_t = 0)]
     pub bump_revision: u64,
     /// Mark all restored revisions as compacted, so that watches of the old cluster end
     #[arg(long)]
     pub mark_compacted: bool,
-    /// Directory to create for the log, if the member will run with --wal-dir
+    /// Directory to create for the write-ahead log, if the member will use --wal-dir
     #[arg(long, default_value = "")]
     pub wal_dir: String,
     /// Ignored; accepted for compatibility

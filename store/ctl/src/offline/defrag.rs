@@ -51,7 +51,7 @@ pub(super) fn folder(data_dir: &str) -> Result<PathBuf, String> {
     }
 }
 
-/// Waits until no member uses the folder. A limit of zero waits for ever.
+/// Locks the folder, waiting up to `limit` for a running member to release it. A zero `limit` waits forever.
 async fn lock(folder: &Path, wal_dir: &str, limit: Duration) -> Result<Arc<dyn Disk>, String> {
     let (begin, mut told) = (Moment::now(), false);
     loop {
@@ -82,7 +82,7 @@ async fn defragment(disk: Arc<dyn Disk>, folder: &Path) -> Result<(), String> {
         return Err("the write-ahead log is missing; --wal-dir names its directory".to_owned());
     };
     let identity = storage::Identity { cluster_id, member_id };
-    // Nothing is added to the database, so the end of the log does not matter.
+    // Defragmentation applies no entries, so `log_durable` never needs to advance.
     let (_sender, log_durable) = Channel::channel(None);
     let opened =
         Storage::<TokioRuntime>::open(disk, identity, storage::Options::default(), log_durable);

@@ -28,14 +28,13 @@ pub(super) struct SnapshotPath {
     pass: Mutex<Option<Pass>>,
 }
 
-/// One pass through the file. It reads every page about once, so the number of read bytes shows the progress.
+/// Progress of one scan of the file. A scan reads each page about once, so `read_bytes` approximates its progress.
 #[derive(Debug)]
 struct Pass {
     progress: Progress,
     read_bytes: u64,
 }
 
-/// The error for an invalid file.
 pub(super) fn damaged(error: ImportError) -> Failure {
     Failure::error(error.to_string())
 }

@@ -4,7 +4,7 @@ use super::cli::Migrate;
 use super::defrag;
 use crate::failure::Failure;
 
-/// The oldest and the newest version of etcd's storage that detcd knows.
+/// `OLDEST..=NEWEST` are the etcd storage versions that detcd knows, as (major, minor).
 const OLDEST: (u64, u64) = (3, 5);
 const NEWEST: (u64, u64) = (3, 7);
 

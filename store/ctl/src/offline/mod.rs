@@ -1,4 +1,4 @@
-//! Commands that work on files without a member. No member may be running on these files.
+//! Offline commands, which work directly on snapshot files or on the data directory of a stopped member.
 
 pub mod cli;
 mod defrag;

@@ -7,7 +7,7 @@ use detcd_api::mvccpb::KeyValue;
 use super::{Answer, Health};
 use crate::duration;
 
-/// How ids are printed: as numbers, or with `--hex` as hexadecimal digits.
+/// How ids are printed: decimal, or hexadecimal with `--hex`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Ids {
     pub(crate) hex: bool,

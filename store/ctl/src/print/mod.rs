@@ -55,7 +55,7 @@ pub enum Answer {
     Watch(WatchResponse),
     Members(MemberListResponse),
     Health(Vec<Health>),
-    /// Each status with its endpoint.
+    /// Pairs of endpoint and status.
     Status(Vec<(String, StatusResponse)>),
     /// Text that the command has formatted itself.
     Report(Report),
@@ -100,7 +100,7 @@ impl Style {
     }
 }
 
-/// Returns `None` for answers that combine the responses of several members.
+/// Encodes the response; `None` if the answer is not a single protobuf message.
 fn protobuf(answer: &Answer) -> Option<Vec<u8>> {
     Some(match answer {
         Answer::Put(put) => put.encode_to_vec(),

@@ -1,4 +1,4 @@
-//! Reports: output that a command formats itself, because its formats have little in common.
+//! Output that each command renders itself, for responses that share too little to have a common printer.
 
 use prost::Message;
 use serde::Serialize;

@@ -89,7 +89,7 @@ impl World {
         }
     }
 
-    /// Waits for a key that is not in one of these texts.
+    /// Waits until the store has a key that occurs in none of the `known` strings, and returns it.
     async fn new_key(&self, known: &[&str]) -> String {
         for _ in 0..1_200 {
             let keys = self.run(&["get", "", "--from-key", "--keys-only"]).await.unwrap();

@@ -79,7 +79,7 @@ impl Members {
             restore(&files[usize::from(name == "c")], &root.join(name), &config).await;
             configs.push(config);
         }
-        // Release the ports only now, so that no other program could take them during the setup.
+        // The ports were held until now, so that no other program could take them during the setup.
         drop(ports);
         let starting =
             async |at: usize| member::start_with(&root.join(names[at]), configs[at].clone()).await;

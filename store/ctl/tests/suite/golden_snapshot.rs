@@ -1,6 +1,5 @@
-//! A member that was restored from a snapshot of a real etcd 3.6.14 has the same data as that etcd
-//! (C52, K25): every key with its revisions and lease, the hash of the key space, leases, users and
-//! roles.
+//! Restores a snapshot of etcd 3.6.14 and compares the result with what that etcd reported (C52, K25): keys with their
+//! revisions and leases, the key space hash, leases, users and roles.
 
 use std::path::PathBuf;
 
@@ -17,7 +16,6 @@ const TOLD: &str = include_str!("../../../bolt/tests/etcd-3.6.14.json");
 /// The golden file contains this text instead of one very long value.
 const SHORTENED: &str = "(133336 base64 characters)";
 
-/// A member that was restored from the file.
 struct Restored {
     member: Node<TokioRuntime>,
     data_dir: PathBuf,

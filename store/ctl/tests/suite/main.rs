@@ -1,4 +1,4 @@
-//! The integration tests of this package. They are one program, because linking each program with the store takes long.
+//! All integration tests of this package, in one binary because linking the store is slow.
 
 #![expect(clippy::unwrap_used, reason = "a failed test panics")]
 

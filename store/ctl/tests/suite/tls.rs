@@ -194,7 +194,7 @@ fn self_signed(name: &str) -> (String, String) {
     (params.self_signed(&key).unwrap().pem(), key.serialize_pem())
 }
 
-/// Returns the member and the file with its certificate.
+/// Starts a member with a self-signed certificate for `name`. Returns the member and the certificate's path.
 async fn self_signed_member(files: &Files, name: &str) -> (daemon::Member, String) {
     std::fs::create_dir_all(&files.folder).unwrap();
     let (cert, key) = self_signed(name);

@@ -30,7 +30,7 @@ fn transcript() -> BTreeMap<String, String> {
     blocks.map(one).collect()
 }
 
-/// The output of a command line with a known answer, in the notation of the transcript.
+/// Formats `answer` as the command line `arguments` would, in the notation of the transcript.
 fn printed(arguments: &str, answer: &Answer) -> String {
     let cli = cli(arguments).unwrap();
     match Style::new(&cli.global).and_then(|style| style.print(answer)) {

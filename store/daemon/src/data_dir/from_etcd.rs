@@ -131,8 +131,7 @@ fn refuse_outdated(member: &Path) -> Result<(), String> {
     }
 }
 
-/// Moves etcd's folders to [`OLD`]. Repeating this after a crash is safe. `own_log` is the folder of detcd's log, if it
-/// is not `member`.
+/// Moves etcd's folders to [`OLD`]. Safe to repeat after a crash. `own_log` is detcd's `--wal-dir`, if set.
 fn set_aside(member: &Path, own_log: Option<&Path>) -> io::Result<()> {
     let own_log = own_log.map(fs::canonicalize).transpose()?;
     let old = member.join(OLD);
@@ -142,7 +141,7 @@ fn set_aside(member: &Path, own_log: Option<&Path>) -> io::Result<()> {
         if !folder.is_dir() {
             continue;
         }
-        // `--wal-dir` can name etcd's default folder. detcd's log is then in this folder too.
+        // Leave the folder in place if it holds detcd's own log: `--wal-dir` may point to etcd's `member/wal`.
         let folder_on_disk = folder.canonicalize()?;
         if own_log.as_ref().is_some_and(|log| log.starts_with(&folder_on_disk)) {
             continue;

@@ -10,8 +10,7 @@ use super::table::{self, FLAGS};
 use super::value::Value as _;
 use super::{Source, value};
 
-/// For an unknown flag, a known flag is suggested only if their Jaro-Winkler similarity is at least
-/// this high.
+/// Minimum Jaro-Winkler similarity for a "did you mean" suggestion.
 const SIMILARITY_MIN: f64 = 0.8;
 
 #[derive(Debug, Default)]
@@ -102,7 +101,8 @@ impl Arguments {
     }
 }
 
-/// etcd checks URLs while it parses the arguments, so a malformed URL has the exit code of a bad argument.
+/// Returns the first URL error in a `--*-urls` flag. Checked during parsing, as in etcd, so that the exit code is
+/// `BAD_ARGUMENT`.
 fn malformed_url(flag: &str, value: &str) -> Option<UrlError> {
     let urls = Vec::<String>::parse(value).ok().filter(|_| flag.ends_with("-urls"))?;
     urls.iter().find_map(|url| Url::parse(url).err())

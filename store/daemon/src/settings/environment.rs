@@ -8,8 +8,8 @@ use super::{Source, Values, value};
 
 const PREFIX: &str = "ETCD_";
 
-/// Reads the variables that begin with `ETCD_`. `flags` contains the flags of the command line: if a flag and its
-/// variable are both set, etcd refuses to start.
+/// Reads the `ETCD_*` variables. As in etcd, it is an error to set a variable whose flag is also in `flags`, the
+/// command line values.
 pub(super) fn read(
     variables: impl IntoIterator<Item = (OsString, OsString)>,
     flags: &Values,

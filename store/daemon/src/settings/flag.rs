@@ -13,17 +13,17 @@ pub(super) struct Flag(pub(super) &'static str, pub(super) Effect, pub(super) &'
 
 #[derive(Debug)]
 pub(super) enum Effect {
-    /// A setting of the member. [`Config`] has the default.
+    /// Sets a field of [`Config`]. The default comes from `Config::default()`.
     Config(Field),
     /// A setting that the daemon handles itself, such as logging.
     Process { default: &'static str },
     /// The flag is accepted and ignored, because detcd needs no such setting.
     Ignored { default: &'static str },
-    /// Only the default works. Other values cause a warning with the reason.
+    /// detcd always behaves as with `default`. Any other value is ignored, with a warning that gives `reason`.
     Fixed { default: &'static str, reason: &'static str },
-    /// Other values than the default are refused, because ignoring them would be dangerous.
+    /// Any value but `default` is refused, because ignoring it would be dangerous.
     Unsupported { default: &'static str, advice: &'static str },
-    /// The former name of another flag.
+    /// This flag is a former name of the given flag.
     SameAs(&'static str),
 }
 

@@ -48,7 +48,7 @@ pub(crate) struct Settings {
     pub(crate) skips_fsync: bool,
     pub(crate) logging: Logging,
     pub(crate) tracing: Option<Tracing>,
-    /// One warning for each given setting that has no effect.
+    /// Warnings to log once logging has started, for example about settings without effect.
     pub(crate) warnings: Vec<String>,
     values: Values,
 }
@@ -81,7 +81,7 @@ struct Given {
     origin: String,
 }
 
-/// The given values by flag. Flags that are not given have their default.
+/// The explicitly set values, by flag name. Defaults are not included.
 type Values = BTreeMap<&'static str, Given>;
 
 /// The values read from flags, variables or a file, with the errors and warnings about them.
@@ -159,7 +159,7 @@ fn text<'a>(values: &'a Values, name: &str) -> &'a str {
     }
 }
 
-/// Checks all values and returns all problems.
+/// Builds and validates the settings. On failure, returns every problem, not just the first.
 fn settings(mut source: Source) -> Result<Settings, Vec<String>> {
     let config = member_config(&mut source);
     let Source { values, mut problems, mut warnings } = source;
@@ -286,13 +286,13 @@ fn tracing(values: &Values) -> Result<Option<Tracing>, String> {
 
 fn certificate_years(text: &str) -> Result<u32, String> {
     match u32::parse(text) {
-        // In etcd, 0 means the default.
+        // As in etcd, 0 means the default of one year.
         Ok(years) => Ok(years.clamp(1, 100)),
         Err(problem) => Err(format!("--self-signed-cert-validity: {problem}")),
     }
 }
 
-/// Removes TLS settings that have no effect, and returns a warning for each.
+/// Returns a warning for each TLS setting without effect, and clears `auto_tls` where a certificate is configured.
 fn without_effect(config: &mut Config) -> Vec<String> {
     let mut warnings = config.tls_warnings();
     for (flag, tls) in

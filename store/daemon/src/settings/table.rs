@@ -47,7 +47,7 @@ macro_rules! nonempty_field {
     };
 }
 
-/// As in etcd, every value but `extensive` means `basic`.
+/// `--metrics`. As in etcd, any value other than `extensive` means `basic`.
 const METRICS: Effect = Effect::Config(Field {
     get: |config| if config.extensive_metrics { "extensive" } else { "basic" }.to_owned(),
     set: |config, text| {

@@ -36,8 +36,8 @@ pub async fn pause() {
     tokio::time::sleep(PAUSE).await;
 }
 
-/// A free port below the ephemeral range. Otherwise, an outgoing connection could take the port
-/// while its member is down. The variable `DETCD_TEST_FIRST_PORT` excludes lower ports.
+/// Returns a free port below the ephemeral range, so that no outgoing connection takes it while its member is down.
+/// `DETCD_TEST_FIRST_PORT` sets the lowest port to use.
 pub fn free_port() -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     const FIRST: u32 = 11_000;
@@ -199,7 +199,7 @@ impl Member {
         send("TERM", self.pid());
     }
 
-    /// Waits until the signal of [`Member::terminate`] has ended the process.
+    /// Waits for the process to exit, and asserts that it died from SIGTERM.
     pub async fn terminated(&self) {
         let status = self.ended().await;
         assert_eq!(status.signal(), Some(SIGTERM), "{status}: {}", self.log());
@@ -218,7 +218,7 @@ impl Member {
         status
     }
 
-    /// The log of this member, including its earlier processes.
+    /// The member's log across all restarts.
     pub fn log(&self) -> String {
         fs::read_to_string(self.log_file()).unwrap_or_default()
     }
@@ -280,7 +280,6 @@ impl Cluster {
         Self { members, _scratch: scratch }
     }
 
-    /// A new cluster with started members.
     pub fn start(binary: &Path, size: usize) -> Self {
         let cluster = Self::plan(binary, size);
         cluster.members.iter().for_each(Member::start);

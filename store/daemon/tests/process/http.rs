@@ -24,7 +24,6 @@ pub(super) fn answer(port: u16, request: &str, headers: &str, body: &[u8]) -> St
     String::from_utf8_lossy(&answer).into_owned()
 }
 
-/// Returns the response to a request for a page.
 pub(super) fn get(port: u16, path: &str) -> String {
     answer(port, &format!("GET {path}"), "", &[])
 }

@@ -17,8 +17,8 @@ const WRITES: usize = 100;
 /// The number of writes per writer during a rolling restart. It is higher than `WRITES`, because
 /// graceful restarts interrupt clients only briefly.
 const WRITES_IN_TURN: usize = 300;
-/// The leader is killed after `KILL_AFTER` acknowledged writes, and restarted after `RESTART_AFTER`. The test that
-/// kills all members does so at both points, and restarts them at once.
+/// Acknowledged writes after which `leader_is_killed` kills the leader; it restarts it at `RESTART_AFTER`.
+/// `all_are_killed` kills and restarts every member at both counts.
 const KILL_AFTER: usize = 150;
 const RESTART_AFTER: usize = 350;
 
@@ -151,7 +151,7 @@ struct Load {
 }
 
 impl Load {
-    /// Starts the writers, which begin at different members, and a watcher, which begins at the member `watched`.
+    /// Starts the writers, spread over the members, and one watcher, initially connected to `watched`.
     async fn start<C: Client>(cluster: &Cluster, watched: &Member, writes: usize) -> Self {
         let from = put::<C>(&cluster.addresses(), FIRST).await;
         let mut addresses = cluster.addresses();
@@ -215,8 +215,8 @@ async fn put<C: Client>(addresses: &[String], key: &str) -> i64 {
     .await
 }
 
-/// Writes until enough writes are acknowledged. A failed write may have taken effect, so each value is written only
-/// once.
+/// Writes until `writes` puts are acknowledged, and returns those. Each attempt uses a new value, because a failed put
+/// may still have taken effect.
 async fn write<C: Client>(
     addresses: Vec<String>,
     number: usize,

@@ -81,7 +81,8 @@ async fn a_gateway_verifies_the_certificate_that_a_proxy_has_created() {
     let (own, other) =
         (folder.path().join("default.proxy/fixtures/proxy/cert.pem"), folder.path().join("other"));
     std::fs::write(&other, crate::pki::Authority::new("other").pem()).unwrap();
-    // Each gateway ends at once. Only one that has accepted the record finds that it would forward to itself.
+    // The SRV record points at the gateway's own `--listen-addr`, so both runs fail at startup. The error "is this
+    // proxy" proves that the certificate was accepted, because that check comes after verification.
     let flags = format!(
         "--discovery-srv=a.test --endpoints=invalid --listen-addr=127.0.0.1:{port} --trusted-ca-file"
     );

@@ -62,7 +62,7 @@ async fn connected(member: &Member) -> Typed {
     .await
 }
 
-/// Runs the member until it has written some keys, and kills it.
+/// Starts the member, puts `writes` keys, and kills it.
 async fn run_and_kill(member: &Member, writes: usize) {
     member.start();
     let mut client = connected(member).await;

@@ -52,7 +52,7 @@ impl Pki {
         fs::write(self.path(&format!("{name}.key")), &issued.key).unwrap();
     }
 
-    /// The flags for a server that requires certificates. `prefix` is `--` or `--peer-`.
+    /// Server TLS flags that require client certificates. `prefix` is `--` or `--peer-`.
     fn flags(&self, prefix: &str) -> Vec<String> {
         let file = |flag: &str, name: &str| format!("{prefix}{flag}={}", self.path(name));
         vec![
@@ -63,7 +63,7 @@ impl Pki {
         ]
     }
 
-    /// Connects with this certificate.
+    /// Connects with `issued` as the client certificate.
     async fn connect(&self, member: &Member, issued: &Issued) -> Result<Client<Channel>, String> {
         self.write("client", issued);
         let options = TlsOptions {

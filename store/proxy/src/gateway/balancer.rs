@@ -12,7 +12,7 @@ pub(super) struct Balancer {
 struct Remote {
     endpoint: Endpoint,
     failed: Option<Instant>,
-    /// How far the endpoint is behind its share, as in nginx's smooth weighted round robin.
+    /// The `current_weight` of nginx's smooth weighted round robin: the endpoint with the most credit is picked.
     credit: i64,
 }
 
@@ -23,7 +23,8 @@ impl Balancer {
         Self { remotes: remotes.collect(), retry_delay }
     }
 
-    /// Returns the index and the address of an endpoint. One that has failed recently is the last resort.
+    /// Picks an endpoint not in `tried`, by priority and then by weight, and returns its index and address. Endpoints
+    /// that failed within `retry_delay` come last.
     pub(super) fn pick(&mut self, tried: &[usize], now: Instant) -> Option<(usize, String)> {
         let rank = |index: &usize| {
             let Remote { failed, endpoint, .. } = &self.remotes[*index];
@@ -50,7 +51,7 @@ impl Balancer {
         self.remotes[index].failed = None;
     }
 
-    /// Returns whether the endpoint has worked until now.
+    /// Marks the endpoint as failed. Returns true unless it was already marked.
     pub(super) fn deactivate(&mut self, index: usize, now: Instant) -> bool {
         self.remotes[index].failed.replace(now).is_none()
     }

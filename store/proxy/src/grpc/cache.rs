@@ -18,7 +18,7 @@ use crate::lock;
 const ENTRIES_MAX: usize = 2048;
 const BYTES_MAX: usize = 64 << 20;
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
-/// A write to more ranges than this empties the cache, which is cheaper than comparing them with each entry.
+/// A write to more ranges than this clears the whole cache, which is cheaper than checking every entry for overlap.
 const RANGES_MAX: usize = 256;
 
 type Key = (Caller, Bytes);
@@ -36,7 +36,7 @@ struct Entries {
     bytes: usize,
 }
 
-/// An entry exists from the beginning of its read, so that a write during the read removes it.
+/// Inserted without a response when its read starts, so that a concurrent write can invalidate it.
 struct Entry {
     key: Key,
     range: Option<KeyRange>,
@@ -44,13 +44,13 @@ struct Entry {
     response: Option<Bytes>,
 }
 
-/// Names the entry that a read will fill. Older entries have lower numbers.
+/// Identifies a cache entry; `Cache::get` returns one on a miss, for `Cache::fill`. Tickets increase over time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Ticket(u64);
 
 impl Entry {
     fn bytes(&self) -> usize {
-        // `range` is a second copy of the request's keys.
+        // The request counts twice, because `range` holds a second copy of its keys.
         2 * self.key.1.len() + self.response.as_ref().map_or(0, Bytes::len)
     }
 }
@@ -120,7 +120,7 @@ impl Cache {
         }
     }
 
-    /// Returns a guard that must live until the call has ended.
+    /// Returns a guard that invalidates the affected entries when dropped. Hold it until the call has ended.
     pub(super) fn change(&self, path: &str, request: &Bytes) -> Result<Change<'_>, Status> {
         let ranges = match path {
             methods::PUT => Some(written(Request::RequestPut(decode(request.clone())?))),
@@ -134,10 +134,10 @@ impl Cache {
     }
 }
 
-/// Removes the entries that a call may have changed, also if the call fails or is cancelled.
+/// On drop, evicts the entries that a call may have made stale, even if the call failed or was cancelled.
 pub(super) struct Change<'a> {
     cache: &'a Cache,
-    /// `None` for all entries.
+    /// The key ranges that the call may write; `None` invalidates the whole cache.
     ranges: Option<Vec<KeyRange>>,
 }
 

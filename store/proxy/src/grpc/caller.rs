@@ -1,13 +1,13 @@
-//! The metadata of a call that members see.
+//! The gRPC metadata that the proxy forwards to members: the auth token and `hasleader`.
 
 use detcd_api::Error;
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tonic::{Request, Status};
 
-/// A member may close the connection because of larger headers, and all clients share this connection.
+/// Longer tokens are rejected: oversized headers could make a member close the connection that all clients share.
 const TOKEN_BYTES_MAX: usize = 8 << 10;
 
-/// The default is the proxy itself, which has no token.
+/// On whose behalf a call is made. `Caller::default()` is the proxy itself, which has no token.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Caller {
     token: Option<AsciiMetadataValue>,
@@ -19,7 +19,7 @@ impl Caller {
 
     pub(super) fn of(metadata: &MetadataMap) -> Result<Self, Status> {
         let token = metadata.get("token").or_else(|| metadata.get("authorization"));
-        // The token is copied, because it can outlive the buffer of its connection.
+        // Copy the token, so that a long-lived `Caller` does not pin the connection's read buffer.
         let token = token.map(|token| {
             let token = Some(token.as_bytes()).filter(|token| token.len() <= TOKEN_BYTES_MAX);
             token.and_then(|token| token.try_into().ok()).ok_or(Error::InvalidAuthToken)

@@ -16,7 +16,7 @@ pub(super) fn decode<T: Message + Default>(message: Bytes) -> Result<T, Status> 
     T::decode(message).map_err(|error| Status::internal(error.to_string()))
 }
 
-/// Passes messages on as they are.
+/// A codec that passes encoded messages through unchanged.
 pub(super) struct Verbatim;
 
 impl Codec for Verbatim {

@@ -27,17 +27,17 @@ use crate::flags::GrpcProxy;
 /// Members disconnect clients that ping too often (G96). gRPC's Go client has the same minimum.
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
 
-/// The connections that all clients share.
+/// The proxy's two connections to one member, shared by all clients.
 pub(super) struct Link {
     pub(super) url: Url,
     pub(super) calls: Connection,
-    /// Watches have their own connection, so that they cannot use up the member's limit on streams for calls.
+    /// A separate connection, so that watches cannot starve `calls` by exhausting the per-connection stream limit.
     pub(super) watches: Connection,
-    /// Raised when the proxy turns to another link.
+    /// Signalled when the proxy gives up on this link; the next call then fails over.
     pub(super) abandoned: Stop,
 }
 
-/// Why a call has no answer.
+/// Why a call to a member failed.
 pub(super) enum Failure {
     /// The member has certainly not executed the call.
     Unsent(String),
@@ -51,7 +51,7 @@ impl From<Status> for Failure {
     fn from(status: Status) -> Self {
         match Error::from_status(&status) {
             Some(Error::NotSupportedForLearner) => Self::Unsent(status.message().to_owned()),
-            // Only the errors of the transport have a source.
+            // Only transport errors have a `source()`.
             known if known == Some(Error::Stopped) || status.source().is_some() => {
                 Self::Lost(status.message().to_owned())
             }
@@ -110,7 +110,8 @@ impl Connector {
             origin: origin(url),
             response_bytes_max: self.response_bytes_max,
         };
-        // The kernel also accepts connections for a frozen process. Any answer shows that the member runs.
+        // Check that the member responds, because the kernel accepts connections even for a frozen process. An error
+        // response is good enough.
         match connection.unary(methods::HEALTH_CHECK, &Caller::default(), Bytes::new()).await {
             Err(Failure::Unsent(reason) | Failure::Lost(reason)) => Err(format!("{url}: {reason}")),
             Ok(_) | Err(Failure::Refused(_)) => Ok(connection),
@@ -118,7 +119,7 @@ impl Connector {
     }
 }
 
-/// The URL of a Unix socket cannot be the origin of a request.
+/// The HTTP origin for requests to `url`. Unix socket URLs are not valid origins, so they map to `localhost`.
 pub(super) fn origin(url: &Url) -> Uri {
     let local = if url.is_secure() { "https://localhost" } else { "http://localhost" };
     let text = Some(url.to_string()).filter(|text| text.starts_with("http"));

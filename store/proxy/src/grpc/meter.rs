@@ -74,7 +74,7 @@ impl Meter {
     }
 }
 
-/// Counts a call as ended when it is dropped.
+/// Guard that increments `grpc_server_handled_total` when dropped.
 pub(super) struct Call {
     handled: IntCounterVec,
     labels: [&'static str; 3],

@@ -1,7 +1,7 @@
 //! The gRPC proxy.
 //!
-//! Messages stay encoded unless the proxy needs their content. Shared state is keyed by
-//! [`caller::Caller`], so nobody gets an answer that a member gave to another token.
+//! Messages stay encoded unless the proxy needs their content. Cached reads, watches and lease renewals are keyed by
+//! `Caller`, so responses are never shared between auth tokens.
 
 mod cache;
 mod caller;
@@ -55,7 +55,7 @@ pub(crate) async fn start(flags: GrpcProxy) -> Result<Proxy, String> {
     Ok(Proxy { address, metrics_address, tasks })
 }
 
-/// Returns the addresses for clients and for metrics.
+/// Starts the listeners, and returns the bound client and metrics addresses.
 async fn listen(
     flags: &GrpcProxy,
     router: &Arc<Router>,
@@ -95,7 +95,7 @@ async fn listen(
     Ok((address, metrics_address))
 }
 
-/// In etcd's flags, zero means that the flag is not set.
+/// Maps zero to `None`, because zero means "unset" in etcd's flags.
 fn nonzero<T: Default + PartialEq>(value: T) -> Option<T> {
     (value != T::default()).then_some(value)
 }

@@ -120,7 +120,7 @@ impl Namespace {
         }
         self.add(key);
         match (&end[..], self.0.split_last()) {
-            // The range ends with the namespace. The prefix is UTF-8, so its last byte is not 0xff.
+            // Clamp an open-ended range to the namespace. `last + 1` cannot overflow: UTF-8 has no 0xff byte.
             ([0], Some((last, rest))) => *end = [rest, &[last + 1]].concat().into(),
             _ => self.add(end),
         }

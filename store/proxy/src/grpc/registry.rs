@@ -18,7 +18,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) struct Registry {
     upstream: Arc<Upstream>,
-    /// Includes the namespace. `None` if the proxy does not register.
+    /// `--namespace` followed by `--resolver-prefix`; `None` if the proxy does not register.
     prefix: Option<String>,
     ttl: u32,
     name: String,
@@ -37,12 +37,13 @@ impl Registry {
         }
     }
 
-    /// Whether clients see proxies instead of members, so that they stay with the proxies when they sync endpoints.
+    /// Whether `MemberList` returns the proxies instead of the real members. This keeps clients that auto-sync their
+    /// endpoints from bypassing the proxies.
     pub(super) fn replaces_members(&self) -> bool {
         !self.address.is_empty()
     }
 
-    /// The registered proxies, or this one if none can be read.
+    /// Lists the registered proxies. Falls back to this proxy alone if there are none or the read fails.
     pub(super) async fn members(&self, caller: &Caller) -> pb::MemberListResponse {
         let mut found = pb::RangeResponse::default();
         if let Some(prefix) = &self.prefix {

@@ -1,4 +1,4 @@
-//! Combines the renewals of a lease.
+//! Coalesces concurrent keep-alive requests for the same lease.
 //!
 //! Each request is answered by a renewal that was sent after the request arrived. So the lease lives at least as long
 //! as it would without the proxy.
@@ -77,7 +77,7 @@ impl Renewals {
         }
     }
 
-    /// Removes the entry if nobody waits.
+    /// Takes the waiters for `key`. If there are none, removes the entry and returns `None`, ending its `renew` task.
     fn take(&self, key: &Key) -> Option<Waiters> {
         let mut waiting = lock(&self.waiting);
         let waiters = waiting.remove(key).filter(|waiters| !waiters.is_empty())?;

@@ -1,4 +1,4 @@
-//! Turns HTTP requests into calls and page requests.
+//! Dispatches each HTTP request as a gRPC call or to the health and metrics pages.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use super::{meter, pages};
 #[derive(Clone)]
 pub(super) struct Front {
     pub(super) router: Arc<Router>,
-    /// False on the address for metrics.
+    /// Whether this listener serves gRPC; false for `--metrics-addr`.
     pub(super) serves_calls: bool,
 }
 
@@ -41,7 +41,7 @@ impl Front {
         let mut server = Grpc::new(Verbatim)
             .accept_compressed(CompressionEncoding::Gzip)
             .max_decoding_message_size(router.request_bytes_max);
-        // On the wire, every call is a pair of streams.
+        // `streaming` handles unary methods too: on the wire, they are streams of one message.
         server.streaming(Call { router, method }, request).await
     }
 }
@@ -90,7 +90,7 @@ impl Call {
         Ok(Response::new(responses.boxed()))
     }
 
-    /// A stopping proxy ends streams with an error, so that their clients turn to another proxy.
+    /// Returns the next response. On shutdown, streaming calls get `Error::Stopped`, so that their clients fail over.
     async fn next(&self, responses: &mut Messages) -> Option<Result<Bytes, Status>> {
         let is_stream = self.method.descriptor.is_server_streaming();
         tokio::select! {
@@ -102,7 +102,7 @@ impl Call {
 }
 
 fn failed(mut status: Status, counted: &mut meter::Call) -> Status {
-    // For a message that is too large, tonic has another code than gRPC's Go library.
+    // For an oversized message, tonic reports `OutOfRange`, but grpc-go reports `ResourceExhausted`.
     if status.code() == Code::OutOfRange && status.message().contains("message length too large") {
         status = Status::resource_exhausted(status.message());
     }

@@ -1,4 +1,4 @@
-//! Keeps the choice of endpoints up to date.
+//! Background tasks that health-check the current endpoint and sync the endpoint list.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::discovery;
 const PROBE_PAUSE: Duration = Duration::from_secs(2);
 const PROBE_LIMIT: Duration = Duration::from_secs(5);
 
-/// Fails unless the member serves a linearizable read.
+/// Health-checks the member with a linearizable read. A rejection for missing credentials counts as healthy.
 pub(super) async fn probe(link: Arc<Link>) -> Result<(), Failure> {
     let request =
         RangeRequest { key: "health".into(), count_only: true, ..RangeRequest::default() };
@@ -36,7 +36,8 @@ fn needs_user(status: &Status) -> bool {
     matches!(Error::from_status(status), Some(Error::UserEmpty | Error::PermissionDenied))
 }
 
-/// Leaves a member that is frozen or cut off from its cluster. Its connections would stay open, and its watches silent.
+/// Periodically probes the current member, and fails over if it is unhealthy and there is another endpoint. A frozen or
+/// partitioned member keeps its connections open, so its watches would otherwise stall unnoticed.
 pub(super) async fn leave_unhealthy(upstream: Arc<Upstream>) {
     loop {
         if let Ok(link) = upstream.link().await

@@ -1,4 +1,4 @@
-//! Sends calls to one endpoint, and turns to the next when it fails.
+//! Sends all calls to one endpoint at a time, with failover to the next.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -18,20 +18,20 @@ use super::link::{Connector, Failure, Link};
 use super::{methods, upkeep};
 use crate::lock;
 
-/// etcd's client reads this exact text as "nothing was sent", and then repeats even a write.
+/// etcd's client takes this exact message to mean that the request was never sent, and retries even writes.
 const NO_CONNECTION: &str = "there is no connection available";
-/// Minimum time between two rounds of attempts to connect.
+/// Minimum pause between two dial rounds. A round tries each endpoint once.
 const ROUND_PAUSE: Duration = Duration::from_millis(100);
-/// Time limit for the proxy's own requests. Members give up after 7 seconds by default.
+/// Timeout for the proxy's own requests; longer than the members' default request timeout of 7 seconds.
 const ASK_LIMIT: Duration = Duration::from_secs(10);
-/// Maximum number of calls with a connection of their own.
+/// Maximum number of concurrent `Upstream::stream` calls, each of which opens its own connection.
 const STREAMS_MAX: usize = 4096;
 
 pub(super) struct Upstream {
     pub(super) connector: Connector,
     /// Never empty. The first one is tried next.
     endpoints: Mutex<VecDeque<Url>>,
-    /// Locked during a round of attempts to connect.
+    /// The lock is held while dialing, so that only one caller dials at a time.
     current: tokio::sync::Mutex<Current>,
     streams: Arc<Semaphore>,
 }
@@ -39,7 +39,7 @@ pub(super) struct Upstream {
 enum Current {
     Untried,
     Linked(Arc<Link>),
-    /// The last round failed at this time.
+    /// No endpoint was reachable in the dial round that ended at this time.
     Unreachable(Instant),
 }
 
@@ -57,7 +57,8 @@ impl Upstream {
         lock(&self.endpoints).iter().cloned().collect()
     }
 
-    /// Keeps the current link, and the order of the endpoints that remain. `urls` must not be empty.
+    /// Replaces the endpoints with `urls`, which must not be empty. Known endpoints keep their order, and the current
+    /// link stays in use.
     pub(super) fn set_endpoints(&self, urls: Vec<Url>) {
         let mut endpoints = lock(&self.endpoints);
         endpoints.retain(|url| urls.contains(url));
@@ -81,7 +82,7 @@ impl Upstream {
             Current::Linked(_) | Current::Untried => {}
         }
         for url in self.endpoints() {
-            // If this call is cancelled at a silent endpoint, the next call starts at the following endpoint.
+            // Rotate before dialing: if the dial hangs and the call is cancelled, the next call skips this endpoint.
             lock(&self.endpoints).rotate_left(1);
             match self.connector.link(url).await.map(Arc::new) {
                 Ok(link) => {
@@ -99,7 +100,8 @@ impl Upstream {
         Err(Status::unavailable(NO_CONNECTION))
     }
 
-    /// Runs `call` with one link after the other. Unless it is repeatable, at most one member executes it.
+    /// Runs `call`, failing over to the next endpoint if the link breaks. Unless `is_repeatable`, retries only after
+    /// `Failure::Unsent`, so that the call executes at most once.
     pub(super) async fn attempt<T, F>(
         &self,
         is_repeatable: bool,
@@ -153,8 +155,8 @@ impl Upstream {
         decode(answer.map_err(|_| detcd_api::Error::Timeout)??)
     }
 
-    /// Forwards a read with a stream of responses. It gets its own connection, because the responses for a slow client
-    /// would fill the flow-control window of a shared one.
+    /// Forwards a server-streaming call on a dedicated connection. On a shared one, a slow client's unread responses
+    /// would fill the flow-control window.
     pub(super) async fn stream(
         &self,
         path: &'static str,
@@ -167,7 +169,7 @@ impl Upstream {
         let call = |link: Arc<Link>| async move {
             let own = match self.connector.connect(&link.url).await {
                 Ok(own) => own,
-                // A limit on connections must not cost the other clients their working link.
+                // The member may just be at its connection limit. Abandon the shared link only if a probe fails too.
                 Err(problem) => {
                     return Err(match upkeep::probe(link.clone()).await {
                         Ok(()) => Failure::Refused(Status::unavailable(problem)),

@@ -1,4 +1,4 @@
-//! Nothing is shared between tokens.
+//! Tests that cached reads, watches and lease renewals are not shared between auth tokens.
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::*;
@@ -48,7 +48,7 @@ async fn nobody_gets_the_answers_for_another_token() {
     assert_eq!(refused.unwrap_err().message(), Error::UserEmpty.message());
     assert!(page(&proxy.address, "/health").await.contains("200 OK"));
 
-    // A new password ends the token. Its shared watch runs on, but admits nobody and is not resumed.
+    // Changing the password invalidates the token. Existing watches continue, but new ones and resumption are refused.
     let change = AuthUserChangePasswordRequest {
         name: "root".into(),
         password: "q".into(),

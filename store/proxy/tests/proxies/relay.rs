@@ -1,4 +1,4 @@
-//! A TCP relay that fails on demand, also for the tests of other packages.
+//! A TCP relay that fails on demand. The tests of other packages include this file too.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "it uses real sockets")]
 
@@ -37,14 +37,14 @@ impl Relay {
         relay
     }
 
-    /// Closes all connections. While the relay is down, it also closes new ones.
+    /// Closes all connections. If `is_down`, also closes new ones until `cut(false)`.
     pub(crate) async fn cut(&self, is_down: bool) {
         self.state.lock().unwrap().is_down = is_down;
         let mut connections = std::mem::take(&mut self.state.lock().unwrap().connections);
         connections.shutdown().await;
     }
 
-    /// Closes one connection instead of passing on an answer with this text.
+    /// Drops the next server response that contains `text`, and closes its connection.
     pub(crate) fn lose_answer_with(&self, text: &'static str) {
         self.state.lock().unwrap().trap = Some(text);
     }

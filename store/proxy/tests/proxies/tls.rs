@@ -1,4 +1,4 @@
-//! TLS on both sides of the gRPC proxy. A second proxy is the client with TLS.
+//! Tests TLS on both sides of the gRPC proxy. A second proxy in front of it acts as the TLS client.
 
 use detcd_node::config::Config;
 

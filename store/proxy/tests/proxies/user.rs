@@ -72,7 +72,7 @@ impl User {
         self.client.lease().lease_grant(LeaseGrantRequest { id, ttl: 600 }).await.unwrap();
     }
 
-    /// Sends all requests at once. Returns the TTLs.
+    /// Sends a keep-alive for each of `ids` on one stream, and returns the TTLs from the responses.
     pub(crate) async fn renew(&self, ids: Vec<i64>) -> Result<Vec<i64>, Status> {
         let requests: Vec<_> = ids.into_iter().map(|id| LeaseKeepAliveRequest { id }).collect();
         let mut answers = self
@@ -121,7 +121,7 @@ impl Watch {
         Ok(tokio::time::timeout(PATIENCE, self.responses.message()).await.unwrap()?.unwrap())
     }
 
-    /// Asserts that the next events are one for each of these revisions.
+    /// Asserts that the next events have exactly the revisions `first..=last`, in order.
     pub(crate) async fn expect(&mut self, first: i64, last: i64) {
         let mut seen = Vec::new();
         while seen.last() < Some(&last) {

@@ -67,7 +67,7 @@ pub(crate) async fn grpc_proxy(endpoints: &str, flags: &str) -> (Proxy, User) {
     (proxy, user)
 }
 
-/// The whole response, with its head.
+/// GETs `path` and returns the raw HTTP response, including the status line and headers.
 pub(crate) async fn page(address: &str, path: &str) -> String {
     let (mut stream, mut text) = (TcpStream::connect(address).await.unwrap(), String::new());
     stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).await.unwrap();

@@ -1,4 +1,4 @@
-//! A name server on loopback, also for the tests of other packages.
+//! A DNS server on loopback. The tests of other packages include this file too.
 //!
 //! Every target is `127.0.0.1`, so that no test needs the resolver of the machine.
 
@@ -10,7 +10,8 @@ use std::thread;
 
 const UDP_BYTES_MAX: usize = 512;
 
-/// Serves pairs of a name and a port. Earlier records have the better priority, and come last in an answer.
+/// Serves one SRV record per `(name, port)`, with its index as the priority. Responses list the records in reverse, so
+/// that the resolver must sort them.
 pub(crate) fn serve(records: &[(&'static str, u16)]) -> SocketAddr {
     let records = records.to_vec();
     serve_with(move |query| answer(query, &records))
@@ -49,7 +50,7 @@ pub(crate) fn serve_with(answer: impl Fn(&[u8]) -> Vec<u8> + Clone + Send + 'sta
     address
 }
 
-/// The formats are those of RFC 1035, 4.1, and RFC 2782.
+/// Builds the DNS response to `query` (RFC 1035 section 4.1; SRV data as in RFC 2782).
 fn answer(query: &[u8], records: &[(&str, u16)]) -> Vec<u8> {
     let (mut answer, target) = (query.to_vec(), encoded("127.0.0.1"));
     for (priority, (name, port)) in records.iter().enumerate().rev() {

@@ -1,10 +1,9 @@
 //! Runs the commands of a case file, one after the other, and compares the output line by line.
 //!
-//! A case starts with `$ ` and a command. Lines that start with `< ` are its stdin, and unmarked
-//! lines are its expected stdout. `! ` marks the last line of stderr, and `[exit N]` a nonzero exit
-//! code. `[stopped]` kills a long-running command once it has printed the expected lines. `{any}`
-//! stands for any text. `{name}` stands for an id: the first one is remembered, and later ones must
-//! be equal.
+//! A case starts with `$ ` and a command. Lines that start with `< ` are its stdin, and unmarked lines are its expected
+//! stdout. `! ` marks the last `Error:` line of stderr, and `[exit N]` a nonzero exit code. `[stopped]` kills a
+//! long-running command once it has printed the expected lines. `{any}` matches any text. Any other `{name}` captures a
+//! hexadecimal id on first use, and stands for that id afterwards.
 
 #![expect(clippy::disallowed_methods, reason = "the tools under test are real processes")]
 
@@ -16,7 +15,7 @@ use std::process::{Child, Command, Stdio};
 /// The endpoint in the case files.
 const ENDPOINT: &str = "127.0.0.1:2379";
 
-/// The programs that a case file calls etcdctl and etcdutl.
+/// The binaries to run for `etcdctl` and `etcdutl` in a case file, and where to run them.
 pub(crate) struct Tools {
     pub(crate) etcdctl: PathBuf,
     pub(crate) etcdutl: PathBuf,
@@ -162,7 +161,7 @@ fn fits(expected: &str, line: &str, ids: &mut BTreeMap<String, String>) -> bool 
     *known == found[..end] && fits(rest, &found[end..], ids)
 }
 
-/// Finds an installed tool of etcd. The case files contain the output of versions 3.6 and 3.7.
+/// Finds etcd's tool `name` on the `PATH`. Accepts only versions 3.6 and 3.7, whose output the case files record.
 pub(crate) fn installed(name: &str) -> Option<PathBuf> {
     let ran = Command::new(name).arg("version").output().ok()?;
     let version = String::from_utf8_lossy(&ran.stdout).into_owned();

@@ -1,4 +1,4 @@
-//! One watch on a member. It has its own stream, so that a progress request concerns only this watch.
+//! A feed: one upstream watch on a member. Each has its own gRPC stream, because progress requests are per stream.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::grpc::codec::{decode, encode};
 use crate::grpc::link::{Failure, Link, next_message};
 use crate::grpc::methods;
 
-/// Prevents a busy loop with a member that ends each watch at once.
+/// Delay before the watchers of a failed feed resume. Prevents a busy loop if a member ends each watch at once.
 const RESUME_PAUSE: Duration = Duration::from_millis(50);
 
 pub(super) struct Source {
@@ -29,7 +29,7 @@ pub(super) struct Source {
     requests: mpsc::Sender<Bytes>,
     responses: Streaming<Bytes>,
     start_revision: i64,
-    /// The member's answer to the creation, which may be a refusal.
+    /// The member's `created` response; `canceled` is set if it refused the watch.
     pub(super) created: WatchResponse,
 }
 
@@ -50,7 +50,7 @@ impl Source {
             filters,
             prev_kv,
             start_revision,
-            // Keeps the next revision of idle watchers recent, so that they can resume after a compaction.
+            // Progress notifications advance `next` for idle watchers, so they can still resume after a compaction.
             progress_notify: true,
             ..WatchCreateRequest::default()
         }));
@@ -69,7 +69,7 @@ impl Source {
         self.created.header.map_or(0, |header| header.revision)
     }
 
-    /// Makes this watch the feed of a watcher.
+    /// Registers this watch as a feed with `watcher` as its only subscriber, and spawns the task that reads it.
     pub(super) fn feed(
         self,
         watches: &Arc<Watches>,
@@ -83,7 +83,8 @@ impl Source {
         let watchers = [(watcher, subscriber)].into();
         watches.in_group(interest, |group| {
             group.add(id, Feed { next, is_current, reports_progress, progress, watchers });
-            // A new watcher of history keeps its feed for now: only the member knows if its start is compacted.
+            // Do not merge a new watcher with a past start revision yet: its own feed must first show whether that
+            // revision is compacted.
             if is_current || is_resumed {
                 group.merge(id);
             }
@@ -118,7 +119,7 @@ impl Source {
             }
         };
         let note = |next| match &end {
-            // The compaction has not reached this watcher.
+            // The feed was compacted, but this watcher's next revision still exists, so it can resume.
             Ok(canceled) if (1..=next).contains(&canceled.compact_revision) => Note::Detached(next),
             Ok(canceled) => Note::Canceled(canceled.clone()),
             Err(Failure::Refused(status)) => Note::Failed(status.clone()),
@@ -127,7 +128,8 @@ impl Source {
         watches.in_group(&interest, |group| group.end(id, note));
     }
 
-    /// Returns `None` when the feed has no watchers any more.
+    /// Waits for the member's next response, forwarding progress requests from `asked` meanwhile. Returns `None` once
+    /// the feed has no watchers.
     async fn receive(
         &mut self,
         asked: &mut mpsc::Receiver<()>,
@@ -139,7 +141,7 @@ impl Source {
                 asked = asked.recv() => {
                     let Some(()) = asked else { return Ok(None) };
                     let progress = RequestUnion::ProgressRequest(WatchProgressRequest {});
-                    // A full queue already contains a request.
+                    // If the queue is full, a progress request is already pending.
                     let _ = self.requests.try_send(request(progress));
                 }
             }

@@ -10,22 +10,23 @@ use tokio::sync::mpsc;
 
 use super::inbox::{Inbox, Note};
 
-/// How many feeds `merge` examines, oldest first. It runs for every response, so it must be cheap.
+/// Maximum number of feeds that `merge` examines, oldest first. `merge` runs for every response, so it must be cheap.
 const CANDIDATES_MAX: usize = 16;
 
 #[derive(Default)]
 pub(super) struct Group {
     feeds: BTreeMap<u64, Feed>,
-    /// The feed of each watcher.
+    /// Maps each watcher's serial to the id of its feed.
     places: BTreeMap<u64, u64>,
 }
 
 pub(super) struct Feed {
-    /// The feed will bring all events from this revision on.
+    /// The first revision that the feed has not delivered yet.
     pub(super) next: i64,
-    /// False while the feed may be reading history.
+    /// Whether the feed has caught up with the member; false while it may still be replaying history.
     pub(super) is_current: bool,
-    /// False while the feed's start revision may be in the future. Members send no progress for such a watch.
+    /// Whether the member sends progress notifications for this feed. False while the start revision may be in the
+    /// future, because such watches get none.
     pub(super) reports_progress: bool,
     /// Requests a progress notification. Dropping it ends the watch on the member.
     pub(super) progress: mpsc::Sender<()>,
@@ -34,7 +35,7 @@ pub(super) struct Feed {
 
 pub(super) struct Subscriber {
     pub(super) inbox: Inbox,
-    /// All events before this revision are in the inbox or sent. At least the feed's `next`.
+    /// The next revision that this watcher needs; earlier events are queued or sent. Never below `Feed::next`.
     pub(super) next: i64,
     pub(super) progress_notify: bool,
     pub(super) awaits_progress: bool,
@@ -42,13 +43,14 @@ pub(super) struct Subscriber {
 
 impl Feed {
     fn request_progress(&self) {
-        // A full queue already contains a request.
+        // If the queue is full, a progress request is already pending.
         let _ = self.progress.try_send(());
     }
 }
 
 impl Subscriber {
-    /// `through` is the last revision that the response covers. Returns false if the inbox is full.
+    /// Queues `response` if this watcher wants it, and advances `next` past `through`, the last revision that the
+    /// response covers. Returns false if the inbox is full.
     fn take(
         &mut self,
         serial: u64,
@@ -59,7 +61,7 @@ impl Subscriber {
         let is_wanted = if !response.events.is_empty() {
             through >= self.next
         } else if through + 1 < self.next {
-            // This notification is behind the watcher. A client that resumed from it would get events twice.
+            // Drop a stale progress notification: a client that resumed from its revision would get events twice.
             false
         } else if response.watch_id == NO_WATCHER {
             std::mem::take(&mut self.awaits_progress)
@@ -110,11 +112,12 @@ impl Group {
         }
     }
 
-    /// Passes on events or a progress notification. Returns the number of events that sharing has saved.
+    /// Fans a response out to the watchers of feed `id`, and detaches those with a full inbox. Returns the number of
+    /// event copies that the member did not have to send.
     pub(super) fn deliver(&mut self, id: u64, response: &Arc<WatchResponse>) -> usize {
         let Some(feed) = self.feeds.get_mut(&id) else { return 0 };
         let revision = response.header.map_or(0, |header| header.revision);
-        // A response with history can end before the revision in its header.
+        // While history is replayed, a response covers only up to its last event, not up to the header revision.
         let last = response.events.last().and_then(|event| event.kv.as_ref());
         let through = last.map_or(revision, |kv| kv.mod_revision);
         feed.next = feed.next.max(through + 1);
@@ -133,7 +136,8 @@ impl Group {
         saved
     }
 
-    /// Hands the watchers of a feed to another feed, if one will bring all their events without delay.
+    /// Merges feed `id` into another feed, if there is one at the same revision, or one that is caught up and not ahead
+    /// of it. Either way, the moved watchers neither miss events nor wait for a history replay.
     pub(super) fn merge(&mut self, id: u64) {
         let Some(mut feed) = self.feeds.remove(&id) else { return };
         let fits = |other: &Feed| {
@@ -156,7 +160,7 @@ impl Group {
         }
     }
 
-    /// Removes a feed. `note` gets the next revision of each of its watchers.
+    /// Removes feed `id`, and sends each of its watchers `note(subscriber.next)`.
     pub(super) fn end(&mut self, id: u64, note: impl Fn(i64) -> Note) {
         for (watcher, subscriber) in
             self.feeds.remove(&id).into_iter().flat_map(|feed| feed.watchers)

@@ -7,15 +7,15 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tonic::Status;
 
 const BYTES_MAX: usize = 8 << 20;
-/// What a note costs besides its encoded response.
+/// Overhead charged against `BYTES_MAX` for each note, on top of its encoded response.
 const NOTE_BYTES: usize = 256;
 
 pub(super) enum Note {
     /// Events or a progress notification. The watcher skips events before the given revision.
     Response(Arc<WatchResponse>, i64),
-    /// The member has ended the watcher.
+    /// The member canceled the watch, for example after a compaction.
     Canceled(Arc<WatchResponse>),
-    /// The watcher has no feed, and needs this revision next.
+    /// The watcher lost its feed and must resume from this revision.
     Detached(i64),
     Failed(Status),
 }
@@ -27,7 +27,8 @@ pub(super) struct Letter {
     _room: Option<OwnedSemaphorePermit>,
 }
 
-/// The channel needs no limit: `room` limits the responses, and each watcher has at most one other note.
+/// The sending half of the queue. The channel can be unbounded: `room` caps the bytes of queued responses, and each
+/// watcher has at most one note of another kind queued.
 #[derive(Clone)]
 pub(super) struct Inbox {
     letters: mpsc::UnboundedSender<Letter>,
@@ -40,12 +41,12 @@ impl Inbox {
         (Self { letters, room: Arc::new(Semaphore::new(BYTES_MAX)) }, receiver)
     }
 
-    /// Whether a response of any size fits.
+    /// Whether the next `offer` will fit. A note is charged at most `BYTES_MAX / 2`, however large it is.
     pub(super) fn has_room(&self) -> bool {
         self.room.available_permits() >= BYTES_MAX / 2
     }
 
-    /// Queues a note of this size, unless the queue is full.
+    /// Queues `note`, whose encoded size is `bytes`. Returns false if the queue is full or the client is gone.
     pub(super) fn offer(&self, watcher: u64, note: Note, bytes: usize) -> bool {
         let bytes = (NOTE_BYTES + bytes).min(BYTES_MAX / 2) as u32;
         let Ok(room) = self.room.clone().try_acquire_many_owned(bytes) else { return false };

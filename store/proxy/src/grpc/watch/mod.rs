@@ -1,7 +1,8 @@
 //! Lets watchers with the same interest share one watch on a member.
 //!
-//! Every watcher begins with a watch of its own, a *feed*. So the member checks its permission and fixes its first
-//! revision. If another feed will deliver all events that the watcher needs, the watcher moves there.
+//! A *feed* is an upstream watch on a member. Every watcher starts with its own feed, so that the member checks its
+//! permissions and determines its start revision. It then moves to another feed if that one will deliver all the events
+//! it needs.
 //!
 //! A watcher always knows the next revision that it needs. If its client is too slow or its feed breaks, the watcher is
 //! *detached*, and later opens a new feed at this revision. So no event is lost or repeated, and a feed never waits.
@@ -71,12 +72,12 @@ impl Watches {
         .boxed()
     }
 
-    /// The number of watches that sharing saves.
+    /// The number of upstream watches saved by coalescing: watchers minus feeds.
     pub(super) fn coalesced(&self) -> usize {
         lock(&self.groups).values().map(Group::coalesced).sum()
     }
 
-    /// A number that no other watcher or feed has. Watch ids cannot serve here, because clients reuse them.
+    /// Allocates a unique id for a watcher or a feed. Watch ids are unsuitable, because clients reuse them.
     fn serial(&self) -> u64 {
         self.serials.fetch_add(1, Ordering::Relaxed)
     }

@@ -1,4 +1,4 @@
-//! Serves the watch stream of one client. It pauses while the client reads no responses.
+//! Serves one client's watch stream. The response stream drives the session, so it pauses if the client stops reading.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::ready;
@@ -41,7 +41,7 @@ pub(super) struct Session {
     next_id: i64,
     /// Serials of watchers without a feed, each with its next revision.
     detached: VecDeque<(u64, i64)>,
-    /// The fragments of one response.
+    /// Responses waiting to be sent: a single one, or the fragments of one.
     ready: VecDeque<WatchResponse>,
     /// The latest header from a member, for the responses that the proxy makes itself.
     header: Option<ResponseHeader>,
@@ -53,7 +53,7 @@ impl Session {
         Self {
             watches,
             caller,
-            // A client may end its requests and still receive events.
+            // A client may half-close the stream and still receive events.
             requests: requests.chain(stream::pending()).boxed(),
             inbox,
             letters,
@@ -72,7 +72,7 @@ impl Session {
                 return Ok(response);
             }
             let resumes = !self.detached.is_empty() && self.inbox.has_room();
-            // The choice is random, so that no branch starves the others.
+            // Deliberately not `biased`, so that no branch starves the others.
             tokio::select! {
                 Some(letter) = self.letters.recv() => self.read(letter)?,
                 Some(request) = self.requests.next() => self.accept(decode(request?)?).await?,
@@ -193,7 +193,8 @@ impl Session {
                     .retain(|event| event.kv.as_ref().is_some_and(|kv| kv.mod_revision >= from));
                 let is_requested_progress = response.watch_id == NO_WATCHER;
                 watcher.awaits_progress &= !is_requested_progress;
-                // Feeds advance independently, so one of them cannot speak for the other watchers of the stream.
+                // Progress with `NO_WATCHER` applies to the whole stream. Feeds advance independently, so keep that id
+                // only if this is the stream's sole watcher.
                 if !(is_requested_progress && is_alone) {
                     response.watch_id = watcher.id;
                 }
