@@ -43,7 +43,9 @@ impl PageBuilder {
 
     fn has_room(&self, key: &[u8], value: &[u8]) -> bool {
         let more = ELEMENT_BYTES + key.len() + value.len();
-        self.elements.is_empty() || self.bytes() + more <= WRITTEN_BYTES
+        // With one child per branch page, each level would need as many pages as the level below, without end.
+        let elements_min = if self.is_leaf { 1 } else { 2 };
+        self.elements.len() < elements_min || self.bytes() + more <= WRITTEN_BYTES
     }
 
     fn push<S: Sink>(&mut self, mark: u64, key: &[u8], value: &[u8]) {

@@ -107,6 +107,15 @@ fn trees_of_several_levels_are_read_back() {
 }
 
 #[test]
+fn keys_larger_than_a_page_are_read_back() {
+    for count in [2, 3, 50] {
+        let entries = (0..count).map(|n| (vec![n; PAGE_BYTES + 1], vec![n])).collect();
+        let content = Content::from([(b"authUsers".to_vec(), entries)]);
+        assert_eq!(read(&write(&content)).unwrap(), content);
+    }
+}
+
+#[test]
 fn a_value_larger_than_many_pages_is_read_back() {
     let content = numbered(3, &vec![7; 1_500_000]);
     assert_eq!(read(&write(&content)).unwrap(), content);
