@@ -58,8 +58,11 @@ async fn campaign(
             Ok(None) => Err(Failure::error("elect: session expired")),
             Ok(Some(CampaignResponse { leader, .. })) => {
                 let leader = leader.unwrap_or_default();
-                show(tenure.session().await?, &leader, style, say).await?;
-                lead(leader, &mut tenure, &mut interrupts).await
+                let holding = async {
+                    show(tenure.session().await?, &leader, style, say).await?;
+                    lead(leader, &mut tenure, &mut interrupts).await
+                };
+                holding.await
             }
         }
     };

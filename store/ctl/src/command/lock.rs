@@ -34,8 +34,11 @@ pub async fn run(
         held = acquire(&mut tenure, name) => match held {
             Err(failure) => Err(failure),
             Ok(held) if command.is_empty() => {
-                show(tenure.session().await?, &held, style, say).await?;
-                keep(held, &mut tenure, &mut interrupts).await
+                let holding = async {
+                    show(tenure.session().await?, &held, style, say).await?;
+                    keep(held, &mut tenure, &mut interrupts).await
+                };
+                holding.await
             }
             Ok(held) => {
                 let ended = under(&held, command, &mut tenure).await;
