@@ -91,7 +91,7 @@ pub enum Error {
     Prepare(Box<tonic::Status>),
     #[error("a request failed: {0}")]
     Request(Box<tonic::Status>),
-    #[error("CPU time of the servers: {0}")]
+    #[error("starting a server or reading its CPU time: {0}")]
     Cpu(#[from] io::Error),
     #[error("the servers were not ready within {0:?}")]
     NotReady(Duration),

@@ -127,7 +127,7 @@ mod tests {
         let rows: Vec<_> = story.plot.rows.iter().filter(|row| row.is_witness).collect();
         let times: Vec<u64> = rows.iter().map(|row| row.at_us).collect();
         assert_eq!(times, [when.began_us, when.noticed_us]);
-        assert!(rows[1].cells[found].starts_with("availability: no write"), "{rows:?}");
+        assert!(rows[1].cells[found].starts_with("availability: none of the members"), "{rows:?}");
         let killed =
             story.plot.rows.iter().any(|row| row.cells.iter().any(|it| it.contains("killed")));
         assert!(killed, "{:?}", story.plot.rows);

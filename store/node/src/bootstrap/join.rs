@@ -29,7 +29,7 @@ pub(super) async fn join<R: Runtime>(
         }
         if begin.elapsed() > config.request_timeout() {
             let problems = replies.iter().map(|reply| match reply {
-                Ok(reply) => format!("member {:x} knows no leader", reply.member_id),
+                Ok(reply) => format!("member {:x} is not the leader", reply.member_id),
                 Err(error) => error.to_string(),
             });
             let problems: Vec<String> = problems.collect();
