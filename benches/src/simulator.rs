@@ -16,7 +16,7 @@ use crate::process::cpu_time;
 pub struct Simulation {
     pub seed: u64,
     pub members: usize,
-    /// Puts per simulated second. With 0, each put follows the response to the last one.
+    /// Puts per simulated second; 0 sends each put as soon as the previous one is answered.
     pub rate: u64,
     pub puts: u64,
 }

@@ -91,7 +91,7 @@ impl Plan {
         self.steps.iter().any(|step| matches!(step.action, Action::Membership(_)))
     }
 
-    /// Whether members are added or removed.
+    /// Whether any step adds, promotes, removes or replaces a member.
     pub fn resizes_cluster(&self) -> bool {
         self.steps.iter().any(|step| match &step.action {
             Action::Membership(change) => !matches!(change, MembershipChange::MoveLeader(_)),

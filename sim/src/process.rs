@@ -227,7 +227,7 @@ impl Host {
         drop(process);
         self.event("start");
         machine.network.host_up(machine.place.id());
-        // The restart of the executor's node ensures that tasks of an earlier process never run again.
+        // Restart the madsim node, so that the previous process's tasks never run again.
         machine.executor.restart(machine.node_id);
         let around = Surroundings { disk: machine.disk.mount(), network: machine.place.clone() };
         let host = self.clone();

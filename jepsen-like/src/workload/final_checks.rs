@@ -16,7 +16,7 @@ const ATTEMPT: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
 /// Pause between two requests for the list of leases.
 const LEASE_POLL: Duration = Duration::from_millis(250);
-/// Pause between the writes that advance the store for watches that start up to 20 revisions in the future.
+/// Pause between filler writes. They are needed because a watch may start up to 20 revisions ahead.
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A check that timed out although all faults had ended.

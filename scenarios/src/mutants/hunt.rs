@@ -102,7 +102,7 @@ impl Workshop {
         drop(fs::remove_dir_all(&folder));
         let seeds = format!("{from}..{to}");
         let folder = folder.to_string_lossy().into_owned();
-        // A mutant may be nondeterministic, so runs are not repeated.
+        // Skip the determinism check, because a mutant need not be deterministic.
         let mut arguments = vec!["--report-dir", folder.as_str(), "--no-rerun"];
         if mutant.scenario == swarm::NAME {
             arguments.extend(["swarm", "--stop-at-first", "--seeds", &seeds]);

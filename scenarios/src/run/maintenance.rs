@@ -82,8 +82,7 @@ impl Steps {
     }
 }
 
-/// Selects a revision that most members can hash: the newest revision (0), the compacted revision, or a revision
-/// between them.
+/// Picks a revision from `compacted` to `newest`, which most members can hash. May return 0, which means the newest.
 fn revision_to_hash((compacted, newest): (i64, i64), dice: &mut Dice) -> i64 {
     let least = compacted.max(1);
     match dice.below(4) {

@@ -25,7 +25,7 @@ const POLL: Duration = Duration::from_millis(100);
 const LAG_US: u64 = 1_000;
 /// How long the run continues after a violation, to show the consequences.
 const AFTERMATH: Duration = Duration::from_secs(2);
-/// The minimum number of events for a check of the whole history.
+/// The monitor first checks the whole history when it has this many events.
 const HISTORY_MIN: usize = 1_000;
 
 pub(super) struct Monitor {

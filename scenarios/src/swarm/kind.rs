@@ -70,7 +70,7 @@ pub(super) const KINDS: [Kind; 26] = [
 ];
 
 impl Kind {
-    /// Whether the kind makes sense in a cluster of one member.
+    /// False for faults that need at least two members.
     pub(super) fn suits_one(self) -> bool {
         !matches!(
             self,

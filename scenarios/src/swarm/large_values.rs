@@ -6,8 +6,8 @@ use crate::dice::Dice;
 use crate::plan::ClusterPlan;
 use crate::step::{Action, Step};
 
-/// For one seed in eight, makes all bursts write values of up to a few KiB, and adds one to three bursts. Only a few
-/// such values fit into a message, so lagging watchers get fragmented responses if they have enabled them.
+/// Exercises watch fragmentation in one seed of eight: lowers `max_request_bytes`, adds one to three bursts, and makes
+/// all bursts write values of a few KiB.
 pub(super) fn draw(
     mut dice: Dice,
     duration: Duration,

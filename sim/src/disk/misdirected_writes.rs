@@ -5,8 +5,8 @@
 //! disk also records whether later data was synced.
 
 use crate::disk::directory::FileId;
-use crate::disk::image::Image;
 use crate::disk::state::State;
+use crate::disk::torn_writes::Image;
 
 /// A misdirected write and its current effects.
 #[derive(Debug, Clone, PartialEq, Eq)]

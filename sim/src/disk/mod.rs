@@ -19,12 +19,12 @@ mod call;
 mod device;
 mod directory;
 mod fault;
-mod image;
 mod misdirected_writes;
 mod mount;
 mod site;
 mod state;
 mod timing;
+mod torn_writes;
 
 pub use self::call::Call;
 pub use self::device::SimDisk;

@@ -8,10 +8,10 @@ use crate::clock::nanos;
 use crate::context;
 use crate::disk::directory::{Directory, FileId};
 use crate::disk::fault::{Faults, Stall};
-use crate::disk::image::{Decision, Image, Survival};
 use crate::disk::misdirected_writes::Stray;
 use crate::disk::site::{Kind, Place, Sites, Strike};
 use crate::disk::timing::Timing;
+use crate::disk::torn_writes::{Decision, Image, Survival};
 use crate::random::{Draw, Key, Stream, Streams};
 use crate::runtime::in_blocking_time;
 

@@ -171,7 +171,8 @@ impl<'h> Evidence<'h> {
         }
     }
 
-    /// Collects the changes that watches and responses show at revisions without an acknowledged write.
+    /// A gap is a revision that no acknowledged write accounts for. Collects each gap's changes from watch events and
+    /// responses.
     fn collect(&mut self, history: &'h History, anchors: &Anchors<'h>) {
         // `Anchors::too_many_revisions` bounds this allocation.
         let mut open = vec![true; anchors.revisions()];

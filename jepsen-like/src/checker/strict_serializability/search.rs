@@ -367,7 +367,7 @@ fn spans(request: &Request) -> Vec<Span<'_>> {
             found
         }
         Request::Compact(_) | Request::Lease(_) => Vec::new(),
-        // All clients that wait for a lock depend on each other.
+        // A lock request depends on the keys of other waiters, so it counts as touching every key.
         Request::Lock(_) => vec![Span::everything()],
     }
 }

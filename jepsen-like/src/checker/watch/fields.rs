@@ -1,6 +1,5 @@
-//! Fields: an event has the kind, value, revisions, version and lease that the committed log has
-//! for the key at the event's revision (etcd's API, `Event` and `KeyValue` of `mvccpb`; robustness
-//! tests, `validateIsCreate` for a part of it).
+//! Checks that an event's kind, value, revisions, version and lease match the committed log. etcd's robustness tests
+//! check part of this in `validateIsCreate`.
 
 use super::recorded::Recorded;
 use super::{Checked, Due, compacted};

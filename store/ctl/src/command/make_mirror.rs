@@ -57,7 +57,7 @@ pub async fn run(
     }
 }
 
-/// The global flags for the connection to the destination.
+/// Takes credentials and TLS settings from `--dest-*`, so that the destination never gets those of the source.
 fn destination_flags(mirror: &MakeMirror, destination: &str, global: &Global) -> Global {
     Global {
         endpoints: vec![destination.to_owned()],

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use openraft::errors::ClientWriteError;
 
-use super::in_flight::{Admitted, Answering, InFlight};
 use super::liveness_probe::LivenessProbe;
 use super::network::Links;
+use super::proposal_limit::{Admitted, Answering, InFlight};
 use super::read_index::{self, ReadIndexRounds};
 use super::readers::{Readers, Unserved};
 use super::{LogId, Proposal, Raft, RaftVote, Reply};

@@ -10,8 +10,8 @@
 pub mod applier;
 pub mod codec;
 mod effective_membership;
+mod election_timing;
 mod heartbeats;
-mod in_flight;
 pub mod inbound;
 mod leader_contact;
 mod leader_of;
@@ -25,6 +25,7 @@ mod peer_meter;
 pub mod peers;
 mod pending_votes;
 pub mod proposal;
+mod proposal_limit;
 mod read_index;
 pub(crate) mod readers;
 mod revocable;
@@ -32,7 +33,6 @@ mod runtime;
 mod send_snapshot;
 pub mod standing;
 mod stream_pool;
-mod timing;
 
 use std::marker::PhantomData;
 
@@ -43,12 +43,12 @@ use openraft::{EntryPayload, RaftTypeConfig, Vote};
 use crate::runtime::Runtime;
 
 pub use applier::Applier;
+pub use election_timing::config;
 pub use leader_contact::LeaderContact;
 pub use leader_of::{leader_of, leads};
 pub(crate) use peer_meter::{PeerMeter, PeerMeters};
 pub use proposal::{Proposal, Reply};
 pub use read_index::quorum_silence;
-pub use timing::config;
 
 /// What a membership entry contains about one member.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -77,7 +77,7 @@ impl<R: Runtime> RaftTypeConfig for TypeConfig<R> {
     type Entry = openraft::impls::Entry<leader_id_std::CommittedLeaderId<u64>, Self::Payload>;
     type AsyncRuntime = runtime::RaftRuntime<R>;
     type Responder<T>
-        = in_flight::Answering<R, T>
+        = proposal_limit::Answering<R, T>
     where
         T: Send + 'static;
     type Batch<T>

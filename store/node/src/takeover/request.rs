@@ -12,7 +12,7 @@ use prost::Message;
 
 use crate::{api, convert};
 
-/// Why a request cannot be converted.
+/// Why a request in etcd's log cannot be replayed as a detcd command.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
     #[error("it does not decode: {0}")]

@@ -33,7 +33,7 @@ const CONTROL_COUNT_MAX: usize = 16;
 /// Maximum number of responses sent per iteration of the `select!` loop.
 const SENT_TOGETHER_MAX: usize = 16;
 
-/// The state of a stream's task.
+/// Serves one Watch stream: passes requests to its `Subscription` and sends the responses.
 pub(super) struct Session<R> {
     service: WatchService<R>,
     metadata: MetadataMap,

@@ -99,7 +99,8 @@ impl Model {
         })
     }
 
-    /// The states that a request passes through. A crash may leave any of them. The last one is the result.
+    /// The log's successive states while it executes `request`, ending with the result. A crash may leave the log in
+    /// any of them.
     pub(crate) fn steps(&self, request: &Request) -> Vec<Self> {
         let mut model = self.clone();
         match request {
