@@ -57,6 +57,7 @@ impl Liveness {
         let serving = || self.members.serving();
         let Some(()) = self.converge(serving, deadline).await else { return };
         hurry.raise();
+        let deadline = deadline + plan.cluster.speeds.slack() * self.awaited_writes(progress);
         self.watches(progress, deadline).await;
         self.final_reads().await;
         // Members with damaged disks need not serve, but they must follow while they run.
@@ -169,6 +170,13 @@ impl Liveness {
             }
             SimRuntime::sleep(POLL).await;
         }
+    }
+
+    /// The number of writes until no watch starts in the future. On slow machines, they take longer than the recovery.
+    fn awaited_writes(&self, progress: &Progress) -> u32 {
+        let newest = self.session.recorder().knowledge(|knowledge| knowledge.revision);
+        let furthest = progress.behind(i64::MAX).into_iter().map(|(_, next)| next).max();
+        furthest.and_then(|next| u32::try_from(next - newest).ok()).unwrap_or(0)
     }
 
     /// Waits until every watch has received all events.
