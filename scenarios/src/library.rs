@@ -109,6 +109,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("reload"),
     script!("reload-broken"),
     script!("discovery"),
+    script!("lost-disk-and-slow-founder"),
 ];
 
 pub fn all() -> Result<Vec<Plan>, (&'static str, ParseError)> {

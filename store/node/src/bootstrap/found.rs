@@ -18,11 +18,13 @@ pub async fn confirm_new<R: Runtime>(
 ) -> Result<u64, BootstrapError> {
     let request = peer::DescribeRequest { sender: flags.local, linearizable: true };
     let mut others = others(flags);
+    // The proof that the cluster exists stays valid when its sender becomes unreachable.
+    let mut proof = None;
     loop {
         let asking =
             others.iter().map(|urls| ask::describe::<R>(dialer, urls, &request, patience(config)));
         let replies: Vec<peer::DescribeReply> =
-            join_all(asking).await.into_iter().flatten().collect();
+            join_all(asking).await.into_iter().flatten().chain(proof).collect();
         if judge(flags, &replies)? {
             let own = replies.iter().filter(|reply| reply.cluster_id == flags.id);
             return Ok(own.map(|reply| reply.term).max().unwrap_or(0));
@@ -34,6 +36,7 @@ pub async fn confirm_new<R: Runtime>(
             of = others.len(),
             "waiting for a quorum of the members that found the cluster, or for the leader of those that have"
         );
+        proof = replies.into_iter().find(|reply| reply.cluster_id == flags.id && reply.established);
         R::sleep(RETRY_INTERVAL).await;
     }
 }

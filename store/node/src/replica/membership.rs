@@ -123,7 +123,9 @@ impl<R: Runtime> Replica<R> {
         let (established, term, replication) = {
             let metrics = self.inner.raft.metrics();
             let metrics = metrics.borrow_watched();
-            let established = metrics.last_log_index.is_some_and(|last| last > 0);
+            // A member that waits for its first snapshot has a leader, but no entries.
+            let established =
+                metrics.vote.committed || metrics.last_log_index.is_some_and(|last| last > 0);
             let replication = metrics.replication.clone().unwrap_or_default();
             (established, metrics.vote.leader_id.term, replication)
         };
