@@ -110,6 +110,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("reload-broken"),
     script!("discovery"),
     script!("lost-disk-and-slow-founder"),
+    script!("purge-of-many-segments"),
 ];
 
 pub fn all() -> Result<Vec<Plan>, (&'static str, ParseError)> {

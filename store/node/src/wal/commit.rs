@@ -77,11 +77,18 @@ impl<R: Runtime> Drop for EndOnPanic<R> {
 pub(super) async fn run<R: Runtime>(shared: Arc<Shared<R>>, mut writer: Writer, setting: Setting) {
     let _guard = EndOnPanic(shared.clone());
     loop {
+        let has_removed = match remove_empty(&shared, &writer, &setting).await {
+            Ok(has_removed) => has_removed,
+            Err(error) => return shared.fail(&error, Vec::new()),
+        };
         let (batch, ended) = {
             let mut state = shared.state();
             (state.next_batch(setting.options.batch_bytes_max), state.ended.is_some())
         };
         let Some(batch) = batch else {
+            if has_removed {
+                continue;
+            }
             if ended {
                 return;
             }
@@ -103,23 +110,18 @@ pub(super) async fn run<R: Runtime>(shared: Arc<Shared<R>>, mut writer: Writer, 
             (queued.done)(Ok(()));
         }
         shared.drained.notify_waiters();
-        if let Err(error) = remove_empty(&shared, &writer, &setting).await {
-            return shared.fail(&error, Vec::new());
-        }
     }
 }
 
-/// Removes segments that no longer contain any entry of the log. The frames that dropped their entries are already
-/// durable.
+/// Removes a segment that no longer contains any entry of the log, and returns whether there was one. Only one is
+/// removed between two batches, because each removal takes a sync, for which writes must wait.
 async fn remove_empty<R: Runtime>(
     shared: &Shared<R>,
     writer: &Writer,
     setting: &Setting,
-) -> Result<(), Error> {
-    let empty = shared.state().take_empty_segments(writer.segment().sequence);
-    if empty.is_empty() {
-        return Ok(());
-    }
+) -> Result<bool, Error> {
+    let empty = shared.state().take_empty_segment(writer.segment().sequence);
+    let Some(empty) = empty else { return Ok(false) };
     let disk = setting.disk.clone();
-    R::blocking(move || writer::remove(disk.as_ref(), &empty)).await
+    R::blocking(move || writer::remove(disk.as_ref(), &empty)).await.map(|()| true)
 }

@@ -367,7 +367,8 @@ fn open_blocking<R: Runtime>(setting: &Setting) -> Result<(State<R>, Recovered, 
     let segment = writer.segment().clone();
     state.segments.insert(segment.sequence, segment);
     // The member may have lost power before it removed all segments of a purge.
-    let empty = state.take_empty_segments(writer.segment().sequence);
-    writer::remove(setting.disk.as_ref(), &empty)?;
+    while let Some(empty) = state.take_empty_segment(writer.segment().sequence) {
+        writer::remove(setting.disk.as_ref(), &empty)?;
+    }
     Ok((state, recovered, writer))
 }

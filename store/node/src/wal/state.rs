@@ -204,17 +204,17 @@ impl<R: Runtime> State<R> {
         self.durable.publish();
     }
 
-    /// Takes the segments that no longer contain any entry of the log, oldest first, except `current`, which is being
+    /// Takes the oldest segment if it no longer contains any entry of the log, unless it is `current`, which is being
     /// written. Takes none while an operation that drops entries is not durable yet: the dropped entries no longer have
     /// a location, but a crash would bring them back.
-    pub(super) fn take_empty_segments(&mut self, current: u64) -> Vec<Segment> {
+    pub(super) fn take_empty_segment(&mut self, current: u64) -> Option<Segment> {
         if !self.sweep_due || self.queue.has_drops() {
-            return Vec::new();
+            return None;
         }
-        self.sweep_due = false;
         let oldest = self.locations.oldest_segment().unwrap_or(current);
-        let kept = self.segments.split_off(&oldest.min(current));
-        std::mem::replace(&mut self.segments, kept).into_values().collect()
+        let empty = self.segments.first_entry().filter(|first| *first.key() < oldest.min(current));
+        self.sweep_due = empty.is_some();
+        empty.map(|first| first.remove())
     }
 
     /// Ends the log and returns all waiting operations, whose callers must be notified.

@@ -207,11 +207,8 @@ fn create(
     Ok((segment, Tail { end, begin, allocated: u64::from(begin) }))
 }
 
-/// Removes empty segments, oldest first. Each removal is durable before the next, so a crash never leaves a gap.
-pub(super) fn remove(disk: &dyn Disk, segments: &[Segment]) -> Result<(), Error> {
-    for Segment { name, .. } in segments {
-        disk.remove(name).map_err(failed("remove", name))?;
-        disk.sync_dir().map_err(failed("sync the directory of", name))?;
-    }
-    Ok(())
+/// Removes the oldest segment. Each removal is durable before the next, so a crash never leaves a gap.
+pub(super) fn remove(disk: &dyn Disk, Segment { name, .. }: &Segment) -> Result<(), Error> {
+    disk.remove(name).map_err(failed("remove", name))?;
+    disk.sync_dir().map_err(failed("sync the directory of", name))
 }
