@@ -111,6 +111,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("discovery"),
     script!("lost-disk-and-slow-founder"),
     script!("purge-of-many-segments"),
+    script!("slow-follower-keeps-up"),
 ];
 
 pub fn all() -> Result<Vec<Plan>, (&'static str, ParseError)> {

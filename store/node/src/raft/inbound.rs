@@ -9,6 +9,7 @@ use openraft::raft::{
     AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest,
     VoteRequest, VoteResponse,
 };
+use prost::Message;
 use tonic::Status;
 
 use super::applier::SnapshotData;
@@ -17,6 +18,10 @@ use crate::runtime::Runtime;
 use crate::storage::SnapshotWriter;
 
 type C<R> = TypeConfig<R>;
+
+/// Limits for waiting append requests that become one request.
+const JOINED_REQUESTS_MAX: usize = 32;
+const JOINED_BYTES_MAX: usize = 256 << 10;
 
 pub fn missing(what: &str) -> Status {
     Status::invalid_argument(format!("{what} is missing"))
@@ -36,19 +41,48 @@ pub fn append<R: Runtime>(
     requests: impl Stream<Item = Result<peer::AppendRequest, Status>> + Send + 'static,
 ) -> BoxStream<'static, Result<peer::AppendResponse, Status>> {
     let requests = requests
-        .map(|message| message.and_then(append_request::<R>))
+        .map(|message| {
+            message.and_then(|message| Ok((message.encoded_len(), append_request::<R>(message)?)))
+        })
         .take_while(|request| {
             if let Err(status) = request {
                 tracing::debug!(%status, "append stream ended");
             }
             std::future::ready(request.is_ok())
         })
-        .filter_map(|request| std::future::ready(request.ok()));
+        .filter_map(|request| std::future::ready(request.ok()))
+        .ready_chunks(JOINED_REQUESTS_MAX)
+        .flat_map(|waiting| futures_util::stream::iter(join::<R>(waiting)));
     let answers = raft.stream_append(requests).map(|answer| match answer {
         Ok(result) => Ok(append_response::<R>(result)),
         Err(fatal) => Err(stopped(fatal)),
     });
     answers.boxed()
+}
+
+/// Joins requests that continue each other; each comes with its size. openraft takes only 64 requests per sync, so a
+/// slow disk would fall ever further behind a leader that sends its entries one by one. A response acknowledges all
+/// earlier entries too. Heartbeats are not joined, because each needs its own response.
+fn join<R: Runtime>(
+    waiting: Vec<(usize, AppendEntriesRequest<C<R>>)>,
+) -> Vec<AppendEntriesRequest<C<R>>> {
+    let mut joined: Vec<AppendEntriesRequest<C<R>>> = Vec::new();
+    let mut last_bytes = 0;
+    for (bytes, request) in waiting {
+        if let Some(last) = joined.last_mut()
+            && last.vote == request.vote
+            && last.entries.last().is_some_and(|end| Some(end.log_id) == request.prev_log_id)
+            && last_bytes + bytes <= JOINED_BYTES_MAX
+        {
+            last.entries.extend(request.entries);
+            last.leader_commit = request.leader_commit;
+            last_bytes += bytes;
+        } else {
+            joined.push(request);
+            last_bytes = bytes;
+        }
+    }
+    joined
 }
 
 fn append_request<R: Runtime>(
