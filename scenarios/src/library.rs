@@ -112,6 +112,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("lost-disk-and-slow-founder"),
     script!("purge-of-many-segments"),
     script!("slow-follower-keeps-up"),
+    script!("first-write-after-snapshot"),
 ];
 
 pub fn all() -> Result<Vec<Plan>, (&'static str, ParseError)> {

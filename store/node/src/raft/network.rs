@@ -12,7 +12,7 @@ use futures_util::{Stream, StreamExt, TryFutureExt};
 use openraft::AnyError;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::v2::RaftNetworkV2;
-use openraft::network::{RPCOption, RaftNetworkFactory};
+use openraft::network::{Backoff, RPCOption, RaftNetworkFactory};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError,
     StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
@@ -34,6 +34,9 @@ use crate::runtime::Runtime;
 use crate::wal;
 
 type C<R> = TypeConfig<R>;
+
+/// The pause before entries are sent again after a failure.
+const APPEND_PAUSE: Duration = Duration::from_millis(100);
 
 /// Creates links to other members.
 #[derive(Clone)]
@@ -361,6 +364,12 @@ impl Answers {
 
 impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
     type SnapshotData = SnapshotData<R>;
+
+    /// The pause for entries does not grow. openraft keeps it after a member has caught up by a snapshot, so it delays
+    /// the next entry, however much later that comes.
+    fn backoff(&self) -> Option<Backoff> {
+        (self.purpose == Purpose::Append).then(|| Backoff::new(std::iter::repeat(APPEND_PAUSE)))
+    }
 
     async fn append_entries(
         &mut self,
