@@ -110,6 +110,10 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("reload"),
     script!("reload-broken"),
     script!("discovery"),
+    script!("lost-disk-and-slow-founder"),
+    script!("purge-of-many-segments"),
+    script!("slow-follower-keeps-up"),
+    script!("first-write-after-snapshot"),
 ];
 
 pub fn all() -> Result<Vec<Plan>, (&'static str, ParseError)> {

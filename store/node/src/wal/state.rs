@@ -203,17 +203,17 @@ impl<R: Runtime> State<R> {
         self.durable.publish();
     }
 
-    /// Returns the segments that can be deleted because they hold no live entry, oldest first. Never returns `current`,
-    /// which is being written. Returns nothing while a truncation or purge is not durable yet, because a crash would
-    /// bring its entries back.
-    pub(super) fn take_empty_segments(&mut self, current: u64) -> Vec<Segment> {
+    /// Takes the oldest segment if it no longer contains any entry of the log, unless it is `current`, which is being
+    /// written. Takes none while an operation that drops entries is not durable yet: the dropped entries no longer have
+    /// a location, but a crash would bring them back.
+    pub(super) fn take_empty_segment(&mut self, current: u64) -> Option<Segment> {
         if !self.sweep_due || self.queue.has_drops() {
-            return Vec::new();
+            return None;
         }
-        self.sweep_due = false;
         let oldest = self.locations.oldest_segment().unwrap_or(current);
-        let kept = self.segments.split_off(&oldest.min(current));
-        std::mem::replace(&mut self.segments, kept).into_values().collect()
+        let empty = self.segments.first_entry().filter(|first| *first.key() < oldest.min(current));
+        self.sweep_due = empty.is_some();
+        empty.map(|first| first.remove())
     }
 
     /// Closes the log and returns all waiting operations, whose callers must be notified.
