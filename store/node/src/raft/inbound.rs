@@ -40,6 +40,8 @@ pub fn append<R: Runtime>(
     raft: &Raft<R>,
     requests: impl Stream<Item = Result<peer::AppendRequest, Status>> + Send + 'static,
 ) -> BoxStream<'static, Result<peer::AppendResponse, Status>> {
+    // Has one item for each request that openraft has taken but not answered, which openraft limits.
+    let (unanswered, answered) = std::sync::mpsc::channel();
     let requests = requests
         .map(|message| {
             message.and_then(|message| Ok((message.encoded_len(), append_request::<R>(message)?)))
@@ -52,33 +54,51 @@ pub fn append<R: Runtime>(
         })
         .filter_map(|request| std::future::ready(request.ok()))
         .ready_chunks(JOINED_REQUESTS_MAX)
-        .flat_map(|waiting| futures_util::stream::iter(join::<R>(waiting)));
-    let answers = raft.stream_append(requests).map(|answer| match answer {
+        .flat_map(|waiting| futures_util::stream::iter(join::<R>(waiting)))
+        .map(move |Joined { request, earlier_ends }| {
+            // The receiver is gone only after the responses were dropped.
+            let _ = unanswered.send(earlier_ends);
+            request
+        });
+    // Leaders of the first release expect one response for each request that they sent.
+    let answers = raft.stream_append(requests).flat_map(move |answer| {
+        let ends = answered.try_recv().unwrap_or_default();
+        let earlier = match &answer {
+            Ok(Ok(matched)) => ends.into_iter().map(|end| Ok(Ok(end.min(*matched)))).collect(),
+            _ => Vec::new(),
+        };
+        futures_util::stream::iter(earlier.into_iter().chain([answer]))
+    });
+    let answers = answers.map(|answer| match answer {
         Ok(result) => Ok(append_response::<R>(result)),
         Err(fatal) => Err(stopped(fatal)),
     });
     answers.boxed()
 }
 
+struct Joined<R: Runtime> {
+    request: AppendEntriesRequest<C<R>>,
+    /// The last log id of each original request, except for the final one.
+    earlier_ends: Vec<Option<super::LogId>>,
+}
+
 /// Joins requests that continue each other; each comes with its size. openraft takes only 64 requests per sync, so a
-/// slow disk would fall ever further behind a leader that sends its entries one by one. A response acknowledges all
-/// earlier entries too. Heartbeats are not joined, because each needs its own response.
-fn join<R: Runtime>(
-    waiting: Vec<(usize, AppendEntriesRequest<C<R>>)>,
-) -> Vec<AppendEntriesRequest<C<R>>> {
-    let mut joined: Vec<AppendEntriesRequest<C<R>>> = Vec::new();
+/// slow disk would fall ever further behind a leader that sends its entries one by one.
+fn join<R: Runtime>(waiting: Vec<(usize, AppendEntriesRequest<C<R>>)>) -> Vec<Joined<R>> {
+    let mut joined: Vec<Joined<R>> = Vec::new();
     let mut last_bytes = 0;
     for (bytes, request) in waiting {
-        if let Some(last) = joined.last_mut()
+        if let Some(Joined { request: last, earlier_ends }) = joined.last_mut()
             && last.vote == request.vote
             && last.entries.last().is_some_and(|end| Some(end.log_id) == request.prev_log_id)
             && last_bytes + bytes <= JOINED_BYTES_MAX
         {
+            earlier_ends.push(request.prev_log_id);
             last.entries.extend(request.entries);
             last.leader_commit = request.leader_commit;
             last_bytes += bytes;
         } else {
-            joined.push(request);
+            joined.push(Joined { request, earlier_ends: Vec::new() });
             last_bytes = bytes;
         }
     }
