@@ -11,11 +11,12 @@ The programs need no library (S93).
   etcd Version: 3.7.* (glob)
 
 The image has the programs in /usr/local/bin, and keeps its data in /var/lib/etcd (U22).
-A container runtime would provide /etc/hosts.
+A container runtime would provide /etc/hosts and the devices.
 
   $ buildah --root "$PWD/images" --runroot "$PWD/run" --storage-driver vfs build --quiet --isolation chroot \
   >   --output image -f "$repository/store/packaging/Containerfile" "$dist" >build.log 2>&1 || cat build.log
-  $ mkdir -p image/etc && echo '127.0.0.1 localhost' >image/etc/hosts
+  $ mkdir -p image/{etc,dev} && echo '127.0.0.1 localhost' >image/etc/hosts
+  $ for device in /dev/{u,}random; do touch image$device && mount --bind $device image$device; done
   $ start etcd chroot image /usr/local/bin/etcd --data-dir=/var/lib/etcd && ready etcd
   $ chroot image /usr/local/bin/etcdctl --endpoints=localhost:2379 put a 1
   OK

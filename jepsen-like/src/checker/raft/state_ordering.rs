@@ -3,9 +3,9 @@
 //! a snapshot covers only applied entries, and only entries that a snapshot covers are purged
 //! (section 7).
 //!
-//! A member that installs a snapshot may build its own snapshot of the new state and report that one first, so snapshot
-//! > applied is briefly legal. The member must then report an installed snapshot with at least the same index before it
-//! applies another entry.
+//! A member that installs a snapshot may build its own snapshot of the new state and report that one first, so the
+//! snapshot may briefly be ahead of the applied index. The member must then report an installed snapshot with at least
+//! the same index before it applies another entry.
 
 use std::collections::BTreeMap;
 

@@ -64,7 +64,9 @@ pub fn append<R: Runtime>(
     let answers = raft.stream_append(requests).flat_map(move |answer| {
         let ends = answered.try_recv().unwrap_or_default();
         let earlier = match &answer {
-            Ok(Ok(matched)) => ends.into_iter().map(|end| Ok(Ok(end.min(*matched)))).collect(),
+            Ok(Ok(matched)) => {
+                ends.into_iter().map(|end| end.min(*matched)).map(Ok).map(Ok).collect()
+            }
             _ => Vec::new(),
         };
         futures_util::stream::iter(earlier.into_iter().chain([answer]))
