@@ -244,3 +244,22 @@ fn who_hears_nothing_from_a_leader_or_a_quorum_reports_no_leader() {
         work.await.expect("the client comes to its end");
     });
 }
+
+#[test]
+fn a_restarted_follower_reports_no_leader_before_it_hears_from_one() {
+    run(4, || async {
+        let (cluster, host, leader) = torn_apart(4).await;
+        let follower = leader % 3 + 1;
+        cluster.kill(follower);
+        cluster.restart(follower);
+        let inside = host.clone();
+        let asking = host.host().spawn(async move {
+            let begin = SimInstant::now();
+            let status =
+                client(&inside, follower).await.maintenance().status(StatusRequest {}).await;
+            assert!(begin.elapsed() < ELECTION_TIMEOUT, "the stored leader has timed out already");
+            status.expect("the member serves").into_inner().leader
+        });
+        assert_eq!(asking.await.expect("it is not cancelled"), 0);
+    });
+}

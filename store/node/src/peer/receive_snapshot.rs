@@ -46,7 +46,7 @@ async fn receive<R: Runtime>(
         }
         offset += chunk.data.len() as u64;
         meter.received_bytes.inc_by(chunk.data.len() as u64);
-        member.replica.leader_contact().heard();
+        member.replica.leader_contact().heard(header.vote.as_ref().map_or(0, |vote| vote.term));
         writer.write(chunk.data).await.map_err(storage_failed)?;
         if chunk.last {
             break;

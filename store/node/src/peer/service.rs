@@ -96,7 +96,7 @@ impl<R: Runtime> Peer for PeerService<R> {
                 leader.get().inspect(|meter: &&PeerMeter| meter.received_failures.inc());
             })?;
             ids.check(message.cluster_id, message.recipient)?;
-            leader_contact.heard();
+            leader_contact.heard(message.vote.as_ref().map_or(0, |vote| vote.term));
             let sender = message.vote.as_ref().map_or(0, |vote| vote.node_id);
             let meter = leader.get_or_init(|| meters.of(sender));
             meter.received_bytes.inc_by(message.encoded_len() as u64);

@@ -15,18 +15,28 @@ use crate::runtime::Runtime;
 pub struct LeaderContact<R: Runtime> {
     begin: <R as AsyncRuntime>::Instant,
     heard_ms: Arc<AtomicU64>,
+    /// The highest term of any leader's message; 0 before the first message.
+    term: Arc<AtomicU64>,
 }
 
 impl<R: Runtime> Default for LeaderContact<R> {
     fn default() -> Self {
-        Self { begin: Instant::now(), heard_ms: Arc::default() }
+        Self { begin: Instant::now(), heard_ms: Arc::default(), term: Arc::default() }
     }
 }
 
 impl<R: Runtime> LeaderContact<R> {
-    /// Records a message from the leader.
-    pub fn heard(&self) {
-        self.heard_ms.store(self.now_ms(), Ordering::Relaxed);
+    /// Records a message from the leader of `term`, unless a newer leader has already sent one.
+    pub fn heard(&self, term: u64) {
+        if term >= self.term.fetch_max(term, Ordering::Relaxed) {
+            self.heard_ms.store(self.now_ms(), Ordering::Relaxed);
+        }
+    }
+
+    /// Whether a leader's message arrived within `time`. After a restart, openraft reports the leader of the stored
+    /// vote, even if that leader is down.
+    pub fn is_heard_within(&self, time: Duration) -> bool {
+        self.term.load(Ordering::Relaxed) > 0 && self.silence() < time
     }
 
     /// The time since the leader's last message, or since this member started if there was none.

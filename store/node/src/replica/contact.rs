@@ -28,7 +28,7 @@ impl<R: Runtime> Replica<R> {
         let is_present = if leader == self.inner.member_id {
             quorum_silence(&self.inner.raft).is_none_or(|silence| silence < patience)
         } else {
-            self.inner.leader_contact.silence() < patience
+            self.inner.leader_contact.is_heard_within(patience)
         };
         is_present.then_some(leader)
     }
