@@ -50,4 +50,9 @@ A member returns with a quota that its database exceeds.
 
   $ member 2 --quota-backend-bytes=4096
   $ eventually fires etcdDatabaseQuotaLowSpace
-  $ eventually fires etcdExcessiveDatabaseGrowth
+
+With the default quota, the database grows by megabytes per second.
+
+  $ stop m2 && member 2
+  $ grows() { head -c 1000000 /dev/zero | etcdctl put large >/dev/null && fires etcdExcessiveDatabaseGrowth; }
+  $ eventually grows
