@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use detcd_node::observer::Observation;
+use detcd_node::wal;
 use openraft_rt::AsyncRuntime;
 use sim::network::NetworkOptions;
 use sim::{Cluster, ClusterConfig, SimRuntime, Trace, World};
@@ -134,4 +135,29 @@ fn a_founder_that_is_late_by_any_time_comes_up() {
     }
     let abstained = abstained.load(Ordering::Relaxed);
     assert!((1..60).contains(&abstained), "{abstained} of 60 came when a term had been reached");
+}
+
+#[test]
+fn a_founder_with_a_lost_disk_and_a_blank_log_gives_no_vote() {
+    sim::run(1, || async {
+        let world = World::new(Trace::default(), NetworkOptions::default());
+        let cluster = Cluster::boot(&world, &ClusterConfig::default());
+        SimRuntime::sleep(Duration::from_secs(5)).await;
+        let leader = cluster.leader().expect("the first election is over");
+        let wiped = leader % 3 + 1;
+        cluster.kill(leader);
+        cluster.kill(wiped);
+
+        // A first start leaves such a log if it crashes before it stores its vote.
+        let disk = || Arc::new(cluster.host(wiped).disk().mount());
+        let identity = wal::Log::<SimRuntime>::identify(disk()).await.unwrap().unwrap();
+        cluster.lose_disk(wiped);
+        let opened = wal::Log::<SimRuntime>::open(disk(), identity, wal::Options::default()).await;
+        opened.unwrap().0.stop().await;
+
+        let before = Seen::look(&cluster, "before the restart").leaders;
+        cluster.restart(wiped);
+        SimRuntime::sleep(Duration::from_secs(20)).await;
+        assert_eq!(Seen::look(&cluster, "after the restart").leaders, before);
+    });
 }

@@ -1,5 +1,6 @@
 //! The methods of the peer service.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use detcd_api::peer;
@@ -27,7 +28,7 @@ pub struct PeerService<R: Runtime> {
     member: Arc<OnceLock<Served<R>>>,
     pub(super) local_ids: Addressee,
     /// Whether the member has no data and is bootstrapping a new cluster.
-    is_founding: bool,
+    is_founding: Arc<AtomicBool>,
     /// Ensures that only one snapshot is received at a time.
     pub(super) receiving: Arc<Semaphore>,
 }
@@ -43,7 +44,11 @@ pub struct Served<R: Runtime> {
 
 impl<R: Runtime> PeerService<R> {
     /// `ids` is `(cluster_id, member_id)`. Requests addressed to other ids are refused.
-    pub fn new(ids: (u64, u64), is_founding: bool, member: Arc<OnceLock<Served<R>>>) -> Self {
+    pub fn new(
+        ids: (u64, u64),
+        is_founding: Arc<AtomicBool>,
+        member: Arc<OnceLock<Served<R>>>,
+    ) -> Self {
         let (cluster_id, member_id) = ids;
         let local_ids = Addressee::new(cluster_id, member_id);
         Self { member, local_ids, is_founding, receiving: Arc::new(Semaphore::new(1)) }
@@ -227,7 +232,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         &self,
         request: Request<peer::DescribeRequest>,
     ) -> Result<Response<peer::DescribeReply>, Status> {
-        if self.member.get().is_none() && self.is_founding {
+        if self.member.get().is_none() && self.is_founding.load(Ordering::Relaxed) {
             // Answer now, so that another founder does not have to wait until this member has started.
             let (cluster_id, member_id) = self.local_ids.ids();
             let reply = peer::DescribeReply { cluster_id, member_id, ..Default::default() };
@@ -280,8 +285,13 @@ mod tests {
     async fn only_who_has_no_data_says_while_it_starts_that_the_cluster_has_not_begun() {
         // If a member with data answered before its recovery, a peer that has lost its disk would count it as another
         // founder (K2).
-        let service =
-            |is_founding| PeerService::<TokioRuntime>::new((7, 1), is_founding, Arc::default());
+        let service = |is_founding| {
+            PeerService::<TokioRuntime>::new(
+                (7, 1),
+                Arc::new(AtomicBool::new(is_founding)),
+                Arc::default(),
+            )
+        };
         let ask = || Request::new(peer::DescribeRequest { sender: 2, linearizable: true });
         let reply = service(true).describe(ask()).await.expect("it says so").into_inner();
         assert_eq!((reply.cluster_id, reply.member_id, reply.established), (7, 1, false));

@@ -1,5 +1,6 @@
 //! Opens the listeners for peers and for clients.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -54,7 +55,7 @@ pub(super) async fn to_peers<R: Runtime>(
     config: &Config,
     environment: &Environment,
     ids: (u64, u64),
-    is_founding: bool,
+    is_founding: Arc<AtomicBool>,
     served: Arc<OnceLock<Served<R>>>,
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
 ) -> Result<(), StartError> {

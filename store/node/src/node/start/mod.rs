@@ -2,12 +2,12 @@
 
 mod cluster_tasks;
 mod force_new_cluster;
+mod founding;
 mod listen;
 mod maintenance;
 mod recover;
 mod tls;
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use openraft_rt::Select2;
 
 use crate::auth::Tokens;
 use crate::bootstrap::{self, BootstrapError, Origin};
-use crate::config::{ClusterState, Config, InitialCluster};
+use crate::config::Config;
 use crate::lease::{Deadlines, Lessor};
 use crate::meter::Meter;
 use crate::node::{self, Environment, Node, Reloader, StartError};
@@ -26,7 +26,7 @@ use crate::raft::leader_ops::LeaderOps;
 use crate::raft::log_store::LogStore;
 use crate::raft::network::Links;
 use crate::raft::peers::Peers;
-use crate::raft::{self, MemberNode, Raft};
+use crate::raft::{self, Raft};
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 use crate::state::{State, StateHistory};
@@ -37,6 +37,7 @@ use crate::tls::Dialer;
 use crate::wal::{self, LogMeter};
 use crate::watch::{self, Hub};
 
+use self::founding::Founding;
 use self::recover::Recovered;
 
 /// How long a failed start waits for its tasks to stop.
@@ -111,20 +112,14 @@ async fn bring_up<R: Runtime>(
     let ids = (origin.cluster_id, origin.member_id);
     let tasks = begun.tasks.clone();
     let served: Arc<OnceLock<Served<R>>> = Arc::default();
-    let is_founding = origin.founders.is_some();
-    let serving = (secured.peers.as_ref(), &tasks);
+    let mut founding = Founding::new(&config, &environment, dialer, origin);
+    let (is_founding, serving) = (founding.flag(), (secured.peers.as_ref(), &tasks));
     listen::to_peers::<R>(&config, &environment, ids, is_founding, served.clone(), serving).await?;
-    let reached = match &origin.founders {
-        // This check comes before the first write, so a refused member leaves an empty directory.
-        Some(founders) => bootstrap::confirm_new::<R>(&config, founders, dialer).await?,
-        None => 0,
-    };
-    // `reached` is the term that the other founders have reached. If it is 0, openraft bootstraps normally. Otherwise
-    // this member may have voted in that term and then lost its disk, so it starts with a stored vote that prevents a
-    // second one.
-    let late = origin.founders.as_ref().filter(|_| reached > 0);
-    let late = late.map(|founders| (nodes(founders), reached));
-    let parts = assemble(&config, (&environment, dialer), ids, late, begun).await?;
+    // This check comes before the first write, so a refused member leaves an empty directory.
+    founding.confirm::<R>().await?;
+    let mut recovered = recover::recover::<R>(&config, ids, &environment, begun).await?;
+    founding.prepare_log(&mut recovered).await?;
+    let parts = assemble(&config, (&environment, dialer), ids, recovered, begun).await?;
     let Parts { raft, memberships, local, lessor, state, hub, tokens, peers, removed, log } = parts;
 
     let replica = Replica::new(
@@ -140,11 +135,9 @@ async fn bring_up<R: Runtime>(
     begin_memberships(&raft, memberships).await?;
     trim(&raft, config.snapshot_catchup_entries).await?;
     let is_initialized = is_initialized(&raft).await?;
-    let is_new = !is_initialized || origin.founders.is_some();
-    if let Some(founders) = origin.founders.as_ref().filter(|_| reached == 0) {
-        // This must happen before other members can request a vote, which is possible as soon as `served` is set.
-        initialize(&raft, founders).await?;
-    }
+    let is_new = !is_initialized || founding.is_founder();
+    // This must happen before other members can request a vote, which is possible as soon as `served` is set.
+    founding.initialize(&raft).await?;
     maintenance::check_data(&replica, is_initialized).await?;
     let member =
         Served { raft: raft.clone(), local, replica: replica.clone(), lessor: lessor.clone() };
@@ -153,9 +146,6 @@ async fn bring_up<R: Runtime>(
     let meters: [&dyn Meter; 2] = [&log, &hub];
     let pages = listen::to_monitors(&config, &environment, (&replica, &meters), serving).await?;
     let known = async {
-        if is_new && origin.founders.is_none() {
-            resume_founding(&raft, &config, &environment, dialer, &origin).await?;
-        }
         let reaching = (peers, dialer.clone());
         cluster_tasks::spawn(&tasks, &replica, &raft, &environment, reaching, removed.clone());
         // Serve clients only once this member's name is published. Without a name, a member that later loses its disk
@@ -173,7 +163,7 @@ async fn bring_up<R: Runtime>(
     let clients = listen::to_clients(&config, &environment, answering, &hub, serving).await?;
     maintenance::start(&tasks, &replica, &raft, lessor, state);
     let (Some(log), Some(storage)) = (begun.log.take(), begun.storage.take()) else {
-        unreachable!("`assemble` has opened the log and the storage");
+        unreachable!("`recover` has opened the log and the storage");
     };
     let (credentials, disk) = (secured.credentials, environment.disk);
     let reloader = Reloader { replica: replica.clone(), credentials, disk };
@@ -243,21 +233,16 @@ struct Parts<R: Runtime> {
     log: LogMeter,
 }
 
-/// Opens the log and the database, and creates the Raft instance.
+/// Restores the state and creates the Raft instance.
 async fn assemble<R: Runtime>(
     config: &Config,
     (environment, dialer): (&Environment, &Dialer),
     ids: (u64, u64),
-    late: Option<(BTreeMap<u64, MemberNode>, u64)>,
+    recovered: Recovered<R>,
     begun: &mut Begun<R>,
 ) -> Result<Parts<R>, StartError> {
     let (cluster_id, member_id) = ids;
-    let Recovered { log, mut log_store, storage } =
-        recover::recover::<R>(config, ids, environment, begun).await?;
-    if let Some((founders, reached)) = late {
-        let begun = log_store.begin_late(founders, reached).await;
-        begun.map_err(|error| StartError::Raft(error.to_string()))?;
-    }
+    let Recovered { log, mut log_store, storage } = recovered;
     let state = State::<R>::restore(storage).await?;
     recover::tell_restored(&state, &*environment.observer);
     if config.force_new_cluster {
@@ -317,53 +302,4 @@ async fn assemble<R: Runtime>(
         removed,
         log: log_meter,
     })
-}
-
-/// Resumes bootstrapping the cluster if an earlier start was interrupted. The member still has its disk and therefore
-/// knows its votes. A member that joins an existing cluster has nothing to do here.
-async fn resume_founding<R: Runtime>(
-    raft: &Raft<R>,
-    config: &Config,
-    environment: &Environment,
-    dialer: &Dialer,
-    origin: &Origin,
-) -> Result<(), StartError> {
-    if config.initial_cluster_state == ClusterState::Existing {
-        return Ok(());
-    }
-    let config = &bootstrap::discover::<R>(config, &environment.network, &environment.disk).await?;
-    let flags = config.cluster().map_err(BootstrapError::Flags)?;
-    if (flags.id, flags.local) != (origin.cluster_id, origin.member_id) {
-        let text = format!(
-            "the data directory was created for member {:x} of cluster {:x}, which was never founded, \
-             and the flags describe member {:x} of cluster {:x}: correct the flags, or remove the \
-             data directory",
-            origin.member_id, origin.cluster_id, flags.local, flags.id
-        );
-        return Err(StartError::Config(vec![text]));
-    }
-    bootstrap::confirm_new::<R>(config, &flags, dialer).await?;
-    initialize(raft, &flags).await
-}
-
-/// Writes the first log entry, which is the same on all founding members.
-async fn initialize<R: Runtime>(
-    raft: &Raft<R>,
-    founders: &InitialCluster,
-) -> Result<(), StartError> {
-    match raft.initialize(nodes(founders)).await {
-        Ok(()) => Ok(()),
-        // The log already has its first entry, which came from another member.
-        Err(openraft::errors::RaftError::APIError(
-            openraft::errors::InitializeError::NotAllowed(_),
-        )) => Ok(()),
-        Err(error) => Err(StartError::Raft(error.to_string())),
-    }
-}
-
-/// The founding members, in the form that openraft needs for the first log entry.
-fn nodes(founders: &InitialCluster) -> BTreeMap<u64, MemberNode> {
-    let node =
-        |peer_urls: &Vec<String>| MemberNode { peer_urls: peer_urls.clone(), awaits_vote: false };
-    founders.members.values().map(|member| (member.id, node(&member.peer_urls))).collect()
 }

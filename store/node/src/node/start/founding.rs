@@ -1,0 +1,108 @@
+//! The startup steps of a founder: a member of `--initial-cluster` that has no vote and no log entry yet.
+//! For any other member, these steps do nothing.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use openraft::errors::{InitializeError, RaftError};
+
+use super::recover::Recovered;
+use crate::bootstrap::{self, BootstrapError, Origin};
+use crate::config::{ClusterState, Config, InitialCluster};
+use crate::node::{Environment, StartError};
+use crate::raft::{MemberNode, Raft};
+use crate::runtime::Runtime;
+use crate::tls::Dialer;
+
+pub(super) struct Founding<'a> {
+    config: &'a Config,
+    environment: &'a Environment,
+    dialer: &'a Dialer,
+    origin: Origin,
+    flag: Arc<AtomicBool>,
+    /// The highest term of the other founders. This member may have voted in that term and then lost its disk.
+    reached: u64,
+}
+
+impl<'a> Founding<'a> {
+    pub(super) fn new(
+        config: &'a Config,
+        environment: &'a Environment,
+        dialer: &'a Dialer,
+        origin: Origin,
+    ) -> Self {
+        let flag = Arc::new(AtomicBool::new(origin.founders.is_some()));
+        Self { config, environment, dialer, origin, flag, reached: 0 }
+    }
+
+    pub(super) fn is_founder(&self) -> bool {
+        self.origin.founders.is_some()
+    }
+
+    /// Shares [`Self::is_founder`] with the peer service, which reports it to the other founders.
+    pub(super) fn flag(&self) -> Arc<AtomicBool> {
+        self.flag.clone()
+    }
+
+    /// Waits until the other members confirm that this member may start without data.
+    pub(super) async fn confirm<R: Runtime>(&mut self) -> Result<(), StartError> {
+        if let Some(founders) = &self.origin.founders {
+            self.reached = bootstrap::confirm_new::<R>(self.config, founders, self.dialer).await?;
+        }
+        Ok(())
+    }
+
+    /// Stores a vote that prevents a second vote in the term of the other founders.
+    pub(super) async fn prepare_log<R: Runtime>(
+        &mut self,
+        Recovered { log, log_store, .. }: &mut Recovered<R>,
+    ) -> Result<(), StartError> {
+        let is_blank = log.last().is_none() && log_store.found_vote().is_none();
+        let wants_to_found = self.config.initial_cluster_state == ClusterState::New
+            && !self.config.force_new_cluster;
+        if is_blank && wants_to_found && !self.is_founder() {
+            self.resume::<R>().await?;
+        }
+        if let Some(founders) = self.origin.founders.as_ref().filter(|_| self.reached > 0) {
+            let begun = log_store.begin_late(nodes(founders), self.reached).await;
+            begun.map_err(|error| StartError::Raft(error.to_string()))?;
+        }
+        Ok(())
+    }
+
+    /// Continues a first start that ended after it had created the log.
+    async fn resume<R: Runtime>(&mut self) -> Result<(), StartError> {
+        let Environment { network, disk, .. } = self.environment;
+        let config = bootstrap::discover::<R>(self.config, network, disk).await?;
+        let flags = config.cluster().map_err(BootstrapError::Flags)?;
+        let Origin { cluster_id, member_id, .. } = self.origin;
+        if (flags.id, flags.local) != (cluster_id, member_id) {
+            return Err(StartError::Config(vec![format!(
+                "the data directory was created for member {member_id:x} of cluster {cluster_id:x}, \
+                 which was never founded, and the flags describe member {:x} of cluster {:x}: \
+                 correct the flags, or remove the data directory",
+                flags.local, flags.id
+            )]));
+        }
+        self.origin.founders = Some(flags);
+        self.flag.store(true, Ordering::Relaxed);
+        self.confirm::<R>().await
+    }
+
+    /// Writes the first log entry, which is the same on all founders, unless [`Self::prepare_log`] has written it.
+    pub(super) async fn initialize<R: Runtime>(&self, raft: &Raft<R>) -> Result<(), StartError> {
+        let (Some(founders), 0) = (&self.origin.founders, self.reached) else { return Ok(()) };
+        match raft.initialize(nodes(founders)).await {
+            // `--force-new-cluster` writes its own first entry.
+            Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
+            Err(error) => Err(StartError::Raft(error.to_string())),
+        }
+    }
+}
+
+fn nodes(founders: &InitialCluster) -> BTreeMap<u64, MemberNode> {
+    let node =
+        |peer_urls: &Vec<String>| MemberNode { peer_urls: peer_urls.clone(), awaits_vote: false };
+    founders.members.values().map(|member| (member.id, node(&member.peer_urls))).collect()
+}
