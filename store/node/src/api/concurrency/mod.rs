@@ -163,7 +163,9 @@ fn prefix(name: &[u8]) -> Bytes {
 
 /// The key that a caller with this lease creates for the lock or election `name`.
 fn own_key(name: &[u8], lease: i64) -> Bytes {
-    [name, format!("/{lease:x}").as_bytes()].concat().into()
+    // Go's `%x` writes a sign instead of the two's complement.
+    let sign = if lease < 0 { "-" } else { "" };
+    [name, format!("/{sign}{:x}", lease.unsigned_abs()).as_bytes()].concat().into()
 }
 
 /// The `range_end` for `prefix`. The prefix ends in a slash, so incrementing its last byte cannot overflow.
@@ -241,5 +243,14 @@ mod tests {
         assert_eq!(status.code(), tonic::Code::Unknown);
         assert_eq!(status.message(), Error::LeaseNotFound.message());
         assert_eq!(error(Error::Stopped.into()).code(), tonic::Code::Unavailable);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_key_spells_its_lease_as_go_does() {
+        assert_eq!(super::own_key(b"lock", 255), "lock/ff");
+        assert_eq!(super::own_key(b"lock", -255), "lock/-ff");
     }
 }
