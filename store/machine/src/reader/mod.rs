@@ -29,7 +29,7 @@ pub enum Chunk {
     Rows(Vec<Revision>),
     /// Call the reader again; this step needs no rows.
     Again,
-    /// The read is complete. Call [`RangeReader::finish`].
+    /// All rows are requested. Supply the missing ones, and call [`RangeReader::finish`].
     Done,
 }
 
@@ -101,7 +101,6 @@ impl RangeReader {
 
     pub(crate) fn step(&mut self, index: &Index, keys_max: usize) -> Chunk {
         assert!(keys_max > 0, "a step over no keys would never end");
-        assert!(self.awaited.is_empty(), "{} rows were not accepted", self.awaited.len());
         if let Some(span) = self.unwalked.take() {
             self.unwalked = self.walk(index, span, keys_max);
             if self.unwalked.is_none() {
@@ -120,7 +119,7 @@ impl RangeReader {
         }
     }
 
-    /// Supplies the rows that the last step requested.
+    /// Supplies the rows that all steps since the last call requested.
     pub fn accept(&mut self, rows: Vec<Arc<KeyValue>>) {
         assert_eq!(rows.len(), self.awaited.len(), "not the rows that were asked for");
         for (slot, row) in std::mem::take(&mut self.awaited).into_iter().zip(rows) {

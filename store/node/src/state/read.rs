@@ -1,11 +1,9 @@
 //! Reads ranges at a pinned revision in bounded chunks.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use detcd_machine::{
-    Chunk, Command, KeyValue, Outcome, Range, RangeOutcome, RangeReader, Rejection, Revision, Row,
-    Txn,
+    Chunk, Command, Outcome, Range, RangeOutcome, RangeReader, Rejection, Revision, Txn,
 };
 use openraft_rt::Instant;
 
@@ -82,26 +80,29 @@ impl<R: Runtime> State<R> {
             (reader, pin, core.machine.revision())
         };
         let chunk_rows = self.sizes().chunk_rows;
+        let mut wanted = Vec::new();
         loop {
-            let chunk = match reader.next(&self.read_core().machine, chunk_rows) {
-                Ok(chunk) => chunk,
-                // The revision was pinned, so only a snapshot can have removed it.
-                Err(_) => return Ok(None),
+            // The revision was pinned, so only a snapshot can have removed it.
+            let Ok(chunk) = reader.next(&self.read_core().machine, chunk_rows) else {
+                return Ok(None);
             };
-            let is_full = match &chunk {
-                Chunk::Rows(wanted) => wanted.len() >= chunk_rows,
-                Chunk::Again | Chunk::Done => true,
-            };
-            match chunk {
-                Chunk::Rows(wanted) => {
-                    let Some(rows) = self.values(wanted).await? else { return Ok(None) };
-                    if !self.is_still(epoch) {
-                        return Ok(None);
-                    }
-                    reader.accept(rows);
+            let (is_full, is_done) = match chunk {
+                Chunk::Rows(revisions) => {
+                    wanted.extend_from_slice(&revisions);
+                    (revisions.len() >= chunk_rows, false)
                 }
-                Chunk::Again => {}
-                Chunk::Done => break,
+                Chunk::Again => (true, false),
+                Chunk::Done => (false, true),
+            };
+            // One fetch for all rows reads each page of the database only once. But a keys-only read must not hold all
+            // values in memory.
+            if is_done || range.keys_only {
+                let rows = self.storage.values(std::mem::take(&mut wanted)).await?;
+                let Some(rows) = rows.filter(|_| self.is_still(epoch)) else { return Ok(None) };
+                reader.accept(rows);
+            }
+            if is_done {
+                break;
             }
             if is_full {
                 R::yield_now().await;
@@ -146,28 +147,6 @@ impl<R: Runtime> State<R> {
             }
         }
         Ok(None)
-    }
-
-    /// The key-values at `revisions` in order; `None` if one is missing.
-    async fn values(&self, revisions: Vec<Revision>) -> Result<Option<Vec<Arc<KeyValue>>>, Error> {
-        let mut values = Vec::with_capacity(revisions.len());
-        for revision in &revisions {
-            match self.storage.cached(*revision) {
-                Some(Row::Value(value)) => values.push(value),
-                Some(Row::Tombstone { .. }) => return Ok(None),
-                None => break,
-            }
-        }
-        if values.len() == revisions.len() {
-            return Ok(Some(values));
-        }
-        let rows = self.storage.fetch(revisions.clone()).await?;
-        values.clear();
-        for revision in &revisions {
-            let Some(Row::Value(value)) = rows.get(revision) else { return Ok(None) };
-            values.push(value.clone());
-        }
-        Ok(Some(values))
     }
 
     pub(super) fn pin(&self, revision: i64) -> Pin<'_, R> {

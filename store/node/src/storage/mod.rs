@@ -56,6 +56,7 @@ mod scan;
 mod shared;
 mod snapshot;
 mod snapshot_format;
+mod values;
 mod view;
 
 use std::time::Duration;

@@ -73,11 +73,13 @@ impl View {
             let mut wanted = run.iter().copied().peekable();
             if let [first, .., last] = run {
                 let mut skipped = 0;
-                for row in self.rows(Bound::Included(*first), Bound::Included(*last))? {
-                    let (revision, row) = row?;
+                let pick = |revision, row: RowRef<'_>, _: &[u8]| {
                     while wanted.next_if(|wanted| *wanted < revision).is_some() {}
-                    if wanted.next_if_eq(&revision).is_some() {
-                        found.push((revision, row));
+                    wanted.next_if_eq(&revision).map(|_| (revision, row.to_row()))
+                };
+                for row in self.map_rows(Bound::Included(*first), Bound::Included(*last), pick)? {
+                    if let Some(row) = row? {
+                        found.push(row);
                         skipped = 0;
                         continue;
                     }
