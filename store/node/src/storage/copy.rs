@@ -6,7 +6,6 @@ use std::sync::Arc;
 use detcd_machine::Revision;
 use tokio::sync::OwnedMutexGuard;
 
-use super::cache::row_size;
 use super::checksum::Checksum;
 use super::database::{Database, Delta};
 use super::error::Error;
@@ -105,14 +104,13 @@ impl<R: Runtime> Copy<R> {
         delta.rows.extend(copied.map(|revision| (revision, None)));
 
         let from = last.map_or(Bound::Unbounded, Bound::Excluded);
-        let (mut rows, mut bytes, mut left) = (0, 0, Left::Nothing);
-        for entry in view.rows(from, Bound::Unbounded)? {
-            let (revision, row) = entry?;
-            rows += 1;
-            bytes += row_size(&row);
+        let (mut bytes, mut left) = (0, Left::Nothing);
+        for entry in view.map_rows(from, Bound::Unbounded, |at, _, stored| (at, stored.to_vec()))? {
+            let (revision, stored) = entry?;
+            bytes += stored.len();
             self.last = Some(revision);
-            delta.rows.insert(revision, Some(row));
-            if rows == sizes.chunk_rows || bytes >= sizes.chunk_bytes {
+            delta.copied.push((revision, stored));
+            if delta.copied.len() == sizes.chunk_rows || bytes >= sizes.chunk_bytes {
                 left = Left::More;
                 break;
             }
@@ -159,7 +157,7 @@ impl<R: Runtime> Copy<R> {
     }
 
     fn write(&mut self, delta: &Delta, bytes: usize) -> Result<(), Error> {
-        if delta.rows.is_empty() {
+        if delta.rows.is_empty() && delta.copied.is_empty() {
             return Ok(());
         }
         self.target.write(delta).map_err(Error::in_unused_file)?;

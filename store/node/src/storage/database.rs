@@ -64,6 +64,8 @@ pub(super) struct Database {
 pub(super) struct Delta {
     /// The rows to write. `None` removes the row.
     pub(super) rows: BTreeMap<Revision, Option<Row>>,
+    /// Rows of another database in their stored form, which are appended after `rows`.
+    pub(super) copied: Vec<(Revision, Vec<u8>)>,
     /// The metadata values to write. `None` removes the value.
     pub(super) meta: BTreeMap<MetaKey, Option<Bytes>>,
 }
@@ -218,7 +220,7 @@ impl Database {
     ) -> Result<u64, redb::Error> {
         let mut about = write.open_table(ABOUT)?;
         let (mut content, has_sum) = Content::read(&about)?;
-        apply_rows(write, &delta.rows, &mut content)?;
+        apply_rows(write, delta, &mut content)?;
         apply_meta(write, &delta.meta, &mut content)?;
         content.write(&mut about, has_sum)?;
         if let Some(mark) = mark {
@@ -260,7 +262,7 @@ impl Drop for Database {
 /// them without a search.
 fn apply_rows(
     write: &WriteTransaction,
-    rows: &BTreeMap<Revision, Option<Row>>,
+    Delta { rows, copied, .. }: &Delta,
     content: &mut Content,
 ) -> Result<(), redb::Error> {
     let mut history = write.open_table(HISTORY)?;
@@ -277,6 +279,11 @@ fn apply_rows(
         let value = codec::seal(&key, &row.encode());
         end.insert_before(&key, &*value)?;
         content.add(&key, &value);
+    }
+    for (revision, value) in copied {
+        let key = revision.to_bytes();
+        end.insert_before(&key, &**value)?;
+        content.add(&key, value);
     }
     end.close()?;
     Ok(())
