@@ -1,9 +1,9 @@
-//! The first of the two passes that write a file. It assigns the page numbers.
+//! Computes the size and the root page of a file, which its first bytes must state.
 
-use crate::tree::{PageBuilder, Sink, Tree};
+use crate::tree::{self, PageBuilder, Sink, Tree};
 
-/// The number of reserved pages at the start of a file: two meta pages and an empty free list.
-pub(crate) const PAGES_FIRST: u64 = 3;
+/// The number of reserved pages at the start of a file: two meta pages.
+pub(crate) const PAGES_FIRST: u64 = 2;
 
 /// Computes the layout of a file. All buckets and their keys must come in ascending order.
 #[derive(Debug)]
@@ -13,8 +13,20 @@ pub struct Layout {
     roots: Vec<(Vec<u8>, u64)>,
 }
 
+/// Upper bounds for the content of a bucket.
+#[derive(Debug, Clone, Copy)]
+pub struct Bounds {
+    pub entries: u64,
+    /// The total size of all keys and values.
+    pub bytes: u64,
+    /// The size of the longest key.
+    pub key_bytes: u64,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Plan {
+    /// The first page of the top-level tree, which ends the file.
+    pub(crate) top: u64,
     pub(crate) root: u64,
     pub(crate) end: u64,
 }
@@ -57,6 +69,14 @@ impl Layout {
         self.bucket = Some((name.to_vec(), Tree::new()));
     }
 
+    /// Adds the next bucket without reading its content. Pages that the content does not need become free pages.
+    pub fn reserve(&mut self, name: &[u8], bounds: Bounds) {
+        self.bucket(name);
+        self.end_bucket();
+        // The empty bucket has taken one page.
+        self.pages.0 += tree::pages_max(bounds) - 1;
+    }
+
     /// Adds the next key of the bucket.
     ///
     /// # Panics
@@ -76,11 +96,12 @@ impl Layout {
 
     pub(crate) fn finish(mut self) -> Plan {
         self.end_bucket();
+        let first = self.pages.0;
         let mut top = Tree::new();
         for (name, root) in &self.roots {
             top.put_bucket(&mut self.pages, name, *root);
         }
         let root = top.finish(&mut self.pages);
-        Plan { root, end: self.pages.0 }
+        Plan { top: first, root, end: self.pages.0 }
     }
 }

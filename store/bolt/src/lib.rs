@@ -6,8 +6,8 @@
 //! keys and values. Content that does not fit into one page continues in overflow pages after it.
 //!
 //! [`Database`] reads through [`ReadAt`] and trusts nothing: a damaged file causes an error, never a panic or an
-//! endless loop. A file is written in two passes over the same content. [`Layout`] assigns the page numbers, and
-//! [`Writer`] then produces the bytes from front to back. Both need memory for only one page at each level of a tree.
+//! endless loop. [`Layout`] computes the size of a new file, and [`Writer`] then produces the bytes from front to back.
+//! Both need memory for only one page at each level of a tree.
 //!
 //! Keys and values are opaque bytes here. The caller interprets etcd's buckets.
 
@@ -20,7 +20,7 @@ mod walk;
 mod write;
 
 pub use error::Error;
-pub use layout::Layout;
+pub use layout::{Bounds, Layout};
 pub use read::{Bucket, Database, ReadAt};
 pub use walk::{Entries, Entry};
 pub use write::Writer;

@@ -13,7 +13,6 @@ pub(crate) const META_BYTES: usize = 64;
 pub(crate) const BRANCH: u16 = 0x01;
 pub(crate) const LEAF: u16 = 0x02;
 pub(crate) const META: u16 = 0x04;
-pub(crate) const FREE_LIST: u16 = 0x10;
 
 /// The flag of a leaf element that holds a bucket.
 pub(crate) const BUCKET: u32 = 0x01;

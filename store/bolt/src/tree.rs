@@ -5,9 +5,29 @@
 
 use bytes::BytesMut;
 
+use crate::layout::Bounds;
 use crate::page::{
     BRANCH, BUCKET, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, Header, LEAF, WRITTEN_BYTES,
 };
+
+/// The most unused bytes per page, except at the end of a level. A page with more continues in an overflow page.
+const UNUSED_BYTES_MAX: usize = 128;
+
+/// The most pages that a tree with such content can have.
+pub(crate) fn pages_max(bounds: Bounds) -> u64 {
+    let level = |elements: u64, bytes: u64| {
+        let filled = (WRITTEN_BYTES - UNUSED_BYTES_MAX - HEADER_BYTES) as u64;
+        (elements * ELEMENT_BYTES as u64 + bytes) / filled + 1
+    };
+    let mut total = level(bounds.entries, bounds.bytes);
+    let mut children = total.min(bounds.entries);
+    while children > 1 {
+        let pages = level(children, children * bounds.key_bytes);
+        total += pages;
+        children = pages.min(children.div_ceil(2));
+    }
+    total
+}
 
 /// Receives finished pages.
 pub(crate) trait Sink {
@@ -45,7 +65,9 @@ impl PageBuilder {
         let more = ELEMENT_BYTES + key.len() + value.len();
         // With one child per branch page, each level would need as many pages as the level below, without end.
         let elements_min = if self.is_leaf { 1 } else { 2 };
-        self.elements.len() < elements_min || self.bytes() + more <= WRITTEN_BYTES
+        let pages = self.bytes().div_ceil(WRITTEN_BYTES);
+        let unused = pages * WRITTEN_BYTES - self.bytes();
+        self.elements.len() < elements_min || more <= unused || unused > pages * UNUSED_BYTES_MAX
     }
 
     fn push<S: Sink>(&mut self, mark: u64, key: &[u8], value: &[u8]) {

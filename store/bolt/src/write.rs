@@ -1,13 +1,16 @@
-//! The second of the two passes that write a file. It produces the bytes sequentially.
+//! Produces the bytes of a file sequentially.
 
 use bytes::{Bytes, BytesMut};
 
 use crate::layout::{Layout, PAGES_FIRST, Plan};
-use crate::page::{FREE_LIST, HEADER_BYTES, Header, META, META_BYTES, Meta, WRITTEN_BYTES};
+use crate::page::{HEADER_BYTES, Header, META, META_BYTES, Meta, WRITTEN_BYTES};
 use crate::tree::{PageBuilder, Sink, Tree};
 
+/// bbolt finds the free pages of a file with this free list by itself. etcd's own files have it too.
+const NO_FREE_LIST: u64 = u64::MAX;
+
 /// Produces the bytes of a file. The caller must pass the same buckets and keys as to the [`Layout`], in the same
-/// order.
+/// order. The content of a reserved bucket must stay within its bounds.
 ///
 /// Call [`drain`](Self::drain) regularly to limit the use of memory.
 #[derive(Debug)]
@@ -16,6 +19,10 @@ pub struct Writer {
     out: Out,
     bucket: Option<(Vec<u8>, Tree)>,
     roots: Vec<(Vec<u8>, u64)>,
+    /// The size of the free pages that follow `out` after [`finish`](Self::finish).
+    free_bytes: usize,
+    /// The top-level tree, which follows the free pages.
+    top: BytesMut,
 }
 
 #[derive(Debug)]
@@ -45,11 +52,8 @@ impl Writer {
         for id in 0..2 {
             bytes.extend_from_slice(&meta_page(id, &plan));
         }
-        let free = Header { id: 2, flags: FREE_LIST, count: 0, overflow: 0 };
-        bytes.extend_from_slice(&free.encode());
-        bytes.resize(3 * WRITTEN_BYTES, 0);
         let out = Out { next: PAGES_FIRST, bytes };
-        Self { plan, out, bucket: None, roots: Vec::new() }
+        Self { plan, out, bucket: None, roots: Vec::new(), free_bytes: 0, top: BytesMut::new() }
     }
 
     /// The size of the finished file.
@@ -73,12 +77,19 @@ impl Writer {
     }
 
     pub fn ready_bytes(&self) -> usize {
-        self.out.bytes.len()
+        self.out.bytes.len() + self.free_bytes + self.top.len()
     }
 
     /// Removes and returns up to `bytes_max` of the finished bytes.
     pub fn drain(&mut self, bytes_max: usize) -> Bytes {
-        self.out.bytes.split_to(bytes_max.min(self.out.bytes.len())).freeze()
+        let bytes = &mut self.out.bytes;
+        let zeros = bytes_max.saturating_sub(bytes.len()).min(self.free_bytes);
+        bytes.resize(bytes.len() + zeros, 0);
+        self.free_bytes -= zeros;
+        if self.free_bytes == 0 {
+            bytes.extend_from_slice(&std::mem::take(&mut self.top));
+        }
+        bytes.split_to(bytes_max.min(bytes.len())).freeze()
     }
 
     fn end_bucket(&mut self) {
@@ -92,16 +103,18 @@ impl Writer {
     ///
     /// # Panics
     ///
-    /// If the root page or the page count differs from what the [`Layout`] computed.
+    /// If the content does not fit the [`Layout`].
     pub fn finish(&mut self) {
         self.end_bucket();
-        let mut top = Tree::new();
+        let free = self.plan.top.checked_sub(self.out.next).expect("the content fits the layout");
+        self.free_bytes = free as usize * WRITTEN_BYTES;
+        let (mut top, mut out) = (Tree::new(), Out { next: self.plan.top, bytes: BytesMut::new() });
         for (name, root) in std::mem::take(&mut self.roots) {
-            top.put_bucket(&mut self.out, &name, root);
+            top.put_bucket(&mut out, &name, root);
         }
-        let root = top.finish(&mut self.out);
-        assert_eq!(root, self.plan.root, "both passes see the same");
-        assert_eq!(self.out.next, self.plan.end, "both passes see the same");
+        let root = top.finish(&mut out);
+        assert_eq!((root, out.next), (self.plan.root, self.plan.end), "the buckets fit the layout");
+        self.top = out.bytes;
     }
 }
 
@@ -109,7 +122,7 @@ fn meta_page(id: u64, plan: &Plan) -> [u8; WRITTEN_BYTES] {
     let meta = Meta {
         page_bytes: u32::try_from(WRITTEN_BYTES).expect("a page is small"),
         root: plan.root,
-        free_list: 2,
+        free_list: NO_FREE_LIST,
         end: plan.end,
         transaction: id,
     };

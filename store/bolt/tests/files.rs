@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use detcd_bolt::{Database, Error, Layout, PAGE_BYTES, Writer};
+use detcd_bolt::{Bounds, Database, Error, Layout, PAGE_BYTES, Writer};
 use proptest::prelude::*;
 
 type Content = BTreeMap<Vec<u8>, BTreeMap<Vec<u8>, Vec<u8>>>;
@@ -14,6 +14,21 @@ fn write(content: &Content) -> Vec<u8> {
         layout.bucket(name);
         entries.iter().for_each(|(key, value)| layout.put(key, value));
     }
+    write_as(layout, content)
+}
+
+fn write_reserved(content: &Content, spare_bytes: u64) -> Vec<u8> {
+    let mut layout = Layout::new();
+    for (name, entries) in content {
+        let bytes: usize = entries.iter().map(|(key, value)| key.len() + value.len()).sum();
+        let key_bytes = entries.keys().map(Vec::len).max().unwrap_or(0) as u64;
+        let (entries, bytes) = (entries.len() as u64, bytes as u64 + spare_bytes);
+        layout.reserve(name, Bounds { entries, bytes, key_bytes });
+    }
+    write_as(layout, content)
+}
+
+fn write_as(layout: Layout, content: &Content) -> Vec<u8> {
     let mut writer = Writer::new(layout);
     let total = writer.total_bytes();
     let mut file = Vec::new();
@@ -73,6 +88,11 @@ proptest! {
     }
 
     #[test]
+    fn reserved_buckets_are_read_back(content in content(), spare_pages in 0..4u64) {
+        prop_assert_eq!(read(&write_reserved(&content, spare_pages * 4096)).unwrap(), content);
+    }
+
+    #[test]
     fn damage_is_an_error_or_invisible_but_never_a_panic(
         content in content(),
         damage in prop::collection::vec((any::<u32>(), any::<u8>()), 1..30),
@@ -103,6 +123,17 @@ fn trees_of_several_levels_are_read_back() {
     for count in [0, 1, 100, 10_000, 200_000] {
         let content = numbered(count, b"0123456789012345678901234567890123456789");
         assert_eq!(read(&write(&content)).unwrap(), content);
+    }
+}
+
+#[test]
+fn a_reserved_bucket_wastes_little_for_any_size_of_values() {
+    // With 3,932 bytes, each page has the most unused bytes that are allowed.
+    for size in [0, 256, 2_100, 3_931, 3_932, 4_076, 4_100, 200_000] {
+        let content = numbered(2_000_000 / (20 + size), &vec![7; size as usize]);
+        let file = write_reserved(&content, 0);
+        assert!(file.len() < 2_120_000, "{} bytes for values of {size} bytes", file.len());
+        assert_eq!(read(&file).unwrap(), content);
     }
 }
 

@@ -1,15 +1,15 @@
 //! Streams the state as an etcd database file (G76, K25).
 //!
-//! One consistent view of the durable state is read twice. The first pass computes the layout, so that the file size is
-//! known before the first byte is sent. The second pass produces the content. No temporary file is needed, only memory
-//! for two chunks of rows and one page per B+tree level. Concurrent streams are limited, because each open view
-//! prevents the database from reusing pages.
+//! The file size must be known before the first byte is sent. It is computed from the database's totals, so the rows
+//! are read only once, and the file has some free pages. No temporary file is needed, only memory for two chunks of
+//! rows and one page per B+tree level. Concurrent streams are limited, because each open view prevents the database
+//! from reusing pages.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use detcd_bolt::{Layout, Writer};
+use detcd_bolt::{Bounds, Layout, Writer};
 use detcd_machine::{Machine, Restorer, Revision, RowRef};
 use openraft_rt::Instant;
 use sha2::{Digest, Sha256};
@@ -20,7 +20,7 @@ use crate::etcd_format::{self, Entries, FileMember, FileState, RowKey};
 use crate::raft::codec;
 use crate::runtime::Runtime;
 use crate::state::StateMeter;
-use crate::storage::{ChunkSize, Collect, Pinned};
+use crate::storage::{ChunkSize, Collect, Extent, Pinned};
 
 const CHUNK: ChunkSize = ChunkSize { rows: 1000, bytes: 256 << 10 };
 /// Maximum number of snapshot files that are sent at the same time.
@@ -78,14 +78,31 @@ impl Rows {
     }
 }
 
+/// Bounds for stored rows in etcd's encoding, and for the row of [`Rows::marker`].
+fn bounds(stored: Extent) -> Bounds {
+    // Besides key and value, a stored row has 61 bytes. etcd's has a revision of 17 bytes, two lengths of up to 6 and
+    // four numbers of up to 11. For tombstones, the sizes are 25 and up to 24.
+    const GROWTH_MAX: u64 = 12;
+    const KEY_BYTES: u64 = 18;
+    let bytes = stored.bytes + stored.rows * GROWTH_MAX + KEY_BYTES;
+    Bounds { entries: stored.rows + 1, bytes, key_bytes: KEY_BYTES }
+}
+
 /// Rows in etcd's encoding.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Encoded {
     /// Each key, followed by its value.
     bytes: Vec<u8>,
     /// For each row, the end offsets of its key and its value in `bytes`.
     ends: Vec<(usize, usize)>,
     last: Option<Revision>,
+}
+
+impl Default for Encoded {
+    fn default() -> Self {
+        let (bytes, ends) = (Vec::with_capacity(CHUNK.bytes), Vec::with_capacity(CHUNK.rows));
+        Self { bytes, ends, last: None }
+    }
 }
 
 impl Collect for Encoded {
@@ -125,26 +142,19 @@ impl<R: Runtime> Replica<R> {
         permit: OwnedSemaphorePermit,
     ) -> Result<SnapshotFile<R>, Box<dyn std::error::Error + Send + Sync>> {
         let begin = R::Instant::now();
-        let mut pinned = self.inner.state.storage().pinned().await?;
+        let pinned = self.inner.state.storage().pinned().await?;
         let machine = Restorer::new(pinned.meta().iter().cloned())?.finish()?;
         let state = self.file_state(&machine, &pinned)?;
         let (before, behind) =
             (etcd_format::before_rows(&machine), etcd_format::behind_rows(&machine, &state));
-        let mut rows = Rows { last: None, revision: machine.revision() };
+        let rows = Rows { last: None, revision: machine.revision() };
 
         let mut layout = Layout::new();
         for (name, entries) in &before {
             layout.bucket(name.as_bytes());
             entries.iter().for_each(|(key, value)| layout.put(key, value));
         }
-        layout.bucket(b"key");
-        while let Some(chunk) = pinned.rows(CHUNK).await? {
-            chunk.rows().for_each(|(key, value)| layout.put(key, value));
-            rows.last = chunk.last;
-        }
-        if let Some(key) = rows.marker() {
-            layout.put(&key, b"");
-        }
+        layout.reserve(b"key", bounds(pinned.bounds()));
         for (name, entries) in &behind {
             layout.bucket(name.as_bytes());
             entries.iter().for_each(|(key, value)| layout.put(key, value));
@@ -156,7 +166,6 @@ impl<R: Runtime> Replica<R> {
             entries.iter().for_each(|(key, value)| writer.put(key, value));
         }
         writer.bucket(b"key");
-        rows.last = None;
         Ok(SnapshotFile {
             storage_version: crate::version::storage(machine.cluster_version()),
             remaining: writer.total_bytes(),

@@ -67,7 +67,7 @@ pub use self::handle::Storage;
 pub use self::install::SnapshotWriter;
 pub use self::last_applied::{Identity, Mark, Position};
 pub use self::open::{Recovered, STATE_FILE};
-pub use self::pinned::{ChunkSize, Collect, Pinned};
+pub use self::pinned::{ChunkSize, Collect, Extent, Pinned};
 pub use self::restore::Replay;
 pub use self::snapshot::SnapshotReader;
 use crate::config::Sizes;

@@ -45,8 +45,16 @@ struct Pass {
     /// The read transaction; `None` while a background task is using it to read a chunk.
     view: Option<View>,
     last: Option<Revision>,
-    rows: u64,
+    bounds: Extent,
+    read: Extent,
     sum: Checksum,
+}
+
+/// A number of rows, and the size that they and their revisions have in the database.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Extent {
+    pub rows: u64,
+    pub bytes: u64,
 }
 
 struct Chunk<C> {
@@ -64,16 +72,17 @@ pub struct ChunkSize {
 impl<R: Runtime, C: Collect> Pinned<R, C> {
     pub(super) async fn open(shared: Arc<Shared<R>>) -> Result<Self, Error> {
         let inner = Arc::clone(&shared);
-        let (mark, meta, view) = R::blocking(move || {
+        let (mark, meta, bounds, view) = R::blocking(move || {
             inner.guard(|| {
                 let view = inner.view()?;
                 let mark = view.mark()?.ok_or(Error::Empty)?;
                 let meta: Vec<_> = view.meta()?.collect::<Result<_, _>>()?;
-                Ok((mark, meta, view))
+                let bounds = Extent { rows: view.count_rows()?, bytes: view.stored()? };
+                Ok((mark, meta, bounds, view))
             })
         })
         .await?;
-        let pass = Pass::begin(Some(view), &meta);
+        let pass = Pass::begin(Some(view), bounds, &meta);
         Ok(Self { shared, mark, meta, pass, ahead: None })
     }
 
@@ -83,6 +92,11 @@ impl<R: Runtime, C: Collect> Pinned<R, C> {
 
     pub fn meta(&self) -> &[(MetaKey, Bytes)] {
         &self.meta
+    }
+
+    /// A pass never returns more than this, even if the database is damaged.
+    pub fn bounds(&self) -> Extent {
+        self.pass.bounds
     }
 
     /// Returns the next rows. `None` means that the pass over all rows is complete and that the checksum of the whole
@@ -97,7 +111,7 @@ impl<R: Runtime, C: Collect> Pinned<R, C> {
             self.pass = pass;
             self.ahead = Some(self.read(size)?);
         } else {
-            self.pass = Pass::begin(pass.view, &self.meta);
+            self.pass = Pass::begin(pass.view, pass.bounds, &self.meta);
         }
         Ok(rows)
     }
@@ -111,10 +125,10 @@ impl<R: Runtime, C: Collect> Pinned<R, C> {
 }
 
 impl Pass {
-    fn begin(view: Option<View>, meta: &[(MetaKey, Bytes)]) -> Self {
+    fn begin(view: Option<View>, bounds: Extent, meta: &[(MetaKey, Bytes)]) -> Self {
         let mut sum = Checksum::default();
         meta.iter().for_each(|(key, value)| sum.add(View::sum_of_meta(key, value)));
-        Self { view, last: None, rows: 0, sum }
+        Self { view, last: None, bounds, read: Extent::default(), sum }
     }
 
     fn advance<C: Collect>(mut self, view: View, size: ChunkSize) -> Result<Chunk<C>, Error> {
@@ -125,10 +139,11 @@ impl Pass {
             rows.add(revision, row);
             (revision, Checksum::of(stored), stored.len())
         };
-        let before = self.rows;
+        let before = self.read.rows;
         for entry in view.map_rows(from, Bound::Unbounded, add)?.take(size.rows) {
             let (revision, sum, stored_bytes) = entry?;
-            self.rows += 1;
+            self.read.rows += 1;
+            self.read.bytes += (revision.to_bytes().len() + stored_bytes) as u64;
             self.sum.add(sum);
             self.last = Some(revision);
             bytes += stored_bytes;
@@ -136,9 +151,12 @@ impl Pass {
                 break;
             }
         }
-        let is_complete = self.rows == before;
+        if self.read.rows > self.bounds.rows || self.read.bytes > self.bounds.bytes {
+            return Err(view.damaged("the rows exceed the totals of the last commit"));
+        }
+        let is_complete = self.read.rows == before;
         if is_complete {
-            view.verify_count(self.rows)?;
+            view.verify_count(self.read.rows)?;
             view.verify_sum(self.sum)?;
         }
         Ok(Chunk { pass: Self { view: Some(view), ..self }, rows: (!is_complete).then_some(rows) })

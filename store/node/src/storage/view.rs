@@ -155,9 +155,13 @@ impl View {
         }))
     }
 
+    pub(super) fn count_rows(&self) -> Result<u64, Error> {
+        self.history.len().map_err(self.database.error("count rows"))
+    }
+
     /// Fails if `found` differs from the row count of the history table.
     pub(super) fn verify_count(&self, found: u64) -> Result<(), Error> {
-        let expected = self.history.len().map_err(self.database.error("count rows"))?;
+        let expected = self.count_rows()?;
         if found != expected {
             return Err(self.damaged(&format!("found {found} rows, expected {expected}")));
         }
