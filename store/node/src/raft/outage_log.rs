@@ -45,8 +45,11 @@ impl<I: Instant> OutageLog<I> {
 
     /// Records a request to `member`. Returns true if this call logged that the member is unresponsive.
     pub(super) fn asks(&self, member: u64) -> bool {
+        self.asks_at(member, I::now())
+    }
+
+    fn asks_at(&self, member: u64, now: I) -> bool {
         let mut silences = self.lock();
-        let now = I::now();
         let new = || Silence { begin: now, last_request: now, last_line: None, error: None };
         let silence = silences.entry(member).or_insert_with(new);
         if now - silence.last_request > self.pause_max {
@@ -113,17 +116,19 @@ mod tests {
         assert!(!contacts.asks(1) && !contacts.asks(1) && !contacts.answers(1));
     }
 
+    /// The seconds at which requests to a dead member cause a line.
+    fn logged(seconds: impl Iterator<Item = u64>) -> Vec<u64> {
+        let (contacts, begin) = (OutageLog::new(Duration::from_secs(1)), <Now as Instant>::now());
+        seconds.filter(|second| contacts.asks_at(1, begin + Duration::from_secs(*second))).collect()
+    }
+
     #[test]
-    #[expect(clippy::disallowed_methods, reason = "the clock of the test is real")]
+    fn a_long_silence_gets_a_reminder_every_ten_minutes() {
+        assert_eq!(logged(0..1500), [1, 602, 1203]);
+    }
+
+    #[test]
     fn time_without_requests_is_no_silence() {
-        let logs_after_pause = |pause_max| {
-            let patience = Duration::from_nanos(1);
-            let contacts = OutageLog::<Now> { silences: Arc::default(), patience, pause_max };
-            assert!(!contacts.asks(1));
-            std::thread::sleep(Duration::from_millis(1));
-            contacts.asks(1)
-        };
-        assert!(logs_after_pause(Duration::MAX));
-        assert!(!logs_after_pause(Duration::ZERO));
+        assert_eq!(logged([0, 60, 120, 121].into_iter()), [121]);
     }
 }

@@ -233,6 +233,7 @@ mod tests {
     fn keys_are_named_by_their_lease_in_hex() {
         assert_eq!(own_key(b"l", 0x15), "l/15");
         assert_eq!(own_key(b"l", i64::MAX), "l/7fffffffffffffff");
+        assert_eq!(own_key(b"l", -0xff), "l/-ff");
         assert_eq!(own_key(b"", 0xab), "/ab");
         assert_eq!((prefix(b"l"), prefix_end(b"l/")), ("l/".into(), "l0".into()));
     }
@@ -243,14 +244,5 @@ mod tests {
         assert_eq!(status.code(), tonic::Code::Unknown);
         assert_eq!(status.message(), Error::LeaseNotFound.message());
         assert_eq!(error(Error::Stopped.into()).code(), tonic::Code::Unavailable);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn a_key_spells_its_lease_as_go_does() {
-        assert_eq!(super::own_key(b"lock", 255), "lock/ff");
-        assert_eq!(super::own_key(b"lock", -255), "lock/-ff");
     }
 }
