@@ -102,8 +102,8 @@ async fn main() -> ExitCode {
     let setup = match cli.servers.setup() {
         Ok(setup) => setup,
         Err(reason) => {
-            println!("skipped: there is no etcd to compare with: {reason}");
-            return ExitCode::SUCCESS;
+            eprintln!("there is no etcd to compare with: {reason}");
+            return ExitCode::from(3);
         }
     };
     let ended = match cli.command {

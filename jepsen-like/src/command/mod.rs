@@ -2,6 +2,7 @@
 
 mod arguments;
 mod growth;
+mod judge;
 mod known_etcd_bugs;
 mod page;
 mod run;

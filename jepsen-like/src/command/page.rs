@@ -54,6 +54,10 @@ fn record(settings: &Settings, ran: &Ran) -> Campaign {
         findings.push(Finding::new("run validity", message));
         verdict = Verdict::Inconclusive;
     }
+    if verdict == Verdict::Pass && !ran.undecided.is_empty() {
+        findings.extend_from_slice(&ran.undecided);
+        verdict = Verdict::Inconclusive;
+    }
     let command = command(settings);
     let mut struck: BTreeMap<String, u64> = BTreeMap::new();
     for injected in &ran.faults {

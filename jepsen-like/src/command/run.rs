@@ -1,18 +1,15 @@
 //! Runs rounds of load under faults. After each round, all faults end, and the members must serve requests and agree.
 
-use std::fs::File;
-use std::io::{self, BufWriter};
-use std::path::Path;
+use std::io;
 use std::time::Duration;
 
-use jepsen_like::finding;
-use jepsen_like::history::Writer;
-use jepsen_like::workload::{Mix, Recorder, Round, Rounds, StopSign, Workload};
+use jepsen_like::workload::{Mix, Recorder, Rounds, StopSign, Workload};
 use reports::{Finding, Verdict, When};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use super::arguments::Settings;
+use super::judge::{Judged, judge};
 use super::samples::Samples;
 use super::signals::Signals;
 use super::{complain, growth, page, say};
@@ -32,6 +29,8 @@ const FINDINGS_MAX: usize = 50;
 #[derive(Debug)]
 pub(super) struct Ran {
     pub(super) findings: Vec<Finding>,
+    /// One entry for each round whose history could not be checked.
+    pub(super) undecided: Vec<Finding>,
     pub(super) faults: Vec<Injected>,
     pub(super) samples: Samples,
     pub(super) length: Duration,
@@ -59,10 +58,11 @@ struct Run<'a> {
     load: Option<Rounds<TcpWorld>>,
     recorder: Recorder,
     /// Tasks that check finished rounds.
-    judging: Vec<JoinHandle<Vec<Finding>>>,
+    judging: Vec<JoinHandle<Judged>>,
     started: Instant,
     next_word: Duration,
     findings: Vec<Finding>,
+    undecided: Vec<Finding>,
     faults: Vec<Injected>,
     samples: Samples,
 }
@@ -107,6 +107,7 @@ pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
         started: Instant::now(),
         next_word: PROGRESS_EVERY,
         findings: Vec::new(),
+        undecided: Vec::new(),
         faults: Vec::new(),
         samples: Samples::new(settings.members, settings.length),
     };
@@ -169,9 +170,10 @@ impl Run<'_> {
                 self.judging.push(round);
                 continue;
             }
-            for finding in round.await.map_err(io::Error::other)? {
-                self.add(finding);
-            }
+            let Judged { findings, undecided } = round.await.map_err(io::Error::other)?;
+            findings.into_iter().for_each(|finding| self.add(finding));
+            self.undecided.extend(undecided);
+            self.undecided.truncate(FINDINGS_MAX);
         }
         Ok(())
     }
@@ -264,6 +266,7 @@ impl Run<'_> {
         let tally = self.recorder.tally();
         Ran {
             findings: self.findings,
+            undecided: self.undecided,
             faults: self.faults,
             samples: self.samples,
             length: self.started.elapsed(),
@@ -278,33 +281,4 @@ impl Run<'_> {
 fn mix(round: u64) -> Mix {
     let mixes = Mix::NAMED;
     mixes[usize::try_from(round).unwrap_or_default() % mixes.len()].1
-}
-
-/// Checks a round. If there are findings, the history is saved for `cargo sim -- judge`.
-fn judge(round: &Round, file: &Path) -> Vec<Finding> {
-    let missed = round.missed.iter().map(|missed| {
-        let when = When { began_us: micros(missed.since), noticed_us: micros(missed.until) };
-        Finding { when: Some(when), ..Finding::new("availability", missed.what.clone()) }
-    });
-    let report = round.judge();
-    let violations = report.violations().map(|violation| finding(violation, &round.history));
-    let mut findings: Vec<Finding> = missed.chain(violations).collect();
-    if !findings.is_empty() {
-        let line = match save(round, file) {
-            Ok(()) => format!("history: {}", file.display()),
-            Err(error) => format!("the history cannot be written to {}: {error}", file.display()),
-        };
-        findings.iter_mut().for_each(|finding| finding.details.push(line.clone()));
-    }
-    findings
-}
-
-fn save(round: &Round, file: &Path) -> io::Result<()> {
-    let mut writer = Writer::new(BufWriter::new(File::create(file)?));
-    writer.write_all(&round.history)?;
-    writer.finish().map(drop)
-}
-
-fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }

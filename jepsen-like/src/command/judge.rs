@@ -1,0 +1,77 @@
+//! Turns the checkers' verdicts on a round into findings.
+
+use std::fs::File;
+use std::io::{self, BufWriter};
+use std::path::Path;
+use std::time::Duration;
+
+use jepsen_like::checker::Verdict;
+use jepsen_like::finding;
+use jepsen_like::history::Writer;
+use jepsen_like::workload::Round;
+use reports::{Finding, When};
+
+/// Checkers that are inconclusive in a good round: two need the members' internal events, and the amount of load is
+/// checked over the whole run.
+const NOT_PER_ROUND: [&str; 3] = ["convergence", "raft", "validity"];
+
+pub(super) struct Judged {
+    pub(super) findings: Vec<Finding>,
+    pub(super) undecided: Option<Finding>,
+}
+
+/// Checks a round. Unless it passes, its history is saved for `cargo sim -- judge`.
+pub(super) fn judge(round: &Round, file: &Path) -> Judged {
+    let missed = round.missed.iter().map(|missed| {
+        let when = When { began_us: micros(missed.since), noticed_us: micros(missed.until) };
+        Finding { when: Some(when), ..Finding::new("availability", missed.what.clone()) }
+    });
+    let report = round.judge();
+    let violations = report.violations().map(|violation| finding(violation, &round.history));
+    let mut findings: Vec<Finding> = missed.chain(violations).collect();
+    let mut undecided = undecided(&report.verdicts);
+    if !findings.is_empty() || undecided.is_some() {
+        let line = match save(round, file) {
+            Ok(()) => format!("history: {}", file.display()),
+            Err(error) => format!("the history cannot be written to {}: {error}", file.display()),
+        };
+        findings
+            .iter_mut()
+            .chain(&mut undecided)
+            .for_each(|finding| finding.details.push(line.clone()));
+    }
+    Judged { findings, undecided }
+}
+
+fn undecided(verdicts: &[(&str, Verdict)]) -> Option<Finding> {
+    verdicts.iter().find_map(|(checker, verdict)| match verdict {
+        Verdict::Inconclusive { reason } if !NOT_PER_ROUND.contains(checker) => Some(Finding::new(
+            "run validity",
+            format!("the {checker} checker could not decide: {reason}"),
+        )),
+        _ => None,
+    })
+}
+
+fn save(round: &Round, file: &Path) -> io::Result<()> {
+    let mut writer = Writer::new(BufWriter::new(File::create(file)?));
+    writer.write_all(&round.history)?;
+    writer.finish().map(drop)
+}
+
+fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_checker_that_gives_up_leaves_the_round_undecided() {
+        let good = [("watch", Verdict::Pass), ("raft", Verdict::inconclusive("no events"))];
+        assert!(undecided(&good).is_none());
+        let found = undecided(&[("watch", Verdict::inconclusive("no log"))]).unwrap();
+        assert_eq!(found.message, "the watch checker could not decide: no log");
+    }
+}
