@@ -1,7 +1,7 @@
 //! The scripted scenarios that come with the program.
 
 use crate::plan::Plan;
-use crate::script::{ParseError, parse};
+use crate::script::{ParseErrors, parse};
 
 macro_rules! script {
     ($name:literal) => {
@@ -116,7 +116,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("first-write-after-snapshot"),
 ];
 
-pub fn all() -> Result<Vec<Plan>, (&'static str, ParseError)> {
+pub fn all() -> Result<Vec<Plan>, (&'static str, ParseErrors)> {
     SCRIPTS.iter().map(|(name, text)| parse(name, text).map_err(|error| (*name, error))).collect()
 }
 

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::library;
 use crate::plan::Plan;
-use crate::script::{ParseError, parse};
+use crate::script::{ParseErrors, parse, suggestion};
 use crate::swarm;
 
 #[derive(Debug, Clone)]
@@ -18,12 +18,12 @@ pub enum Subject {
 
 #[derive(Debug, thiserror::Error)]
 pub enum UnknownScenario {
-    #[error("unknown scenario `{name}`; `cargo sim -- list` names them all")]
-    Name { name: String },
+    #[error("unknown scenario `{name}`; `cargo sim -- list` names them all{meant}")]
+    Name { name: String, meant: String },
     #[error("cannot read `{path}`: {source}")]
     File { path: String, source: std::io::Error },
     #[error("{name}: {source}")]
-    Script { name: String, source: ParseError },
+    Script { name: String, source: ParseErrors },
 }
 
 impl Subject {
@@ -66,7 +66,8 @@ pub fn find(name: &str) -> Result<Subject, UnknownScenario> {
     }
     let path = Path::new(name);
     if path.extension().is_none_or(|extension| extension != "txt") {
-        return Err(UnknownScenario::Name { name: name.to_owned() });
+        let meant = suggestion(name, scripted()?.iter().map(Subject::name).chain([swarm::NAME]));
+        return Err(UnknownScenario::Name { name: name.to_owned(), meant });
     }
     let text = std::fs::read_to_string(path)
         .map_err(|source| UnknownScenario::File { path: name.to_owned(), source })?;

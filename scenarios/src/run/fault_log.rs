@@ -193,9 +193,9 @@ impl FaultLog {
     }
 
     /// Records a fault that ends with the repair of its target.
-    pub(super) fn begin(&self, place: Place, member: Option<usize>, text: String) {
+    pub(super) fn begin(&self, place: Place, member: Option<usize>, text: String) -> FaultId {
         let fault = self.fault(place, member, text);
-        self.chronicle.lock().begin(fault);
+        self.chronicle.lock().begin(fault)
     }
 
     /// Records that a member's process stopped. The fault ends when the process runs again.

@@ -2,7 +2,6 @@
 //!
 //! `step/link_fault.rs` defines them.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use openraft_rt::AsyncRuntime;
@@ -10,9 +9,10 @@ use sim::SimRuntime;
 use sim::network::HostId;
 
 use super::fault_log::Place;
+use super::links::Link;
 use super::steps::Steps;
 use crate::dice::Dice;
-use crate::step::{Degradation, LinkEnd, LinkFault, Split, Who};
+use crate::step::{Degradation, LinkEnd, LinkFault, Who};
 
 /// The interval between checks whether half-open connections were closed.
 const POLL: Duration = Duration::from_millis(50);
@@ -20,18 +20,31 @@ const POLL: Duration = Duration::from_millis(50);
 impl Steps {
     pub(super) async fn hit_links(&self, fault: &LinkFault, dice: &mut Dice) {
         match fault {
-            LinkFault::Partition(split) => self.partition(split, dice).await,
-            LinkFault::Cut(these, LinkEnd::Members(those)) => {
-                self.cut(these, those, true, dice).await;
-            }
-            LinkFault::Cut(who, LinkEnd::Clients) => {
-                for member in self.members.resolve(who, dice).await {
-                    self.members.cut_clients(member);
-                    let text = format!("{member} cut from clients");
-                    self.members.log.begin(Place::Network, None, text);
+            LinkFault::Partition(split, lasting) => self.partition(split, *lasting, dice).await,
+            LinkFault::Cut(these, LinkEnd::Members(those), lasting) => {
+                for (one, other) in self.pairs(these, those, dice).await {
+                    let link = Link::between(one, other);
+                    self.cut(vec![link, link.reversed()], format!("cut {one} - {other}"), *lasting);
                 }
             }
-            LinkFault::OneWay(from, to) => self.cut(from, to, false, dice).await,
+            LinkFault::Cut(who, LinkEnd::Clients, lasting) => {
+                for member in self.members.resolve(who, dice).await {
+                    self.cut(
+                        vec![Link::to_clients(member)],
+                        format!("{member} cut from clients"),
+                        *lasting,
+                    );
+                }
+            }
+            LinkFault::OneWay(from, to, lasting) => {
+                for (from, to) in self.pairs(from, to, dice).await {
+                    self.cut(
+                        vec![Link::between(from, to)],
+                        format!("cut {from} -> {to}"),
+                        *lasting,
+                    );
+                }
+            }
             LinkFault::Flap { one, other, every, lasting } => {
                 self.flap(one, other, *every, *lasting, dice).await;
             }
@@ -44,77 +57,6 @@ impl Steps {
                 self.degrade(one, other, how, *lasting, dice).await;
             }
         }
-    }
-
-    async fn cut(&self, these: &Who, those: &Who, both_ways: bool, dice: &mut Dice) {
-        for (one, other) in self.pairs(these, those, dice).await {
-            self.members.cut(one, other);
-            if both_ways {
-                self.members.cut(other, one);
-            }
-            let arrow = if both_ways { "-" } else { "->" };
-            self.members.log.begin(Place::Network, None, format!("cut {one} {arrow} {other}"));
-        }
-    }
-
-    async fn partition(&self, split: &Split, dice: &mut Dice) {
-        let groups = match split {
-            Split::Groups(groups) => {
-                let is_there = |member: &usize| !self.members.cluster.is_gone(*member);
-                groups
-                    .iter()
-                    .map(|group| group.iter().copied().filter(is_there).collect())
-                    .collect()
-            }
-            Split::Ring => {
-                self.ring();
-                return;
-            }
-            Split::MinorityWith(who) => {
-                let size = (self.members.count() - 1) / 2;
-                self.two_groups(who, size.max(1), dice).await
-            }
-            Split::MajorityWith(who) => {
-                self.two_groups(who, self.members.count() / 2 + 1, dice).await
-            }
-        };
-        for (one, other) in links(&groups) {
-            self.members.cut(one, other);
-            self.members.cut(other, one);
-        }
-        let text = format!("partition {}", Split::Groups(groups));
-        self.members.log.begin(Place::Network, None, text);
-    }
-
-    /// Arranges the members in a ring and cuts all links between non-neighbours. A ring of three has no such link, so
-    /// one link between neighbours is cut instead.
-    fn ring(&self) {
-        let all: Vec<usize> = self.members.all().collect();
-        let count = all.len();
-        for (one, other) in (0..count).flat_map(|one| (one + 1..count).map(move |it| (one, it))) {
-            let apart = (other - one).min(count - (other - one));
-            if apart > 1 || (count == 3 && (one, other) == (0, 2)) {
-                self.members.cut(all[one], all[other]);
-                self.members.cut(all[other], all[one]);
-            }
-        }
-        self.members.log.begin(Place::Network, None, "partition ring".to_owned());
-    }
-
-    /// Splits the members into two groups. The first has `size` members: the one that `who` selects, and random others.
-    async fn two_groups(&self, who: &Who, size: usize, dice: &mut Dice) -> Vec<BTreeSet<usize>> {
-        let chosen = self.members.resolve(who, dice).await.first().copied();
-        let mut rest: Vec<usize> = self.members.all().collect();
-        let mut group = BTreeSet::new();
-        if let Some(chosen) = chosen {
-            rest.retain(|member| *member != chosen);
-            group.insert(chosen);
-        }
-        while group.len() < size && !rest.is_empty() {
-            let place = dice.index(rest.len());
-            group.insert(rest.swap_remove(place));
-        }
-        vec![group, rest.into_iter().collect()]
     }
 
     async fn reset(&self, one: &LinkEnd, other: &LinkEnd, dice: &mut Dice) {
@@ -276,15 +218,4 @@ fn shuffled(mut members: Vec<usize>, dice: &mut Dice) -> Vec<usize> {
         order.push(members.swap_remove(dice.index(members.len())));
     }
     order
-}
-
-/// All pairs of members in different groups.
-fn links(groups: &[BTreeSet<usize>]) -> Vec<(usize, usize)> {
-    let mut links = Vec::new();
-    for (place, group) in groups.iter().enumerate() {
-        for other in &groups[place + 1..] {
-            links.extend(group.iter().flat_map(|one| other.iter().map(move |two| (*one, *two))));
-        }
-    }
-    links
 }

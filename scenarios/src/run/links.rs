@@ -29,6 +29,10 @@ impl Link {
         Self { one: member, other: 0 }
     }
 
+    pub(super) fn reversed(self) -> Self {
+        Self { one: self.other, other: self.one }
+    }
+
     pub(super) fn slot(self) -> Slot {
         let (low, high) = (self.one.min(self.other), self.one.max(self.other));
         if low == 0 { Slot::Link(high, low) } else { Slot::Link(low, high) }
@@ -107,6 +111,22 @@ impl Members {
     pub(super) fn heal(&self, from: usize, to: usize) {
         if from != to {
             self.cluster.heal(from, to);
+        }
+    }
+
+    /// Cuts one direction between two members, or both directions between a member and the clients.
+    pub(super) fn cut_link(&self, Link { one, other }: Link) {
+        if other == 0 { self.cut_clients(one) } else { self.cut(one, other) }
+    }
+
+    /// Undoes [`Self::cut_link`].
+    pub(super) fn heal_link(&self, link: Link) {
+        if link.other != 0 {
+            return self.heal(link.one, link.other);
+        }
+        for (member, client) in self.machines(link) {
+            self.network().heal(client, member);
+            self.network().heal(member, client);
         }
     }
 

@@ -47,6 +47,8 @@ fn signed_tokens() -> AuthToken {
 pub(super) struct State {
     /// Maps each name that a `remember` step defined to its member.
     pub(super) names: BTreeMap<String, usize>,
+    /// The members that `another` avoids.
+    pub(super) singled_out: BTreeSet<usize>,
     paused: BTreeMap<usize, u64>,
     pauses: u64,
     pub(super) crashes: u64,

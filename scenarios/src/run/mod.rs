@@ -36,6 +36,7 @@ mod membership_steps;
 mod misdirected_writes;
 mod monitor;
 mod panic_verdict;
+mod partitions;
 mod phases;
 mod power_loss_in_write;
 mod quorum;

@@ -318,6 +318,7 @@ impl Run {
             keys: self.plan.workload.keys,
             findings: self.findings.clone(),
             desk,
+            cuts: Default::default(),
             over: StopSign::default(),
         }
     }

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use super::error::ParseError;
 use crate::span::Span;
 
 /// The maximum duration in a script. A longer run would not be useful, because its whole history is kept in memory
@@ -12,14 +13,6 @@ pub(super) const SPAN_MAX: Duration = Duration::from_secs(3_600);
 /// The minimum time between two changes of a repeated fault. With an interval of 0, simulated time would not advance,
 /// and the fault would never end.
 const TURN_MIN: Duration = Duration::from_millis(1);
-
-/// A syntax error in a script.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: {reason}")]
-pub struct ParseError {
-    pub line: usize,
-    pub reason: String,
-}
 
 /// The words of a line that have not been read yet.
 #[derive(Debug)]
@@ -44,10 +37,15 @@ impl<'a> Cursor<'a> {
         self.words.peek().copied()
     }
 
+    /// How many of the next words are integers.
+    pub(crate) fn numbers_ahead(&self) -> usize {
+        self.words.clone().take_while(|word| word.parse::<i64>().is_ok()).count()
+    }
+
     pub(crate) fn word(&mut self, wanted: &str) -> Result<&'a str, ParseError> {
         match self.words.next() {
             Some(word) => Ok(word),
-            None => self.error(format!("the line ends where {wanted} should stand")),
+            None => self.error(format!("expected {wanted} at the end of the line")),
         }
     }
 
@@ -55,7 +53,7 @@ impl<'a> Cursor<'a> {
     pub(crate) fn expect(&mut self, wanted: &str) -> Result<(), ParseError> {
         match self.word(&format!("`{wanted}`"))? {
             word if word == wanted => Ok(()),
-            word => self.error(format!("`{word}` stands where `{wanted}` should")),
+            word => self.error(format!("expected `{wanted}`, found `{word}`")),
         }
     }
 
@@ -67,7 +65,7 @@ impl<'a> Cursor<'a> {
     pub(crate) fn end(&mut self) -> Result<(), ParseError> {
         match self.words.next() {
             None => Ok(()),
-            Some(word) => self.error(format!("`{word}` is too much")),
+            Some(word) => self.error(format!("unexpected `{word}`")),
         }
     }
 
@@ -82,12 +80,12 @@ impl<'a> Cursor<'a> {
             let (least, most) = allowed.into_inner();
             return self.error(format!("{number} is not between {least} and {most}"));
         }
-        usize::try_from(number).or_else(|_| self.error(format!("{number} is too much")))
+        usize::try_from(number).or_else(|_| self.error(format!("{number} is too large")))
     }
 
     pub(crate) fn small(&mut self, allowed: RangeInclusive<u64>) -> Result<u32, ParseError> {
         let count = self.count(allowed)?;
-        u32::try_from(count).or_else(|_| self.error(format!("{count} is too much")))
+        u32::try_from(count).or_else(|_| self.error(format!("{count} is too large")))
     }
 
     /// Reads a number from `-limit` to `limit`.
@@ -174,8 +172,21 @@ impl<'a> Cursor<'a> {
                 return Ok(duration);
             }
         }
-        self.error(format!("`{word}` is not a duration such as 300ms, 2s or 1m"))
+        match with_short_unit(word) {
+            Some(meant) => {
+                self.error(format!("`{word}` is not a duration; did you mean `{meant}`?"))
+            }
+            None => self.error(format!("`{word}` is not a duration such as 300ms, 2s or 1m")),
+        }
     }
+}
+
+fn with_short_unit(word: &str) -> Option<String> {
+    let (number, unit) = word.split_at(word.find(char::is_alphabetic)?);
+    let unit = unit.to_lowercase();
+    let units = [("ms", "ms"), ("milli", "ms"), ("m", "m"), ("s", "s")];
+    let (_, short) = units.into_iter().find(|(start, _)| unit.starts_with(start))?;
+    Some(format!("{}{short}", number.parse::<u32>().ok()?))
 }
 
 fn split_braces(word: &str) -> Vec<&str> {

@@ -20,14 +20,17 @@
 //! This module handles only the syntax; the `run` module executes the steps.
 
 mod cursor;
+mod error;
 mod parse;
 mod print;
+mod selection;
 mod settings;
 mod sizes;
 mod speeds;
 
 pub(crate) use self::cursor::Cursor;
-pub use self::cursor::ParseError;
+pub(crate) use self::error::suggestion;
+pub use self::error::{ParseError, ParseErrors};
 pub use self::parse::parse;
 pub(crate) use self::parse::{Parsed, Parser};
 pub use self::print::with_seed;

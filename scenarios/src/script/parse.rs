@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::cursor::{Cursor, ParseError};
-use super::settings::{MEMBERS_MAX, REQUEST_BYTES_MAX};
+use super::cursor::Cursor;
+use super::error::{ParseError, ParseErrors, suggestion};
+use super::settings::REQUEST_BYTES_MAX;
 use crate::plan::{ClusterPlan, Counter, Floor, Plan, Workload};
 use crate::step::{
-    Action, LinkEnd, LinkFault, MachineFault, MembershipChange, OtherKind, Reload, Split, Step,
-    StepKind, Who,
+    Action, LinkFault, MachineFault, MembershipChange, OtherKind, Reload, Step, StepKind,
 };
 
 /// The maximum number of requests or leases of a step, because the history keeps them in memory.
@@ -17,9 +17,18 @@ const DURATION_DEFAULT: Duration = Duration::from_secs(10);
 /// Words that cannot be names of members.
 const RESERVED: [&str; 8] =
     ["leader", "follower", "followers", "any", "all", "learner", "clients", "members"];
+/// Steps, each with words that people try in its place.
+const SYNONYMS: [(&str, &[&str]); 5] = [
+    ("kill", &["crash", "murder", "stop", "terminate"]),
+    ("pause", &["freeze", "suspend"]),
+    ("restart", &["reboot", "revive", "start"]),
+    ("cut", &["disconnect", "isolate"]),
+    ("heal", &["reconnect", "repair"]),
+];
 
 /// Parses a script into a plan with this name.
-pub fn parse(name: &str, text: &str) -> Result<Plan, ParseError> {
+pub fn parse(name: &str, text: &str) -> Result<Plan, ParseErrors> {
+    let text = text.trim_start_matches('\u{feff}');
     let mut parser = Parser {
         plan: Plan {
             name: name.to_owned(),
@@ -34,33 +43,36 @@ pub fn parse(name: &str, text: &str) -> Result<Plan, ParseError> {
         settings: BTreeMap::new(),
         lines: Vec::new(),
     };
+    let mut errors = Vec::new();
     for (index, line) in text.lines().enumerate() {
         let mut cursor = Cursor::new(index + 1, line);
         if cursor.peek().is_some() {
-            parser.line(&mut cursor)?;
-            cursor.end()?;
+            errors.extend(parser.line(&mut cursor).and_then(|()| cursor.end()).err());
         }
     }
-    parser.check_timing()?;
-    parser.check_clocks()?;
-    parser.check_speeds()?;
-    parser.check_steps()?;
+    // After an invalid line, these checks would use a default in place of the intended value.
+    if errors.is_empty() {
+        let checks =
+            [Parser::check_timing, Parser::check_clocks, Parser::check_speeds, Parser::check_steps];
+        errors.extend(checks.iter().filter_map(|check| check(&parser).err()));
+    }
     if parser.plan.about.is_empty() {
         let reason = "the first comment must say what the scenario shows".to_owned();
-        return Err(ParseError { line: 1, reason });
+        errors.push(ParseError { line: 1, reason });
     }
-    Ok(parser.plan)
+    errors.sort_by_key(|error| error.line);
+    if errors.is_empty() { Ok(parser.plan) } else { Err(ParseErrors(errors)) }
 }
 
 /// Returns the script's description, which consists of the comment lines at its top.
 fn about(text: &str) -> String {
-    let comments = text.lines().map_while(|line| line.trim().strip_prefix('#'));
+    let comments = text.trim_start().lines().map_while(|line| line.trim().strip_prefix('#'));
     comments.map(str::trim).collect::<Vec<_>>().join(" ").trim().to_owned()
 }
 
 pub(crate) struct Parser {
     pub(super) plan: Plan,
-    names: BTreeSet<String>,
+    pub(super) names: BTreeSet<String>,
     /// The line number of each setting.
     pub(super) settings: BTreeMap<&'static str, usize>,
     /// The line number of each step.
@@ -85,7 +97,8 @@ impl Parser {
     fn floor(&mut self, line: &mut Cursor<'_>) -> Parsed<()> {
         let name = line.word("what is counted")?;
         let Some(counter) = Counter::ALL.into_iter().find(|counter| counter.name() == name) else {
-            return line.error(format!("`{name}` is not counted"));
+            let meant = suggestion(name, Counter::ALL.map(Counter::name));
+            return line.error(format!("`{name}` is not counted{meant}"));
         };
         line.expect(">=")?;
         self.plan.floors.push(Floor { counter, at_least: line.number()? });
@@ -106,11 +119,14 @@ impl Parser {
     fn action(&mut self, line: &mut Cursor<'_>) -> Parsed<Action> {
         let word = line.word("a step")?;
         let Some(kind) = StepKind::of(word) else {
-            return line.error(format!("`{word}` is not a step"));
+            let synonym = SYNONYMS.iter().find(|(_, others)| others.contains(&word));
+            let meant = synonym.map_or(word, |(step, _)| step);
+            let meant = suggestion(meant, StepKind::all().map(StepKind::name));
+            return line.error(format!("`{word}` is not a step{meant}"));
         };
         Ok(match kind {
             StepKind::Machine(kind) => {
-                let who = self.who(line)?;
+                let who = self.who_before(kind.leading_numbers(), line)?;
                 Action::Machine(who, MachineFault::parse(kind, line)?)
             }
             StepKind::Link(kind) => Action::Link(LinkFault::parse(kind, self, line)?),
@@ -149,7 +165,7 @@ impl Parser {
     }
 
     fn remember(&mut self, line: &mut Cursor<'_>) -> Parsed<Action> {
-        let who = self.who(line)?;
+        let who = self.one(line)?;
         line.expect("as")?;
         let name = line.word("a name")?;
         let letters = name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '-');
@@ -165,91 +181,6 @@ impl Parser {
         let via = if line.take("through") { Some(self.who(line)?) } else { None };
         line.expect("within")?;
         Ok(Action::Serves { via, within: line.duration()? })
-    }
-
-    pub(crate) fn who(&self, line: &mut Cursor<'_>) -> Parsed<Who> {
-        let word = line.word("a member")?;
-        Ok(match word {
-            "leader" => Who::Leader,
-            "follower" => Who::Follower,
-            "followers" => Who::Followers,
-            "any" => Who::Any,
-            "all" => Who::All,
-            "learner" => Who::Learner,
-            name if self.names.contains(name) => Who::Named(name.to_owned()),
-            number => match number.parse() {
-                Ok(number) => Who::Member(self.member(number, line)?),
-                Err(_) => return line.error(format!("`{word}` is not a member")),
-            },
-        })
-    }
-
-    pub(crate) fn link_end(&self, line: &mut Cursor<'_>) -> Parsed<LinkEnd> {
-        if line.take("clients") {
-            return Ok(LinkEnd::Clients);
-        }
-        self.who(line).map(LinkEnd::Members)
-    }
-
-    /// The highest member number that the steps so far can create.
-    fn numbers(&self) -> usize {
-        let founders = self.plan.cluster.members;
-        self.plan.steps.iter().fold(founders, |numbers, step| match &step.action {
-            Action::Membership(change) => numbers + change.numbers(founders),
-            _ => numbers,
-        })
-    }
-
-    fn member(&self, number: usize, line: &Cursor<'_>) -> Parsed<usize> {
-        let members = self.numbers();
-        if !(1..=members).contains(&number) {
-            return line.error(format!("there is no member {number} of {members}"));
-        }
-        Ok(number)
-    }
-
-    pub(crate) fn split(&self, line: &mut Cursor<'_>) -> Parsed<Split> {
-        match line.peek() {
-            Some("minority") => {
-                line.expect("minority")?;
-                Ok(Split::MinorityWith(self.who(line)?))
-            }
-            Some("majority") => {
-                line.expect("majority")?;
-                Ok(Split::MajorityWith(self.who(line)?))
-            }
-            Some("ring") => {
-                line.expect("ring")?;
-                Ok(Split::Ring)
-            }
-            _ => self.groups(line),
-        }
-    }
-
-    fn groups(&self, line: &mut Cursor<'_>) -> Parsed<Split> {
-        let mut groups = Vec::new();
-        let mut seen = BTreeSet::new();
-        while line.take("{") {
-            let mut group = BTreeSet::new();
-            while !line.take("}") {
-                let number = line.count(1..=MEMBERS_MAX)?;
-                let member = self.member(number, line)?;
-                if !seen.insert(member) {
-                    return line.error(format!("member {member} is in two groups"));
-                }
-                group.insert(member);
-            }
-            groups.push(group);
-        }
-        if groups.len() < 2 || groups.iter().any(BTreeSet::is_empty) {
-            return line.error("a partition has two groups or more, such as {1} {2 3}");
-        }
-        // The groups must list every member, unless an earlier step adds members.
-        let is_fixed = self.numbers() == self.plan.cluster.members;
-        if is_fixed && seen.len() != self.plan.cluster.members {
-            return line.error("a partition names every member");
-        }
-        Ok(Split::Groups(groups))
     }
 }
 

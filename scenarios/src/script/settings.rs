@@ -5,10 +5,12 @@
 
 use std::time::Duration;
 
-use super::cursor::{Cursor, ParseError};
+use super::cursor::Cursor;
+use super::error::{ParseError, suggestion};
 use super::parse::{Parsed, Parser};
 use crate::plan::{Mix, Plan};
 use crate::span::Span;
+use crate::step::StepKind;
 
 pub(super) const MEMBERS_MAX: u64 = 9;
 /// The shortest auto-compaction period. Members sample the revision ten times per period, and a sample takes at least a
@@ -169,6 +171,15 @@ impl Parser {
         let reason = format!("this step at {at} is later than the duration of {}", Span(duration));
         Err(ParseError { line: self.lines[late], reason })
     }
+}
+
+/// The error message for an unknown first word of a line.
+pub(super) fn unknown(word: &str) -> String {
+    if StepKind::of(word).is_some() {
+        return format!("a step begins with its time, such as `at 2s {word}`");
+    }
+    let known = SETTINGS.concat().into_iter().chain(["at", "check"]);
+    format!("`{word}` is neither a setting nor a step{}", suggestion(word, known))
 }
 
 fn yes(line: &mut Cursor<'_>) -> Parsed<bool> {

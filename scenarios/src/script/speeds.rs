@@ -5,7 +5,8 @@ use std::fmt::{self, Formatter};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::cursor::{Cursor, ParseError};
+use super::cursor::Cursor;
+use super::error::ParseError;
 use super::parse::{Parsed, Parser};
 use super::settings::MEMBERS_MAX;
 use crate::span::Span;
@@ -26,7 +27,7 @@ impl Parser {
             "fsync" => speeds.fsync = Some(line.fine_range()?),
             "bandwidth" => speeds.bandwidth = Some(bandwidth(line)?),
             "slow-members" => speeds.slow_members = members(line)?,
-            other => return line.error(format!("`{other}` is neither a setting nor a step")),
+            other => return line.error(super::settings::unknown(other)),
         }
         Ok(())
     }

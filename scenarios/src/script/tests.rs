@@ -58,9 +58,9 @@ fn partitions_are_written_or_described() {
         Split::Groups(groups.iter().map(|group| group.iter().copied().collect()).collect())
     };
     let expected = vec![
-        Action::Link(LinkFault::Partition(groups(&[&[1], &[2, 3]]))),
-        Action::Link(LinkFault::Partition(groups(&[&[1, 3], &[2]]))),
-        Action::Link(LinkFault::Partition(Split::MinorityWith(Who::Leader))),
+        Action::Link(LinkFault::Partition(groups(&[&[1], &[2, 3]]), None)),
+        Action::Link(LinkFault::Partition(groups(&[&[1, 3], &[2]]), None)),
+        Action::Link(LinkFault::Partition(Split::MinorityWith(Who::Leader), None)),
     ];
     assert_eq!(actions(text), expected);
 }
@@ -70,15 +70,15 @@ fn links_have_two_ends() {
     let text = "at 1s one-way 1 -> followers\nat 1s flap 1 - 2 every 300ms for 6s\n\
                 at 1s cut leader from clients\nat 1s cut leader from followers";
     let expected = vec![
-        Action::Link(LinkFault::OneWay(Who::Member(1), Who::Followers)),
+        Action::Link(LinkFault::OneWay(Who::Member(1), Who::Followers, None)),
         Action::Link(LinkFault::Flap {
             one: Who::Member(1),
             other: Who::Member(2),
             every: Duration::from_millis(300),
             lasting: Duration::from_secs(6),
         }),
-        Action::Link(LinkFault::Cut(Who::Leader, LinkEnd::Clients)),
-        Action::Link(LinkFault::Cut(Who::Leader, LinkEnd::Members(Who::Followers))),
+        Action::Link(LinkFault::Cut(Who::Leader, LinkEnd::Clients, None)),
+        Action::Link(LinkFault::Cut(Who::Leader, LinkEnd::Members(Who::Followers), None)),
     ];
     assert_eq!(actions(text), expected);
 }
@@ -108,7 +108,7 @@ fn machines_and_links_may_work_but_badly() {
         link(Who::All, Degradation::Loss(20)),
         link(Who::Member(3), Degradation::Clog),
         Action::Link(LinkFault::Swizzle { every: second }),
-        Action::Link(LinkFault::Partition(Split::Ring)),
+        Action::Link(LinkFault::Partition(Split::Ring, None)),
         Action::Machine(
             Who::Member(1),
             MachineFault::FailDisk { call: Call::Rename, files: "wal".to_owned() },
@@ -167,15 +167,15 @@ fn writes_go_astray_in_files_of_a_name_or_in_any() {
     let plan = plan(text);
     assert_eq!(parse("test", &plan.to_string()), Ok(plan));
     let cases = [
-        ("misdirect-write", "line 2: the line ends where a member should stand"),
+        ("misdirect-write", "line 2: expected a member at the end of the line"),
         ("misdirect-write 4", "line 2: there is no member 4 of 3"),
         ("misdirect-write clients", "line 2: `clients` is not a member"),
-        ("misdirect-write 1 wal", "line 2: `wal` is too much"),
+        ("misdirect-write 1 wal", "line 2: unexpected `wal`"),
         (
             "misdirect-write 1 files",
-            "line 2: the line ends where the start of a file name should stand",
+            "line 2: expected the start of a file name at the end of the line",
         ),
-        ("misdirect-write 1 files wal for 1s", "line 2: `for` is too much"),
+        ("misdirect-write 1 files wal for 1s", "line 2: unexpected `for`"),
     ];
     for (step, expected) in cases {
         assert_eq!(refusal(&format!("at 1s {step}")), expected);
@@ -218,11 +218,11 @@ fn errors_name_the_line_and_the_word() {
             "line 2: `none` is not a workload: mixed, writes, reads, transactions, compactions",
         ),
         ("mix put 0", "line 2: a mix has at least one kind of request"),
-        ("at 1s", "line 2: the line ends where a step should stand"),
+        ("at 1s", "line 2: expected a step at the end of the line"),
         ("at 1s explode all", "line 2: `explode` is not a step"),
         ("at 1s kill 4", "line 2: there is no member 4 of 3"),
         ("at 1s kill ghost", "line 2: `ghost` is not a member"),
-        ("at 1s kill 1 2", "line 2: `2` is too much"),
+        ("at 1s kill 1 1", "line 2: member 1 is listed twice"),
         ("at 2s heal\nat 1s heal", "line 3: this step is earlier than the one before it"),
         ("at 3s..2s heal", "line 2: `3s..2s` ends before it begins"),
         ("at 1s heal\nmembers 5", "line 3: `members` must stand before the first step"),
@@ -232,8 +232,8 @@ fn errors_name_the_line_and_the_word() {
             "at 1s partition {1 2 3}",
             "line 2: a partition has two groups or more, such as {1} {2 3}",
         ),
-        ("at 1s partition {1} {2 3", "line 2: the line ends where a number should stand"),
-        ("at 1s pause leader 3s", "line 2: `3s` stands where `for` should"),
+        ("at 1s partition {1} {2 3", "line 2: expected a number at the end of the line"),
+        ("at 1s pause leader 3s", "line 2: expected `for`, found `3s`"),
         ("at 1s remember leader as leader", "line 2: `leader` cannot be a name"),
         (
             "at 1s fail-disk 1 seek",
@@ -244,7 +244,7 @@ fn errors_name_the_line_and_the_word() {
         ("at 1s drift 1 900000", "line 2: 900000 is not between -500000 and 500000"),
         ("at 1s lose 1 - 2 0 percent for 1s", "line 2: 0 is not between 1 and 100"),
         ("check luck >= 1", "line 2: `luck` is not counted"),
-        ("check acks > 1", "line 2: `>` stands where `>=` should"),
+        ("check acks > 1", "line 2: expected `>=`, found `>`"),
     ];
     for (text, expected) in cases {
         assert_eq!(refusal(text), expected);
@@ -344,7 +344,7 @@ fn speeds_apply_to_everybody_or_to_some_members() {
     let cases = [
         ("fsync 9ms..8ms", "line 2: `9ms..8ms` ends before it begins"),
         ("fsync fast", "line 2: `fast` is not a duration such as 300ms, 2s or 1m"),
-        ("bandwidth 20000", "line 2: the line ends where `bytes` should stand"),
+        ("bandwidth 20000", "line 2: expected `bytes` at the end of the line"),
         ("fsync 1ms\nslow-members 4", "line 3: there is no member 4 of 3"),
         ("slow-members 2", "line 2: `slow-members` needs `round-trip`, `fsync` or `bandwidth`"),
         ("round-trip 1s", "line 2: a round trip of 1s is not below the election timeout of 1s"),
@@ -352,4 +352,45 @@ fn speeds_apply_to_everybody_or_to_some_members() {
     for (text, expected) in cases {
         assert_eq!(refusal(text), expected);
     }
+}
+
+#[test]
+fn all_errors_are_reported_with_the_nearest_words() {
+    let script =
+        "member 3\nat 1s kill leadre\nat 2s murder any\nat 3sec heal\nkill any\nat 4s KILL 1";
+    let expected = [
+        "line 2: `member` is neither a setting nor a step; did you mean `members`?",
+        "line 3: `leadre` is not a member; did you mean `leader`?",
+        "line 4: `murder` is not a step; did you mean `kill`?",
+        "line 5: `3sec` is not a duration; did you mean `3s`?",
+        "line 6: a step begins with its time, such as `at 2s kill`",
+        "line 7: `KILL` is not a step; did you mean `kill`?",
+    ];
+    assert_eq!(refusal(script), expected.join("\n"));
+    assert!(refusal(&"nonsense\n".repeat(25)).ends_with("\nand 5 more errors"));
+}
+
+#[test]
+fn selections_and_timed_cuts_are_printed_as_written() {
+    for step in [
+        "kill 1 2",
+        "kill two followers",
+        "kill another member",
+        "pause all except 1 3 for 1s",
+        "drift 1 2 3",
+        "drift 1 2 -3",
+        "slow-disk any except 1 2 times for 1s",
+        "lose 1 2 - 2 3 3 percent for 1s",
+        "cut leader from clients for 3s",
+        "one-way follower -> another follower for 3s",
+        "partition {1} {2 3} for 3s",
+    ] {
+        assert_eq!(plan(&format!("at 1s {step}")).steps[0].action.to_string(), step);
+    }
+}
+
+#[test]
+fn a_script_from_a_windows_editor_is_read() {
+    let saved = parse("test", "\u{feff}\r\n# A test.\r\nat 1s kill 1\r\n");
+    assert_eq!(saved, Ok(plan("at 1s kill 1")));
 }

@@ -66,13 +66,16 @@ impl StepKind {
         }
     }
 
+    pub fn all() -> impl Iterator<Item = Self> {
+        (MachineFaultKind::ALL.iter().copied().map(Self::Machine))
+            .chain(LinkFaultKind::ALL.iter().copied().map(Self::Link))
+            .chain(MembershipChangeKind::ALL.iter().copied().map(Self::Membership))
+            .chain(Upkeep::ALL.iter().copied().map(Self::Upkeep))
+            .chain(OtherKind::ALL.iter().copied().map(Self::Other))
+    }
+
     pub fn of(name: &str) -> Option<Self> {
-        MachineFaultKind::of(name)
-            .map(Self::Machine)
-            .or_else(|| LinkFaultKind::of(name).map(Self::Link))
-            .or_else(|| MembershipChangeKind::of(name).map(Self::Membership))
-            .or_else(|| Upkeep::of(name).map(Self::Upkeep))
-            .or_else(|| OtherKind::of(name).map(Self::Other))
+        Self::all().find(|kind| kind.name() == name)
     }
 
     /// The category of the step's effect. `None` if the step is not a fault of a machine or link.

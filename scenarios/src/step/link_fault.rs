@@ -28,14 +28,17 @@ named! {
     }
 }
 
+/// How long links stay cut. `None` means until they are healed.
+type Lasting = Option<Duration>;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LinkFault {
     /// Members of different groups cannot reach each other. Clients can reach all members.
-    Partition(Split),
+    Partition(Split, Lasting),
     /// Disconnects the selected members, in both directions, from other members or from all clients.
-    Cut(Who, LinkEnd),
+    Cut(Who, LinkEnd, Lasting),
     /// Blocks messages from the first set of members to the second.
-    OneWay(Who, Who),
+    OneWay(Who, Who, Lasting),
     /// Cuts and heals the links between two sets of members repeatedly.
     Flap {
         one: Who,
@@ -90,7 +93,7 @@ impl LinkFaultKind {
 impl LinkFault {
     pub fn kind(&self) -> LinkFaultKind {
         match self {
-            Self::Partition(_) => LinkFaultKind::Partition,
+            Self::Partition(..) => LinkFaultKind::Partition,
             Self::Cut(..) => LinkFaultKind::Cut,
             Self::OneWay(..) => LinkFaultKind::OneWay,
             Self::Flap { .. } => LinkFaultKind::Flap,
@@ -113,15 +116,15 @@ impl LinkFault {
         line: &mut Cursor<'_>,
     ) -> Parsed<Self> {
         Ok(match kind {
-            LinkFaultKind::Partition => Self::Partition(parser.split(line)?),
+            LinkFaultKind::Partition => Self::Partition(parser.split(line)?, lasting(line)?),
             LinkFaultKind::Cut => {
                 let who = parser.who(line)?;
                 line.expect("from")?;
-                Self::Cut(who, parser.link_end(line)?)
+                Self::Cut(who, parser.link_end(0, line)?, lasting(line)?)
             }
             LinkFaultKind::OneWay => {
                 let (from, to) = pair("->", parser, line)?;
-                Self::OneWay(from, to)
+                Self::OneWay(from, to, lasting(line)?)
             }
             LinkFaultKind::Flap => {
                 let (one, other) = pair("-", parser, line)?;
@@ -129,41 +132,47 @@ impl LinkFault {
             }
             LinkFaultKind::Swizzle => Self::Swizzle { every: line.every()? },
             LinkFaultKind::Reset => {
-                let (one, other) = link(parser, line)?;
+                let (one, other) = link(0, parser, line)?;
                 Self::Reset(one, other)
             }
             LinkFaultKind::HalfOpen => {
-                let one = parser.link_end(line)?;
+                let one = parser.link_end(0, line)?;
                 let is_one_way = line.take("->");
                 if !is_one_way {
                     line.expect("-")?;
                 }
-                let other = other_end(&one, parser, line)?;
+                let other = other_end(&one, 0, parser, line)?;
                 Self::HalfOpen { one, other, is_one_way }
             }
-            LinkFaultKind::Delay => degrade(parser, line, |line| {
+            LinkFaultKind::Delay => degrade(0, parser, line, |line| {
                 line.expect("by")?;
                 Ok(Degradation::Delay(line.moment()?))
             })?,
-            LinkFaultKind::Lose => degrade(parser, line, |line| {
+            LinkFaultKind::Lose => degrade(1, parser, line, |line| {
                 let percent = line.small(1..=100)?;
                 line.expect("percent")?;
                 Ok(Degradation::Loss(percent))
             })?,
             LinkFaultKind::Bandwidth => {
-                degrade(parser, line, |line| Ok(Degradation::Bandwidth(bandwidth(line)?)))?
+                degrade(1, parser, line, |line| Ok(Degradation::Bandwidth(bandwidth(line)?)))?
             }
-            LinkFaultKind::Clog => degrade(parser, line, |_| Ok(Degradation::Clog))?,
+            LinkFaultKind::Clog => degrade(0, parser, line, |_| Ok(Degradation::Clog))?,
         })
     }
 }
 
+fn lasting(line: &mut Cursor<'_>) -> Parsed<Lasting> {
+    line.take("for").then(|| line.duration()).transpose()
+}
+
+/// `arguments` is the count of numbers with which `how` begins.
 fn degrade(
+    arguments: usize,
     parser: &Parser,
     line: &mut Cursor<'_>,
     how: fn(&mut Cursor<'_>) -> Parsed<Degradation>,
 ) -> Parsed<LinkFault> {
-    let (one, other) = link(parser, line)?;
+    let (one, other) = link(arguments, parser, line)?;
     Ok(LinkFault::Degrade { one, other, how: how(line)?, lasting: line.lasting()? })
 }
 
@@ -173,15 +182,20 @@ fn pair(between: &str, parser: &Parser, line: &mut Cursor<'_>) -> Parsed<(Who, W
     Ok((first, parser.who(line)?))
 }
 
-fn link(parser: &Parser, line: &mut Cursor<'_>) -> Parsed<(LinkEnd, LinkEnd)> {
-    let one = parser.link_end(line)?;
+fn link(arguments: usize, parser: &Parser, line: &mut Cursor<'_>) -> Parsed<(LinkEnd, LinkEnd)> {
+    let one = parser.link_end(0, line)?;
     line.expect("-")?;
-    let other = other_end(&one, parser, line)?;
+    let other = other_end(&one, arguments, parser, line)?;
     Ok((one, other))
 }
 
-fn other_end(one: &LinkEnd, parser: &Parser, line: &mut Cursor<'_>) -> Parsed<LinkEnd> {
-    let other = parser.link_end(line)?;
+fn other_end(
+    one: &LinkEnd,
+    arguments: usize,
+    parser: &Parser,
+    line: &mut Cursor<'_>,
+) -> Parsed<LinkEnd> {
+    let other = parser.link_end(arguments, line)?;
     if (one, &other) == (&LinkEnd::Clients, &LinkEnd::Clients) {
         return line.error("clients have no links to clients");
     }
@@ -191,10 +205,12 @@ fn other_end(one: &LinkEnd, parser: &Parser, line: &mut Cursor<'_>) -> Parsed<Li
 impl Display for LinkFault {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         write!(out, "{} ", self.kind().name())?;
+        let time =
+            |lasting: &Lasting| lasting.map_or(String::new(), |it| format!(" for {}", Span(it)));
         match self {
-            Self::Partition(split) => write!(out, "{split}"),
-            Self::Cut(who, from) => write!(out, "{who} from {from}"),
-            Self::OneWay(from, to) => write!(out, "{from} -> {to}"),
+            Self::Partition(split, lasting) => write!(out, "{split}{}", time(lasting)),
+            Self::Cut(who, from, lasting) => write!(out, "{who} from {from}{}", time(lasting)),
+            Self::OneWay(from, to, lasting) => write!(out, "{from} -> {to}{}", time(lasting)),
             Self::Flap { one, other, every, lasting } => {
                 write!(out, "{one} - {other} every {} for {}", Span(*every), Span(*lasting))
             }

@@ -114,6 +114,11 @@ impl Damage {
 }
 
 impl MachineFaultKind {
+    /// How many numbers follow the members directly.
+    pub(crate) fn leading_numbers(self) -> usize {
+        usize::from(matches!(self, Self::SlowDisk | Self::Drift | Self::StepClock))
+    }
+
     pub fn harm(self) -> Harm {
         match self {
             Self::Kill

@@ -61,8 +61,7 @@ impl MembershipChange {
     pub fn numbers(&self, members: usize) -> usize {
         match self {
             Self::Add | Self::AddLearner => 1,
-            Self::Replace(Who::All | Who::Followers) => members,
-            Self::Replace(_) => 1,
+            Self::Replace(who) => who.count_max(members),
             Self::Promote(_) | Self::Remove(_) | Self::MoveLeader(_) => 0,
         }
     }

@@ -22,7 +22,7 @@ pub use self::machine_fault::{Damage, MachineFault, MachineFaultKind};
 pub use self::maintenance::Upkeep;
 pub use self::membership_change::{MembershipChange, MembershipChangeKind};
 pub use self::reload::Reload;
-pub use self::selection::{LinkEnd, Split, Who};
+pub use self::selection::{Amount, LinkEnd, Pool, Split, Who};
 use crate::span::Span;
 
 /// The number of parallel sessions in which a step grants its leases.

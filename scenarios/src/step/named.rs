@@ -22,10 +22,6 @@ macro_rules! named {
                     $(Self::$variant => $name,)+
                 }
             }
-
-            pub fn of(name: &str) -> Option<Self> {
-                Self::ALL.iter().copied().find(|it| it.name() == name)
-            }
         }
     };
 }

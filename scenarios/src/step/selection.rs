@@ -3,11 +3,14 @@
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
 
+use super::named::named;
+
 /// A selection of members, made when the step is executed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Who {
     /// The member with this number.
     Member(usize),
+    Listed(BTreeSet<usize>),
     Leader,
     /// A random running member other than the leader.
     Follower,
@@ -19,6 +22,51 @@ pub enum Who {
     Learner,
     /// The member with this name; see [`Action::Remember`](super::Action::Remember).
     Named(String),
+    /// Different random running members.
+    Several(Amount, Pool),
+    /// A random running member that no earlier selection has singled out.
+    Another(Pool),
+    /// The first selection, made as if the members of the second did not exist.
+    Except(Box<Who>, Box<Who>),
+}
+
+named! {
+    pub enum Amount {
+        Two = "two",
+        Three = "three",
+        Four = "four",
+    }
+}
+
+named! {
+    /// The members from which a random selection draws.
+    pub enum Pool {
+        Members = "member",
+        Followers = "follower",
+    }
+}
+
+impl Amount {
+    pub fn count(self) -> usize {
+        match self {
+            Self::Two => 2,
+            Self::Three => 3,
+            Self::Four => 4,
+        }
+    }
+}
+
+impl Who {
+    /// The most members that this can select in a cluster of `members`.
+    pub(super) fn count_max(&self, members: usize) -> usize {
+        match self {
+            Self::All | Self::Followers => members,
+            Self::Listed(listed) => listed.len(),
+            Self::Several(amount, _) => amount.count(),
+            Self::Except(who, _) => who.count_max(members),
+            _ => 1,
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,6 +97,10 @@ impl Display for Who {
             Self::All => write!(out, "all"),
             Self::Learner => write!(out, "learner"),
             Self::Named(name) => write!(out, "{name}"),
+            Self::Listed(members) => out.write_str(&spaced(members)),
+            Self::Several(amount, pool) => write!(out, "{} {}s", amount.name(), pool.name()),
+            Self::Another(pool) => write!(out, "another {}", pool.name()),
+            Self::Except(who, spared) => write!(out, "{who} except {spared}"),
         }
     }
 }
@@ -69,15 +121,14 @@ impl Display for Split {
             Self::MajorityWith(who) => write!(out, "majority {who}"),
             Self::Ring => write!(out, "ring"),
             Self::Groups(groups) => {
-                let words: Vec<String> = groups
-                    .iter()
-                    .map(|group| {
-                        let members: Vec<String> = group.iter().map(usize::to_string).collect();
-                        format!("{{{}}}", members.join(" "))
-                    })
-                    .collect();
+                let words: Vec<String> =
+                    groups.iter().map(|group| format!("{{{}}}", spaced(group))).collect();
                 out.write_str(&words.join(" "))
             }
         }
     }
+}
+
+fn spaced(members: &BTreeSet<usize>) -> String {
+    members.iter().map(usize::to_string).collect::<Vec<_>>().join(" ")
 }

@@ -154,17 +154,17 @@ impl Schedule {
         match kind {
             LinkKind::Partition => {
                 let split = self.split();
-                self.link(LinkFault::Partition(split));
+                self.link(LinkFault::Partition(split, None));
                 self.heal();
             }
             LinkKind::OneWay => {
                 let (from, to) = self.two();
-                self.link(LinkFault::OneWay(from, to));
+                self.link(LinkFault::OneWay(from, to, None));
                 self.heal();
             }
             LinkKind::CutClients => {
                 let who = self.victim();
-                self.link(LinkFault::Cut(who, LinkEnd::Clients));
+                self.link(LinkFault::Cut(who, LinkEnd::Clients, None));
                 self.heal();
             }
             LinkKind::Flap => {

@@ -11,3 +11,4 @@ mod language;
 mod misdirected_writes;
 mod plans;
 mod scoreboard;
+mod selections;

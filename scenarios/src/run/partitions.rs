@@ -1,0 +1,104 @@
+//! Cuts links, for a given time or until they are healed.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
+
+use super::fault_log::Place;
+use super::links::Link;
+use super::steps::Steps;
+use crate::dice::Dice;
+use crate::step::{Split, Who};
+
+impl Steps {
+    /// Cuts `links` as one fault. After `lasting`, heals the links that no other active cut includes.
+    pub(super) fn cut(&self, links: Vec<Link>, text: String, lasting: Option<Duration>) {
+        let (members, cuts, over) = (self.members.clone(), self.cuts.clone(), self.over.clone());
+        links.iter().for_each(|link| members.cut_link(*link));
+        let fault = members.log.begin(Place::Network, None, text);
+        cuts.lock().extend(links.iter().map(|link| (fault, *link)));
+        let Some(lasting) = lasting else { return };
+        drop(SimRuntime::spawn(async move {
+            SimRuntime::sleep(lasting).await;
+            if over.is_raised() || !members.log.lasts(fault) {
+                return;
+            }
+            members.log.end(fault);
+            let mut cuts = cuts.lock();
+            cuts.retain(|(fault, _)| members.log.lasts(*fault));
+            let is_free = |link: &Link| cuts.iter().all(|(_, held)| held != link);
+            links.into_iter().filter(is_free).for_each(|link| members.heal_link(link));
+        }));
+    }
+
+    pub(super) async fn partition(
+        &self,
+        split: &Split,
+        lasting: Option<Duration>,
+        dice: &mut Dice,
+    ) {
+        let cut = |pairs: Vec<(usize, usize)>, split: &Split| {
+            let links = pairs.into_iter().map(|(one, other)| Link::between(one, other));
+            let both_ways = links.flat_map(|link| [link, link.reversed()]).collect();
+            self.cut(both_ways, format!("partition {split}"), lasting);
+        };
+        let groups = match split {
+            Split::Groups(groups) => {
+                let is_there = |member: &usize| !self.members.cluster.is_gone(*member);
+                groups
+                    .iter()
+                    .map(|group| group.iter().copied().filter(is_there).collect())
+                    .collect()
+            }
+            Split::Ring => return cut(across_ring(&self.members.all().collect::<Vec<_>>()), split),
+            Split::MinorityWith(who) => {
+                let size = (self.members.count() - 1) / 2;
+                self.two_groups(who, size.max(1), dice).await
+            }
+            Split::MajorityWith(who) => {
+                self.two_groups(who, self.members.count() / 2 + 1, dice).await
+            }
+        };
+        cut(across_groups(&groups), &Split::Groups(groups));
+    }
+
+    /// Splits the members into two groups. The first has `size` members: the one that `who` selects, and random others.
+    async fn two_groups(&self, who: &Who, size: usize, dice: &mut Dice) -> Vec<BTreeSet<usize>> {
+        let chosen = self.members.resolve(who, dice).await.first().copied();
+        let mut rest: Vec<usize> = self.members.all().collect();
+        let mut group = BTreeSet::new();
+        if let Some(chosen) = chosen {
+            rest.retain(|member| *member != chosen);
+            group.insert(chosen);
+        }
+        while group.len() < size && !rest.is_empty() {
+            let place = dice.index(rest.len());
+            group.insert(rest.swap_remove(place));
+        }
+        vec![group, rest.into_iter().collect()]
+    }
+}
+
+/// All pairs of members that are not neighbours in a ring. A ring of three has none, so one pair of neighbours is used.
+fn across_ring(all: &[usize]) -> Vec<(usize, usize)> {
+    let count = all.len();
+    let pairs = (0..count).flat_map(|one| (one + 1..count).map(move |other| (one, other)));
+    let across = pairs.filter(|&(one, other)| {
+        let apart = (other - one).min(count - (other - one));
+        apart > 1 || (count == 3 && (one, other) == (0, 2))
+    });
+    across.map(|(one, other)| (all[one], all[other])).collect()
+}
+
+/// All pairs of members in different groups.
+fn across_groups(groups: &[BTreeSet<usize>]) -> Vec<(usize, usize)> {
+    let mut links = Vec::new();
+    for (place, group) in groups.iter().enumerate() {
+        for other in &groups[place + 1..] {
+            links.extend(group.iter().flat_map(|one| other.iter().map(move |two| (*one, *two))));
+        }
+    }
+    links
+}

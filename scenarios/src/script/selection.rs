@@ -1,0 +1,144 @@
+//! Parses selections of members, links and partitions.
+
+use std::collections::BTreeSet;
+
+use super::cursor::Cursor;
+use super::error::suggestion;
+use super::parse::{Parsed, Parser};
+use super::settings::MEMBERS_MAX;
+use crate::step::{Action, Amount, LinkEnd, Pool, Split, Who};
+
+const WORDS: [&str; 7] = ["leader", "follower", "followers", "any", "all", "learner", "another"];
+
+impl Parser {
+    pub(crate) fn who(&self, line: &mut Cursor<'_>) -> Parsed<Who> {
+        self.who_before(0, line)
+    }
+
+    /// Parses a selection that is followed by this many numeric `arguments`, as in `drift 1 2 5000`.
+    pub(crate) fn who_before(&self, arguments: usize, line: &mut Cursor<'_>) -> Parsed<Who> {
+        let who = self.plain(arguments, line)?;
+        if !line.take("except") {
+            return Ok(who);
+        }
+        Ok(Who::Except(Box::new(who), Box::new(self.plain(arguments, line)?)))
+    }
+
+    fn plain(&self, arguments: usize, line: &mut Cursor<'_>) -> Parsed<Who> {
+        let word = line.word("a member")?;
+        let amount = Amount::ALL.iter().find(|amount| amount.name() == word);
+        Ok(match (word, amount, word.parse()) {
+            ("leader", ..) => Who::Leader,
+            ("follower", ..) => Who::Follower,
+            ("followers", ..) => Who::Followers,
+            ("any", ..) => Who::Any,
+            ("all", ..) => Who::All,
+            ("learner", ..) => Who::Learner,
+            (name, ..) if self.names.contains(name) => Who::Named(name.to_owned()),
+            ("another", ..) => Who::Another(pool("", line)?),
+            (_, Some(amount), _) => Who::Several(*amount, pool("s", line)?),
+            (.., Ok(first)) => self.listed(first, arguments, line)?,
+            _ => {
+                let known = WORDS.into_iter().chain(self.names.iter().map(String::as_str));
+                return line.error(format!("`{word}` is not a member{}", suggestion(word, known)));
+            }
+        })
+    }
+
+    fn listed(&self, first: usize, arguments: usize, line: &mut Cursor<'_>) -> Parsed<Who> {
+        let mut members = BTreeSet::from([self.member(first, line)?]);
+        while line.numbers_ahead() > arguments {
+            let number = line.count(1..=self.numbers() as u64)?;
+            if !members.insert(number) {
+                return line.error(format!("member {number} is listed twice"));
+            }
+        }
+        Ok(if members.len() == 1 { Who::Member(first) } else { Who::Listed(members) })
+    }
+
+    /// Like [`Self::who_before`], but also accepts `clients`.
+    pub(crate) fn link_end(&self, arguments: usize, line: &mut Cursor<'_>) -> Parsed<LinkEnd> {
+        if line.take("clients") {
+            return Ok(LinkEnd::Clients);
+        }
+        self.who_before(arguments, line).map(LinkEnd::Members)
+    }
+
+    /// The highest member number that the steps so far can create.
+    fn numbers(&self) -> usize {
+        let founders = self.plan.cluster.members;
+        self.plan.steps.iter().fold(founders, |numbers, step| match &step.action {
+            Action::Membership(change) => numbers + change.numbers(founders),
+            _ => numbers,
+        })
+    }
+
+    fn member(&self, number: usize, line: &Cursor<'_>) -> Parsed<usize> {
+        let members = self.numbers();
+        if !(1..=members).contains(&number) {
+            return line.error(format!("there is no member {number} of {members}"));
+        }
+        Ok(number)
+    }
+
+    pub(crate) fn split(&self, line: &mut Cursor<'_>) -> Parsed<Split> {
+        match line.peek() {
+            Some("minority") => {
+                line.expect("minority")?;
+                Ok(Split::MinorityWith(self.one(line)?))
+            }
+            Some("majority") => {
+                line.expect("majority")?;
+                Ok(Split::MajorityWith(self.one(line)?))
+            }
+            Some("ring") => {
+                line.expect("ring")?;
+                Ok(Split::Ring)
+            }
+            _ => self.groups(line),
+        }
+    }
+
+    fn groups(&self, line: &mut Cursor<'_>) -> Parsed<Split> {
+        let mut groups = Vec::new();
+        let mut seen = BTreeSet::new();
+        while line.take("{") {
+            let mut group = BTreeSet::new();
+            while !line.take("}") {
+                let number = line.count(1..=MEMBERS_MAX)?;
+                let member = self.member(number, line)?;
+                if !seen.insert(member) {
+                    return line.error(format!("member {member} is in two groups"));
+                }
+                group.insert(member);
+            }
+            groups.push(group);
+        }
+        if groups.len() < 2 || groups.iter().any(BTreeSet::is_empty) {
+            return line.error("a partition has two groups or more, such as {1} {2 3}");
+        }
+        // The groups must list every member, unless an earlier step adds members.
+        let is_fixed = self.numbers() == self.plan.cluster.members;
+        if is_fixed && seen.len() != self.plan.cluster.members {
+            return line.error("a partition names every member");
+        }
+        Ok(Split::Groups(groups))
+    }
+
+    /// Parses the selection of a step that uses only one member.
+    pub(super) fn one(&self, line: &mut Cursor<'_>) -> Parsed<Who> {
+        match self.who(line)? {
+            who @ (Who::Listed(_) | Who::Several(..)) => {
+                line.error(format!("this step takes one member, not `{who}`"))
+            }
+            who => Ok(who),
+        }
+    }
+}
+
+fn pool(ending: &str, line: &mut Cursor<'_>) -> Parsed<Pool> {
+    match Pool::ALL.iter().find(|pool| line.take(&format!("{}{ending}", pool.name()))) {
+        Some(pool) => Ok(*pool),
+        None => line.error(format!("expected `follower{ending}` or `member{ending}`")),
+    }
+}

@@ -1,0 +1,43 @@
+//! Tests which members and links the words of a script hit.
+
+use std::collections::BTreeSet;
+
+use scenarios::run::{Options, Outage, Ran, simulate};
+use scenarios::script::parse;
+
+fn ran(seed: u64, lines: &str) -> Ran {
+    let plan = parse("test", &format!("# A test.\nclients 1\nwatchers 0\npace 500ms\n{lines}"));
+    simulate(&plan.expect("the script is valid"), seed, &Options::default())
+}
+
+fn paused(seed: u64, selections: &[&str]) -> BTreeSet<usize> {
+    let steps: Vec<_> =
+        selections.iter().map(|who| format!("at 1s pause {who} for 10ms")).collect();
+    let ran = ran(seed, &format!("duration 2s\n{}", steps.join("\n")));
+    let pauses = ran.faults.iter().filter(|fault| fault.outage == Some(Outage::Paused));
+    pauses.filter_map(|fault| fault.member).collect()
+}
+
+#[test]
+fn selections_hit_the_members_that_they_name() {
+    for seed in 0..3 {
+        let followers = paused(seed, &["all except leader"]);
+        assert_eq!(followers.len(), 2);
+        assert_eq!(paused(seed, &["follower", "another follower"]), followers);
+        assert_eq!(paused(seed, &["two followers"]), followers);
+        assert_eq!(paused(seed, &["any except 1 3"]), BTreeSet::from([2]));
+    }
+    assert_eq!(paused(0, &["three followers"]), BTreeSet::new());
+}
+
+#[test]
+fn a_timed_cut_ends_unless_another_cut_holds_its_links() {
+    for cut in ["cut all from clients", "one-way all -> all", "partition {1} {2} {3}"] {
+        let serves = |second: &str| {
+            let steps =
+                format!("at 1s {cut} for 1s\nat 1s {cut} {second}\nat 3s check serves within 6s");
+            ran(0, &format!("duration 12s\n{steps}")).findings.is_empty()
+        };
+        assert!(serves("for 2s") && !serves("for 1m"), "{cut}");
+    }
+}
