@@ -31,6 +31,8 @@ pub fn to_writer<W: io::Write>(
         .with_env_filter(EnvFilter::new(filter))
         .with_timer(SimulatedTime { trace: trace.clone() })
         .with_ansi(false)
+        // The report of a failed write would panic if standard error is a closed pipe.
+        .log_internal_errors(false)
         .with_writer(writer)
         .finish();
     tracing::subscriber::set_default(subscriber)

@@ -6,7 +6,7 @@ use super::Subject;
 use crate::plan::Counter;
 
 /// Counters that every campaign reports.
-const STATED: [Counter; 8] = [
+const STATED: [Counter; 10] = [
     Counter::Acks,
     Counter::Crashes,
     Counter::Elections,
@@ -15,7 +15,11 @@ const STATED: [Counter; 8] = [
     Counter::Changes,
     Counter::ExpiredLeases,
     Counter::Locks,
+    Counter::Faults,
+    Counter::Upkeep,
 ];
+
+const SWARM_RUNS_MIN: u64 = 10;
 
 /// The minimum total of a counter per 100 swarm runs. A single run may contribute 0.
 fn per_hundred(counter: Counter) -> u64 {
@@ -62,6 +66,8 @@ fn needed(counter: Counter, subjects: &[&Subject], campaign: &Campaign) -> u64 {
     let of_scenario = |(subject, scenario): (&&Subject, &reports::Scenario)| {
         let runs = scenario.runs.len() as u64;
         match subject {
+            // A few runs may lack a kind of event by chance.
+            Subject::Swarm if runs < SWARM_RUNS_MIN && counter != Counter::Acks => 0,
             Subject::Swarm => runs * per_hundred(counter) / 100,
             Subject::Script(plan) => {
                 let floors = plan.floors.iter().filter(|floor| floor.counter == counter);

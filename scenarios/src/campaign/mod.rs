@@ -135,7 +135,8 @@ pub fn run(settings: &Settings, listener: &mut impl Listener) -> Campaign {
     if enough.into_inner() {
         campaign.verdict = failure(&campaign).unwrap_or(Verdict::Pass);
     } else if settings.shard != Shard::WHOLE {
-        let unfinished = campaign.floors.iter().any(|floor| !floor.holds());
+        let unfinished =
+            campaign.runs().next().is_none() || campaign.floors.iter().any(|floor| !floor.holds());
         let rest = if unfinished { Verdict::Inconclusive } else { Verdict::Pass };
         campaign.verdict = failure(&campaign).unwrap_or(rest);
     } else {
@@ -191,7 +192,14 @@ fn verdict(campaign: &Campaign) -> Verdict {
     let runs = campaign.runs().count();
     let inconclusive = count(Verdict::Inconclusive);
     let too_many = inconclusive * 1_000 > runs * INCONCLUSIVE_PER_THOUSAND_MAX;
-    if runs == 0 || too_many || !campaign.floors.iter().all(Floor::holds) {
+    let tests_nothing = |Scenario { runs, .. }: &Scenario| {
+        !runs.is_empty() && runs.iter().all(|run| run.verdict == Verdict::Inconclusive)
+    };
+    if runs == 0
+        || too_many
+        || campaign.scenarios.iter().any(tests_nothing)
+        || !campaign.floors.iter().all(Floor::holds)
+    {
         return Verdict::Inconclusive;
     }
     Verdict::Pass
@@ -202,6 +210,7 @@ mod tests {
     use reports::{Counts, Floor};
 
     use super::*;
+    use crate::plan::Counter;
 
     fn campaign(verdicts: &[(Verdict, usize)], floors: Vec<Floor>) -> Campaign {
         let run = |verdict| Run {
@@ -254,6 +263,22 @@ mod tests {
         assert_eq!(verdict_of(&[(Pass, 99), (Inconclusive, 1)]), Pass);
         assert_eq!(verdict_of(&[(Pass, 98), (Inconclusive, 2)]), Inconclusive);
         assert_eq!(verdict_of(&[(Inconclusive, 1)]), Inconclusive);
+    }
+
+    #[test]
+    fn a_script_without_a_conclusive_run_is_not_tolerated() {
+        let mut all = campaign(&[(Verdict::Pass, 200)], Vec::new());
+        all.scenarios.extend(campaign(&[(Verdict::Inconclusive, 1)], Vec::new()).scenarios);
+        assert_eq!(verdict(&all), Verdict::Inconclusive);
+    }
+
+    #[test]
+    fn a_swarm_must_inject_faults_and_do_maintenance() {
+        let idle = campaign(&[(Verdict::Pass, 100)], Vec::new());
+        let floors = minimum_counts::of(&[&Subject::Swarm], &idle);
+        for counter in [Counter::Faults, Counter::Upkeep] {
+            assert!(floors.iter().any(|floor| floor.name == counter.title() && !floor.holds()));
+        }
     }
 
     #[test]

@@ -77,8 +77,9 @@ fn record(plan: &Plan, seed: u64, ran: Ran, judged: run::Judged, details: &Detai
     let story =
         (!passed || details.keeps_passes).then(|| story::tell(plan, &ran, &judged, &ledger));
     let mut findings = judged.findings;
-    if let (false, Some(folder)) = (passed, &details.histories)
-        && let Err(error) = write_history(folder, &plan.name, seed, &ran.history)
+    if let Some(folder) = &details.histories
+        && let Err(error) =
+            replace_history(folder, &plan.name, seed, (!passed).then_some(&ran.history))
     {
         let message = format!("the history could not be written: {error}");
         findings.push(Finding::new("report", message));
@@ -106,9 +107,18 @@ fn named<T>(by_kind: BTreeMap<StepKind, T>) -> BTreeMap<String, T> {
     by_kind.into_iter().map(|(kind, value)| (kind.name().to_owned(), value)).collect()
 }
 
-fn write_history(folder: &Path, name: &str, seed: u64, history: &History) -> std::io::Result<()> {
-    fs::create_dir_all(folder)?;
+/// Saves the history of a failed run. With `None`, removes the history of an earlier failure.
+fn replace_history(
+    folder: &Path,
+    name: &str,
+    seed: u64,
+    history: Option<&History>,
+) -> std::io::Result<()> {
     let path = folder.join(format!("{}.jsonl", failure_name(name, seed)));
+    let Some(history) = history else {
+        return if path.exists() { fs::remove_file(path) } else { Ok(()) };
+    };
+    fs::create_dir_all(folder)?;
     let mut writer = Writer::new(BufWriter::new(fs::File::create(path)?));
     writer.write_all(history)?;
     writer.finish().map(drop)

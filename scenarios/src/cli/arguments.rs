@@ -10,7 +10,7 @@ use super::values::{Budget, Moment, RunName, SeedRange};
 /// Simulates detcd clusters under faults and checks the results.
 ///
 /// Without a command, it runs for a minute: scripted scenarios, then random ones. Exit codes: 0 pass, 1
-/// violation, 2 inconclusive (too little happened), 3 the harness itself failed.
+/// violation, 2 inconclusive (too little happened), 3 invalid input, or a failure of the harness.
 #[derive(Debug, Parser)]
 #[command(name = "cargo sim --", bin_name = "cargo sim --")]
 pub(super) struct Arguments {
@@ -37,25 +37,54 @@ pub(super) struct Common {
     pub(super) no_rerun: bool,
 }
 
+#[derive(Debug, Args)]
+pub(super) struct OneRun {
+    /// A scripted scenario, `swarm`, or the path of a script; optionally with a seed, such as swarm:7.
+    name: String,
+    /// The seed [default: the seed in NAME, or 0].
+    #[arg(long, value_parser = clap::value_parser!(u64).range(..u64::MAX))]
+    seed: Option<u64>,
+}
+
+impl From<OneRun> for RunName {
+    fn from(OneRun { name, seed }: OneRun) -> Self {
+        // A path may contain a colon that no seed follows.
+        let named = name.parse().unwrap_or(Self { scenario: name, seed: 0 });
+        Self { seed: seed.unwrap_or(named.seed), ..named }
+    }
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Check {
+    /// Time limit. Scripts that do not fit are skipped and listed.
+    #[arg(long, default_value = "120s")]
+    pub(super) budget: Budget,
+    /// Run every built-in script, even after the time limit.
+    #[arg(long)]
+    pub(super) all_scripts: bool,
+    /// The minimum number of random scenarios, even after the time limit.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
+    pub(super) least: u64,
+    /// The first seed, or a string to hash into one, such as a commit ID [default: the current commit].
+    #[arg(long, value_name = "REV")]
+    pub(super) base_seed: Option<String>,
+    /// Your own scripts. They run first and are never skipped.
+    pub(super) scripts: Vec<String>,
+}
+
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Lists all scenarios.
     List,
     /// Prints a scenario as a script.
     Show {
-        /// A scripted scenario, `swarm`, or the path of a script.
-        name: String,
-        /// The seed for `swarm`.
-        #[arg(long, default_value_t = 0)]
-        seed: u64,
+        #[command(flatten)]
+        run: OneRun,
     },
     /// Runs one seed of one scenario.
     Run {
-        /// A scripted scenario, `swarm`, or the path of a script.
-        name: String,
-        /// The seed.
-        #[arg(long, default_value_t = 0)]
-        seed: u64,
+        #[command(flatten)]
+        run: OneRun,
         /// Log with simulated timestamps: -v info from members, -vv debug from members and info from libraries, -vvv
         /// debug from everything.
         #[arg(short, long, action = clap::ArgAction::Count)]
@@ -81,18 +110,8 @@ pub(super) enum Command {
         #[arg(long)]
         stop_at_first: bool,
     },
-    /// Runs every scripted scenario once, then random ones until the time limit. Meant for CI.
-    Check {
-        /// Time limit. The scripted scenarios and the `--least` random ones always run, even if they exceed it.
-        #[arg(long, default_value = "120s")]
-        budget: Budget,
-        /// The minimum number of random scenarios, even after the time limit.
-        #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
-        least: u64,
-        /// The first seed, or a string to hash into one, such as a commit ID [default: the current commit].
-        #[arg(long, value_name = "REV")]
-        base_seed: Option<String>,
-    },
+    /// Runs scripted scenarios once, then random ones, within a time limit. Meant for CI.
+    Check(Check),
     /// Runs random scenarios until the time limit or a signal, and prints failures immediately.
     Soak {
         /// The time limit, such as 8h [default: none].
@@ -153,11 +172,8 @@ pub(super) enum Command {
     },
     /// Prints the hash of all events of a run.
     Hash {
-        /// A scripted scenario, `swarm`, or the path of a script.
-        name: String,
-        /// The seed.
-        #[arg(long, default_value_t = 0)]
-        seed: u64,
+        #[command(flatten)]
+        run: OneRun,
     },
     /// Plants known bugs (mutants) one at a time and counts the seeds needed to find each.
     ///

@@ -14,6 +14,7 @@ use super::arguments::Common;
 use super::fingerprint::fingerprint;
 use super::screen::{Screen, Times, complain, failures, say, summary};
 use super::signals;
+use super::values::RunName;
 use crate::campaign::{
     self, Batch, Details, Listener, Patience, Progress, Settings, StoryQuota, Subject, find,
 };
@@ -54,13 +55,8 @@ pub(super) fn swarm(
 const RUNS: &str = "runs";
 
 /// Runs one seed and writes its page, even if the run passes.
-pub(super) fn single(
-    common: &Common,
-    name: &str,
-    seed: u64,
-    verbose: u8,
-) -> Result<Verdict, Trouble> {
-    let subject = find(name)?;
+pub(super) fn single(common: &Common, run: &RunName, verbose: u8) -> Result<Verdict, Trouble> {
+    let (subject, seed) = (find(&run.scenario)?, run.seed);
     let title = format!("{} seed {seed}", subject.name());
     let mut settings = settings(common, &title, vec![subject], seed..seed + 1);
     settings.details.log = filter(verbose).map(str::to_owned);
@@ -76,7 +72,7 @@ pub(super) fn single(
 fn filter(verbose: u8) -> Option<&'static str> {
     match verbose {
         0 => None,
-        1 => Some("warn,scenario=info,detcd_node=info"),
+        1 => Some("off,scenario=info,detcd_node=info"),
         2 => Some("info,scenario=debug,detcd_node=debug"),
         _ => Some("debug"),
     }

@@ -4,6 +4,7 @@ use reports::Verdict;
 
 use super::Trouble;
 use super::screen::say;
+use super::values::RunName;
 use crate::campaign::{Subject, find, scripted};
 use crate::script::with_seed;
 
@@ -14,7 +15,7 @@ pub(super) fn list() -> Result<Verdict, Trouble> {
     Ok(Verdict::Pass)
 }
 
-pub(super) fn show(name: &str, seed: u64) -> Result<Verdict, Trouble> {
-    say(with_seed(&find(name)?.plan(seed), seed).trim_end());
+pub(super) fn show(RunName { scenario, seed }: &RunName) -> Result<Verdict, Trouble> {
+    say(with_seed(&find(scenario)?.plan(*seed), *seed).trim_end());
     Ok(Verdict::Pass)
 }

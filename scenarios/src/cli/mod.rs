@@ -25,6 +25,7 @@ use reports::{Shard, Verdict};
 
 use self::arguments::{Arguments, Command};
 use self::screen::{complain, say};
+use self::values::RunName;
 use crate::campaign;
 use crate::mutants::{Scoreboard, Trial};
 
@@ -88,19 +89,15 @@ fn perform(arguments: Arguments) -> Result<Verdict, Trouble> {
         None if common.shard != Shard::WHOLE => campaigns::scripted(&common, None, false, &[]),
         None => timed_campaigns::quick(&common),
         Some(Command::List) => describe::list(),
-        Some(Command::Show { name, seed }) => describe::show(&name, seed),
-        Some(Command::Run { name, seed, verbose }) => {
-            campaigns::single(&common, &name, seed, verbose)
-        }
+        Some(Command::Show { run }) => describe::show(&run.into()),
+        Some(Command::Run { run, verbose }) => campaigns::single(&common, &run.into(), verbose),
         Some(Command::Scripted { seeds, stop_at_first, names }) => {
             campaigns::scripted(&common, seeds.map(Into::into), stop_at_first, &names)
         }
         Some(Command::Swarm { seeds, stop_at_first }) => {
             campaigns::swarm(&common, seeds.into(), stop_at_first)
         }
-        Some(Command::Check { budget, least, base_seed }) => {
-            timed_campaigns::check(&common, budget.0, least, base_seed.as_deref())
-        }
+        Some(Command::Check(check)) => timed_campaigns::check(&common, &check),
         Some(Command::Soak { time, base_seed }) => {
             timed_campaigns::soak(&common, time.map(|time| time.0), base_seed.as_deref())
         }
@@ -111,7 +108,10 @@ fn perform(arguments: Arguments) -> Result<Verdict, Trouble> {
         }
         Some(Command::Diff { left, right }) => compare::diff(&left, &right),
         Some(Command::Inspect { run, at, member }) => inspect::inspect(&run, at.0, member),
-        Some(Command::Hash { name, seed }) => compare::hash(&name, seed),
+        Some(Command::Hash { run }) => {
+            let RunName { scenario, seed } = run.into();
+            compare::hash(&scenario, seed)
+        }
         Some(Command::Mutants { names, check: true, .. }) => mutate::check(&names),
         Some(Command::Mutants { names, seeds, campaigns, base_seed, resume, rotate, .. }) => {
             let first = base_seed.as_deref().map_or(0, campaign::base_seed);

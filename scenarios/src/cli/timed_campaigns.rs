@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use reports::Verdict;
 
 use super::Trouble;
-use super::arguments::Common;
+use super::arguments::{Check, Common};
 use super::campaigns::{batches, commit, report};
 use super::screen::{Screen, say};
 use crate::campaign::{self, Batch, Subject, Until};
@@ -34,21 +34,22 @@ pub(super) fn quick(common: &Common) -> Result<Verdict, Trouble> {
     Ok(verdict)
 }
 
-/// Runs every scripted scenario with one seed. Then runs random scenarios until the time limit, but at least `at_least`
-/// of them.
-pub(super) fn check(
-    common: &Common,
-    budget: Duration,
-    at_least: u64,
-    base: Option<&str>,
-) -> Result<Verdict, Trouble> {
-    let end = Instant::now() + budget;
-    let first = first_seed(base);
-    let mut all: Vec<Batch> = campaign::scripted()?
-        .into_iter()
-        .map(|subject| Batch::all(subject, first..first + 1))
-        .collect();
-    all.push(swarm(first, Until { end: Some(end), at_least }));
+/// Runs scripts with one seed in up to three quarters of the time, and random scenarios in the rest.
+pub(super) fn check(common: &Common, check: &Check) -> Result<Verdict, Trouble> {
+    let (start, budget) = (Instant::now(), check.budget.0);
+    let own = check.scripts.iter().map(|name| campaign::find(name));
+    let own: Vec<Subject> = own.collect::<Result<_, _>>()?;
+    let first = first_seed(check.base_seed.as_deref());
+    let mut built_in = campaign::scripted()?;
+    // Each commit starts elsewhere in the list, so that a short budget does not always skip the same scripts.
+    let offset = first % built_in.len() as u64;
+    built_in.rotate_left(offset as usize);
+    built_in.retain(|subject| own.iter().all(|own| own.name() != subject.name()));
+    let once = |until| move |subject| Batch { subject, seeds: first..first + 1, until };
+    let until = Until { end: Some(start + budget * 3 / 4), at_least: 0 };
+    let mut all: Vec<Batch> = own.into_iter().map(once(None)).collect();
+    all.extend(built_in.into_iter().map(once((!check.all_scripts).then_some(until))));
+    all.push(swarm(first, Until { end: Some(start + budget), at_least: check.least }));
     report(common, batches(common, "check", all), Screen::new())
 }
 

@@ -136,3 +136,50 @@ fn a_history_is_judged_as_its_run_was() {
         assert_eq!(said.lines().count(), 1, "{said}");
     }
 }
+
+fn script(folder: &Path, lines: &str) -> String {
+    let path = folder.join("own.txt");
+    fs::write(&path, format!("# A test.\n{lines}\n")).expect("the folder is writable");
+    path.display().to_string()
+}
+
+#[test]
+fn a_run_can_be_named_with_its_seed() {
+    let folder = folder("named");
+    let shown = |words: &[&str]| text(&done(&folder, words).stdout);
+    assert_eq!(shown(&["show", "swarm:7"]), shown(&["show", "swarm", "--seed", "7"]));
+    assert_ne!(shown(&["show", "swarm:7"]), shown(&["show", "swarm"]));
+}
+
+#[test]
+fn a_shard_without_runs_is_no_pass() {
+    let output = done(&folder("empty-shard"), &["run", "single-member", "--shard", "1/2"]);
+    assert_eq!(output.status.code(), Some(2));
+}
+
+#[test]
+fn a_closed_pipe_does_not_change_the_verdict() {
+    let mut child = command(&folder("pipe"), &["run", "single-member", "-v"]).spawn().unwrap();
+    drop((child.stdout.take(), child.stderr.take()));
+    assert_eq!(child.wait().unwrap().code(), Some(0));
+}
+
+#[test]
+fn a_pass_removes_the_history_of_an_earlier_failure() {
+    let folder = folder("stale");
+    let history = folder.join("runs/single-member-0.jsonl");
+    fs::create_dir(folder.join("runs")).unwrap();
+    fs::write(&history, "").unwrap();
+    assert!(done(&folder, &["run", "single-member"]).status.success());
+    assert!(!history.exists());
+}
+
+#[test]
+fn a_check_runs_own_scripts() {
+    let folder = folder("check");
+    let own = script(&folder, "duration 2s\nat 1s kill learner");
+    let output = done(&folder, &["check", "--budget", "1s", "--base-seed", "0", &own]);
+    let said = text(&output.stdout);
+    assert_eq!(output.status.code(), Some(2), "{said}");
+    assert!(said.contains("`kill` had no effect"), "{said}");
+}
