@@ -15,6 +15,7 @@ pub mod panics;
 pub mod plan;
 pub mod run;
 pub mod script;
+pub mod shrink;
 pub mod sizes;
 mod span;
 pub mod speeds;

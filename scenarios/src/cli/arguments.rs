@@ -90,6 +90,14 @@ pub(super) enum Command {
         #[arg(short, long, action = clap::ArgAction::Count)]
         verbose: u8,
     },
+    /// Reduces a failing run to a small script with the same finding.
+    Shrink {
+        #[command(flatten)]
+        run: OneRun,
+        /// Time limit for the search.
+        #[arg(long, default_value = "50s")]
+        budget: Budget,
+    },
     /// Runs scripted scenarios.
     Scripted {
         /// Seed range FIRST..END; END is excluded.

@@ -13,6 +13,7 @@ mod member_state;
 mod merge;
 mod mutate;
 mod screen;
+mod shrink;
 mod signals;
 mod timed_campaigns;
 mod values;
@@ -52,6 +53,8 @@ pub(crate) enum Trouble {
     Mutant(#[from] crate::mutants::MutantError),
     #[error("there is no member {0} at that time")]
     NoMember(usize),
+    #[error("only a run with a violation can be shrunk; the verdict of this run is: {0}")]
+    NothingToShrink(Verdict),
     #[error("the run panicked: {0}")]
     Panic(String),
 }
@@ -91,6 +94,7 @@ fn perform(arguments: Arguments) -> Result<Verdict, Trouble> {
         Some(Command::List) => describe::list(),
         Some(Command::Show { run }) => describe::show(&run.into()),
         Some(Command::Run { run, verbose }) => campaigns::single(&common, &run.into(), verbose),
+        Some(Command::Shrink { run, budget }) => shrink::shrink(&common, &run.into(), budget.0),
         Some(Command::Scripted { seeds, stop_at_first, names }) => {
             campaigns::scripted(&common, seeds.map(Into::into), stop_at_first, &names)
         }

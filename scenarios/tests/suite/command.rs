@@ -183,3 +183,19 @@ fn a_check_runs_own_scripts() {
     assert_eq!(output.status.code(), Some(2), "{said}");
     assert!(said.contains("`kill` had no effect"), "{said}");
 }
+
+#[test]
+fn a_failing_run_shrinks_to_a_script_that_fails() {
+    let folder = folder("shrink");
+    let steps =
+        "at 500ms pause 1 for 10ms\nat 1s cut 1 from clients\nat 1s check serves within 100ms";
+    let own = script(&folder, &format!("members 1\nclients 1\nwatchers 0\nduration 3s\n{steps}"));
+    let output = done(&folder, &["shrink", &own, "--budget", "1h"]);
+    let said = text(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{said}");
+    let saved = said.lines().find_map(|line| line.strip_prefix("script: ")).unwrap();
+    let shown = text(&done(&folder, &["show", saved]).stdout);
+    assert!(shown.contains("clients 0") && !shown.contains("pause"), "{shown}");
+    assert_eq!(done(&folder, &["run", saved]).status.code(), Some(1));
+    assert_eq!(done(&folder, &["shrink", "single-member"]).status.code(), Some(3));
+}
