@@ -19,8 +19,9 @@ use clap::{CommandFactory as _, FromArgMatches, Parser, Subcommand};
 use crate::failure::Failure;
 use crate::help::with_help;
 
-pub(crate) use self::arguments::{command_first, lenient, plain_switches};
+pub(crate) use self::arguments::{command_first, lenient};
 
+pub use self::arguments::plain_switches;
 pub use self::auth::{Auth, Names, Passwd, Permission, Role, User, UserAdd, UserGet};
 pub use self::cluster::{
     Endpoint, Endpoints, Hashkv, Member, MemberAdd, MemberId, MemberList, MemberUpdate,

@@ -5,7 +5,7 @@ use crate::failure::Failure;
 
 /// Returns `global` with its endpoints replaced by the discovered ones. As in etcdctl, keeps `--endpoints` if all
 /// records are rejected as insecure.
-pub(crate) async fn with_endpoints(global: &Global) -> Result<Global, Failure> {
+pub async fn with_endpoints(global: &Global) -> Result<Global, Failure> {
     let mut endpoints = Vec::new();
     if !global.discovery_srv.is_empty() {
         let found = detcd_srv::clients(&global.discovery_srv, &global.discovery_srv_name).await;

@@ -14,7 +14,7 @@
 pub mod cli;
 pub mod command;
 mod completion;
-mod discovery;
+pub mod discovery;
 pub mod duration;
 mod endpoint;
 pub mod environment;

@@ -65,7 +65,7 @@ impl LogFile {
 
 /// Starts the thread that compresses and removes rotated files. Compression takes seconds, so it
 /// must not block logging.
-fn start_cleaner(rotation: Rotation, path: PathBuf) -> io::Result<SyncSender<()>> {
+pub(crate) fn start_cleaner(rotation: Rotation, path: PathBuf) -> io::Result<SyncSender<()>> {
     let (wake, woken) = mpsc::sync_channel(1);
     thread::Builder::new().name("log rotation".to_owned()).spawn(move || {
         for () in woken {

@@ -5,6 +5,8 @@
 )]
 //! The daemon, which runs one member as a process.
 
+mod audit;
+mod backup;
 mod data_dir;
 mod log_file;
 mod log_format;
@@ -35,6 +37,7 @@ use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime, raise_descriptor_limi
 use detcd_node::tls::Credentials;
 use detcd_node::version;
 
+use self::audit::AuditLog;
 use self::data_dir::DataDir;
 use self::logging::Log;
 use self::reload::Reloads;
@@ -54,7 +57,7 @@ enum Reason {
 }
 
 fn main() -> ExitCode {
-    if let Some(code) = proxy::run() {
+    if let Some(code) = proxy::run().or_else(backup::run) {
         return code;
     }
     let settings = match settings::read(std::env::args_os(), std::env::vars_os()) {
@@ -134,7 +137,7 @@ async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reas
         signal = signal.received() => return Ok(Reason::Signal(signal)),
         started = start(settings.clone()) => started?,
     };
-    let Some(node) = node else { return Ok(Reason::Removed) };
+    let Some((node, audit)) = node else { return Ok(Reason::Removed) };
     startup::announce_readiness(&node);
     let reason = tokio::select! {
         biased;
@@ -158,6 +161,9 @@ async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reas
     if tokio::time::timeout(STOP_LIMIT, daemon::stop(node)).await.is_err() {
         tracing::warn!("stopping took too long; the next start replays the log");
     }
+    if let Some(audit) = audit {
+        audit.close().await;
+    }
     Ok(reason)
 }
 
@@ -171,7 +177,7 @@ async fn check_tls(config: &Config, disk: &Arc<dyn Disk>) -> Result<(), String> 
 }
 
 /// Starts the member; `None` if the cluster has removed it.
-async fn start(settings: Settings) -> Result<Option<daemon::Member>, String> {
+async fn start(settings: Settings) -> Result<Option<(daemon::Member, Option<AuditLog>)>, String> {
     let Settings {
         mut config,
         data_dir,
@@ -180,6 +186,7 @@ async fn start(settings: Settings) -> Result<Option<daemon::Member>, String> {
         tracing,
         skips_fsync,
         srv,
+        audit,
         ..
     } = settings;
     let wal = (!wal_dir.is_empty()).then(|| wal_dir.into());
@@ -192,6 +199,9 @@ async fn start(settings: Settings) -> Result<Option<daemon::Member>, String> {
     let disk = place.lock().await?;
     // Check TLS before `prepare`: if the start failed after a takeover, etcd could no longer use its data either.
     check_tls(&config, &disk).await?;
+    if let Some(audit) = &audit {
+        audit.check_file()?;
+    }
     place.prepare(&disk, config.lease_ttl_min()).await?;
     if let Some(srv) = srv {
         srv.discover(&mut config, &disk).await?;
@@ -202,10 +212,15 @@ async fn start(settings: Settings) -> Result<Option<daemon::Member>, String> {
         Some(tracing) => Arc::new(tracing.start()),
         None => Arc::new(NoObserver),
     };
+    let audit = audit.map(|audit| audit.start(&place.member())).transpose()?;
+    let observer = match &audit {
+        Some(audit) => audit.observer(observer),
+        None => observer,
+    };
     let environment = Environment { network: Arc::new(TcpNetwork), disk, observer };
     startup::log_settings(&config, &data_dir, has_data);
     match daemon::start(config, environment).await {
-        Ok(node) => Ok(Some(node)),
+        Ok(node) => Ok(Some((node, audit))),
         Err(error) if error.is_removal() => {
             tracing::warn!("{error}; its data directory must be removed");
             Ok(None)

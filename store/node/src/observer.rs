@@ -1,6 +1,7 @@
-//! Observations that a member reports while it runs, for checkers in the simulation.
+//! Observations that a member reports while it runs, for checkers in the simulation, traces and the audit log.
 
 use bytes::Bytes;
+use detcd_machine::{Applied, Command, Requester};
 
 use crate::wal::Reach;
 
@@ -112,6 +113,9 @@ pub enum Observation {
 /// Receives observations. Called from the member's tasks, so it must not block.
 pub trait Observer: Send + Sync + 'static {
     fn observe(&self, observation: Observation);
+
+    /// Called for each applied command in log order, including the commands that a member replays after a crash.
+    fn command_applied(&self, _by: &Requester, _command: &Command, _applied: &Applied) {}
 
     /// Called when a client's gRPC call begins. The returned callback, if any, runs when the call ends.
     fn begin_call(&self, _path: &str, _headers: &http::HeaderMap) -> Option<EndCall> {

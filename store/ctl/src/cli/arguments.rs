@@ -52,9 +52,7 @@ fn boolean(text: &str) -> Option<bool> {
 }
 
 /// Rewrites boolean flags for clap: `--flag=true` becomes `--flag`, and `--flag=false` is dropped.
-pub(crate) fn plain_switches(
-    arguments: impl IntoIterator<Item = impl Into<OsString>>,
-) -> Vec<OsString> {
+pub fn plain_switches(arguments: impl IntoIterator<Item = impl Into<OsString>>) -> Vec<OsString> {
     let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
     // In `make-mirror` and `check`, `--prefix` takes a string, so `--prefix=1` must not be read as a boolean.
     let has = |word| arguments.iter().any(|argument| argument == word);

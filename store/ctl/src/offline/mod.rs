@@ -8,6 +8,7 @@ mod migrate;
 mod print;
 mod restore;
 mod status;
+pub mod verify;
 
 use clap::CommandFactory as _;
 use detcd_node::etcd_format::{RowHasher, SnapshotContent};
@@ -48,7 +49,7 @@ pub async fn run(cli: &Cli) -> Result<Vec<u8>, Failure> {
 }
 
 /// Runs a `snapshot` command of detcdutl, or the same command of detcdctl.
-pub(crate) async fn snapshot(command: &Snapshot, write_out: &str) -> Result<Vec<u8>, Failure> {
+pub async fn snapshot(command: &Snapshot, write_out: &str) -> Result<Vec<u8>, Failure> {
     match command {
         Snapshot::Status { arguments } => {
             let path = one(arguments, "snapshot status requires exactly one argument")?;

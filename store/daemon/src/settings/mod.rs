@@ -20,6 +20,7 @@ use detcd_node::config::{
 use self::arguments::Arguments;
 use self::flag::{Effect, Flag};
 use self::value::Value as _;
+use crate::audit::Audit;
 use crate::logging::Logging;
 use crate::srv::Srv;
 use crate::traces::{SAMPLING_RATE_MAX, Tracing};
@@ -45,6 +46,7 @@ pub(crate) struct Settings {
     /// Validity of the certificates that the process creates, in years.
     pub(crate) certificate_years: u32,
     pub(crate) srv: Option<Srv>,
+    pub(crate) audit: Option<Audit>,
     pub(crate) skips_fsync: bool,
     pub(crate) logging: Logging,
     pub(crate) tracing: Option<Tracing>,
@@ -168,6 +170,7 @@ fn settings(mut source: Source) -> Result<Settings, Vec<String>> {
     let certificate_years = certificate_years.map_err(|problem| problems.push(problem));
     let logging = logging(&values).map_err(|problem| problems.push(problem));
     let tracing = tracing(&values).map_err(|problem| problems.push(problem));
+    let audit = Audit::parse(text).map_err(|problem| problems.push(problem)).unwrap_or_default();
     if let Some(logger) = values.get("logger").filter(|given| given.value != "zap") {
         problems.push(format!("{}: the only value is \"zap\"", logger.origin));
     }
@@ -198,6 +201,7 @@ fn settings(mut source: Source) -> Result<Settings, Vec<String>> {
             wal_dir,
             certificate_years,
             srv,
+            audit,
             skips_fsync,
             logging,
             tracing,

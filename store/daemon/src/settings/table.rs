@@ -424,6 +424,16 @@ pub(super) static FLAGS: &[Flag] = &[
         process("{}"),
         "Rotation as JSON: maxsize (MiB, 100 if missing), maxage (days), maxbackups, compress.",
     ),
+    Flag("audit-log-path", process(""), "File that records which user changed which keys."),
+    Flag("audit-log-users", process(""), "Audit only these users, separated by commas."),
+    Flag("audit-log-exclude-users", process(""), "Do not audit these users."),
+    Flag("audit-log-prefixes", process(""), "Audit only these key prefixes, separated by commas."),
+    Flag("audit-log-exclude-prefixes", process(""), "Do not audit these key prefixes."),
+    Flag(
+        "audit-log-rotation-config-json",
+        process(""),
+        "Rotate the audit log; same format as --log-rotation-config-json.",
+    ),
     Flag(
         "warning-apply-duration",
         field!(warning_apply_duration),

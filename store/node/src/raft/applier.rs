@@ -155,7 +155,8 @@ impl<R: Runtime> Applier<R> {
         self.notice_removal();
         if let (EntryPayload::Normal(proposal), Some(applied)) = (&entry.payload, &advanced.applied)
         {
-            let (_, command) = proposal.decoded().map_err(fatal)?;
+            let (by, command) = proposal.decoded().map_err(fatal)?;
+            self.observer.command_applied(by, command, applied);
             self.measure(command, applied, begin.elapsed());
         }
         let reply = reply(advanced);

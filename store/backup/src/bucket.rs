@@ -1,0 +1,107 @@
+//! Files under one prefix of an S3 bucket.
+
+use std::fs::File;
+use std::io::{self, Read as _, Write as _};
+use std::path::Path;
+
+use futures_util::TryStreamExt as _;
+use object_store::aws::AmazonS3;
+use object_store::path::Path as ObjectPath;
+use object_store::{MultipartUpload, ObjectStore as _, ObjectStoreExt as _};
+
+use crate::backup::is_plain;
+use crate::flags::variables;
+use crate::s3_settings::S3Flags;
+
+const PART_BYTES_MIN: u64 = 8 << 20;
+/// S3's limit for one upload.
+const PARTS_MAX: u64 = 10_000;
+/// S3's limit for an object's name.
+const NAME_BYTES_MAX: usize = 1024;
+
+pub(crate) struct Bucket {
+    store: AmazonS3,
+    prefix: ObjectPath,
+}
+
+impl Bucket {
+    /// `address` is `BUCKET` or `BUCKET/PREFIX`. Sends no request.
+    pub(crate) fn new(address: &str, flags: &S3Flags) -> Result<Self, String> {
+        let (bucket, prefix) = address.split_once('/').unwrap_or((address, ""));
+        if address.len() > NAME_BYTES_MAX {
+            return Err(format!("the S3 location is longer than {NAME_BYTES_MAX} bytes"));
+        }
+        if !is_plain(bucket) {
+            return Err(format!("{bucket:?} is not a bucket name; use s3://BUCKET/PREFIX"));
+        }
+        let prefix = ObjectPath::parse(prefix).map_err(|error| error.to_string())?;
+        // This fails only if a provider is already installed.
+        #[expect(deprecated, reason = "aws-lc takes much longer to build than ring")]
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let store = flags.builder(variables())?.with_bucket_name(bucket).build();
+        Ok(Self { store: store.map_err(|error| explained(error).to_string())?, prefix })
+    }
+
+    /// Returns the name and size of each file.
+    pub(crate) async fn files(&self) -> io::Result<Vec<(String, u64)>> {
+        let listed = self.store.list_with_delimiter(Some(&self.prefix)).await.map_err(explained)?;
+        let objects = listed.objects.into_iter();
+        Ok(objects
+            .filter_map(|object| Some((object.location.filename()?.to_owned(), object.size)))
+            .collect())
+    }
+
+    /// Keeps one part in memory at a time. The object appears only when it is complete.
+    pub(crate) async fn upload(&self, from: &Path, name: &str) -> io::Result<()> {
+        let (file, object) = (File::open(from)?, self.object(name));
+        if file.metadata()?.len() <= PART_BYTES_MIN {
+            let content = std::fs::read(from)?;
+            return self.store.put(&object, content.into()).await.map(drop).map_err(explained);
+        }
+        let mut upload = self.store.put_multipart(&object).await.map_err(explained)?;
+        let sent = send_parts(&file, &mut *upload).await;
+        if sent.is_err() {
+            // Report the original error, even if the parts cannot be removed.
+            let _ = upload.abort().await;
+        }
+        sent
+    }
+
+    pub(crate) async fn download(&self, name: &str, to: &Path) -> io::Result<()> {
+        let mut chunks = self.store.get(&self.object(name)).await.map_err(explained)?.into_stream();
+        let mut file = File::create(to)?;
+        while let Some(chunk) = chunks.try_next().await.map_err(explained)? {
+            file.write_all(&chunk)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn remove(&self, name: &str) -> io::Result<()> {
+        self.store.delete(&self.object(name)).await.map_err(explained)
+    }
+
+    fn object(&self, name: &str) -> ObjectPath {
+        self.prefix.parts().chain([name.into()]).collect()
+    }
+}
+
+async fn send_parts(file: &File, upload: &mut dyn MultipartUpload) -> io::Result<()> {
+    let bytes = file.metadata()?.len();
+    let part_bytes = bytes.div_ceil(PARTS_MAX).max(PART_BYTES_MIN);
+    for _ in 0..bytes.div_ceil(part_bytes) {
+        let mut part = Vec::new();
+        file.take(part_bytes).read_to_end(&mut part)?;
+        upload.put_part(part.into()).await.map_err(explained)?;
+    }
+    upload.complete().await.map(drop).map_err(explained)
+}
+
+/// Keeps only the root cause, such as a refused connection, which `object_store`'s own message omits.
+fn explained(error: object_store::Error) -> io::Error {
+    let mut cause: &dyn std::error::Error = &error;
+    while let Some(source) = cause.source() {
+        cause = source;
+    }
+    // The server's response is part of the message.
+    io::Error::other(cause.to_string().replace(char::is_control, " "))
+}

@@ -1,0 +1,146 @@
+//! The command line of `detcd backup`.
+
+use std::ffi::OsString;
+use std::time::Duration;
+
+use chrono::{DateTime, Utc};
+use clap::error::ErrorKind;
+use clap::{Arg, Args, CommandFactory as _, Parser, Subcommand};
+use detcd_ctl::cli::{Global, plain_switches};
+use detcd_ctl::{duration, environment, offline};
+
+use crate::backup::parse_label;
+use crate::output::message;
+use crate::retention::Retention;
+use crate::s3_settings::S3Flags;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAYS_MAX: u32 = 36_500;
+/// Flags that come with those of `detcdctl` and `detcdutl`, but have no effect on backups.
+const UNUSED: [&str; 7] = [
+    "debug",
+    "hex",
+    "initial-memory-map-size",
+    "max-recv-bytes",
+    "max-request-bytes",
+    "skip-hash-check",
+    "write-out",
+];
+
+/// Saves verified snapshots in a folder or an S3 bucket, and restores them
+#[derive(Parser, Debug)]
+#[command(name = "detcd backup", bin_name = "detcd backup", no_binary_name = true)]
+#[command(args_override_self = true)]
+pub struct Command {
+    #[command(subcommand)]
+    pub(crate) action: Action,
+}
+
+#[derive(Subcommand, Debug)]
+pub(crate) enum Action {
+    /// Save a backup, once or on a schedule, and remove old ones
+    Save(Box<Save>),
+    /// List the backups, oldest first
+    List(Box<Place>),
+    /// Check that the newest backup can be restored
+    Verify(Box<Verify>),
+    /// Create a data directory from the newest good backup
+    Restore(Box<Restore>),
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct Place {
+    /// A folder, or s3://BUCKET/PREFIX
+    pub(crate) location: String,
+    /// Start of the file names, which tells clusters in one location apart (default for save: etcd)
+    #[arg(long, value_parser = parse_label)]
+    pub(crate) label: Option<String>,
+    #[command(flatten)]
+    pub(crate) s3: S3Flags,
+}
+
+#[derive(Args, Debug)]
+#[command(mut_args = hide_unused)]
+pub(crate) struct Save {
+    /// Keep running, and save one backup in each period, such as 30m, 6h or 1d
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub(crate) every: Option<Duration>,
+    #[command(flatten)]
+    pub(crate) retention: Retention,
+    /// Time limit for one backup
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "1h")]
+    pub(crate) timeout: Duration,
+    #[command(flatten)]
+    pub(crate) place: Place,
+    #[command(flatten, next_help_heading = "Cluster (also from ETCDCTL_* variables)")]
+    pub(crate) cluster: Global,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct Verify {
+    /// Check all backups
+    #[arg(long)]
+    pub(crate) all: bool,
+    /// Also fail if the newest backup is older than this
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub(crate) max_age: Option<Duration>,
+    #[command(flatten)]
+    pub(crate) place: Place,
+}
+
+#[derive(Args, Debug)]
+#[group(skip)]
+#[command(mut_args = hide_unused, mut_arg("arguments", as_backup_name))]
+pub(crate) struct Restore {
+    /// Use the last good backup up to this time, such as 2026-01-31T12:00:00Z
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub(crate) before: Option<DateTime<Utc>>,
+    #[command(flatten)]
+    pub(crate) place: Place,
+    #[command(flatten)]
+    pub(crate) member: offline::cli::Restore,
+}
+
+impl Command {
+    /// Reads the arguments after `backup` and the `ETCDCTL_*` variables. A request for help is also an error.
+    pub fn read(mut arguments: Vec<OsString>) -> Result<Self, clap::Error> {
+        if arguments.first().is_some_and(|action| action == "save") {
+            let conflict =
+                |failure| Self::command().error(ErrorKind::ArgumentConflict, message(failure));
+            let flags =
+                environment::merged(arguments.split_off(1), variables()).map_err(conflict)?;
+            arguments.extend(flags);
+        }
+        Self::try_parse_from(plain_switches(arguments))
+    }
+}
+
+/// The environment variables that are valid UTF-8.
+pub(crate) fn variables() -> impl Iterator<Item = (String, String)> {
+    std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+}
+
+fn hide_unused(flag: Arg) -> Arg {
+    if flag.get_long().is_some_and(|name| UNUSED.contains(&name)) { flag.hide(true) } else { flag }
+}
+
+fn as_backup_name(path: Arg) -> Arg {
+    let name = path.value_name("BACKUP").help("Use exactly this backup, as named by list");
+    name.action(clap::ArgAction::Set).num_args(1).conflicts_with("before")
+}
+
+/// Parses Go's durations, and whole days.
+pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
+    let parsed = match text.strip_suffix('d') {
+        Some(days) => days.parse::<u32>().ok().map(|days| DAY * days),
+        None => duration::parse(text).ok(),
+    };
+    parsed
+        .filter(|duration| (Duration::from_secs(1)..=DAY * DAYS_MAX).contains(duration))
+        .ok_or_else(|| format!("use a duration from 1s to {DAYS_MAX}d, such as 30m, 6h or 7d"))
+}
+
+fn parse_time(text: &str) -> Result<DateTime<Utc>, &'static str> {
+    text.parse().map_err(|_| "use a time with its zone, such as 2026-01-31T12:00:00Z")
+}

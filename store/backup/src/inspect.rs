@@ -1,0 +1,42 @@
+//! The `list` and `verify` commands.
+
+use chrono::{SecondsFormat, Utc};
+
+use crate::flags::{Place, Verify};
+use crate::location::Location;
+use crate::output::say;
+use crate::snapshot;
+
+pub(crate) async fn list(place: &Place) -> Result<(), String> {
+    for (backup, bytes) in Location::new(place)?.list().await? {
+        let time = backup.time.to_rfc3339_opts(SecondsFormat::Secs, true);
+        say(&format!("{time} {bytes:>12} {backup}"));
+    }
+    Ok(())
+}
+
+pub(crate) async fn verify(flags: &Verify) -> Result<(), String> {
+    let location = Location::new(&flags.place)?;
+    let backups = location.series().await?;
+    let checked = if flags.all { backups.len() } else { 1 };
+    let mut damaged = 0;
+    for backup in backups.iter().take(checked) {
+        let file = location.fetch(backup).await?;
+        match snapshot::verify(&file.path).await {
+            Ok(revision) => say(&format!("{backup} is good, revision {revision}")),
+            Err(damage) => {
+                damaged += 1;
+                say(&format!("{backup} is damaged: {damage}"));
+            }
+        }
+    }
+    if damaged > 0 {
+        return Err(format!("damaged backups: {damaged} of {checked}"));
+    }
+    // A backup that is dated in the future has no age, so it cannot hide a stopped schedule.
+    let age = backups.iter().find_map(|backup| backup.age(Utc::now()));
+    if flags.max_age.is_some_and(|limit| age.is_none_or(|age| age > limit)) {
+        return Err("no backup was saved within --max-age".to_owned());
+    }
+    Ok(())
+}

@@ -1,0 +1,35 @@
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "backups use real files and clocks"
+)]
+//! `detcd backup` saves snapshots in a folder or an S3 bucket, and restores them.
+//!
+//! A backup is a plain snapshot file with the time in its name. There is no index that could be lost or outdated.
+
+mod backup;
+mod bucket;
+mod flags;
+mod inspect;
+mod location;
+mod output;
+mod restore;
+mod retention;
+mod s3_settings;
+mod save;
+mod scratch;
+mod snapshot;
+
+pub use self::flags::Command;
+
+use self::flags::Action;
+
+/// Runs a command and prints its results. With `save --every`, it returns only if the flags are wrong.
+pub async fn run(command: &Command) -> Result<(), String> {
+    match &command.action {
+        Action::Save(flags) => save::run(flags).await,
+        Action::List(flags) => inspect::list(flags).await,
+        Action::Verify(flags) => inspect::verify(flags).await,
+        Action::Restore(flags) => restore::run(flags).await,
+    }
+}

@@ -1,0 +1,67 @@
+//! Decides which old backups are removed.
+
+use std::num::NonZeroUsize;
+use std::time::Duration;
+
+use clap::Args;
+
+use crate::backup::Backup;
+use crate::flags::parse_duration;
+
+#[derive(Args, Debug)]
+pub(crate) struct Retention {
+    /// Keep this many of the newest backups (default: all)
+    #[arg(long, value_name = "COUNT", value_parser = parse_count)]
+    keep: Option<NonZeroUsize>,
+    /// Keep the backups of this period, such as 7d; with --keep, a backup stays if either flag keeps it
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    keep_for: Option<Duration>,
+}
+
+impl Retention {
+    /// Returns the backups that `saved` makes obsolete. `backups` is sorted by time.
+    ///
+    /// Backups that are dated after `saved` do not count, so a wrong clock in the past cannot displace new backups.
+    pub(crate) fn expired(&self, mut backups: Vec<Backup>, saved: &Backup) -> Vec<Backup> {
+        if self.keep.is_none() && self.keep_for.is_none() {
+            return Vec::new();
+        }
+        backups.retain(|backup| backup.label == saved.label && backup.time < saved.time);
+        let older_kept = self.keep.map_or(0, |keep| keep.get() - 1);
+        backups.truncate(backups.len().saturating_sub(older_kept));
+        if let Some(period) = self.keep_for {
+            backups.retain(|backup| backup.age(saved.time).is_some_and(|age| age > period));
+        }
+        backups
+    }
+}
+
+fn parse_count(text: &str) -> Result<NonZeroUsize, &'static str> {
+    text.parse().map_err(|_| "use a whole number from 1 on")
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::Datelike as _;
+
+    use super::*;
+
+    /// There are backups of the days 1 to 7, and that of day 5 was just saved.
+    fn expired_days(keep: usize, keep_for: Option<&str>) -> Vec<u32> {
+        let of_day = |day| Backup::parse(&format!("a_2026-01-0{day}_00-00-00.bak")).unwrap();
+        let keep_for = keep_for.map(|text| parse_duration(text).unwrap());
+        let retention = Retention { keep: NonZeroUsize::new(keep), keep_for };
+        let expired = retention.expired((1..=7).map(of_day).collect(), &of_day(5));
+        expired.iter().map(|backup| backup.time.day()).collect()
+    }
+
+    #[test]
+    fn a_backup_stays_if_either_rule_keeps_it() {
+        assert!(expired_days(0, None).is_empty());
+        assert!(expired_days(9, None).is_empty());
+        assert_eq!(expired_days(1, None), [1, 2, 3, 4]);
+        assert_eq!(expired_days(0, Some("2d")), [1, 2]);
+        assert_eq!(expired_days(2, Some("2d")), [1, 2]);
+        assert_eq!(expired_days(4, Some("2d")), [1]);
+    }
+}

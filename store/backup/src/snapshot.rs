@@ -1,0 +1,47 @@
+//! Receives and verifies snapshot files.
+
+use std::path::Path;
+
+use detcd_api::etcdserverpb::RangeRequest;
+use detcd_ctl::cli::{Global, Save, Snapshot};
+use detcd_ctl::failure::Failure;
+use detcd_ctl::session::Session;
+use detcd_ctl::{command, discovery, offline};
+
+use crate::output::message;
+
+/// Saves and syncs a snapshot of the first endpoint that is up to date.
+pub(crate) async fn receive(cluster: &Global, to: &Path) -> Result<(), String> {
+    let cluster = discovery::with_endpoints(cluster).await.map_err(message)?;
+    let mut problems = Vec::new();
+    for endpoint in &cluster.endpoints {
+        let member = Global { endpoints: vec![endpoint.clone()], ..cluster.clone() };
+        match receive_from(member, to).await {
+            Ok(()) => return Ok(()),
+            Err(failure) => problems.push(format!("{endpoint}: {}", message(failure))),
+        }
+    }
+    Err(format!("cannot get a snapshot: {}", problems.join("; ")))
+}
+
+async fn receive_from(member: Global, to: &Path) -> Result<(), Failure> {
+    // A member that is cut off still serves snapshots of its old state. A linearizable read rules this out.
+    let session = Session::open(&member).await?;
+    let read = session.repeat(|| {
+        let mut kv = session.client.kv();
+        let request =
+            RangeRequest { key: "health".into(), count_only: true, ..RangeRequest::default() };
+        async move { kv.range(request).await }
+    });
+    read.await.map_err(|failure| failure.because("cannot confirm that the member has a quorum"))?;
+    let save = Snapshot::Save(Save { arguments: vec![to.display().to_string()] });
+    // `--timeout` limits the download, which takes much longer than a response.
+    command::snapshot::run(&save, &Global { command_timeout: None, ..member }, &mut |_| {}).await
+}
+
+/// Returns the file's revision, or describes its damage.
+pub(crate) async fn verify(path: &Path) -> Result<i64, String> {
+    let path = path.display().to_string();
+    let verified = tokio::task::spawn_blocking(move || offline::verify::verify(&path)).await;
+    verified.map_err(|error| error.to_string())?.map_err(message)
+}

@@ -1,0 +1,67 @@
+//! Appends whole lines to the audit file and syncs them.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::SyncSender;
+
+use crate::log_file::start_cleaner;
+use crate::log_rotation::Rotation;
+
+pub(super) struct AuditFile {
+    path: PathBuf,
+    /// The rotation settings, and a channel that wakes the cleanup thread.
+    rotation: Option<(Rotation, SyncSender<()>)>,
+}
+
+impl AuditFile {
+    pub(super) fn new(path: PathBuf, rotation: Option<Rotation>) -> io::Result<Self> {
+        let cleaner = rotation.map(|rotation| start_cleaner(rotation, path.clone())).transpose()?;
+        Ok(Self { path, rotation: rotation.zip(cleaner) })
+    }
+
+    /// Opens the path for each call, so that a tool such as logrotate can move the file without a signal.
+    pub(super) fn append(&self, lines: &str) -> io::Result<()> {
+        self.rotate_if_full()?;
+        let mut file = open(&self.path)?;
+        let length = file.metadata()?.len();
+        if length == 0 {
+            File::open(self.path.with_file_name("."))?.sync_all()?;
+        } else {
+            end_torn_line(&mut file, length)?;
+        }
+        let written = file.write_all(lines.as_bytes()).and_then(|()| file.sync_data());
+        if written.is_err() {
+            // A full disk may have taken half a line. If it cannot be removed, the next call ends it.
+            let _ = file.set_len(length);
+        }
+        written
+    }
+
+    fn rotate_if_full(&self) -> io::Result<()> {
+        if let Some((rotation, cleaner)) = &self.rotation
+            && fs::metadata(&self.path).is_ok_and(|file| file.len() >= rotation.bytes_max)
+        {
+            fs::rename(&self.path, Rotation::next_path(&self.path))?;
+            // If the channel is full, a wake-up is already pending.
+            let _ = cleaner.try_send(());
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn open(path: &Path) -> io::Result<File> {
+    let file = File::options().read(true).append(true).create(true).mode(0o600).open(path)?;
+    if !file.metadata()?.is_file() {
+        return Err(io::Error::other("the audit log must be a regular file"));
+    }
+    Ok(file)
+}
+
+/// A crash can leave half a line, which must not spoil the next one.
+fn end_torn_line(file: &mut File, length: u64) -> io::Result<()> {
+    let mut last = [0];
+    file.read_exact_at(&mut last, length - 1)?;
+    if last == *b"\n" { Ok(()) } else { file.write_all(b"\n") }
+}

@@ -1,0 +1,127 @@
+//! The records that wait for the writer. A full queue replaces new records with a gap.
+
+use std::mem;
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+
+use super::record::{Changes, Gap, GapReason, Record};
+
+pub(super) struct Queue {
+    state: Mutex<State>,
+    wake: Condvar,
+    /// The last record may exceed this limit. Otherwise, no member could log a very large deletion.
+    bytes_max: usize,
+}
+
+#[derive(Default)]
+struct State {
+    records: Vec<Record>,
+    bytes: usize,
+    /// Each revision up to this one was queued, was filtered out, or is part of a gap.
+    revision: i64,
+    has_news: bool,
+    is_closed: bool,
+}
+
+impl Queue {
+    /// The log already covers all revisions up to `revision`.
+    pub(super) fn new(revision: i64, bytes_max: usize) -> Self {
+        let state = Mutex::new(State { revision, ..State::default() });
+        Self { state, wake: Condvar::new(), bytes_max }
+    }
+
+    /// Adds the next revision. `changes` is `None` if it was filtered out.
+    pub(super) fn push(&self, revision: i64, changes: Option<Changes>) {
+        let mut state = self.lock();
+        match changes {
+            Some(changes) if state.bytes < self.bytes_max => {
+                state.bytes += changes.bytes_in_memory();
+                state.records.push(Record::Changes(changes));
+            }
+            Some(_) => {
+                state.add_gap(Gap { first: revision, last: revision, reason: GapReason::Overflow })
+            }
+            None => {}
+        }
+        self.advance(&mut state, revision);
+    }
+
+    /// Notes that the member has reached `revision` without applying commands.
+    ///
+    /// After a jump backwards, the replayed commands are logged again. Skipping them could hide changes, because
+    /// `--force-new-cluster` can give their revisions to other commands.
+    pub(super) fn jump(&self, revision: i64, reason: GapReason) {
+        let mut state = self.lock();
+        if revision > state.revision {
+            let first = state.revision + 1;
+            state.add_gap(Gap { first, last: revision, reason });
+        }
+        self.advance(&mut state, revision);
+    }
+
+    pub(super) fn close(&self) {
+        self.lock().is_closed = true;
+        self.wake.notify_one();
+    }
+
+    /// Waits for new revisions, and returns their records and the last revision. Returns `None` once the queue is
+    /// closed and empty.
+    pub(super) fn take(&self) -> Option<(Vec<Record>, i64)> {
+        let woken = self.wake.wait_while(self.lock(), |state| !state.has_news && !state.is_closed);
+        let mut state = woken.unwrap_or_else(PoisonError::into_inner);
+        state.bytes = 0;
+        mem::take(&mut state.has_news).then(|| (mem::take(&mut state.records), state.revision))
+    }
+
+    fn advance(&self, state: &mut State, revision: i64) {
+        state.revision = revision;
+        if !mem::replace(&mut state.has_news, true) {
+            self.wake.notify_one();
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    /// Merges consecutive gaps, so that a full queue stops growing.
+    fn add_gap(&mut self, gap: Gap) {
+        match self.records.last_mut() {
+            Some(Record::Gap(previous)) => previous.last = gap.last,
+            _ => self.records.push(Record::Gap(gap)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn changes() -> Record {
+        Record::Changes(Changes::default())
+    }
+
+    #[test]
+    fn a_full_queue_records_one_gap_and_recovers() {
+        let queue = Queue::new(1, 1);
+        (2..=100).for_each(|revision| queue.push(revision, Some(Changes::default())));
+        let gap = Record::Gap(Gap { first: 3, last: 100, reason: GapReason::Overflow });
+        assert_eq!(queue.take(), Some((vec![changes(), gap], 100)));
+        queue.push(101, Some(Changes::default()));
+        queue.close();
+        assert_eq!(queue.take(), Some((vec![changes()], 101)));
+        assert_eq!(queue.take(), None);
+    }
+
+    #[test]
+    fn replayed_and_filtered_revisions_are_no_gap() {
+        let queue = Queue::new(7, 1);
+        queue.jump(5, GapReason::Start);
+        queue.push(6, Some(Changes::default()));
+        (7..=8).for_each(|revision| queue.push(revision, None));
+        queue.jump(20, GapReason::Snapshot);
+        let gap = Record::Gap(Gap { first: 9, last: 20, reason: GapReason::Snapshot });
+        assert_eq!(queue.take(), Some((vec![changes(), gap], 20)));
+    }
+}

@@ -1,0 +1,146 @@
+//! The records of the audit log and their JSON lines.
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use chrono::{DateTime, SecondsFormat, Utc};
+use detcd_machine::{Applied, Command, EventKind, LeaseCommand, Requester};
+use serde_json::json;
+
+use super::filter::Filter;
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Record {
+    Changes(Changes),
+    Gap(Gap),
+}
+
+/// The audited changes of one revision.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Changes {
+    time: DateTime<Utc>,
+    revision: i64,
+    user: Option<String>,
+    request: &'static str,
+    keys: Vec<ChangedKey>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+struct ChangedKey {
+    kind: EventKind,
+    /// A copy, because the event's key shares its allocation with the value.
+    key: Vec<u8>,
+    lease: i64,
+}
+
+impl Changes {
+    /// Returns `None` if the filter selects none of the command's changes.
+    pub(super) fn select(
+        filter: &Filter,
+        by: &Requester,
+        command: &Command,
+        applied: &Applied,
+    ) -> Option<Self> {
+        let user = match by {
+            Requester::User { name, .. } => Some(name.as_str()),
+            Requester::Anonymous | Requester::Member => None,
+        };
+        if !filter.selects_user(user) {
+            return None;
+        }
+        let (request, revoked) = match command {
+            Command::Put(_) => ("put", None),
+            Command::DeleteRange(_) => ("delete", None),
+            Command::Txn(_) => ("txn", None),
+            Command::Lease(LeaseCommand::Revoke { id }) => match by {
+                Requester::Member => ("lease-expiry", Some(*id)),
+                _ => ("lease-revoke", Some(*id)),
+            },
+            // These commands change no keys.
+            Command::Lease(LeaseCommand::Grant(_) | LeaseCommand::Checkpoint(_))
+            | Command::Compact(_)
+            | Command::SetMember(_)
+            | Command::Auth(_)
+            | Command::Alarm(_)
+            | Command::Cluster(_) => return None,
+        };
+        let events = applied.events.iter().filter(|event| filter.selects_key(&event.kv.key));
+        let keys = events.map(|event| ChangedKey {
+            kind: event.kind,
+            key: event.kv.key.to_vec(),
+            lease: revoked.unwrap_or(event.kv.lease),
+        });
+        let keys: Vec<ChangedKey> = keys.collect();
+        (!keys.is_empty()).then(|| Self {
+            time: Utc::now(),
+            revision: applied.revision,
+            user: user.map(str::to_owned),
+            request,
+            keys,
+        })
+    }
+
+    pub(super) fn bytes_in_memory(&self) -> usize {
+        size_of::<Record>()
+            + self.user.as_ref().map_or(0, String::len)
+            + self.keys.capacity() * size_of::<ChangedKey>()
+            + self.keys.iter().map(|changed| changed.key.len()).sum::<usize>()
+    }
+
+    /// One line for each key.
+    pub(super) fn lines(&self) -> impl Iterator<Item = String> {
+        let Self { revision, request, .. } = self;
+        let (time, user) = (timestamp(self.time), json!(self.user));
+        let head =
+            format!(r#""ts":"{time}","revision":{revision},"user":{user},"request":"{request}""#);
+        self.keys.iter().map(move |changed| {
+            let event = match changed.kind {
+                EventKind::Put => "put",
+                EventKind::Delete => "delete",
+            };
+            let key = match str::from_utf8(&changed.key) {
+                Ok(text) => format!(r#""key":{}"#, json!(text)),
+                Err(_) => format!(r#""key_base64":"{}""#, BASE64_STANDARD.encode(&changed.key)),
+            };
+            let lease = match changed.lease {
+                0 => String::new(),
+                id => format!(r#","lease":"{id:016x}""#),
+            };
+            format!(r#"{{{head},"event":"{event}",{key}{lease}}}"#)
+        })
+    }
+}
+
+/// Revisions whose changes may be missing from the log. Both ends are included.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Gap {
+    pub(super) first: i64,
+    pub(super) last: i64,
+    pub(super) reason: GapReason,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum GapReason {
+    /// The database was ahead of the log when the member started.
+    Start,
+    /// The member received the leader's state instead of the commands.
+    Snapshot,
+    /// The queue was full.
+    Overflow,
+}
+
+impl Gap {
+    pub(super) fn line(&self) -> String {
+        let (Self { first, last, .. }, time) = (self, timestamp(Utc::now()));
+        let reason = match self.reason {
+            GapReason::Start => "start",
+            GapReason::Snapshot => "snapshot",
+            GapReason::Overflow => "overflow",
+        };
+        format!(
+            r#"{{"ts":"{time}","event":"gap","first":{first},"last":{last},"reason":"{reason}"}}"#
+        )
+    }
+}
+
+fn timestamp(time: DateTime<Utc>) -> String {
+    time.to_rfc3339_opts(SecondsFormat::Micros, true)
+}
