@@ -6,6 +6,7 @@ use std::task::{Context, Poll};
 
 use axum::Router;
 use axum::http::{Method, Request, Response};
+use axum::routing::MethodRouter;
 use bytes::Bytes;
 use detcd_machine::Auth;
 use futures_util::future::BoxFuture;
@@ -59,6 +60,10 @@ impl<R: Runtime> Answers<R> {
         let calls = monitor.calls.clone();
         let http = http::router(replica.clone(), monitor);
         Self { replica, services: Arc::default(), calls, observer, http, front: None }
+    }
+
+    pub(super) fn with_page(self, path: &str, page: MethodRouter) -> Self {
+        Self { http: self.http.route(path, page), ..self }
     }
 
     pub(super) fn with(self, services: Services, front: Front) -> Self {

@@ -206,7 +206,7 @@ fn only_get() -> Response<Body> {
 }
 
 /// The parameters of a query. Percent-encoding is not decoded, because no valid parameter needs it.
-fn query(uri: &Uri) -> impl Iterator<Item = (&str, &str)> {
+pub(super) fn query(uri: &Uri) -> impl Iterator<Item = (&str, &str)> {
     let pairs = uri.query().unwrap_or_default().split('&');
     pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")))
 }

@@ -2,6 +2,7 @@
 //! the result.
 
 use std::pin::Pin;
+use std::sync::Arc;
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::kv_server::Kv;
@@ -16,6 +17,7 @@ use futures_util::Stream;
 use openraft_rt::Instant;
 use tonic::{Request, Response, Status};
 
+use super::prefixes::Reads;
 use super::{Limits, header, identity, quota, range_stream, slow, status, validate};
 use crate::convert;
 use crate::replica::{Answer, Replica};
@@ -24,11 +26,12 @@ use crate::runtime::Runtime;
 #[derive(Debug, Clone)]
 pub(super) struct KvService<R: Runtime> {
     replica: Replica<R>,
+    reads: Arc<Reads>,
 }
 
 impl<R: Runtime> KvService<R> {
-    pub(super) fn new(replica: Replica<R>) -> Self {
-        Self { replica }
+    pub(super) fn new(replica: Replica<R>, reads: Arc<Reads>) -> Self {
+        Self { replica, reads }
     }
 
     fn limits(&self) -> Limits {
@@ -98,6 +101,7 @@ impl<R: Runtime> Kv for KvService<R> {
             return Err(Error::NotSupportedForLearner.into());
         }
         validate::range(&request)?;
+        self.reads.note(&request.key);
         let begin = R::Instant::now();
         if !request.serializable {
             self.read_barrier().await?;
@@ -119,6 +123,7 @@ impl<R: Runtime> Kv for KvService<R> {
     ) -> Result<Response<Self::RangeStreamStream>, Status> {
         let (metadata, _, request) = request.into_parts();
         range_stream::check(&request)?;
+        self.reads.note(&request.key);
         if !request.serializable {
             self.read_barrier().await?;
         }

@@ -25,6 +25,7 @@ mod maintenance;
 mod messages;
 mod metrics;
 mod monitor;
+mod prefixes;
 mod probe;
 mod quota;
 mod range_stream;
@@ -72,6 +73,7 @@ use crate::watch::WatchService;
 
 pub use self::answers::Answers;
 pub(crate) use self::lease::TTL_MAX as LEASE_TTL_MAX;
+pub use self::prefixes::Grouping;
 pub use self::validate::Limits;
 
 /// Returns the HTTP-only handler for `--listen-metrics-urls` (H12). `meters` supplies the WAL and watch metrics, which
@@ -108,7 +110,10 @@ pub fn answers<R: Runtime>(
             move || server.clone().max_decoding_message_size(replica.config().message_bytes_max())
         }};
     }
-    let kv = KvService::new(replica.clone());
+    let reads = Arc::new(prefixes::Reads::default());
+    let usage = prefixes::page(replica.clone(), watch.hub.clone(), Arc::clone(&reads));
+    let pages = pages.with_page("/debug/prefixes", usage);
+    let kv = KvService::new(replica.clone(), reads);
     let lease = LeaseService::new(replica.clone(), tasks.stop().clone());
     let parts = (kv.clone(), lease.clone(), watch.clone());
     let client = concurrency::Client::new(replica.clone(), parts, tasks.clone());

@@ -1,6 +1,7 @@
 //! Parses the names, validity period and key usages of an X.509 certificate.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use super::der::{self, Reader, Time};
 
@@ -120,6 +121,11 @@ impl<'a> Certificate<'a> {
         let allows = |id: &&[u8]| *id == usage.object_id() || *id == ANY_USAGE;
         self.usages.is_empty() || self.usages.iter().any(allows)
     }
+}
+
+/// When a certificate expires, as time since the Unix epoch; `None` if it is malformed.
+pub fn expiry(der: &[u8]) -> Option<Duration> {
+    Some(Certificate::parse(der)?.end.since_epoch())
 }
 
 fn ip_address(bytes: &[u8]) -> Option<IpAddr> {

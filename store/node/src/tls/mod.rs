@@ -19,6 +19,7 @@ mod trust;
 mod verifier;
 
 pub use self::acceptor::{Accepted, Acceptor};
+pub use self::certificate::expiry;
 pub use self::credentials::Credentials;
 pub use self::dialer::Dialer;
 pub use self::file::FileError;

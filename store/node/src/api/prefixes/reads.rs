@@ -1,0 +1,59 @@
+//! Counts reads while a request for the page is open. At other times, a read costs one atomic load.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use super::tally::Tally;
+
+pub(super) const SAMPLES_MAX: usize = 8;
+
+#[derive(Debug, Default)]
+pub(in crate::api) struct Reads {
+    /// Whether a slot is in use. It changes only under the lock.
+    is_sampled: AtomicBool,
+    slots: Mutex<[Option<Tally>; SAMPLES_MAX]>,
+}
+
+impl Reads {
+    /// Counts a read of a range that begins at `key`.
+    pub(in crate::api) fn note(&self, key: &[u8]) {
+        if self.is_sampled.load(Ordering::Relaxed) {
+            self.slots().iter_mut().flatten().for_each(|tally| tally.add(key));
+        }
+    }
+
+    /// Starts to count in `tally`; `None` if all slots are in use.
+    pub(super) fn sample(&self, tally: Tally) -> Option<Sample<'_>> {
+        let mut slots = self.slots();
+        let slot = slots.iter().position(Option::is_none)?;
+        slots[slot] = Some(tally);
+        self.is_sampled.store(true, Ordering::Relaxed);
+        Some(Sample { reads: self, slot: Some(slot) })
+    }
+
+    fn slots(&self) -> MutexGuard<'_, [Option<Tally>; SAMPLES_MAX]> {
+        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Frees its slot when it is dropped, because the client may disconnect at any time.
+pub(super) struct Sample<'a> {
+    reads: &'a Reads,
+    slot: Option<usize>,
+}
+
+impl Sample<'_> {
+    /// Stops counting. Only the first call returns the tally.
+    pub(super) fn finish(&mut self) -> Option<Tally> {
+        let mut slots = self.reads.slots();
+        let tally = slots[self.slot.take()?].take();
+        self.reads.is_sampled.store(slots.iter().any(Option::is_some), Ordering::Relaxed);
+        tally
+    }
+}
+
+impl Drop for Sample<'_> {
+    fn drop(&mut self) {
+        self.finish();
+    }
+}

@@ -1,0 +1,42 @@
+//! Counts keys by prefix in bounded memory.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Map, Value, json};
+
+use super::grouping::Grouping;
+
+const PREFIXES_MAX: usize = 1000;
+
+#[derive(Debug)]
+pub(super) struct Tally {
+    grouping: Grouping,
+    counts: BTreeMap<Vec<u8>, u64>,
+    /// The sum for all prefixes that did not fit into `counts`.
+    other: u64,
+}
+
+impl Tally {
+    pub(super) fn new(grouping: Grouping) -> Self {
+        Self { grouping, counts: BTreeMap::new(), other: 0 }
+    }
+
+    pub(super) fn add(&mut self, key: &[u8]) {
+        let Some(prefix) = self.grouping.of(key) else { return };
+        if let Some(count) = self.counts.get_mut(prefix) {
+            *count += 1;
+        } else if self.counts.len() < PREFIXES_MAX {
+            self.counts.insert(prefix.to_vec(), 1);
+        } else {
+            self.other += 1;
+        }
+    }
+
+    pub(super) fn json(&self) -> Value {
+        let counts =
+            self.counts.iter().map(|(prefix, count)| (STANDARD.encode(prefix), json!(count)));
+        json!({ "prefixes": counts.collect::<Map<_, _>>(), "other": self.other })
+    }
+}
