@@ -2,12 +2,14 @@
 
 mod arguments;
 mod auth;
+mod bulk;
 mod cluster;
 mod concurrency;
 mod global;
 mod kv;
 mod lease;
 mod maintenance;
+mod monitoring;
 mod utility;
 
 use std::ffi::OsString;
@@ -22,6 +24,7 @@ use crate::help::with_help;
 pub(crate) use self::arguments::{command_first, lenient, plain_switches};
 
 pub use self::auth::{Auth, Names, Passwd, Permission, Role, User, UserAdd, UserGet};
+pub use self::bulk::{Diff, Export, Import};
 pub use self::cluster::{
     Endpoint, Endpoints, Hashkv, Member, MemberAdd, MemberId, MemberList, MemberUpdate,
 };
@@ -32,10 +35,11 @@ pub use self::lease::{KeepAlive, Lease, LeaseArguments, Timetolive};
 pub use self::maintenance::{
     Alarm, Defrag, Downgrade, DowngradeTarget, MoveLeader, Save, Snapshot,
 };
+pub use self::monitoring::{Doctor, Top};
 pub use self::utility::{Check, CheckDatascale, CheckPerf, Completion, MakeMirror};
 
 /// Commands that only etcdctl 2 or other releases have, each with the replacement to suggest.
-const FORMER_COMMANDS: [(&str, &str); 13] = [
+const FORMER_COMMANDS: [(&str, &str); 12] = [
     ("ls", "get --prefix --keys-only"),
     ("set", "put"),
     ("mk", "put"),
@@ -48,7 +52,6 @@ const FORMER_COMMANDS: [(&str, &str); 13] = [
     ("exec-watch", "watch KEY -- COMMAND"),
     ("cluster-health", "endpoint health --cluster"),
     ("backup", "snapshot save"),
-    ("import", "detcdutl snapshot restore"),
 ];
 
 /// A client of the etcd v3 API.
@@ -74,6 +77,8 @@ pub enum Command {
     /// Delete a key or a range: del <key> [range_end]
     Del(Del),
     /// Run a transaction from stdin
+    // The alias keeps etcdctl's abbreviation, which `top` would make ambiguous.
+    #[command(alias = "t")]
     Txn(Txn),
     /// Compact the history before a revision: compaction <revision>
     #[command(visible_alias = "compact")]
@@ -100,7 +105,8 @@ pub enum Command {
     /// Transfer leadership to another member: move-leader <id>
     MoveLeader(MoveLeader),
     /// Prepare the cluster for an older version
-    #[command(subcommand)]
+    // The alias keeps etcdctl's abbreviation, which `doctor` would make ambiguous.
+    #[command(subcommand, alias = "do")]
     Downgrade(Downgrade),
     /// Enable or disable authentication
     #[command(subcommand)]
@@ -120,6 +126,16 @@ pub enum Command {
     /// Measure the write speed or the memory use of the cluster
     #[command(subcommand)]
     Check(Check),
+    /// Compare two revisions, clusters or prefixes: diff [prefix]
+    Diff(Diff),
+    /// Print keys and values as YAML or JSON lines: export [prefix]
+    Export(Export),
+    /// Write the keys and values of a YAML or JSON lines file: import <file> [prefix]
+    Import(Import),
+    /// Show live load by member and by prefix: top [prefix]
+    Top(Top),
+    /// Check the cluster, and say what to do about each problem
+    Doctor(Doctor),
     /// Print a completion script: completion <bash, zsh, fish or powershell>
     Completion(Completion),
     /// Print the global flags

@@ -73,6 +73,10 @@ impl Failure {
         Self { text: None, code: 0 }
     }
 
+    pub(crate) fn into_text(self) -> String {
+        self.text.unwrap_or_default()
+    }
+
     /// Prints the message to stderr and returns the exit code.
     pub fn tell(&self) -> u8 {
         if let Some(text) = &self.text {

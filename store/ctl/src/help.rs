@@ -9,7 +9,7 @@ use clap::{Arg, ArgAction, Command};
 const NAMES_WIDTH: usize = 11;
 
 /// The groups of detcdctl's commands.
-const GROUPS: [(&str, &[&str]); 5] = [
+const GROUPS: [(&str, &[&str]); 6] = [
     ("Key-value commands", &["compaction", "del", "get", "lease", "put", "txn", "watch"]),
     (
         "Cluster maintenance commands",
@@ -18,6 +18,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Concurrency commands", &["elect", "lock"]),
     ("Authentication commands", &["auth", "role", "user"]),
     ("Utility commands", &["check", "completion", "make-mirror", "options", "version"]),
+    ("Additional commands", &["diff", "doctor", "export", "import", "top"]),
 ];
 
 /// Gives a command and its subcommands their help texts.

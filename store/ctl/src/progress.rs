@@ -37,6 +37,13 @@ impl Progress {
         // A failure to show the progress must not abort the operation.
         let _ = write!(stderr(), "\r{line}\x1b[K");
     }
+
+    /// Makes room for output on stdout, if that is the terminal too. A later update redraws the line.
+    pub(crate) fn clear(&self) {
+        if self.shown.is_some() && std::io::stdout().is_terminal() {
+            let _ = write!(stderr(), "\r\x1b[K");
+        }
+    }
 }
 
 /// Clears the progress line, so that later output starts on an empty line.

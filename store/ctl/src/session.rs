@@ -74,7 +74,7 @@ pub struct Session {
     channel: Channel,
     login: Login,
     token: Token,
-    transport: Transport,
+    pub(crate) transport: Transport,
 }
 
 impl Session {
@@ -84,6 +84,19 @@ impl Session {
 
     pub async fn open_one(endpoint: &str, global: &Global) -> Result<Self, Failure> {
         Self::open_any(vec![endpoint.to_owned()], global).await
+    }
+
+    /// Makes one attempt to connect, and prints no warning.
+    pub(crate) async fn open_once(endpoint: &str, global: &Global) -> Result<Self, Failure> {
+        let (transport, login) = (Transport::new(global)?, Login::of(global)?);
+        let connection = transport.connect(endpoint).await.map_err(Failure::error)?;
+        Self::over(connection, vec![endpoint.to_owned()], global.limit(), login, transport).await
+    }
+
+    /// The current auth token.
+    pub(crate) fn token(&self) -> Option<String> {
+        let token = self.token.0.lock().unwrap_or_else(PoisonError::into_inner);
+        Some(token.as_ref()?.to_str().ok()?.to_owned())
     }
 
     async fn open_any(endpoints: Vec<String>, global: &Global) -> Result<Self, Failure> {
@@ -135,7 +148,17 @@ impl Session {
         login: Login,
         transport: Transport,
     ) -> Result<Self, Failure> {
-        let (channel, origin) = reach(&endpoints, limit, &transport).await?;
+        let connection = reach(&endpoints, limit, &transport).await?;
+        Self::over(connection, endpoints, limit, login, transport).await
+    }
+
+    async fn over(
+        (channel, origin): (Channel, Uri),
+        endpoints: Vec<String>,
+        limit: Duration,
+        login: Login,
+        transport: Transport,
+    ) -> Result<Self, Failure> {
         let token = Token::default();
         let client = Client::new(InterceptedService::new(channel.clone(), token.clone()), origin);
         let session = Self { client, limit, endpoints, channel, login, token, transport };

@@ -86,7 +86,7 @@ fn read(file: &str) -> Result<Vec<u8>, Failure> {
     Ok(bytes.strip_prefix(b"\xef\xbb\xbf").map_or_else(|| bytes.clone(), <[u8]>::to_vec))
 }
 
-fn certificates(file: &str) -> Result<Vec<CertificateDer<'static>>, Failure> {
+pub(crate) fn certificates(file: &str) -> Result<Vec<CertificateDer<'static>>, Failure> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&read(file)?).collect();
     let found = found.map_err(|error| Failure::arguments(format!("{file}: {error}")))?;
     if found.is_empty() {

@@ -11,9 +11,11 @@ use futures_util::future::BoxFuture;
 use http::Uri;
 use openraft_rt::AsyncRuntime;
 use rustls::ClientConfig;
-use rustls::pki_types::ServerName;
+use rustls::client::Resumption;
+use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::net::UnixStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 use crate::cli::Global;
 use crate::endpoint::{Address, Endpoint, Security};
@@ -63,6 +65,11 @@ impl Transport {
         })
     }
 
+    /// Whether endpoints without a scheme use TLS.
+    pub(crate) fn has_tls(&self) -> bool {
+        self.tls.is_some()
+    }
+
     /// Returns a channel for gRPC and the origin of its requests.
     pub(crate) async fn connect(&self, endpoint: &str) -> Result<(Channel, Uri), String> {
         let dialer = self.dialer(endpoint, Protocol::Http2)?;
@@ -87,6 +94,25 @@ impl Transport {
         match TokioRuntime::timeout(self.dial_timeout, dialer.connect(endpoint)).await {
             Ok(connected) => connected.map_err(|error| format!("{endpoint}: {error}")),
             Err(_) => Err(format!("connecting to {endpoint} took too long")),
+        }
+    }
+
+    /// Returns the certificate chain that the server presents. It is empty for an endpoint without TLS.
+    pub(crate) async fn certificates(
+        &self,
+        endpoint: &str,
+    ) -> Result<Vec<CertificateDer<'static>>, String> {
+        let mut dialer = self.dialer(endpoint, Protocol::Http2)?;
+        let Some(mut tls) = dialer.tls.take() else { return Ok(Vec::new()) };
+        // A resumed session would report the certificates of another port on the same host.
+        Arc::make_mut(&mut tls).resumption = Resumption::disabled();
+        Arc::make_mut(&mut tls).alpn_protocols.clear();
+        match TokioRuntime::timeout(self.dial_timeout, dialer.secured(&tls)).await {
+            Ok(Ok(stream)) => {
+                Ok(stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec())
+            }
+            Ok(Err(error)) => Err(error.to_string()),
+            Err(_) => Err("connecting took too long".to_owned()),
         }
     }
 
@@ -121,6 +147,27 @@ struct Dialer {
     tls: Option<Arc<ClientConfig>>,
 }
 
+impl Dialer {
+    async fn plain(&self) -> io::Result<Connection> {
+        let stream = match &self.endpoint.address {
+            Address::Tcp(address) => TcpNetwork.connect(address).await?,
+            Address::Unix(path) => Box::new(UnixStream::connect(path).await?),
+        };
+        Ok(stream)
+    }
+
+    async fn secured(&self, tls: &Arc<ClientConfig>) -> io::Result<TlsStream<Connection>> {
+        let stream = self.plain().await?;
+        let name = ServerName::try_from(self.endpoint.server_name.clone());
+        let name = name.map_err(|_| {
+            let name = &self.endpoint.server_name;
+            io::Error::other(format!("{name:?} cannot be the name in a certificate"))
+        })?;
+        let connecting = TlsConnector::from(Arc::clone(tls)).connect(name, stream);
+        connecting.await.map_err(tls::explained)
+    }
+}
+
 impl Network for Dialer {
     fn listen<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
         Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
@@ -129,19 +176,10 @@ impl Network for Dialer {
     /// Connects to this dialer's endpoint, and ignores the address argument.
     fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Connection>> {
         Box::pin(async {
-            let stream = match &self.endpoint.address {
-                Address::Tcp(address) => TcpNetwork.connect(address).await?,
-                Address::Unix(path) => Box::new(UnixStream::connect(path).await?),
-            };
-            let Some(tls) = &self.tls else { return Ok(stream) };
-            let name = ServerName::try_from(self.endpoint.server_name.clone());
-            let name = name.map_err(|_| {
-                let name = &self.endpoint.server_name;
-                io::Error::other(format!("{name:?} cannot be the name in a certificate"))
-            })?;
-            let connecting = TlsConnector::from(Arc::clone(tls)).connect(name, stream);
-            let stream = connecting.await.map_err(tls::explained)?;
-            Ok(Box::new(stream) as Connection)
+            match &self.tls {
+                Some(tls) => Ok(Box::new(self.secured(tls).await?) as Connection),
+                None => self.plain().await,
+            }
         })
     }
 }

@@ -5,13 +5,15 @@ use std::ffi::OsString;
 use clap::{ArgAction, Command};
 
 /// Boolean flags; `--flag`, `--flag=true` and `--flag=false` are accepted.
-const SWITCHES: [&str; 28] = [
+const SWITCHES: [&str; 35] = [
     "auto-compact",
     "auto-defrag",
     "cluster",
     "count-only",
     "debug",
     "detail",
+    "dry-run",
+    "exit-code",
     "force",
     "from-key",
     "hex",
@@ -21,8 +23,10 @@ const SWITCHES: [&str; 28] = [
     "keys",
     "keys-only",
     "learner",
+    "leased",
     "listen",
     "mark-compacted",
+    "members-only",
     "no-dest-prefix",
     "no-password",
     "once",
@@ -31,9 +35,12 @@ const SWITCHES: [&str; 28] = [
     "prev-kv",
     "print-value-only",
     "progress-notify",
+    "prune",
     "range",
     "skip-hash-check",
     "stream",
+    "strict",
+    "tree",
 ];
 /// Flags without a value that cannot be written as `--flag=true`.
 const OTHER_SWITCHES: [&str; 6] = ["-i", "--interactive", "-l", "-h", "--help", "--version"];

@@ -75,6 +75,9 @@ pub struct Get {
     /// Stream the result in chunks, for large ranges
     #[arg(long)]
     pub stream: bool,
+    /// Draw the keys as a tree; a single KEY is a prefix
+    #[arg(long)]
+    pub tree: bool,
 }
 
 /// `del` (C15).

@@ -14,12 +14,20 @@ use crate::session::{Session, repeated};
 pub async fn run(get: &Get, global: &Global, style: &Style) -> Result<Answer, Failure> {
     let request = request(get)?;
     check_format(get, style)?;
-    let session = Session::open(global).await?;
-    let found = match get.stream {
-        true => stream(&session, request).await?,
-        false => repeated!(session, kv.range(request)).await?,
-    };
+    let found = read(request, get.stream, global).await?;
     Ok(if get.print_value_only { Answer::Values(found) } else { Answer::Range(found) })
+}
+
+pub(super) async fn read(
+    request: RangeRequest,
+    is_streamed: bool,
+    global: &Global,
+) -> Result<RangeResponse, Failure> {
+    let session = Session::open(global).await?;
+    match is_streamed {
+        true => stream(&session, request).await,
+        false => repeated!(session, kv.range(request)).await,
+    }
 }
 
 /// Merges the chunks of a streamed range into one response. Only the last chunk has the header.

@@ -1,15 +1,20 @@
 //! The commands: arguments become requests, and responses become text.
 
 pub mod alarm;
+mod arguments;
 pub mod auth;
 pub mod check;
 pub mod compaction;
 pub mod del;
+mod diff;
+mod doctor;
 pub mod downgrade;
 pub mod elect;
 pub mod endpoint;
+mod export;
 pub mod get;
 mod ids;
+mod import;
 pub mod lease;
 mod lease_session;
 pub mod lock;
@@ -22,6 +27,8 @@ pub mod put;
 mod renewal;
 pub mod role;
 pub mod snapshot;
+mod top;
+mod tree;
 pub mod txn;
 pub mod user;
 pub mod watch;
@@ -86,6 +93,12 @@ pub async fn run(cli: &Cli, say: &mut impl FnMut(&[u8])) -> Result<(), Failure> 
         Command::Lock(lock) => return lock::run(lock, global, &style, say).await,
         Command::Elect(elect) => return elect::run(elect, global, &style, say).await,
         Command::Member(member) => return member::run(member, global, &style, say).await,
+        Command::Diff(diff) => return diff::run(diff, global, &style, say).await,
+        Command::Export(export) => return export::run(export, global, &style, say).await,
+        Command::Import(import) => return import::run(import, global, &style, say).await,
+        Command::Top(top) => return top::run(top, global, &style, say).await,
+        Command::Doctor(doctor) => return doctor::run(doctor, global, &style, say).await,
+        Command::Get(get) if get.tree => return tree::run(get, global, &style, say).await,
         Command::Put(put) => {
             let request = put::request(put, put::value_from_stdin(put)?)?;
             let session = Session::open(global).await?;

@@ -1,8 +1,10 @@
 //! Turns responses into text. This module sends no requests.
 
 mod base64;
+pub(crate) mod changes;
 mod fields;
 mod json;
+pub(crate) mod readable;
 mod report;
 mod simple;
 mod table;

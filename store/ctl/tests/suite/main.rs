@@ -2,10 +2,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed test panics")]
 
+mod bulk;
 mod check;
 mod concurrency;
 mod corruption;
 mod discovery;
+mod doctor;
 mod formats;
 mod golden;
 mod golden_snapshot;
@@ -15,10 +17,12 @@ mod mirror;
 mod offline;
 mod operators;
 mod tls;
+mod top;
 mod transcript;
 mod watch;
 
 mod cases;
+mod fixture;
 mod member;
 #[path = "../../../srv/tests/name_server/mod.rs"]
 mod name_server;

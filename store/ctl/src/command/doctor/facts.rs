@@ -1,0 +1,74 @@
+//! What `doctor` knows about a cluster.
+
+use detcd_node::runtime::Runtime as _;
+use detcd_node::runtime::tokio::TokioRuntime;
+use futures_util::future::join_all;
+
+use super::certificates::{self, Expiry};
+use super::clocks::{self, Offset};
+use super::report::Check;
+use crate::cli::Global;
+use crate::failure::Failure;
+use crate::metrics::Metrics;
+use crate::survey::{Reading, Seen, Survey};
+
+pub(super) struct Facts {
+    /// Seconds since the Unix epoch.
+    pub(super) now: f64,
+    pub(super) members: Vec<Seen>,
+    /// By member name.
+    pub(super) clocks: Vec<(String, Result<Offset, String>)>,
+    pub(super) certificates: Vec<Expiry>,
+}
+
+impl Facts {
+    pub(super) async fn collect(survey: &mut Survey, global: &Global) -> Result<Self, Failure> {
+        let members = survey.look().await;
+        let links = &survey.links;
+        let clocks = members.iter().map(|seen| async {
+            Some((seen.name(), clocks::measure(links.get(&seen.member.id)?).await))
+        });
+        let clocks = join_all(clocks).await.into_iter().flatten().collect();
+        let certificates = certificates::collect(survey, &members, global).await?;
+        Ok(Self { now: TokioRuntime::wall_clock().as_secs_f64(), members, clocks, certificates })
+    }
+
+    /// The members that answered, with their names.
+    pub(super) fn readings(&self) -> impl Iterator<Item = (String, &Reading)> {
+        self.members.iter().filter_map(|seen| Some((seen.name(), seen.reading.as_ref().ok()?)))
+    }
+
+    /// Begins a check of the members that answered. Without any, it cannot pass.
+    pub(super) fn check(&self, name: &'static str) -> Check {
+        let mut check = Check::new(name);
+        if self.readings().next().is_none() {
+            check.skip("no member answers");
+        }
+        check
+    }
+
+    /// Takes a value from each member's metrics, and reports the members that lack it as skipped.
+    pub(super) fn measured<T>(
+        &self,
+        check: &mut Check,
+        value: impl Fn(&Metrics) -> Option<T>,
+    ) -> Vec<(String, T)> {
+        let (mut values, mut lacking) = (Vec::new(), Vec::new());
+        for (name, reading) in self.readings() {
+            match reading.metrics.as_ref().map(&value) {
+                Ok(Some(value)) => values.push((name, value)),
+                Ok(None) => lacking.push(name),
+                Err(reason) => check.skip(format!("no /metrics from {name}: {reason}")),
+            }
+        }
+        if !lacking.is_empty() {
+            check.skip(format!("the metric is missing on {}", lacking.join(", ")));
+        }
+        values
+    }
+
+    pub(super) fn name(&self, id: u64) -> String {
+        let seen = self.members.iter().find(|seen| seen.member.id == id);
+        seen.map_or_else(|| format!("{id:x}"), Seen::name)
+    }
+}

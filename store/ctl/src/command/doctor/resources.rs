@@ -1,0 +1,145 @@
+//! Checks the storage, the network and the file descriptors of the members.
+
+use std::collections::BTreeSet;
+
+use super::facts::Facts;
+use super::report::Check;
+use crate::metrics::{FSYNC, label};
+use crate::print::readable::latency;
+use crate::print::size;
+
+const WARN_PERCENT: f64 = 80.0;
+const FAIL_PERCENT: f64 = 95.0;
+/// Less unused space is not worth a defragmentation.
+const UNUSED_BYTES_MIN: i64 = 100_000_000;
+/// With fewer measurements, one outlier would decide the 99th percentile.
+const MEASUREMENTS_MIN: f64 = 100.0;
+const FSYNC_SECONDS_MAX: f64 = 0.01;
+const COMMIT_SECONDS_MAX: f64 = 0.25;
+/// The default heartbeat interval.
+const ROUND_TRIP_SECONDS_MAX: f64 = 0.1;
+const FASTER_DISK: &str = "Give the member an SSD that no other busy program uses.";
+
+/// Reads the alarms from the status, because the Alarm call needs a quorum.
+pub(super) fn alarms(facts: &Facts) -> Check {
+    let mut check = facts.check("alarms");
+    let errors = facts.readings().flat_map(|(_, reading)| &reading.status.errors);
+    for (id, kind) in errors.filter_map(|error| alarm(error)).collect::<BTreeSet<_>>() {
+        let repair = match kind {
+            "NOSPACE" => "Free space, or raise --quota-backend-bytes.",
+            "CORRUPT" => {
+                "Remove the damaged member, and add it again with an empty data directory."
+            }
+            _ => "Find the cause in the member's log.",
+        };
+        let text = format!("{kind} on {}; the cluster refuses writes", facts.name(id));
+        check.fail(text, &format!("{repair} Then run `detcdctl alarm disarm`."));
+    }
+    check.or_ok("none")
+}
+
+/// Parses `memberID:7 alarm:NOSPACE`. The id is missing if it is 0.
+fn alarm(error: &str) -> Option<(u64, &str)> {
+    let field = |name: &str| error.split_once(name)?.1.split_whitespace().next();
+    Some((field("memberID:").and_then(|id| id.parse().ok()).unwrap_or(0), field("alarm:")?))
+}
+
+pub(super) fn quota(facts: &Facts) -> Check {
+    let (mut check, mut fullest) = (facts.check("quota"), 0.0_f64);
+    let headers = facts.readings().filter_map(|(_, reading)| reading.status.header.as_ref());
+    let revision = headers.map(|header| header.revision).max().unwrap_or(0);
+    let advice = format!(
+        "Delete unused keys; `detcdctl top --sort-by bytes` finds the largest prefixes. Discard the history with `detcdctl compact {revision}`, then run `detcdctl defrag --cluster`. Set --auto-compaction-retention to prevent this."
+    );
+    for (name, reading) in facts.readings() {
+        let status = &reading.status;
+        // Before etcd 3.6, only the metrics have the quota.
+        let metric =
+            || Some(reading.metrics.as_ref().ok()?.sum("etcd_server_quota_backend_bytes")? as i64);
+        let Some(quota @ 1..) = Some(status.db_size_quota).filter(|it| *it != 0).or_else(metric)
+        else {
+            check.skip(format!("{name} reports no quota"));
+            continue;
+        };
+        let percent = 100.0 * status.db_size as f64 / quota as f64;
+        let unused = status.db_size.saturating_sub(status.db_size_in_use);
+        let text =
+            format!("{name} uses {} of {} ({percent:.0} %)", size(status.db_size), size(quota));
+        // A large file alone is no failure, because detcd counts only the space in use.
+        if 100.0 * status.db_size_in_use as f64 / quota as f64 >= FAIL_PERCENT {
+            check.fail(text, &advice);
+        } else if percent >= WARN_PERCENT {
+            check.warn(text, &advice);
+        } else if unused > status.db_size_in_use.max(UNUSED_BYTES_MIN) {
+            let text = format!("the database of {name} has {} of unused space", size(unused));
+            check.warn(text, "Run `detcdctl defrag --cluster` at a quiet time.");
+        }
+        fullest = fullest.max(percent);
+    }
+    check.or_ok(format!("the fullest database uses {fullest:.0} %"))
+}
+
+pub(super) fn fsync(facts: &Facts) -> Check {
+    percentile(facts, facts.check("log fsync"), FSYNC, FSYNC_SECONDS_MAX, FASTER_DISK)
+}
+
+pub(super) fn commit(facts: &Facts) -> Check {
+    let metric = "etcd_disk_backend_commit_duration_seconds";
+    percentile(facts, facts.check("db commit"), metric, COMMIT_SECONDS_MAX, FASTER_DISK)
+}
+
+pub(super) fn network(facts: &Facts) -> Check {
+    let mut check = facts.check("network");
+    if facts.members.len() == 1 {
+        return check.or_ok("a single member has no peers");
+    }
+    // Followers need no connection to each other. Members that are down have their own finding.
+    let is_up = |id: &u64| facts.members.iter().any(|it| it.member.id == *id && it.reading.is_ok());
+    for (name, reading) in
+        facts.readings().filter(|(name, it)| facts.name(it.status.leader) == *name)
+    {
+        let peers = reading.metrics.iter().flat_map(|it| it.series("etcd_network_active_peers"));
+        let lost = peers.filter(|(_, active)| *active == 0.0);
+        let lost =
+            lost.filter_map(|(labels, _)| u64::from_str_radix(label(labels, "Remote")?, 16).ok());
+        for id in lost.filter(is_up) {
+            let text = format!("the leader {name} has no connection to {}", facts.name(id));
+            check.warn(text, "Check the firewall, the peer URLs and the peer certificates.");
+        }
+    }
+    let metric = "etcd_network_peer_round_trip_time_seconds";
+    let advice =
+        "Set --heartbeat-interval to the round trip, and --election-timeout to ten times that.";
+    percentile(facts, check, metric, ROUND_TRIP_SECONDS_MAX, advice)
+}
+
+fn percentile(facts: &Facts, mut check: Check, metric: &str, max: f64, advice: &str) -> Check {
+    let all = facts.measured(&mut check, |metrics| Some(metrics.histogram(metric)));
+    let all = all.into_iter().filter(|(_, histogram)| histogram.count() >= MEASUREMENTS_MIN);
+    let all: Vec<_> = all.filter_map(|(name, histogram)| Some((name, histogram.p99()?))).collect();
+    // One member is enough, because only the leader of detcd measures round trips.
+    if all.is_empty() && check.findings.is_empty() {
+        check.skip(format!("no member has {MEASUREMENTS_MIN} measurements yet"));
+    }
+    for (name, p99) in all.iter().filter(|(_, p99)| *p99 > max) {
+        check.warn(format!("p99 on {name} is {}, above {}", latency(*p99), latency(max)), advice);
+    }
+    let names: Vec<&str> = all.iter().map(|(name, _)| name.as_str()).collect();
+    check.or_ok(format!("p99 is at most {} on {}", latency(highest(&all)), names.join(", ")))
+}
+
+pub(super) fn files(facts: &Facts) -> Check {
+    let mut check = facts.check("files");
+    let all = facts.measured(&mut check, |it| {
+        Some(100.0 * it.sum("process_open_fds")? / it.sum("process_max_fds")?)
+    });
+    for (name, percent) in all.iter().filter(|(_, percent)| *percent >= WARN_PERCENT) {
+        let advice = "Look for clients that leak connections, or raise the limit (LimitNOFILE).";
+        check.warn(format!("{name} uses {percent:.0} % of its file descriptors"), advice);
+    }
+    check.or_ok(format!("at most {} % of the file descriptors are in use", highest(&all).ceil()))
+}
+
+fn highest(all: &[(String, f64)]) -> f64 {
+    all.iter().map(|(_, value)| *value).fold(0.0, f64::max)
+}

@@ -1,0 +1,111 @@
+//! Damages the facts of a healthy cluster in one way at a time.
+
+use std::time::Duration;
+
+use detcd_api::etcdserverpb::{Member, StatusResponse};
+use openraft_rt::Instant as _;
+
+use super::certificates::Expiry;
+use super::clocks::Offset;
+use super::{CHECKS, Facts, Level};
+use crate::duration::Moment;
+use crate::metrics::Metrics;
+use crate::survey::{Reading, Seen};
+
+const DAY: f64 = 86_400.0;
+const METRICS: &str = r#"
+etcd_disk_wal_fsync_duration_seconds_bucket{le="0.001"} 100
+etcd_disk_backend_commit_duration_seconds_bucket{le="0.002"} 100
+etcd_network_peer_round_trip_time_seconds_bucket{To="2",le="0.003"} 100
+etcd_network_active_peers{Local="1",Remote="2"} 1
+etcd_server_leader_changes_seen_total 1
+process_start_time_seconds 0
+process_open_fds 10
+process_max_fds 1000
+"#;
+
+fn member(id: u64) -> Seen {
+    let status = StatusResponse {
+        leader: 1,
+        version: "3.7.0".into(),
+        db_size_quota: 1_000_000_000,
+        ..Default::default()
+    };
+    let (read, metrics) = (Ok(Duration::ZERO), Ok(Metrics(METRICS.to_owned())));
+    let reading = Ok(Reading { status, lag: 0, read, metrics, at: Moment::now() });
+    Seen { member: Member { id, name: format!("m{id}"), ..Member::default() }, reading }
+}
+
+fn first(facts: &mut Facts) -> &mut Reading {
+    facts.members[0].reading.as_mut().unwrap()
+}
+
+/// Each finding that is not `Ok` must begin with its text in `expected`.
+#[track_caller]
+fn finds(expected: &[&str], damage: impl FnOnce(&mut Facts)) {
+    let mut facts = Facts {
+        now: 0.0,
+        members: (1..=3).map(member).collect(),
+        clocks: vec![("m1".into(), Ok(Offset { least: -9.0, most: 9.0 }))],
+        certificates: vec![Expiry { source: "c".into(), end: Ok(31.0 * DAY) }],
+    };
+    damage(&mut facts);
+    let all =
+        CHECKS.iter().flat_map(|check| check(&facts).findings).filter(|it| it.level != Level::Ok);
+    let found: Vec<_> = all.map(|it| format!("{:?} {}: {}", it.level, it.check, it.text)).collect();
+    assert_eq!(found.len(), expected.len(), "{found:?}");
+    assert!(found.iter().zip(expected).all(|(one, start)| one.starts_with(start)), "{found:?}");
+}
+
+#[test]
+fn problems_of_consensus_are_found() {
+    finds(&[], |_| ());
+    finds(&["Fail members: m3", "Warn quorum: 2 of 3"], |it| {
+        it.members[2].reading = Err("x".into())
+    });
+    finds(&["Warn quorum: 4 voters"], |it| it.members.push(member(4)));
+    finds(&["Warn quorum: 9 voters"], |it| it.members.extend((4..=9).map(member)));
+    finds(&["Warn leader: the members follow"], |it| first(it).status.leader = 2);
+    finds(&["Warn lag: m1 is 1001"], |it| first(it).lag = 1001);
+    finds(&["Warn versions: m1 runs 3.6.1"], |it| first(it).status.version = "3.6.1".into());
+}
+
+#[test]
+fn problems_of_storage_are_found() {
+    finds(&["Fail alarms: CORRUPT on m2"], |it| {
+        first(it).status.errors = vec!["memberID:2  alarm:CORRUPT ".into()]
+    });
+    finds(&["Warn quota: the database of m1"], |it| first(it).status.db_size = 200_000_000);
+    finds(&["Warn quota: m1 uses 800 MB"], |it| first(it).status.db_size = 800_000_000);
+    finds(&["Fail quota: m1 uses 950 MB"], |it| {
+        first(it).status.db_size = 950_000_000;
+        first(it).status.db_size_in_use = 950_000_000;
+    });
+    finds(&["Skip quota"], |it| first(it).status.db_size_quota = -1);
+}
+
+#[test]
+fn problems_in_metrics_are_found() {
+    for (from, to, expected) in [
+        ("0.001", "0.1", "Warn log fsync: p99 on m1 is 99 ms"),
+        ("process_max_fds", "other", "Skip files"),
+        ("0.002", "0.3", "Warn db commit"),
+        ("0.003", "0.2", "Warn network: p99"),
+        ("\"2\"} 1", "\"2\"} 0", "Warn network: the leader m1 has no connection to m2"),
+        ("seen_total 1", "seen_total 5", "Warn leader: m1 has seen 5"),
+        ("open_fds 10", "open_fds 900", "Warn files: m1 uses 90 %"),
+    ] {
+        finds(&[expected], |it| first(it).metrics = Ok(Metrics(METRICS.replace(from, to))));
+    }
+}
+
+#[test]
+fn problems_of_time_are_found() {
+    let clock = |name: &str, least: f64| (name.to_owned(), Ok(Offset { least, most: least + 1.0 }));
+    finds(&["Warn clocks: a is at least 1.6 s ahead of b"], |it| {
+        it.clocks = vec![clock("a", 0.8), clock("b", -1.8)]
+    });
+    finds(&["Warn certificates: c: 29 days left"], |it| it.now = 2.0 * DAY);
+    finds(&["Fail certificates: c: 1 day left"], |it| it.now = 30.0 * DAY);
+    finds(&["Fail certificates: c: expired 2 days ago"], |it| it.now = 33.0 * DAY);
+}

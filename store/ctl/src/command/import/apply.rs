@@ -1,0 +1,90 @@
+//! Writes the changes of an import in transactions that never overwrite a concurrent change.
+
+use bytes::Bytes;
+use detcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use detcd_api::etcdserverpb::request_op::Request;
+use detcd_api::etcdserverpb::{Compare, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest};
+
+use super::batches;
+use super::plan::Step;
+use crate::failure::Failure;
+use crate::print::readable;
+use crate::progress::Progress;
+use crate::session::{Session, repeated};
+
+/// Passes the steps of each committed transaction to `written`.
+pub(super) async fn all(
+    session: &Session,
+    steps: &[Step],
+    ops_max: usize,
+    written: &mut impl FnMut(&[Step]),
+) -> Result<(), Failure> {
+    // A key occurs in its comparison and in its operation.
+    let size = |step: &Step| 2 * step.key.len() + step.new.as_ref().map_or(0, Bytes::len);
+    let batches = batches(steps, ops_max, size);
+    rehearse(session, &batches).await?;
+    let (mut progress, mut done) = (Progress::new("importing"), 0);
+    for batch in batches {
+        progress.at(done as u64, steps.len() as u64);
+        let stopped = format!("stopped after {done} of {} changes", steps.len());
+        // There is no retry, because it would mistake the first attempt for a concurrent change.
+        let txn = transaction(batch, |step| step.mod_revision);
+        let answer = session.answer(session.client.kv().txn(txn)).await.map_err(|failure| {
+            let unknown = format!("the next {} may have been written", batch.len());
+            failure.because(&format!("{stopped}, and {unknown}; import again to continue"))
+        })?;
+        if !answer.succeeded {
+            return Err(Failure::error(format!(
+                "{stopped}, because another client changed {}; review with --dry-run and import again",
+                keys(batch)
+            )));
+        }
+        done += batch.len();
+        progress.clear();
+        written(batch);
+    }
+    Ok(())
+}
+
+/// Sends each transaction with comparisons that cannot hold. The server checks its limits and the user's permissions,
+/// but writes no key.
+async fn rehearse(session: &Session, batches: &[&[Step]]) -> Result<(), Failure> {
+    let mut progress = Progress::new("checking");
+    for (done, batch) in batches.iter().enumerate() {
+        progress.at(done as u64, batches.len() as u64);
+        let request = transaction(batch, |_| -1);
+        repeated!(session, kv.txn(request)).await.map_err(|failure| {
+            failure.because(&format!("nothing was imported: cannot write {}", keys(batch)))
+        })?;
+    }
+    Ok(())
+}
+
+fn transaction(steps: &[Step], expected_revision: fn(&Step) -> i64) -> TxnRequest {
+    let compare = steps.iter().map(|step| Compare {
+        result: CompareResult::Equal.into(),
+        target: CompareTarget::Mod.into(),
+        key: step.key.clone(),
+        range_end: Bytes::new(),
+        target_union: Some(TargetUnion::ModRevision(expected_revision(step))),
+    });
+    let success = steps.iter().map(operation).collect();
+    TxnRequest { compare: compare.collect(), success, failure: Vec::new() }
+}
+
+fn operation(step: &Step) -> RequestOp {
+    let (key, lease) = (step.key.clone(), step.lease);
+    let request = match step.new.clone() {
+        Some(value) => Request::RequestPut(PutRequest { key, value, lease, ..Default::default() }),
+        None => Request::RequestDeleteRange(DeleteRangeRequest { key, ..Default::default() }),
+    };
+    RequestOp { request: Some(request) }
+}
+
+fn keys(batch: &[Step]) -> String {
+    let first = readable::text(&batch[0].key);
+    match batch.len() {
+        1 => first,
+        _ => format!("{first} or another key of its transaction"),
+    }
+}

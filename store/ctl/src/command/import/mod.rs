@@ -1,0 +1,93 @@
+//! The `import` command: makes the cluster's keys equal to those in a file.
+
+mod apply;
+mod plan;
+
+use std::path::Path;
+
+use self::plan::Step;
+use super::arguments;
+use crate::cli::{Global, Import};
+use crate::failure::Failure;
+use crate::key_file::{self, Entries, Format};
+use crate::print::changes::Changes;
+use crate::print::{Style, readable};
+use crate::session::Session;
+
+/// Transactions are split at this size, to stay below the server's default limit of 1.5 MiB.
+const TXN_BYTES_MAX: usize = 1 << 20;
+
+pub(super) async fn run(
+    import: &Import,
+    global: &Global,
+    style: &Style,
+    say: &mut impl FnMut(&[u8]),
+) -> Result<(), Failure> {
+    let mut changes = Changes::new(arguments::is_json("import", style)?);
+    let (entries, prefix) = input(import)?;
+    let session = Session::open(global).await?;
+    let has_values = import.dry_run && !import.keys_only;
+    let options = plan::Options {
+        prune: import.prune.then_some(prefix),
+        ops_max: import.max_txn_ops,
+        keeps_old_values: has_values,
+    };
+    let steps = plan::steps(&session, entries, &options).await?;
+    let mut print = |steps: &[Step]| {
+        for step in steps {
+            let values = [step.old.as_deref(), step.new.as_deref().filter(|_| has_values)];
+            say(changes.entry(step.kind(), &step.key, values).as_bytes());
+        }
+    };
+    if import.dry_run {
+        print(&steps);
+    } else {
+        apply::all(&session, &steps, import.max_txn_ops, &mut print).await?;
+    }
+    let remark = if import.dry_run { " (dry run: nothing was written)" } else { "" };
+    say(changes.summary(remark).as_bytes());
+    if import.exit_code { changes.require_none() } else { Ok(()) }
+}
+
+/// Checks the arguments and the whole file. Returns the file's entries and the prefix.
+fn input(import: &Import) -> Result<(Entries, &[u8]), Failure> {
+    let Some((file, rest)) = import.arguments.split_first() else {
+        return Err(Failure::arguments("import needs a file, or - for stdin"));
+    };
+    let prefix = arguments::prefix("import", rest)?;
+    if import.prune && rest.is_empty() {
+        return Err(Failure::arguments("--prune needs a prefix: import FILE PREFIX --prune"));
+    }
+    if import.max_txn_ops == 0 {
+        return Err(Failure::arguments("--max-txn-ops must be at least 1"));
+    }
+    let format = import.format.as_deref().map(Format::named).transpose()?;
+    let entries = key_file::read(Path::new(file), format)?;
+    if let Some(key) = entries.keys().find(|key| !key.starts_with(prefix)) {
+        let (key, prefix) = (readable::text(key), readable::text(prefix));
+        return Err(Failure::input(format!("the file's key {key} is outside the prefix {prefix}")));
+    }
+    // A failed command in a pipeline leaves an empty input.
+    if import.prune && entries.is_empty() {
+        let text =
+            "the file has no keys, so --prune would delete everything; use del --prefix for that";
+        return Err(Failure::input(text));
+    }
+    Ok((entries, prefix))
+}
+
+/// Splits items into transactions. An item above the size limit gets its own transaction.
+fn batches<T>(items: &[T], ops_max: usize, size: impl Fn(&T) -> usize) -> Vec<&[T]> {
+    let (mut batches, mut rest) = (Vec::new(), items);
+    while !rest.is_empty() {
+        let mut bytes = 0;
+        let fitting = rest.iter().take(ops_max).take_while(|item| {
+            bytes += size(item);
+            bytes <= TXN_BYTES_MAX
+        });
+        let (batch, later) = rest.split_at(fitting.count().max(1));
+        batches.push(batch);
+        rest = later;
+    }
+    batches
+}

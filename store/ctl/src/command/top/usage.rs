@@ -1,0 +1,194 @@
+//! Counts keys, bytes and writes by prefix: reads all keys once, and then follows their changes.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use detcd_api::etcdserverpb::WatchCreateRequest;
+use detcd_api::mvccpb::event::EventType;
+use detcd_api::mvccpb::{Event, KeyValue};
+use detcd_node::api::Grouping;
+use detcd_node::runtime::tokio::TokioRuntime;
+use openraft_rt::{AsyncRuntime as _, Instant as _};
+use tokio::sync::Notify;
+
+use crate::cli::Global;
+use crate::duration::Moment;
+use crate::failure::Failure;
+use crate::key_range::KeyRange;
+use crate::scan::Scan;
+use crate::session::Session;
+use crate::watching::Watching;
+
+const PREFIXES_MAX: usize = 10_000;
+/// Long, because each attempt may read all keys.
+const RETRY_PAUSE: Duration = Duration::from_secs(10);
+
+/// A prefix, or `None` for all prefixes beyond a limit.
+pub(super) type Group = Option<Vec<u8>>;
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Totals {
+    pub(super) keys: i64,
+    pub(super) bytes: i64,
+    pub(super) writes: u64,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Usage {
+    pub(super) groups: BTreeMap<Group, Totals>,
+    /// When the count of writes began.
+    pub(super) since: Moment,
+}
+
+impl Usage {
+    fn new() -> Self {
+        Self { groups: BTreeMap::new(), since: Moment::now() }
+    }
+
+    fn totals(&mut self, grouping: &Grouping, key: &[u8]) -> &mut Totals {
+        let group = grouping.of(key).map(<[u8]>::to_vec);
+        let fits = self.groups.len() < PREFIXES_MAX || self.groups.contains_key(&group);
+        self.groups.entry(group.filter(|_| fits)).or_default()
+    }
+
+    /// Returns `None` if a compaction has removed the previous value, whose size is needed.
+    fn apply(&mut self, grouping: &Grouping, event: &Event) -> Option<()> {
+        let (kv, is_put) = (event.kv.as_ref()?, event.r#type() == EventType::Put);
+        let totals = self.totals(grouping, &kv.key);
+        totals.writes += 1;
+        if is_put {
+            totals.add(kv, 1);
+        }
+        if !is_put || kv.version > 1 {
+            totals.add(event.prev_kv.as_ref()?, -1);
+        }
+        Some(())
+    }
+
+    fn take(&mut self) -> Self {
+        let taken = self.clone();
+        self.since = Moment::now();
+        self.groups.values_mut().for_each(|totals| totals.writes = 0);
+        // No place is freed while keys are beyond the limit. Their deletion must reach the group that counted them.
+        if self.groups.get(&None).is_none_or(|other| other.keys == 0) {
+            self.groups.retain(|_, totals| totals.keys > 0);
+        }
+        taken
+    }
+}
+
+impl Totals {
+    fn add(&mut self, kv: &KeyValue, sign: i64) {
+        self.keys += sign;
+        self.bytes += sign * (kv.key.len() + kv.value.len()) as i64;
+    }
+}
+
+pub(super) struct Tracker {
+    pub(super) grouping: Grouping,
+    /// The numbers, or why there are none.
+    state: Mutex<Result<Usage, String>>,
+    attempted: Notify,
+}
+
+impl Tracker {
+    pub(super) fn new(grouping: Grouping) -> Self {
+        Self {
+            grouping,
+            state: Mutex::new(Err("counting keys".to_owned())),
+            attempted: Notify::new(),
+        }
+    }
+
+    /// Returns the current numbers, and restarts the count of writes.
+    pub(super) fn take(&self) -> Result<Usage, String> {
+        self.state().as_mut().map(Usage::take).map_err(|reason| reason.clone())
+    }
+
+    /// Waits until the keys are counted or counting has failed.
+    pub(super) async fn first_attempt(&self) {
+        self.attempted.notified().await;
+    }
+
+    /// Keeps the numbers current. Never returns.
+    pub(super) async fn follow(&self, global: &Global) {
+        loop {
+            let Err(failure) = self.count_and_watch(global).await;
+            *self.state() = Err(format!("cannot count keys: {}", failure.into_text()));
+            self.attempted.notify_one();
+            TokioRuntime::sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    async fn count_and_watch(&self, global: &Global) -> Result<Infallible, Failure> {
+        let session = Session::open(global).await?;
+        let KeyRange { key, end } = KeyRange::prefix(&self.grouping.prefix);
+        let create = WatchCreateRequest {
+            key: key.into(),
+            range_end: end.into(),
+            start_revision: self.count(&session).await?.saturating_add(1),
+            prev_kv: true,
+            ..WatchCreateRequest::default()
+        };
+        let mut watching = Watching::new(session, create);
+        let compacted = || Failure::error("a compaction overtook the watch; counting again soon");
+        loop {
+            let response = watching.next().await?;
+            if response.compact_revision > 0 {
+                return Err(compacted());
+            }
+            if response.canceled {
+                return Err(Failure::error(response.cancel_reason));
+            }
+            if let Ok(usage) = &mut *self.state() {
+                let applied =
+                    response.events.iter().try_for_each(|event| usage.apply(&self.grouping, event));
+                applied.ok_or_else(compacted)?;
+            }
+        }
+    }
+
+    /// Returns the revision at which the keys were counted.
+    async fn count(&self, session: &Session) -> Result<i64, Failure> {
+        let mut usage = Usage::new();
+        let mut scan = Scan::begin(session, &self.grouping.prefix, 0).await?;
+        while let Some(kv) = scan.next().await? {
+            usage.totals(&self.grouping, &kv.key).add(&kv, 1);
+            if scan.done.is_multiple_of(1000) {
+                *self.state() = Err(format!("counting keys: {} of {}", scan.done, scan.total));
+            }
+        }
+        *self.state() = Ok(usage);
+        self.attempted.notify_one();
+        Ok(scan.revision())
+    }
+
+    fn state(&self) -> MutexGuard<'_, Result<Usage, String>> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn totals_stay_exact_beyond_the_limit() {
+        let (grouping, mut usage) = (Grouping { prefix: Vec::new(), depth: 1 }, Usage::new());
+        let kv =
+            |number: usize| KeyValue { key: format!("{number}/k").into(), ..Default::default() };
+        for number in 0..PREFIXES_MAX + 2 {
+            usage.totals(&grouping, &kv(number).key).add(&kv(number), 1);
+        }
+        let r#type = EventType::Delete.into();
+        for number in [0, 1, PREFIXES_MAX] {
+            let event = Event { r#type, kv: Some(kv(number)), prev_kv: Some(kv(number)) };
+            usage.apply(&grouping, &event).unwrap();
+            usage.take();
+        }
+        assert_eq!((usage.groups.len(), usage.groups[&None].keys), (PREFIXES_MAX + 1, 1));
+        assert_eq!(usage.apply(&grouping, &Event { r#type, kv: Some(kv(2)), prev_kv: None }), None);
+    }
+}

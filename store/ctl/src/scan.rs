@@ -1,0 +1,103 @@
+//! Reads all keys under a prefix at one revision, one page at a time.
+
+use std::collections::VecDeque;
+
+use detcd_api::etcdserverpb::RangeRequest;
+use detcd_api::mvccpb::KeyValue;
+
+use crate::failure::Failure;
+use crate::key_range::KeyRange;
+use crate::session::{Session, Unanswered};
+
+/// Target size of a page.
+const PAGE_BYTES: usize = 4 << 20;
+const PAGE_KEYS_MAX: usize = 1000;
+/// The first page is small, because the size of the values is still unknown.
+const FIRST_PAGE_KEYS: i64 = 10;
+
+pub(crate) struct Scan {
+    session: Session,
+    /// The request for the next page.
+    request: RangeRequest,
+    page: VecDeque<KeyValue>,
+    has_more: bool,
+    pub(crate) done: u64,
+    pub(crate) total: u64,
+}
+
+impl Scan {
+    /// Reads the first page. Revision 0 is the current one.
+    pub(crate) async fn begin(
+        session: &Session,
+        prefix: &[u8],
+        revision: i64,
+    ) -> Result<Self, Failure> {
+        if revision < 0 {
+            return Err(Failure::arguments(format!("revision {revision} is negative")));
+        }
+        let KeyRange { key, end } = KeyRange::prefix(prefix);
+        let request = RangeRequest {
+            key: key.into(),
+            range_end: end.into(),
+            revision,
+            limit: FIRST_PAGE_KEYS,
+            ..RangeRequest::default()
+        };
+        let (session, page) = (session.clone(), VecDeque::new());
+        let mut scan = Self { session, request, page, has_more: true, done: 0, total: 0 };
+        scan.fill().await?;
+        Ok(scan)
+    }
+
+    pub(crate) fn revision(&self) -> i64 {
+        self.request.revision
+    }
+
+    /// The key-value that `next` returns.
+    pub(crate) fn peek(&self) -> Option<&KeyValue> {
+        self.page.front()
+    }
+
+    pub(crate) async fn next(&mut self) -> Result<Option<KeyValue>, Failure> {
+        let kv = self.page.pop_front();
+        self.done += u64::from(kv.is_some());
+        if self.page.is_empty() && self.has_more {
+            self.fill().await?;
+        }
+        Ok(kv)
+    }
+
+    async fn fill(&mut self) -> Result<(), Failure> {
+        let mut read = self.read_page().await;
+        if read.as_ref().is_err_and(|unanswered| unanswered.is_lost) {
+            self.session.reconnect().await?;
+            read = self.read_page().await;
+        }
+        read.map_err(|unanswered| match self.revision() {
+            0 => unanswered.failure,
+            revision => unanswered.failure.because(&format!("cannot read revision {revision}")),
+        })
+    }
+
+    async fn read_page(&mut self) -> Result<(), Unanswered> {
+        let reading = self.session.attempt(|| {
+            let (mut kv, request) = (self.session.client.kv(), self.request.clone());
+            async move { kv.range(request).await }
+        });
+        let found = reading.await?;
+        if self.request.revision == 0 {
+            self.request.revision = found.header.as_ref().map_or(0, |header| header.revision);
+        }
+        if let Some(last) = found.kvs.last() {
+            // Appending a zero byte gives the smallest key after `last`.
+            self.request.key = [&last.key[..], b"\0"].concat().into();
+        }
+        let bytes: usize = found.kvs.iter().map(|kv| kv.key.len() + kv.value.len()).sum();
+        let limit = (PAGE_BYTES * found.kvs.len() / bytes.max(1)).clamp(1, PAGE_KEYS_MAX);
+        self.request.limit = limit as i64;
+        self.total = self.total.max(found.count.unsigned_abs());
+        self.has_more = found.more;
+        self.page = found.kvs.into();
+        Ok(())
+    }
+}

@@ -1,0 +1,242 @@
+//! Finds all members of a cluster and reads their state, for `top` and `doctor`. Only the login needs a quorum.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use detcd_api::etcdserverpb::{
+    Member, MemberListRequest, RangeRequest, StatusRequest, StatusResponse,
+};
+use futures_util::future::join_all;
+use openraft_rt::Instant as _;
+use tonic::{Code, Response};
+
+use crate::cli::Global;
+use crate::duration::Moment;
+use crate::failure::Failure;
+use crate::http_page::Site;
+use crate::login::Login;
+use crate::metrics::Metrics;
+use crate::print::readable;
+use crate::session::{Session, repeated};
+use crate::transport::Transport;
+
+pub(crate) struct Survey {
+    global: Global,
+    cluster_id: u64,
+    members: Vec<Member>,
+    /// The endpoints from the flags, by member id. They replace the advertised URLs, which may be unreachable.
+    given: BTreeMap<u64, String>,
+    /// The connections to the members that answered last time, by member id.
+    pub(crate) links: BTreeMap<u64, Link>,
+    /// Why endpoints from the flags did not answer.
+    pub(crate) unreachable: Vec<String>,
+    /// The endpoints from the flags that belong to another cluster.
+    pub(crate) foreign: Vec<String>,
+}
+
+#[derive(Clone)]
+pub(crate) struct Link {
+    pub(crate) endpoint: String,
+    pub(crate) session: Session,
+    cluster_id: u64,
+    member_id: u64,
+}
+
+/// A member, and its state or the reason why it did not answer.
+pub(crate) struct Seen {
+    pub(crate) member: Member,
+    pub(crate) reading: Result<Reading, String>,
+}
+
+pub(crate) struct Reading {
+    pub(crate) status: StatusResponse,
+    /// The number of committed entries that the member has not applied.
+    pub(crate) lag: u64,
+    /// The duration of a read, which is linearizable except on a learner.
+    pub(crate) read: Result<Duration, String>,
+    pub(crate) metrics: Result<Metrics, String>,
+    /// When the metrics arrived.
+    pub(crate) at: Moment,
+}
+
+impl Seen {
+    pub(crate) fn name(&self) -> String {
+        match self.member.name.as_str() {
+            "" => format!("{:x}", self.member.id),
+            name => readable::text(name.as_bytes()),
+        }
+    }
+}
+
+impl Survey {
+    /// Fails for unusable flags, and asks for a missing password.
+    pub(crate) fn new(global: &Global) -> Result<Self, Failure> {
+        Transport::new(global)?;
+        Login::of(global)?;
+        Ok(Self {
+            global: global.clone(),
+            cluster_id: 0,
+            members: Vec::new(),
+            given: BTreeMap::new(),
+            links: BTreeMap::new(),
+            unreachable: Vec::new(),
+            foreign: Vec::new(),
+        })
+    }
+
+    /// Gets the member list. The first endpoint that answers selects the cluster.
+    pub(crate) async fn discover(&mut self) -> Result<(), String> {
+        let opening =
+            self.global.endpoints.iter().map(|endpoint| Link::open(endpoint, &self.global));
+        for link in join_all(opening).await {
+            match link {
+                Ok(link) if self.links.is_empty() || link.cluster_id == self.cluster_id => {
+                    self.cluster_id = link.cluster_id;
+                    self.given.insert(link.member_id, link.endpoint.clone());
+                    self.links.insert(link.member_id, link);
+                }
+                Ok(link) => self.foreign.push(link.endpoint),
+                Err(reason) => self.unreachable.push(reason),
+            }
+        }
+        let mut reasons = self.unreachable.clone();
+        for link in self.links.values() {
+            match link.members().await {
+                Ok(members) => {
+                    self.members = members;
+                    return Ok(());
+                }
+                Err(reason) => reasons.push(format!("{}: {reason}", link.endpoint)),
+            }
+        }
+        Err(reasons.join("; "))
+    }
+
+    /// Reads the state of all members.
+    pub(crate) async fn look(&mut self) -> Vec<Seen> {
+        // All connections are opened first, so that the members report their indexes at about the same time.
+        let links = join_all(self.members.iter().map(|member| self.link(member))).await;
+        let readings = join_all(links.into_iter().map(|link| async {
+            let link = link?;
+            Ok::<_, String>((link.reading().await?, link))
+        }));
+        let readings = readings.await;
+        let committed = readings.iter().flatten().map(|(it, _)| it.status.raft_index).max();
+        self.links.clear();
+        let all = self.members.iter().cloned().zip(readings).map(|(member, reading)| {
+            let reading = reading.map(|(reading, link)| {
+                self.links.insert(member.id, link);
+                let lag = committed.unwrap_or(0).saturating_sub(reading.status.raft_applied_index);
+                Reading { lag, ..reading }
+            });
+            Seen { member, reading }
+        });
+        all.collect()
+    }
+
+    /// Gets the member list again from the voter with the least lag. Keeps the old list if that fails.
+    pub(crate) async fn refresh(&mut self, all: &[Seen]) {
+        let voters = all.iter().filter(|seen| !seen.member.is_learner);
+        let best =
+            voters.filter_map(|seen| Some((seen.reading.as_ref().ok()?.lag, seen.member.id))).min();
+        if let Some(link) = best.and_then(|(_, id)| self.links.get(&id))
+            && let Ok(members) = link.members().await
+        {
+            self.members = members;
+        }
+    }
+
+    /// The connections to voters. Learners refuse most calls.
+    pub(crate) fn voters(&self) -> impl Iterator<Item = &Link> {
+        let voters = self.members.iter().filter(|member| !member.is_learner);
+        voters.filter_map(|member| self.links.get(&member.id))
+    }
+
+    async fn link(&self, member: &Member) -> Result<Link, String> {
+        if let Some(link) = self.links.get(&member.id) {
+            return Ok(link.clone());
+        }
+        let mut global = self.global.clone();
+        // A learner refuses logins, but accepts the token from another member.
+        if member.is_learner
+            && let Some(token) = self.voters().find_map(|link| link.session.token())
+        {
+            global.auth_jwt_token = token;
+        }
+        let mut urls: Vec<&String> = member.client_ur_ls.iter().collect();
+        // The password must not travel in plain text if the member offers TLS.
+        if urls.iter().any(|url| url.starts_with("https://")) {
+            urls.retain(|url| !url.starts_with("http://"));
+        }
+        let mut reason = "it was added, but has never started".to_owned();
+        for url in self.given.get(&member.id).map_or(urls, |given| vec![given]) {
+            match Link::open(url, &global).await {
+                Ok(link) if (link.cluster_id, link.member_id) == (self.cluster_id, member.id) => {
+                    return Ok(link);
+                }
+                Ok(_) => reason = format!("{url} leads to another member"),
+                Err(problem) => reason = problem,
+            }
+        }
+        Err(reason)
+    }
+}
+
+impl Link {
+    async fn open(endpoint: &str, global: &Global) -> Result<Self, String> {
+        let located = |failure: Failure| match failure.into_text() {
+            text if text.contains(endpoint) => text,
+            text => format!("{endpoint}: {text}"),
+        };
+        let session = Session::open_once(endpoint, global).await.map_err(located)?;
+        let header = status(&session).await.map_err(located)?.header.unwrap_or_default();
+        let (cluster_id, member_id) = (header.cluster_id, header.member_id);
+        Ok(Self { endpoint: endpoint.to_owned(), session, cluster_id, member_id })
+    }
+
+    pub(crate) fn site(&self) -> Site<'_> {
+        let Self { endpoint, session, .. } = self;
+        Site {
+            endpoint,
+            transport: &session.transport,
+            token: session.token(),
+            limit: session.limit,
+        }
+    }
+
+    async fn members(&self) -> Result<Vec<Member>, String> {
+        let request = MemberListRequest { linearizable: false };
+        let list = repeated!(self.session, cluster.member_list(request)).await;
+        let mut members = list.map_err(Failure::into_text)?.members;
+        members.sort_by(|one, other| one.name.cmp(&other.name));
+        Ok(members)
+    }
+
+    async fn reading(&self) -> Result<Reading, String> {
+        let status = status(&self.session).await.map_err(Failure::into_text)?;
+        let read = match status.leader {
+            0 => Err("it knows no leader".to_owned()),
+            _ => self.time_read(status.is_learner).await,
+        };
+        let metrics = Metrics::fetch(&self.site()).await;
+        Ok(Reading { status, lag: 0, read, metrics, at: Moment::now() })
+    }
+
+    async fn time_read(&self, serializable: bool) -> Result<Duration, String> {
+        let request =
+            RangeRequest { key: "health".into(), serializable, ..RangeRequest::default() };
+        let (mut kv, begin) = (self.session.client.kv(), Moment::now());
+        let read = async move {
+            match kv.range(request).await {
+                // The server checks permissions only after a quorum has confirmed the read.
+                Err(status) if status.code() != Code::PermissionDenied => Err(status),
+                _ => Ok(Response::new(begin.elapsed())),
+            }
+        };
+        self.session.answer(read).await.map_err(Failure::into_text)
+    }
+}
+
+async fn status(session: &Session) -> Result<StatusResponse, Failure> {
+    repeated!(session, maintenance.status(StatusRequest {})).await
+}
