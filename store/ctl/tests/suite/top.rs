@@ -12,6 +12,7 @@ use tokio::sync::mpsc;
 
 use crate::fixture::Fixture;
 use crate::member;
+use crate::relay::Relay;
 
 fn row<'a>(frame: &'a Value, prefix: &str) -> &'a Value {
     let mut rows = frame["prefixes"].as_array().unwrap().iter();
@@ -77,6 +78,32 @@ async fn frames_follow_the_load() {
         ended = member::ctl(&store.endpoint, &top, &mut say) => panic!("{ended:?}"),
         ended = store.run("watch /a/ --prefix") => panic!("{ended}"),
         () = TokioRuntime::sleep(Duration::from_secs(60)) => panic!("no frame shows the load"),
+        () = checking => {}
+    }
+    store.stop().await;
+}
+
+#[tokio::test]
+async fn an_outage_leaves_no_stale_numbers() {
+    let store = Fixture::start("top-outage").await;
+    store.run("put /a/1 x").await;
+    let relay = Relay::to(&store.endpoint).await;
+    let (sender, mut frames) = mpsc::unbounded_channel::<Value>();
+    let mut say = |text: &[u8]| sender.send(serde_json::from_slice(text).unwrap()).unwrap();
+    let checking = async {
+        assert_eq!(row(&frames.recv().await.unwrap(), "/a/")["keys"], 1);
+        for (role, keys) in [("down", Value::Null), ("leader", json!(1))] {
+            relay.cut(role == "down").await;
+            let is_expected = |frame: Value| {
+                frame["members"][0]["role"] == role && row(&frame, "/a/")["keys"] == keys
+            };
+            while !is_expected(frames.recv().await.unwrap()) {}
+        }
+    };
+    let top = ["top", "-wjson", "--interval=100ms"];
+    tokio::select! {
+        ended = member::ctl(&relay.address, &top, &mut say) => panic!("{ended:?}"),
+        () = TokioRuntime::sleep(Duration::from_secs(60)) => panic!("a frame is missing"),
         () = checking => {}
     }
     store.stop().await;

@@ -72,7 +72,8 @@ pub(super) fn check(facts: &Facts) -> Check {
     if facts.certificates.is_empty() {
         check.skip("no URL uses TLS");
     }
-    let advice = "Issue a new certificate and replace the files. Members load their own certificates without a restart.";
+    let advice = "Issue a new certificate and replace the files. Members load their own \
+                  certificates without a restart.";
     let days = |days: f64| counted(days.abs() as usize, "day");
     for Expiry { source, end } in &facts.certificates {
         match end.as_ref().map(|end| (end - facts.now) / DAY_SECONDS) {

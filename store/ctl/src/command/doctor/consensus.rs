@@ -18,7 +18,8 @@ pub(super) fn members(facts: &Facts) -> Check {
         match seen.reading.as_ref().map(|reading| &reading.read) {
             Err(reason) => {
                 let advice = format!(
-                    "Start it, or add its address to --endpoints. If its data is lost, run `detcdctl member remove {id:x}` and add it again."
+                    "Start it, or add its address to --endpoints. If its data is lost, run \
+                     `detcdctl member remove {id:x}` and add it again."
                 );
                 check.fail(format!("{name} does not answer: {reason}"), &advice);
             }
@@ -46,7 +47,8 @@ pub(super) fn quorum(facts: &Facts) -> Check {
     let needed = voters / 2 + 1;
     let spare = serving.saturating_sub(needed);
     if serving == 0 {
-        let advice = "Start the missing members or repair the network. Use --force-new-cluster only if most members are lost for good.";
+        let advice = "Start the missing members or repair the network. Use --force-new-cluster \
+                      only if most members are lost for good.";
         check.fail(format!("no quorum; it needs {needed} of {}", counted(voters, "voter")), advice);
     } else if voters < 3 {
         let text = format!("with {}, any failure stops the cluster", counted(voters, "voter"));
@@ -66,12 +68,13 @@ pub(super) fn quorum(facts: &Facts) -> Check {
 
 pub(super) fn leader(facts: &Facts) -> Check {
     let mut check = facts.check("leader");
-    let ids: BTreeSet<u64> =
-        facts.readings().map(|(_, it)| it.status.leader).filter(|id| *id != 0).collect();
+    // A learner never starts an election, so it remembers a leader that is long gone.
+    let voters = facts.readings().filter(|(_, it)| !it.status.is_learner);
+    let ids: BTreeSet<u64> = voters.map(|(_, it)| it.status.leader).filter(|id| *id != 0).collect();
     let names = ids.iter().map(|id| facts.name(*id)).collect::<Vec<_>>().join(", ");
     let advice = "An election takes seconds. If this lasts, check the network between the members.";
     match ids.len() {
-        0 => check.fail("no member knows a leader", advice),
+        0 => check.fail("no voter knows a leader", advice),
         1 => {}
         _ => check.warn(format!("the members follow different leaders: {names}"), advice),
     }
@@ -97,7 +100,8 @@ pub(super) fn leader(facts: &Facts) -> Check {
 pub(super) fn lag(facts: &Facts) -> Check {
     let mut check = facts.check("lag");
     for (name, reading) in facts.readings().filter(|(_, reading)| reading.lag > LAG_MAX) {
-        let advice = "Watch `detcdctl top`. If the lag does not shrink, check the member's disk, CPU and network.";
+        let advice = "Watch `detcdctl top`. If the lag does not shrink, check the member's disk, \
+                      CPU and network.";
         check.warn(format!("{name} is {} entries behind", reading.lag), advice);
     }
     let most = facts.readings().map(|(_, reading)| reading.lag).max().unwrap_or(0);

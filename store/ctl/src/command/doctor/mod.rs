@@ -69,7 +69,8 @@ fn endpoints(survey: &Survey) -> Check {
         check.warn(reason, "Start its member, or remove it from the endpoints of all clients.");
     }
     for endpoint in &survey.foreign {
-        let advice = "Clients that use these endpoints see different data. Correct --endpoints, or the members' --initial-cluster.";
+        let advice = "Clients that use these endpoints see different data. Correct --endpoints, \
+                      or the members' --initial-cluster.";
         check.fail(format!("{endpoint} belongs to another cluster"), advice);
     }
     check.or_ok("all answer and belong to one cluster")
@@ -77,7 +78,8 @@ fn endpoints(survey: &Survey) -> Check {
 
 fn no_cluster(reason: &str) -> Check {
     let mut check = Check::new("endpoints");
-    let advice = "Check that a voting member runs at --endpoints. Check --user, --cacert, --cert and --key. A login with a password also needs a quorum.";
+    let advice = "Check that a voting member runs at --endpoints. Check --user, --cacert, --cert \
+                  and --key. A login with a password also needs a quorum.";
     check.fail(format!("cannot list the members: {reason}"), advice);
     check
 }

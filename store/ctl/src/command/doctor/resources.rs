@@ -49,7 +49,9 @@ pub(super) fn quota(facts: &Facts) -> Check {
     let headers = facts.readings().filter_map(|(_, reading)| reading.status.header.as_ref());
     let revision = headers.map(|header| header.revision).max().unwrap_or(0);
     let advice = format!(
-        "Delete unused keys; `detcdctl top --sort-by bytes` finds the largest prefixes. Discard the history with `detcdctl compact {revision}`, then run `detcdctl defrag --cluster`. Set --auto-compaction-retention to prevent this."
+        "Delete unused keys; `detcdctl top --sort-by bytes` finds the largest prefixes. Discard \
+         the history with `detcdctl compact {revision}`, then run `detcdctl defrag --cluster`. \
+         Set --auto-compaction-retention to prevent this."
     );
     for (name, reading) in facts.readings() {
         let status = &reading.status;
@@ -108,8 +110,8 @@ pub(super) fn network(facts: &Facts) -> Check {
         }
     }
     let metric = "etcd_network_peer_round_trip_time_seconds";
-    let advice =
-        "Set --heartbeat-interval to the round trip, and --election-timeout to ten times that.";
+    let advice = "Look for a busy CPU or network. If the members are far apart, set \
+                  --heartbeat-interval to the round trip, and --election-timeout to ten times that.";
     percentile(facts, check, metric, ROUND_TRIP_SECONDS_MAX, advice)
 }
 

@@ -66,6 +66,13 @@ fn problems_of_consensus_are_found() {
     finds(&["Warn quorum: 4 voters"], |it| it.members.push(member(4)));
     finds(&["Warn quorum: 9 voters"], |it| it.members.extend((4..=9).map(member)));
     finds(&["Warn leader: the members follow"], |it| first(it).status.leader = 2);
+    finds(&["Fail leader: no voter"], |it| {
+        first(it).status.is_learner = true;
+        it.members.extend([4, 5].map(member));
+        for seen in &mut it.members[1..] {
+            seen.reading.as_mut().unwrap().status.leader = 0;
+        }
+    });
     finds(&["Warn lag: m1 is 1001"], |it| first(it).lag = 1001);
     finds(&["Warn versions: m1 runs 3.6.1"], |it| first(it).status.version = "3.6.1".into());
 }

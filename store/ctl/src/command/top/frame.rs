@@ -106,6 +106,14 @@ impl Frame {
         usage: Result<Usage, String>,
         samples: Result<Vec<Sample>, String>,
     ) {
+        // The watch reconnects silently, so its numbers would look current during an outage.
+        let is_served =
+            self.members.iter().any(|row| row.role != "learner" && row.read_seconds.is_some());
+        let usage = if is_served {
+            usage
+        } else {
+            Err("cannot count keys: no voter serves reads".to_owned())
+        };
         let has_watchers =
             samples.as_ref().is_ok_and(|all| all.iter().all(|it| it.watchers.is_some()));
         let blank = PrefixRow {

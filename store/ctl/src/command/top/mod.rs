@@ -93,6 +93,7 @@ impl Source {
         // This connects to all members, so that the watch can move to any of them.
         self.survey.look().await;
         let known = self.survey.voters().map(|link| &link.endpoint).chain(&global.endpoints);
+        let known = known.filter(|endpoint| !self.survey.foreign.contains(endpoint));
         let global = Global { endpoints: known.cloned().collect(), ..global.clone() };
         tokio::select! {
             biased;
