@@ -86,12 +86,13 @@ fn comment<'a>(path: &Path, line: &'a str) -> Option<&'a str> {
     }
 }
 
-/// Calls `see` for every file below `folder`, skipping `target`, `generated` and hidden folders.
+/// Calls `see` for every file below `folder`, skipping build output, dependencies and hidden folders.
 fn walk(folder: &Path, see: &mut impl FnMut(&Path)) {
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_str().unwrap_or_default();
-        if path.is_dir() && name != "target" && name != "generated" && !name.starts_with('.') {
+        let is_built = ["target", "generated", "node_modules"].contains(&name);
+        if path.is_dir() && !is_built && !name.starts_with('.') {
             walk(&path, see);
         } else if path.is_file() {
             see(&path);

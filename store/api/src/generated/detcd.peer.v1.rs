@@ -688,6 +688,25 @@ pub struct HashReply {
     #[prost(uint32, tag = "4")]
     pub hash: u32,
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProgressRequest {
+    #[prost(uint64, tag = "1")]
+    pub cluster_id: u64,
+    #[prost(uint64, tag = "2")]
+    pub recipient: u64,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProgressReply {
+    #[prost(uint64, tag = "1")]
+    pub committed_index: u64,
+    #[prost(uint64, tag = "2")]
+    pub applied_index: u64,
+    #[prost(int64, tag = "3")]
+    pub db_size: i64,
+    /// Negative means no limit.
+    #[prost(int64, tag = "4")]
+    pub db_quota: i64,
+}
 /// Why a member could not do what another asked of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -1241,6 +1260,28 @@ pub mod peer_client {
             req.extensions_mut().insert(GrpcMethod::new("detcd.peer.v1.Peer", "Hash"));
             self.inner.unary(req, path, codec).await
         }
+        /// Asks how far the member has applied the log. Earlier versions answer UNIMPLEMENTED.
+        pub async fn progress(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ProgressRequest>,
+        ) -> std::result::Result<tonic::Response<super::ProgressReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/detcd.peer.v1.Peer/Progress",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("detcd.peer.v1.Peer", "Progress"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1331,6 +1372,11 @@ pub mod peer_server {
             &self,
             request: tonic::Request<super::HashRequest>,
         ) -> std::result::Result<tonic::Response<super::HashReply>, tonic::Status>;
+        /// Asks how far the member has applied the log. Earlier versions answer UNIMPLEMENTED.
+        async fn progress(
+            &self,
+            request: tonic::Request<super::ProgressRequest>,
+        ) -> std::result::Result<tonic::Response<super::ProgressReply>, tonic::Status>;
     }
     /// Raft between members, and what followers ask of the leader.
     #[derive(Debug)]
@@ -1921,6 +1967,49 @@ pub mod peer_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = HashSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/detcd.peer.v1.Peer/Progress" => {
+                    #[allow(non_camel_case_types)]
+                    struct ProgressSvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::UnaryService<super::ProgressRequest>
+                    for ProgressSvc<T> {
+                        type Response = super::ProgressReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ProgressRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Peer>::progress(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ProgressSvc(inner);
                         let codec = crate::codec::Codec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

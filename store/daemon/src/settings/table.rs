@@ -165,6 +165,11 @@ pub(super) static FLAGS: &[Flag] = &[
         field!(enable_grpc_gateway),
         "Whether the member serves the JSON gateway.",
     ),
+    Flag(
+        "enable-console",
+        field!(enable_console),
+        "Whether the member serves the web console at /console/ on its client URLs.",
+    ),
     Flag("raft-read-timeout", ignored("5s"), ""),
     Flag("raft-write-timeout", ignored("5s"), ""),
     Flag(

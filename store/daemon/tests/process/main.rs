@@ -10,6 +10,7 @@
 
 mod calls;
 mod connections;
+mod console;
 mod crash;
 #[expect(unreachable_pub, reason = "shared with a library of another workspace")]
 mod daemon;

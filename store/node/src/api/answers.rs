@@ -17,7 +17,7 @@ use super::call_metrics::CallMetrics;
 use super::cors::CorsPolicy;
 use super::monitor::Monitor;
 use super::services::{Answer, Services};
-use super::{error_texts, guard, http};
+use super::{console, error_texts, guard, http};
 use crate::gateway::{Gateway, web_socket};
 use crate::grpc;
 use crate::observer::Observer;
@@ -105,6 +105,9 @@ impl<R: Runtime> Answers<R> {
             Some(gateway) => {
                 let config = self.replica.config();
                 gateway.answer::<R, _>(request, &config, Local(self)).await
+            }
+            None if console::serves(request.uri().path()) => {
+                console::answer(&self.replica, request.into_parts().0).await
             }
             None => self.page(request).await,
         };

@@ -196,11 +196,11 @@ async fn checks<R: Runtime>(
     }
 }
 
-async fn not_found() -> (StatusCode, &'static str) {
+pub(super) async fn not_found() -> (StatusCode, &'static str) {
     (StatusCode::NOT_FOUND, "404 page not found\n")
 }
 
-fn only_get() -> Response<Body> {
+pub(super) fn only_get() -> Response<Body> {
     let allow = [(header::ALLOW, "GET")];
     (StatusCode::METHOD_NOT_ALLOWED, allow, TEXT, "Method Not Allowed\n").into_response()
 }

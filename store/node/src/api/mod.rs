@@ -10,6 +10,7 @@ mod call;
 mod call_metrics;
 mod cluster;
 mod concurrency;
+mod console;
 mod cors;
 mod duplicate_keys;
 mod error_texts;

@@ -73,6 +73,8 @@ pub struct Config {
     pub grpc_keepalive_timeout: Duration,
     /// `--enable-grpc-gateway`: whether the member serves the JSON gateway.
     pub enable_grpc_gateway: bool,
+    /// `--enable-console`: whether the member serves the web console.
+    pub enable_console: bool,
     /// `--cors`: web pages from these origins may read responses; empty or `*` for all.
     pub cors: Vec<String>,
     /// `--host-whitelist`: HTTP requests must be for one of these host names; empty or `*` for all.
@@ -169,6 +171,7 @@ impl Default for Config {
             grpc_keepalive_interval: Duration::from_secs(2 * 60 * 60),
             grpc_keepalive_timeout: Duration::from_secs(20),
             enable_grpc_gateway: true,
+            enable_console: false,
             cors: vec!["*".to_owned()],
             host_whitelist: vec!["*".to_owned()],
             quota_backend_bytes: 0,
@@ -262,6 +265,9 @@ impl Config {
         }
         if self.snapshot_count == 0 {
             problems.push("--snapshot-count must be >0".to_owned());
+        }
+        if self.enable_console && !self.enable_grpc_gateway {
+            problems.push("--enable-console needs --enable-grpc-gateway=true".to_owned());
         }
         problems.extend(self.sizes.problems());
         for (flag, urls) in [

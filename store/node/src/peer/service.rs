@@ -269,6 +269,15 @@ impl<R: Runtime> Peer for PeerService<R> {
             hash: answer.hash.hash,
         }))
     }
+
+    async fn progress(
+        &self,
+        request: Request<peer::ProgressRequest>,
+    ) -> Result<Response<peer::ProgressReply>, Status> {
+        let request = request.into_inner();
+        self.local_ids.check(request.cluster_id, request.recipient)?;
+        Ok(Response::new(self.member()?.replica.own_progress()))
+    }
 }
 
 #[cfg(test)]

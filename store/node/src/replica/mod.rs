@@ -15,6 +15,7 @@ mod maintenance;
 mod membership;
 mod meter;
 mod move_leader;
+mod progress;
 mod quota;
 mod read;
 mod read_rounds;
@@ -52,6 +53,7 @@ pub(crate) use hashes::PeerHash;
 pub use identity::InvalidToken;
 pub use membership::{Member, MembershipError};
 pub use move_leader::MoveError;
+pub(crate) use progress::MemberProgress;
 pub use read::RangeError;
 pub use snapshot_file::{Piece, SnapshotFile};
 

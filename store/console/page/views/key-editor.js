@@ -1,0 +1,75 @@
+// Dialogs that change a key. They never overwrite a version that the user has not seen.
+
+/** @import { Bytes } from "../bytes.js" */
+/** @import { KeyValue } from "../wire.js" */
+import { encodeUtf8, escaped, excerpt, plainText, unescaped } from "../bytes.js";
+import { ask } from "../dialog.js";
+import { block, code, element, field, note } from "../dom.js";
+import { compareAndSwap, get } from "../kv.js";
+import { currentRoute, go } from "../routes.js";
+import { valueBox } from "./value.js";
+
+/** @param {string} prefix */
+export function createKey(prefix) {
+  const name = element("input", { value: prefix, required: true, spellcheck: false });
+  const input = valueInput("");
+  return ask({
+    title: "New key",
+    content: [field("Key", name), input.node],
+    action: "Create",
+    async submit() {
+      const key = unescaped(name.value);
+      if (!(await compareAndSwap(key, undefined, input.bytes()))) {
+        throw new Error("This key already exists. Choose another name, or edit the existing key.");
+      }
+      showKey(key);
+    },
+  });
+}
+
+/** @type {(kv: KeyValue, draft: Bytes) => Promise<void>} */
+export function editKey(kv, draft) {
+  const input = valueInput(draft);
+  return changeKey(kv, { title: "Edit key", action: "Save", input: input.node, value: input.bytes });
+}
+
+/** @param {KeyValue} kv */
+export function deleteKey(kv) {
+  return changeKey(kv, { title: "Delete this key?", action: "Delete", value: () => null });
+}
+
+/**
+ * @param {KeyValue} kv
+ * @param {{ title: string, action: string, input?: Node, value: () => Bytes | null }} form
+ */
+function changeKey(kv, { title, action, input, value }) {
+  const key = atob(kv.key);
+  const conflict = block();
+  /** @type {KeyValue | undefined} */
+  let seen = kv;
+  async function submit() {
+    if (await compareAndSwap(key, seen, value())) return showKey(key);
+    seen = await get(key);
+    conflict.replaceChildren(seen ? block(note(`Value at revision ${seen.mod_revision}:`), valueBox(seen)) : "");
+    throw new Error(
+      `The key was ${seen ? "changed" : "deleted"} after you opened it. ${action} again to proceed anyway.`,
+    );
+  }
+  return ask({ title, action, content: [code(excerpt(key)), input, conflict], submit });
+}
+
+/** @param {Bytes} value */
+function valueInput(value) {
+  const text = plainText(value);
+  const area = element("textarea", { value: text ?? escaped(value, { multiline: true }), rows: 10, spellcheck: false });
+  const escapes = element("input", { type: "checkbox", checked: text === null });
+  return {
+    node: block(field("Value", area), element("label", {}, escapes, " Read \\xNN as a byte and \\\\ as a backslash")),
+    bytes: () => (escapes.checked ? unescaped(area.value) : encodeUtf8(area.value)),
+  };
+}
+
+/** @param {Bytes} key */
+function showKey(key) {
+  go("keys", { prefix: currentRoute().query.prefix, key: escaped(key) });
+}

@@ -1,0 +1,18 @@
+// A cluster without a quorum and without authentication.
+
+import { open, run, see, seeRow } from "./browser.js";
+
+await run({
+  async "members show who is down and who lags"() {
+    await open("members");
+    await see("m1 cannot reach a quorum of 2 voters");
+    await seeRow(/^m2 \w+ unreachable/);
+    await seeRow(/^m3 \w+ unreachable/);
+    await seeRow(/^m4 \w+ learner ([2-9]\d|\d{3}) entries/);
+  },
+
+  async "other views explain the outage"() {
+    await open("keys");
+    await see("This member has no leader");
+  },
+});

@@ -1,0 +1,60 @@
+//! Asks all members how far they have applied the log.
+
+use std::time::Duration;
+
+use detcd_api::peer;
+use futures_util::future::join_all;
+use openraft_rt::Instant as _;
+use tonic::Code;
+
+use super::{Member, Replica};
+use crate::raft::peers::Purpose;
+use crate::runtime::Runtime;
+
+#[derive(Debug, Clone)]
+pub(crate) struct MemberProgress {
+    pub(crate) member: Member,
+    /// `None` if the member did not answer.
+    pub(crate) round_trip: Option<Duration>,
+    /// `None` if the member did not answer, or its version lacks the method.
+    pub(crate) reply: Option<peer::ProgressReply>,
+}
+
+impl<R: Runtime> Replica<R> {
+    pub(crate) fn own_progress(&self) -> peer::ProgressReply {
+        let status = self.status();
+        peer::ProgressReply {
+            committed_index: status.raft_index,
+            applied_index: status.raft_applied_index,
+            db_size: status.db_size,
+            db_quota: status.db_size_quota,
+        }
+    }
+
+    /// Waits at most one election timeout, and needs no leader.
+    pub(crate) async fn cluster_progress(&self) -> Vec<MemberProgress> {
+        let limit = self.config().election_timeout();
+        let asking = self.members().into_iter().map(|member| async move {
+            let answer = R::timeout(limit, self.progress_of(member.id)).await;
+            let (round_trip, reply) = answer.ok().flatten().unzip();
+            MemberProgress { member, round_trip, reply: reply.flatten() }
+        });
+        join_all(asking).await
+    }
+
+    async fn progress_of(&self, id: u64) -> Option<(Duration, Option<peer::ProgressReply>)> {
+        if id == self.inner.member_id {
+            return Some((Duration::ZERO, Some(self.own_progress())));
+        }
+        let node = self.node(id)?;
+        let mut client = self.inner.peers.client(id, &node, Purpose::Forward).await.ok()?;
+        let request = peer::ProgressRequest { cluster_id: self.inner.cluster_id, recipient: id };
+        let sent_at = R::Instant::now();
+        let reply = match client.progress(request).await {
+            Ok(reply) => Some(reply.into_inner()),
+            Err(status) if status.code() == Code::Unimplemented => None,
+            Err(_) => return None,
+        };
+        Some((sent_at.elapsed(), reply))
+    }
+}
