@@ -2,23 +2,21 @@
 
 /** @typedef {string} Bytes One character per byte, as `atob` returns them. `<` sorts them as the store does. */
 
-/** One well-formed UTF-8 sequence (RFC 3629), or else one byte that is not printable ASCII, or a backslash. */
-const SPECIAL = new RegExp(
-  [
-    "[\xc2-\xdf][\x80-\xbf]",
-    "(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f])[\x80-\xbf]",
-    "(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2}",
-    "[^ -~]",
-    "\\\\",
-  ].join("|"),
-  "g",
-);
 const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u;
+const ESCAPED_IN_TEXT = new RegExp(`${INVISIBLE.source}|\\\\`, "gu");
+const ESCAPED_IN_BINARY = /[^ -~]|\\/g;
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** @param {Bytes} bytes */
+/**
+ * Returns null if the bytes are not UTF-8.
+ * @param {Bytes} bytes
+ */
 export function decodeUtf8(bytes) {
-  return decoder.decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
+  try {
+    return decoder.decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
+  } catch {
+    return null;
+  }
 }
 
 /** @param {string} text */
@@ -31,24 +29,23 @@ export function encodeUtf8(text) {
  * @param {Bytes} bytes
  */
 export function plainText(bytes) {
-  try {
-    const text = decodeUtf8(bytes);
-    return INVISIBLE.test(text.replace(/[\n\t]/g, "")) ? null : text;
-  } catch {
-    return null;
-  }
+  const text = decodeUtf8(bytes);
+  return text === null || INVISIBLE.test(text.replace(/[\n\t]/g, "")) ? null : text;
 }
 
+/** @param {Bytes} byte */
+const hexEscape = (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
+
 /**
- * Writes invalid UTF-8 and invisible characters as `\xNN`, and a backslash as `\\`.
+ * Writes binary data and invisible characters as `\xNN`, and a backslash as `\\`.
  * @param {Bytes} bytes
  */
 export function escaped(bytes, { multiline = false } = {}) {
-  return bytes.replace(SPECIAL, (sequence) => {
-    if (sequence === "\\") return "\\\\";
-    if (sequence === "\n" && multiline) return sequence;
-    const character = sequence.length > 1 ? plainText(sequence) : null;
-    return character ?? sequence.replace(/./gs, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+  const text = decodeUtf8(bytes);
+  return (text ?? bytes).replace(text === null ? ESCAPED_IN_BINARY : ESCAPED_IN_TEXT, (character) => {
+    if (character === "\\") return "\\\\";
+    if (character === "\n" && multiline) return character;
+    return text === null ? hexEscape(character) : encodeUtf8(character).replace(/./gs, hexEscape);
   });
 }
 

@@ -12,6 +12,10 @@ export function ask({ title, content, action, required = false, submit }) {
   const dialog = element("dialog", { ariaLabel: title });
   const failure = block();
   const confirm = element("button", { type: "submit" }, action);
+  confirm.onclick = (event) => {
+    // The second half of a double click would overrule a warning that the user has not read.
+    if (event.detail > 1) event.preventDefault();
+  };
   const buttons = toolbar(!required && button("Cancel", () => dialog.close()), confirm);
   const form = element("form", {}, element("h2", {}, title), ...content, failure, buttons);
   form.onsubmit = async (event) => {

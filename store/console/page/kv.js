@@ -7,6 +7,8 @@ import { call } from "./session.js";
 import { intersect, prefixSpan, startingAt, toWire } from "./spans.js";
 
 const FOLDER_PAGE_ENTRIES = 100;
+/** Each large subfolder costs two round trips, so a page of them ends early. */
+const FOLDER_PAGE_SCANS = 20;
 const SCAN_KEYS = 200;
 
 /** @param {KeyValue | undefined} kv */
@@ -47,14 +49,14 @@ export async function listFolder(readable, folder, start) {
   /** @type {Entry[]} */
   const entries = [];
   let unread = startingAt(intersect(readable, prefixSpan(folder)), start);
-  for (;;) {
+  for (let scans = 0; ; scans++) {
     const kvs = await first(unread, SCAN_KEYS, { keys_only: true });
     for (const key of kvs.map((kv) => atob(kv.key))) {
       const slash = key.indexOf("/", folder.length);
       const path = slash < 0 ? key : key.slice(0, slash + 1);
       const previous = entries.at(-1);
       if (previous?.path === path) previous.keys++;
-      else if (entries.length === FOLDER_PAGE_ENTRIES) return { entries, next: path };
+      else if (entries.length === FOLDER_PAGE_ENTRIES || scans === FOLDER_PAGE_SCANS) return { entries, next: path };
       else entries.push({ path, isFolder: slash >= 0, keys: 1 });
     }
     if (kvs.length < SCAN_KEYS) return { entries };

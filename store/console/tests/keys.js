@@ -36,6 +36,8 @@ await run({
     await click("Save");
     await see("changed after you opened it");
     await see("theirs");
+    await buttons("Save").dispatchEvent("click", { detail: 2 });
+    assert.equal(await page.getByRole("alert").count(), 1);
     assert.deepEqual(stored("/config/owner"), { "/config/owner": "theirs" });
   },
 
@@ -107,5 +109,16 @@ await run({
     await see("0129", tree);
     assert.deepEqual(await tree.getByRole("link").allInnerTexts(), ["large0", ...numbers(130)]);
     assert.equal(await buttons("More keys").count(), 0);
+  },
+
+  async "a page of large folders ends early"() {
+    transact(numbers(21).flatMap((folder) => numbers(200).map((name) => `put /wide/${folder}/${name} x`)));
+    await open("keys?prefix=/wide/");
+    await click("More keys");
+    await see("0020/");
+    assert.deepEqual(
+      await tree.locator("summary").allInnerTexts(),
+      numbers(21).map((name) => `${name}/ 200 keys`),
+    );
   },
 });

@@ -69,6 +69,14 @@ await run({
     assert.deepEqual(await column(3), numbers(250).slice(50).reverse());
   },
 
+  async "services come in pages"() {
+    await open("services?prefix=/burst/");
+    await see("250 instances");
+    await page.getByRole("link", { name: "Next page" }).click();
+    await see("First page");
+    assert.deepEqual(await column(1), numbers(200).slice(100));
+  },
+
   async "changes resume after a broken connection"() {
     const relay = await startRelay(endpoint);
     await open("changes?prefix=/live/", relay.url);
@@ -78,7 +86,7 @@ await run({
     await seeRow(/before/);
     relay.cut();
     await see("The member does not answer");
-    ctl("put", "/live/a", "meanwhile");
+    ctl("put", "/live/a", "meanwhile ".repeat(50));
     ctl("put", "/other", "unwatched");
     relay.repair();
     await see("Watching");

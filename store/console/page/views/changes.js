@@ -15,6 +15,7 @@ import { call } from "../session.js";
 import { watch } from "../watch.js";
 
 const ROWS_MAX = 200;
+const VALUE_BYTES_MAX = 100;
 const REDRAW_MS = 250;
 
 /** @type {View} */
@@ -94,7 +95,7 @@ function changeRow({ type, kv }) {
     kv.mod_revision,
     kind,
     keyLink(atob(kv.key)),
-    code(excerpt(storedValue(kv))),
+    code(excerpt(storedValue(kv), VALUE_BYTES_MAX)),
     kv.lease && leaseLink(kv.lease),
   );
 }

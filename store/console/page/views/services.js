@@ -74,7 +74,7 @@ function parseRegistration(value) {
   /** @param {unknown} field */
   const text = (field) => (typeof field === "string" ? encodeUtf8(field) : "");
   try {
-    const { nodes, Addr, address, version } = JSON.parse(decodeUtf8(value));
+    const { nodes, Addr, address, version } = JSON.parse(decodeUtf8(value) ?? "");
     const listed = Array.isArray(nodes) ? nodes.map((node) => node.address) : [Addr ?? address];
     return { address: listed.map(text).join(", ") || value, version: text(version) };
   } catch {
