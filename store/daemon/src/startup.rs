@@ -47,14 +47,15 @@ pub(crate) fn log_settings(config: &Config, data_dir: &str, has_data: bool) {
     );
 }
 
-/// Logs the client addresses, and spawns a task that reports readiness (log and systemd) once a leader is known.
+/// Logs the client addresses, and spawns a task that reports readiness to the log and systemd. A member is ready
+/// once it knows a leader and has published its name and client URLs.
 pub(crate) fn announce_readiness(node: &Member) {
     for address in node.client_addresses() {
         tracing::info!(address, "serving client traffic");
     }
     let replica = node.replica().clone();
     tokio::spawn(async move {
-        while replica.present_leader().is_none() {
+        while replica.present_leader().is_none() || !replica.is_published() {
             tokio::time::sleep(LEADER_POLL).await;
         }
         tracing::info!("ready to serve client requests");

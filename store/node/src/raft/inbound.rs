@@ -192,3 +192,34 @@ pub async fn transfer_leader<R: Runtime>(
     response.map_err(|error| Status::failed_precondition(error.to_string()))?;
     Ok(peer::TransferLeaderReply {})
 }
+
+#[cfg(test)]
+mod tests {
+    use openraft::EntryPayload;
+    use openraft::entry::RaftEntry;
+
+    use super::*;
+    use crate::raft::Entry;
+    use crate::runtime::tokio::TokioRuntime;
+
+    /// Joins requests, given as term, indexes and size. Returns the number of entries in each result.
+    fn joined<const N: usize>(requests: [(u64, std::ops::Range<u64>, usize); N]) -> Vec<usize> {
+        let id = |index| codec::log_id_from_peer(peer::LogId { term: 1, index });
+        let entry = |index| Entry::<TokioRuntime>::new(id(index), EntryPayload::Blank);
+        let requests = requests.map(|(term, indexes, bytes)| {
+            let vote = codec::vote_from_peer(peer::Vote { term, node_id: 1, committed: true });
+            let prev_log_id = Some(id(indexes.start - 1));
+            let entries = indexes.map(entry).collect();
+            (bytes, AppendEntriesRequest { vote, prev_log_id, entries, leader_commit: None })
+        });
+        join::<TokioRuntime>(requests.into()).iter().map(|it| it.request.entries.len()).collect()
+    }
+
+    #[test]
+    fn only_consecutive_requests_of_one_leader_are_joined() {
+        assert_eq!(joined([(1, 1..3, 9), (1, 3..3, 9), (1, 3..4, 9)]), [3]);
+        assert_eq!(joined([(1, 1..3, 9), (2, 3..4, 9)]), [2, 1]);
+        assert_eq!(joined([(1, 1..3, 9), (1, 4..5, 9)]), [2, 1]);
+        assert_eq!(joined([(1, 1..3, JOINED_BYTES_MAX), (1, 3..4, 9)]), [2, 1]);
+    }
+}

@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use openraft::errors::{InitializeError, RaftError};
-
 use super::recover::Recovered;
 use crate::bootstrap::{self, BootstrapError, Origin};
 use crate::config::{ClusterState, Config, InitialCluster};
@@ -59,8 +57,7 @@ impl<'a> Founding<'a> {
         Recovered { log, log_store, .. }: &mut Recovered<R>,
     ) -> Result<(), StartError> {
         let is_blank = log.last().is_none() && log_store.found_vote().is_none();
-        let wants_to_found = self.config.initial_cluster_state == ClusterState::New
-            && !self.config.force_new_cluster;
+        let wants_to_found = self.config.initial_cluster_state == ClusterState::New;
         if is_blank && wants_to_found && !self.is_founder() {
             self.resume::<R>().await?;
         }
@@ -93,11 +90,7 @@ impl<'a> Founding<'a> {
     /// Writes the first log entry, which is the same on all founders, unless [`Self::prepare_log`] has written it.
     pub(super) async fn initialize<R: Runtime>(&self, raft: &Raft<R>) -> Result<(), StartError> {
         let (Some(founders), 0) = (&self.origin.founders, self.reached) else { return Ok(()) };
-        match raft.initialize(nodes(founders)).await {
-            // `--force-new-cluster` writes its own first entry.
-            Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
-            Err(error) => Err(StartError::Raft(error.to_string())),
-        }
+        raft.initialize(nodes(founders)).await.map_err(|error| StartError::Raft(error.to_string()))
     }
 }
 
