@@ -69,7 +69,11 @@ fn is_fair(plan: &Plan, original: &Plan) -> bool {
     let count = |plan: &Plan, counts: fn(&Action) -> bool| {
         plan.steps.iter().filter(|step| counts(&step.action)).count()
     };
-    let repairs = |plan| count(plan, |action| matches!(action, Action::Restart(_) | Action::Heal));
+    let repairs = |plan| {
+        count(plan, |action| {
+            !matches!(action, Action::Machine(..) | Action::Link(_) | Action::Serves { .. })
+        })
+    };
     count(plan, |action| matches!(action, Action::Serves { .. })) == 0
         || (plan.cluster == original.cluster
             && plan.duration == original.duration

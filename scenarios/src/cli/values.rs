@@ -66,7 +66,7 @@ impl FromStr for RunName {
             None => (text, "0"),
         };
         match seed.parse() {
-            Ok(seed @ ..u64::MAX) if !scenario.is_empty() => {
+            Ok(seed) if seed < u64::MAX && !scenario.is_empty() => {
                 Ok(Self { scenario: scenario.to_owned(), seed })
             }
             _ => Err(RunNameError),

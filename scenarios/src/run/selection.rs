@@ -22,6 +22,12 @@ impl Members {
         let mut meant = self.meant(plain, &spared, dice).await;
         // A removed member's machine may belong to another member now.
         meant.retain(|member| !self.cluster.is_gone(*member) && !spared.contains(member));
+        if matches!(who, Who::Except(_, one) if matches!(**one, Who::Leader | Who::Named(_)))
+            && spared.is_empty()
+        {
+            // Without a leader, `all except leader` must not hit everyone.
+            meant.clear();
+        }
         if !matches!(plain, Who::All | Who::Followers | Who::Learner) {
             self.lock().singled_out.extend(&meant);
         }

@@ -128,7 +128,7 @@ impl Parser {
     /// Parses the selection of a step that uses only one member.
     pub(super) fn one(&self, line: &mut Cursor<'_>) -> Parsed<Who> {
         match self.who(line)? {
-            who @ (Who::Listed(_) | Who::Several(..)) => {
+            who @ (Who::Listed(_) | Who::Several(..) | Who::Except(..)) if who.count_max(2) > 1 => {
                 line.error(format!("this step takes one member, not `{who}`"))
             }
             who => Ok(who),

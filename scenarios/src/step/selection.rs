@@ -58,7 +58,7 @@ impl Amount {
 
 impl Who {
     /// The most members that this can select in a cluster of `members`.
-    pub(super) fn count_max(&self, members: usize) -> usize {
+    pub(crate) fn count_max(&self, members: usize) -> usize {
         match self {
             Self::All | Self::Followers => members,
             Self::Listed(listed) => listed.len(),
