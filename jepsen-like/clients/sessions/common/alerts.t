@@ -54,5 +54,8 @@ A member returns with a quota that its database exceeds.
 With the default quota, the database grows by megabytes per second.
 
   $ stop m2 && member 2
-  $ grows() { head -c 1000000 /dev/zero | etcdctl put large >/dev/null && fires etcdExcessiveDatabaseGrowth; }
+  $ grows() {
+  >   head -c 1000000 /dev/zero | etcdctl put large >/dev/null &&
+  >     query 'ALERTS{alertname="etcdExcessiveDatabaseGrowth", instance="127.0.0.1:2379"}'
+  > }
   $ eventually grows

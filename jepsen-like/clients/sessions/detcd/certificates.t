@@ -27,7 +27,9 @@ Handshakes of OpenSSL with a member that requires certificates (K30, K33, K34).
 The tool refuses a server whose certificate is for another address.
 
   $ etcdctl --endpoints https://127.0.0.1:2379 --cacert ca.crt --cert good.crt --key good.key get none
-  $ ! impatient --endpoints https://127.0.0.9:2379 --cacert ca.crt --cert good.crt --key good.key get none 2>/dev/null
+  $ etcdctl --endpoints https://127.0.0.9:2379 --cacert ca.crt --cert good.crt --key good.key get none 2>&1 |
+  >   grep -m1 -o 'not valid for name'
+  not valid for name
 
 No request fails while the server's files are replaced, not even while one is empty or they do not match.
 Each request has its own handshake.
@@ -46,3 +48,12 @@ Each request has its own handshake.
   renewed
   $ stop load && uniq load.log
   200
+
+The peer port has its own revocation list (F77).
+
+  $ stop etcd
+  $ start etcd etcd --listen-peer-urls https://127.0.0.1:2380 --peer-cert-file server.crt --peer-key-file server.key \
+  >   --peer-trusted-ca-file ca.crt --peer-client-cert-auth --peer-crl-file ca.crl
+  $ ready etcd
+  $ as_peer() { curl -so /dev/null --cacert ca.crt --cert $1.crt --key $1.key https://127.0.0.1:2380/version; }
+  $ as_peer good && ! as_peer revoked

@@ -80,3 +80,5 @@ The same holds after a restart.
   $ crash m2 && stop etcd
   $ start_unit && eventually grep -q 'starting an etcd server' etcd.log
   $ sleep 3 && ! grep -x active etcd.log
+  $ member 2 && eventually grep -x active etcd.log
+  active
