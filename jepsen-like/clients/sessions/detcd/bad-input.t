@@ -48,7 +48,7 @@ URLs.
 Configuration files.
 
   $ refuse --config-file=missing.yaml
-  detcd: cannot read the configuration file missing.yaml: No such file or directory (os error 2)
+  detcd: cannot read the configuration file missing.yaml: No such file or directory (os error 2); check --config-file
   [1]
   $ printf 'client-transport-security:\n\tauto-tls: true\n' >tab.yaml && refuse --config-file=tab.yaml
   detcd: tab.yaml: tabs disallowed within this context (block indentation) at byte 28 line 2 column 2
@@ -65,20 +65,20 @@ Certificates.
   $ authority ca && certificate ca server
   $ tls() { refuse --{listen,advertise}-client-urls=https://127.0.0.1:2379 "$@"; }
   $ tls --cert-file=missing.crt --key-file=server.key
-  missing.crt: the file does not exist
+  missing.crt: the file does not exist; check the path
   [1]
   $ tls --cert-file=server.key --key-file=server.crt
-  server.crt: the file contains PEM blocks, but not a private key
+  server.crt: the file contains PEM blocks, but not a private key; check whether two files are swapped
   [1]
   $ tls --cert-file=server.crt --key-file=ca.key
-  ca.key: the key does not match the certificate in server.crt
+  ca.key: the key does not match the certificate in server.crt; use the key that it was issued for
   [1]
   $ openssl pkey -in server.key -aes128 -passout pass:secret -out encrypted.key
   $ tls --cert-file=server.crt --key-file=encrypted.key
   encrypted.key: the key is encrypted; save it without a passphrase: `openssl pkey -in FILE -out NEW`
   [1]
   $ tls --cert-file=server.crt --key-file=server.key --trusted-ca-file=server.csr
-  server.csr: the file contains PEM blocks, but not a certificate
+  server.csr: the file contains PEM blocks, but not a certificate; check whether two files are swapped
   [1]
 
   $ data | diff before -

@@ -147,7 +147,9 @@ fn read_file(path: &str) -> Source {
     match fs::read(path) {
         Ok(content) => file::parse(path, &content),
         Err(error) => Source {
-            problems: vec![format!("cannot read the configuration file {path}: {error}")],
+            problems: vec![format!(
+                "cannot read the configuration file {path}: {error}; check --config-file"
+            )],
             ..Source::default()
         },
     }

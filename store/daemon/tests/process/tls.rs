@@ -251,7 +251,7 @@ async fn a_broken_file_is_named_and_nothing_is_created() {
     member.start();
     assert_eq!(member.ended().await.code(), Some(1));
     let expected = format!(
-        "{}: the key does not match the certificate in {}",
+        "{}: the key does not match the certificate in {}; use the key that it was issued for",
         pki.path("server.key"),
         pki.path("server.crt")
     );

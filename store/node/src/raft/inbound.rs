@@ -204,7 +204,7 @@ mod tests {
 
     /// Joins requests, given as term, indexes and size. Returns the number of entries in each result.
     fn joined<const N: usize>(requests: [(u64, std::ops::Range<u64>, usize); N]) -> Vec<usize> {
-        let id = |index| codec::log_id_from_peer(peer::LogId { term: 1, index });
+        let id = |index| codec::log_id_from_peer(peer::LogId { term: 1, node_id: 1, index });
         let entry = |index| Entry::<TokioRuntime>::new(id(index), EntryPayload::Blank);
         let requests = requests.map(|(term, indexes, bytes)| {
             let vote = codec::vote_from_peer(peer::Vote { term, node_id: 1, committed: true });

@@ -25,9 +25,10 @@ impl File {
         let path = path.to_owned();
         match disk.read_outside(&path) {
             Ok(content) => Ok(Self { path, content }),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                Err(FileError { path, problem: "the file does not exist".to_owned() })
-            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Err(FileError {
+                path,
+                problem: "the file does not exist; check the path".to_owned(),
+            }),
             Err(error) => {
                 Err(FileError { path, problem: format!("cannot read the file: {error}") })
             }
@@ -87,7 +88,9 @@ impl File {
              `openssl x509 -inform der -in FILE -out NEW`"
                 .to_owned()
         } else if others > 0 {
-            format!("the file contains PEM blocks, but not {what}")
+            format!(
+                "the file contains PEM blocks, but not {what}; check whether two files are swapped"
+            )
         } else {
             "the file contains no PEM block (\"-----BEGIN ...\")".to_owned()
         }))

@@ -29,7 +29,10 @@ pub(super) fn read(
         if chain.iter().any(is_old) {
             return certificates.error(OLD_VERSION);
         }
-        key.error(format!("the key does not match the certificate in {}", certificates.path()))
+        key.error(format!(
+            "the key does not match the certificate in {}; use the key that it was issued for",
+            certificates.path()
+        ))
     })?;
     let own = chain.remove(own);
     let parsed = Certificate::parse(&own);

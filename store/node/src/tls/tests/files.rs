@@ -27,13 +27,25 @@ async fn errors_name_the_file_and_the_problem() {
         "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n";
     let traditional = "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n\nAAAA\n-----END RSA PRIVATE KEY-----\n";
     for (certificate, key, expected) in [
-        (certificate, other.key.as_str(), "a.key: the key does not match the certificate in a.crt"),
+        (
+            certificate,
+            other.key.as_str(),
+            "a.key: the key does not match the certificate in a.crt; use the key that it was issued for",
+        ),
         (certificate, "", "a.key: the file is empty"),
         (certificate, "text", "a.key: the file contains no PEM block"),
-        (certificate, certificate, "a.key: the file contains PEM blocks, but not a private key"),
+        (
+            certificate,
+            certificate,
+            "a.key: the file contains PEM blocks, but not a private key; check whether two files are swapped",
+        ),
         (certificate, encrypted, "a.key: the key is encrypted"),
         (certificate, traditional, "a.key: the key is encrypted"),
-        (key, key, "a.crt: the file contains PEM blocks, but not a certificate"),
+        (
+            key,
+            key,
+            "a.crt: the file contains PEM blocks, but not a certificate; check whether two files are swapped",
+        ),
         (&certificate[..certificate.len() / 2], key, "a.crt: a PEM block is damaged"),
     ] {
         let problem = problem(certificate, key).await.expect(expected);
@@ -45,7 +57,7 @@ async fn errors_name_the_file_and_the_problem() {
     let files = Arc::<Files>::default();
     let missing = credentials(&files, &Config::default(), &options("a"));
     let problem = missing.check::<TokioRuntime>().await.err().unwrap().to_string();
-    assert_eq!(problem, "ca.crt: the file does not exist");
+    assert_eq!(problem, "ca.crt: the file does not exist; check the path");
 }
 
 #[tokio::test]
