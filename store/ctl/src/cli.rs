@@ -142,11 +142,7 @@ impl Cli {
         arguments: impl IntoIterator<Item = impl Into<OsString>>,
     ) -> Result<Self, Failure> {
         let root = lenient(with_help(Self::command().bin_name(program), program));
-        let mut arguments = command_first(&root, plain_switches(arguments));
-        if arguments.first().is_some_and(|first| first == "help") {
-            arguments.remove(0);
-            arguments.push("--help".into());
-        }
+        let arguments = command_first(&root, plain_switches(arguments));
         let first = arguments.first().and_then(|first| first.to_str());
         let former = FORMER_COMMANDS.iter().find(|(former, _)| Some(*former) == first);
         if let Some((former, current)) = former {
@@ -162,8 +158,12 @@ impl Cli {
 pub(crate) fn parsed<T: FromArgMatches>(
     command: clap::Command,
     program: &str,
-    arguments: Vec<OsString>,
+    mut arguments: Vec<OsString>,
 ) -> Result<T, Failure> {
+    if arguments.first().is_some_and(|first| first == "help") {
+        arguments.remove(0);
+        arguments.push("--help".into());
+    }
     let arguments = std::iter::once(program.into()).chain(arguments);
     let arguments: Vec<OsString> = arguments.collect();
     let mut parsed = command.clone().try_get_matches_from(&arguments);
@@ -189,7 +189,8 @@ fn told_by(program: &str, error: &clap::Error) -> Failure {
         }
         ErrorKind::InvalidSubcommand => {
             let command = invalid(ContextKind::InvalidSubcommand);
-            Failure::error(format!("unknown command \"{command}\" for \"{program}\""))
+            let hint = format!("Run '{program} --help' for usage.");
+            Failure::error(format!("unknown command \"{command}\" for \"{program}\"\n{hint}"))
         }
         ErrorKind::UnknownArgument => {
             let argument = invalid(ContextKind::InvalidArg);

@@ -1,8 +1,9 @@
 //! Global flags from environment variables: `ETCDCTL_ENDPOINTS` is `--endpoints` (C2).
 
+use std::cell::LazyCell;
 use std::ffi::OsString;
 
-use clap::CommandFactory as _;
+use clap::{Arg, Command, CommandFactory as _};
 
 use crate::cli::Cli;
 use crate::failure::Failure;
@@ -18,10 +19,7 @@ pub fn merged(
     let command = Cli::command();
     let mut flags: Vec<OsString> = Vec::new();
     for (name, value) in variables {
-        let Some(flag) = name.strip_prefix(PREFIX) else { continue };
-        let flag = flag.to_lowercase().replace('_', "-");
-        let mut known = command.get_arguments();
-        let Some(known) = known.find(|known| known.get_long() == Some(&flag)) else { continue };
+        let Some((flag, known)) = flag_of(&command, &name) else { continue };
         let short = known.get_short().map(|letter| format!("-{letter}"));
         let given = arguments.iter().take_while(|argument| *argument != "--");
         if given.filter_map(|argument| argument.to_str()).any(|argument| {
@@ -43,6 +41,22 @@ pub fn merged(
     flags.sort_unstable();
     flags.extend(arguments);
     Ok(flags)
+}
+
+/// Warns of `ETCDCTL_*` variables without a flag. Omits their values, which may be passwords.
+pub fn warn_of_unknown(names: impl IntoIterator<Item = String>) {
+    let command = LazyCell::new(Cli::command);
+    for name in names {
+        if name.starts_with(PREFIX) && flag_of(&command, &name).is_none() {
+            eprintln!("Warning: unrecognized environment variable {}", name.escape_debug());
+        }
+    }
+}
+
+fn flag_of<'a>(command: &'a Command, variable: &str) -> Option<(String, &'a Arg)> {
+    let flag = variable.strip_prefix(PREFIX)?.to_lowercase().replace('_', "-");
+    let known = command.get_arguments().find(|known| known.get_long() == Some(&flag))?;
+    Some((flag, known))
 }
 
 #[cfg(test)]

@@ -14,6 +14,9 @@ const BAD_FEATURE: u8 = 4;
 const INTERRUPTED: u8 = 5;
 const BAD_ARGUMENTS: u8 = 128;
 
+/// etcdctl's message for a timeout.
+pub(crate) const TIME_IS_UP: &str = "context deadline exceeded";
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
     /// The message after `Error: `; `None` if everything is already printed.
@@ -76,7 +79,11 @@ impl Failure {
     /// Prints the message to stderr and returns the exit code.
     pub fn tell(&self) -> u8 {
         if let Some(text) = &self.text {
-            eprintln!("Error: {text}");
+            match text.split_once(": ") {
+                // Scripts compare the last line with etcdctl's, which names no cause.
+                Some((TIME_IS_UP, cause)) => eprintln!("Cause: {cause}\nError: {TIME_IS_UP}"),
+                _ => eprintln!("Error: {text}"),
+            }
         }
         self.code
     }

@@ -5,46 +5,42 @@ use std::os::unix::ffi::OsStringExt as _;
 
 /// Parses the double-quoted string at the start of `text`. Returns its unescaped content and the
 /// remaining text, or `None` if the string is invalid.
-pub(crate) fn quoted(text: &str) -> Option<(Vec<u8>, &str)> {
-    let mut rest = text.strip_prefix('"')?;
+pub(crate) fn quoted(text: &[u8]) -> Option<(Vec<u8>, &[u8])> {
+    let mut rest = text.strip_prefix(b"\"")?;
     let mut inside = Vec::new();
     loop {
-        let letter = rest.chars().next()?;
-        rest = &rest[letter.len_utf8()..];
-        match letter {
-            '"' => return Some((inside, rest)),
-            '\\' => rest = escape(rest, &mut inside)?,
-            other => inside.extend(other.encode_utf8(&mut [0; 4]).bytes()),
+        match *rest.split_off_first()? {
+            b'"' => return Some((inside, rest)),
+            b'\\' => rest = escape(rest, &mut inside)?,
+            other => inside.push(other),
         }
     }
 }
 
 /// Decodes the escape after a backslash and returns the rest of the text.
-fn escape<'a>(text: &'a str, out: &mut Vec<u8>) -> Option<&'a str> {
-    let letter = text.chars().next()?;
-    let rest = &text[letter.len_utf8()..];
+fn escape<'a>(text: &'a [u8], out: &mut Vec<u8>) -> Option<&'a [u8]> {
+    let (&letter, rest) = text.split_first()?;
     let simple = match letter {
-        'a' => 0x07,
-        'b' => 0x08,
-        'f' => 0x0c,
-        'n' => b'\n',
-        'r' => b'\r',
-        't' => b'\t',
-        'v' => 0x0b,
-        '\\' | '"' | '\'' => letter as u8,
-        'x' => {
-            out.push(u8::from_str_radix(digits(rest, 2, 16)?, 16).ok()?);
+        b'a' => 0x07,
+        b'b' => 0x08,
+        b'f' => 0x0c,
+        b'n' => b'\n',
+        b'r' => b'\r',
+        b't' => b'\t',
+        b'v' => 0x0b,
+        b'\\' | b'"' | b'\'' => letter,
+        b'x' => {
+            out.push(number(rest.get(..2)?, 16)?.try_into().ok()?);
             return rest.get(2..);
         }
-        '0'..='7' => {
-            out.push(u8::from_str_radix(digits(text, 3, 8)?, 8).ok()?);
+        b'0'..=b'7' => {
+            out.push(number(text.get(..3)?, 8)?.try_into().ok()?);
             return text.get(3..);
         }
-        'u' | 'U' => {
-            let count = if letter == 'u' { 4 } else { 8 };
-            let code = u32::from_str_radix(digits(rest, count, 16)?, 16).ok()?;
-            out.extend(char::from_u32(code)?.encode_utf8(&mut [0; 4]).bytes());
-            return rest.get(count..);
+        b'u' | b'U' => {
+            let (digits, rest) = rest.split_at_checked(if letter == b'u' { 4 } else { 8 })?;
+            out.extend(char::from_u32(number(digits, 16)?)?.encode_utf8(&mut [0; 4]).bytes());
+            return Some(rest);
         }
         _ => return None,
     };
@@ -52,31 +48,33 @@ fn escape<'a>(text: &'a str, out: &mut Vec<u8>) -> Option<&'a str> {
     Some(rest)
 }
 
-fn digits(text: &str, count: usize, radix: u32) -> Option<&str> {
-    text.get(..count).filter(|digits| digits.chars().all(|digit| digit.is_digit(radix)))
+fn number(digits: &[u8], radix: u32) -> Option<u32> {
+    digits.iter().try_fold(0, |sum, digit| Some(sum * radix + char::from(*digit).to_digit(radix)?))
+}
+
+/// Returns the bytes before and after the first separator.
+pub(crate) fn cut(text: &[u8], is_separator: impl Fn(&u8) -> bool) -> Option<(&[u8], &[u8])> {
+    let mut parts = text.splitn(2, is_separator);
+    parts.next().zip(parts.next())
 }
 
 /// Splits the line into words like etcdctl. A quote is special only at the start of a word, so
 /// `{"a":1}` and `don't` need no escaping. Returns `None` for an unclosed quote.
-pub(crate) fn words(line: &str) -> Option<Vec<OsString>> {
+pub(crate) fn words(line: &[u8]) -> Option<Vec<OsString>> {
     let mut words = Vec::new();
-    let mut rest = line.trim_start();
+    let mut rest = line.trim_ascii_start();
     while !rest.is_empty() {
-        let word = if rest.starts_with('"') {
-            let (inside, after) = quoted(rest)?;
-            rest = after;
-            inside
-        } else if let Some(inside) = rest.strip_prefix('\'') {
-            let (inside, after) = inside.split_once('\'')?;
-            rest = after;
-            inside.into()
+        let (word, after) = if rest.starts_with(b"\"") {
+            quoted(rest)?
+        } else if let Some(inside) = rest.strip_prefix(b"'") {
+            let (inside, after) = cut(inside, |byte| *byte == b'\'')?;
+            (inside.to_vec(), after)
         } else {
-            let (word, after) = rest.split_at(rest.find(char::is_whitespace).unwrap_or(rest.len()));
-            rest = after;
-            word.into()
+            let (word, after) = cut(rest, u8::is_ascii_whitespace).unwrap_or((rest, &[]));
+            (word.to_vec(), after)
         };
         words.push(OsString::from_vec(word));
-        rest = rest.trim_start();
+        rest = after.trim_ascii_start();
     }
     Some(words)
 }
@@ -93,11 +91,11 @@ mod tests {
             (r#""a\tb\"c\\""#, b"a\tb\"c\\"),
             (r#""\u00e9\U0001f600""#, "\u{e9}\u{1f600}".as_bytes()),
         ] {
-            assert_eq!(quoted(text), Some((expected.to_vec(), "")), "{text}");
+            assert_eq!(quoted(text.as_bytes()), Some((expected.to_vec(), &b""[..])), "{text}");
         }
-        assert_eq!(quoted(r#""a" b"#), Some((b"a".to_vec(), " b")));
+        assert_eq!(quoted(br#""a" b"#), Some((b"a".to_vec(), &b" b"[..])));
         for invalid in ["a", "\"a", r#""\q""#, r#""\x2""#, r#""\400""#, r#""\ud800""#] {
-            assert_eq!(quoted(invalid), None, "{invalid}");
+            assert_eq!(quoted(invalid.as_bytes()), None, "{invalid}");
         }
     }
 }

@@ -12,6 +12,7 @@ use crate::duration::Moment;
 const PAUSE: Duration = Duration::from_millis(200);
 /// The remaining time is shown only after this delay, because earlier estimates are too inaccurate.
 const ESTIMATE_AFTER: Duration = Duration::from_secs(1);
+const BAR_WIDTH: usize = 20;
 
 #[derive(Debug)]
 pub(crate) struct Progress {
@@ -50,7 +51,8 @@ impl Drop for Progress {
 
 fn line(what: &str, done: u64, total: u64, elapsed: Duration) -> String {
     let share = (done as f64 / total.max(1) as f64).min(1.0);
-    let line = format!("{what}: {:.0} %", share * 100.0);
+    let bar = "#".repeat((share * BAR_WIDTH as f64) as usize);
+    let line = format!("{what}: [{bar:-<BAR_WIDTH$}] {:.0} %", share * 100.0);
     if elapsed < ESTIMATE_AFTER || done == 0 {
         return line;
     }
@@ -69,10 +71,10 @@ mod tests {
     #[test]
     fn the_time_left_follows_from_the_time_so_far() {
         let at = |done, seconds| line("saving", done, 200, Duration::from_secs(seconds));
-        assert_eq!(at(0, 5), "saving: 0 %");
-        assert_eq!(at(50, 0), "saving: 25 %");
-        assert_eq!(at(50, 5), "saving: 25 %, 15 s left");
-        assert_eq!(at(20, 10), "saving: 10 %, 1 min 30 s left");
-        assert_eq!(at(300, 10), "saving: 100 %, 0 s left");
+        assert_eq!(at(0, 5), "saving: [--------------------] 0 %");
+        assert_eq!(at(50, 0), "saving: [#####---------------] 25 %");
+        assert_eq!(at(50, 5), "saving: [#####---------------] 25 %, 15 s left");
+        assert_eq!(at(20, 10), "saving: [##------------------] 10 %, 1 min 30 s left");
+        assert_eq!(at(300, 10), "saving: [####################] 100 %, 0 s left");
     }
 }

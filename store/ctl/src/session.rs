@@ -15,14 +15,12 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::{Code, Request, Response, Status};
 
 use crate::cli::Global;
-use crate::failure::Failure;
+use crate::failure::{Failure, TIME_IS_UP};
 use crate::login::Login;
 use crate::transport::Transport;
 
 /// Pause between two attempts to reach an endpoint.
 const PAUSE: Duration = Duration::from_millis(100);
-/// etcdctl's message for a timeout.
-const TIME_IS_UP: &str = "context deadline exceeded";
 
 /// Adds the user's token to each request. Clones share the token.
 #[derive(Debug, Clone, Default)]
@@ -259,7 +257,7 @@ async fn reach(
     limit: Duration,
     transport: &Transport,
 ) -> Result<(Channel, Uri), Failure> {
-    let mut problems: Vec<String> = Vec::new();
+    let mut problems = vec![format!("no answer from {}", endpoints.join(", "))];
     let attempts = async {
         let mut told = false;
         loop {

@@ -1,36 +1,52 @@
 //! Parses the input of `txn` (C16). It has three parts: comparisons, success operations and failure
 //! operations. Each part ends with an empty line.
 
+use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use detcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use detcd_api::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op};
 
-use crate::cli::{Cli, Command};
+use crate::cli::{Del, Get, Put, lenient, plain_switches};
 use crate::command::{del, get, put};
 use crate::failure::Failure;
-use crate::go_text::{quoted, words};
+use crate::go_text::{cut, quoted, words};
+
+#[derive(Parser)]
+#[command(no_binary_name = true, infer_subcommands = true)]
+enum Operation {
+    Put(Put),
+    Get(Get),
+    Del(Del),
+}
 
 /// Parses a transaction. If the lines end early, the remaining parts are empty.
-pub fn parse<'a>(lines: impl IntoIterator<Item = &'a str>) -> Result<TxnRequest, Failure> {
-    let mut lines = lines.into_iter().map(str::trim);
-    let mut part = || -> Vec<&str> { lines.by_ref().take_while(|line| !line.is_empty()).collect() };
+pub fn parse(lines: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<TxnRequest, Failure> {
+    let lines: Vec<_> = lines.into_iter().collect();
+    let mut lines = lines.iter().map(|line| line.as_ref().trim_ascii());
+    let mut part = || -> Vec<_> { lines.by_ref().take_while(|line| !line.is_empty()).collect() };
     let (compare, success, failure) = (part(), part(), part());
+    // All lines share one parser, because building it takes much longer than parsing a line.
+    let mut parser = lenient(Operation::command());
+    let mut operations = |lines: Vec<&[u8]>| -> Result<Vec<_>, Failure> {
+        lines.into_iter().map(|line| operation(&mut parser, line)).collect()
+    };
     Ok(TxnRequest {
         compare: compare.into_iter().map(comparison).collect::<Result<_, _>>()?,
-        success: success.into_iter().map(operation).collect::<Result<_, _>>()?,
-        failure: failure.into_iter().map(operation).collect::<Result<_, _>>()?,
+        success: operations(success)?,
+        failure: operations(failure)?,
     })
 }
 
 /// Parses a comparison such as `mod("key") > "0"`.
-fn comparison(line: &str) -> Result<Compare, Failure> {
-    let (target, behind) = line
-        .split_once('(')
+fn comparison(bytes: &[u8]) -> Result<Compare, Failure> {
+    let line = &*String::from_utf8_lossy(bytes);
+    let (target, behind) = cut(bytes, |byte| *byte == b'(')
         .ok_or_else(|| Failure::input(format!("malformed comparison: {line}")))?;
+    let target = &*String::from_utf8_lossy(target);
     let parsed = quoted(behind).and_then(|(key, rest)| {
-        let rest = rest.trim_start().strip_prefix(')')?.trim_start();
-        let (relation, rest) = rest.split_once(char::is_whitespace)?;
-        let (value, rest) = quoted(rest.trim_start())?;
-        rest.trim().is_empty().then_some((key, relation, value))
+        let rest = rest.trim_ascii_start().strip_prefix(b")")?.trim_ascii_start();
+        let (relation, rest) = cut(rest, u8::is_ascii_whitespace)?;
+        let (value, rest) = quoted(rest.trim_ascii_start())?;
+        rest.is_empty().then_some((key, str::from_utf8(relation).ok()?, value))
     });
     let Some((key, relation, value)) = parsed else {
         let text = format!("malformed comparison: {line}; got {target}(\"\")  \"\"");
@@ -73,15 +89,15 @@ fn number(line: &str, text: &[u8], radix: u32) -> Result<i64, Failure> {
 }
 
 /// Parses `put key value`, `get key` or `del key`, with the flags of these commands.
-fn operation(line: &str) -> Result<RequestOp, Failure> {
-    let invalid = || Failure::input(format!("invalid txn request: {line}"));
-    let words = words(line).ok_or_else(invalid)?;
-    let cli = Cli::from_arguments(words);
-    let request = match cli.map_err(|_| invalid())?.command {
-        Command::Put(put) => request_op::Request::RequestPut(put::request(&put, None)?),
-        Command::Get(get) => request_op::Request::RequestRange(get::request(&get)?),
-        Command::Del(del) => request_op::Request::RequestDeleteRange(del::request(&del)?),
-        _ => return Err(invalid()),
+fn operation(parser: &mut clap::Command, line: &[u8]) -> Result<RequestOp, Failure> {
+    let invalid =
+        || Failure::input(format!("invalid txn request: {}", String::from_utf8_lossy(line)));
+    let words = plain_switches(words(line).ok_or_else(invalid)?);
+    let mut matches = parser.try_get_matches_from_mut(words).map_err(|_| invalid())?;
+    let request = match Operation::from_arg_matches_mut(&mut matches).map_err(|_| invalid())? {
+        Operation::Put(put) => request_op::Request::RequestPut(put::request(&put, None)?),
+        Operation::Get(get) => request_op::Request::RequestRange(get::request(&get)?),
+        Operation::Del(del) => request_op::Request::RequestDeleteRange(del::request(&del)?),
     };
     Ok(RequestOp { request: Some(request) })
 }

@@ -11,16 +11,24 @@ use detcd_ctl::{command, environment, output};
 fn main() -> ExitCode {
     // Skip environment variables that are not valid UTF-8, because none of etcdctl's variables
     // needs such a value.
-    let variables = std::env::vars_os()
-        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
+    let variables = || {
+        std::env::vars_os()
+            .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+    };
     let mut given = std::env::args_os();
     // Use the name in `argv[0]`, because the tool may be called through a link named `etcdctl`.
     let program = given.next().unwrap_or_default();
     let program = Path::new(&program).file_name().unwrap_or(OsStr::new("detcdctl"));
     let program = program.to_string_lossy();
-    let arguments = environment::merged(given.collect(), variables);
+    let arguments = environment::merged(given.collect(), variables());
     let code = match arguments.and_then(|arguments| Cli::of_program(&program, arguments)) {
-        Ok(cli) => in_tokio(&cli),
+        Ok(cli) => {
+            if !matches!(cli.command, Command::Version | Command::Options | Command::Completion(_))
+            {
+                environment::warn_of_unknown(variables().map(|(name, _)| name));
+            }
+            in_tokio(&cli)
+        }
         Err(failure) => failure.tell(),
     };
     ExitCode::from(code)

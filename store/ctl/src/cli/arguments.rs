@@ -36,11 +36,11 @@ const SWITCHES: [&str; 28] = [
     "stream",
 ];
 /// Flags without a value that cannot be written as `--flag=true`.
-const OTHER_SWITCHES: [&str; 6] = ["-i", "--interactive", "-l", "-h", "--help", "--version"];
+const OTHER_SWITCHES: [&str; 5] = ["-i", "-l", "-h", "--help", "--version"];
 
-/// Boolean flags that default to true. `--flag=false` must reach clap instead of being dropped.
-const SWITCHES_WITH_VALUE: [&str; 3] =
-    ["dest-insecure-transport", "insecure-discovery", "insecure-transport"];
+/// Boolean flags that default to true in some command. `--flag=false` must reach clap instead of being dropped.
+const SWITCHES_WITH_VALUE: [&str; 4] =
+    ["dest-insecure-transport", "insecure-discovery", "insecure-transport", "interactive"];
 
 /// Parses a boolean with the spellings that Go's flags accept.
 fn boolean(text: &str) -> Option<bool> {

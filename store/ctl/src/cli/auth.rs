@@ -1,5 +1,7 @@
 //! Arguments of the commands about users, roles and permissions.
 
+use std::ffi::OsString;
+
 use clap::{Args, Subcommand};
 
 /// The subcommands of `auth` (C40).
@@ -103,7 +105,7 @@ pub enum Role {
 pub struct Permission {
     /// Role name, permission type (only when granting), key, and optional end of the range
     #[arg(value_name = "ARGUMENT")]
-    pub arguments: Vec<String>,
+    pub arguments: Vec<OsString>,
     /// All keys with this prefix
     #[arg(long)]
     pub prefix: bool,

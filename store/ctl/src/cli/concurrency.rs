@@ -1,5 +1,7 @@
 //! Arguments of the commands about locks and elections.
 
+use std::ffi::OsString;
+
 use clap::Args;
 
 /// `lock` (C38).
@@ -7,7 +9,7 @@ use clap::Args;
 pub struct Lock {
     /// Name of the lock, and a command to run while the lock is held
     #[arg(value_name = "NAME [COMMAND ARGUMENT...]")]
-    pub arguments: Vec<String>,
+    pub arguments: Vec<OsString>,
     /// TTL in seconds, after which the lock is released if this program crashes or loses its
     /// connection
     #[arg(long, default_value_t = 10)]
@@ -19,7 +21,7 @@ pub struct Lock {
 pub struct Elect {
     /// Name of the election, and the value to publish as its leader
     #[arg(value_name = "NAME [PROPOSAL]")]
-    pub arguments: Vec<String>,
+    pub arguments: Vec<OsString>,
     /// Print the leader instead of campaigning
     #[arg(short, long)]
     pub listen: bool,

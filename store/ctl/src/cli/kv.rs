@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use clap::Args;
+use clap::{ArgAction, Args};
 
 /// `put` (C14).
 #[derive(Args, Debug, Clone, PartialEq, Default)]
@@ -101,7 +101,8 @@ pub struct Del {
 #[derive(Args, Debug, Clone, PartialEq, Default)]
 pub struct Txn {
     /// Prompt for the comparisons, the success requests and the failure requests
-    #[arg(short, long)]
+    #[arg(short, long, default_value = "false", default_missing_value = "true",
+        num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
     pub interactive: bool,
 }
 
@@ -123,7 +124,8 @@ pub struct Watch {
     #[arg(value_name = "KEY [RANGE_END]")]
     pub arguments: Vec<OsString>,
     /// Read commands from stdin: watch [flags] <key> [range_end], or progress
-    #[arg(short, long)]
+    #[arg(short, long, default_value = "false", default_missing_value = "true",
+        num_args = 0..=1, require_equals = true, action = ArgAction::Set)]
     pub interactive: bool,
     /// All keys with this prefix
     #[arg(long)]

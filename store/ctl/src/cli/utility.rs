@@ -1,5 +1,7 @@
 //! Arguments of `make-mirror`, `check` and `completion`.
 
+use std::ffi::OsString;
+
 use clap::{ArgAction, Args, Subcommand};
 
 /// `make-mirror` (C37).
@@ -26,7 +28,7 @@ pub struct MakeMirror {
     pub dest_password: String,
     /// Prefix that replaces --prefix in the destination's keys
     #[arg(long, default_value = "")]
-    pub dest_prefix: String,
+    pub dest_prefix: OsString,
     /// User of the destination, as name or name:password
     #[arg(long, default_value = "")]
     pub dest_user: String,
@@ -38,7 +40,7 @@ pub struct MakeMirror {
     pub no_dest_prefix: bool,
     /// Mirror only keys with this prefix
     #[arg(long, default_value = "")]
-    pub prefix: String,
+    pub prefix: OsString,
     /// Mirror only changes from this revision on; with 0 or 1, copy the current keys first
     #[arg(long, default_value_t = 0)]
     pub rev: i64,

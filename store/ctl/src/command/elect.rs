@@ -1,5 +1,7 @@
 //! The `elect` command (C39).
 
+use std::os::unix::ffi::OsStrExt as _;
+
 use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
 use detcd_api::v3electionpb::{
     CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ResignRequest,
@@ -9,7 +11,7 @@ use super::lease_session::{Interrupts, Tenure};
 use crate::cli::{Elect, Global};
 use crate::failure::Failure;
 use crate::print::{Answer, Style};
-use crate::session::{Session, is_transient};
+use crate::session::{Session, is_transient, repeated};
 
 /// The TTL of the candidate's lease. A crashed leader is replaced after this time.
 const TTL_SECONDS: i64 = 60;
@@ -23,7 +25,8 @@ pub async fn run(
     say: &mut impl FnMut(&[u8]),
 ) -> Result<(), Failure> {
     let refused = |text: &str| Err(Failure::arguments(text));
-    match (elect.arguments.as_slice(), elect.listen) {
+    let arguments: Vec<_> = elect.arguments.iter().map(|word| word.as_bytes()).collect();
+    match (arguments.as_slice(), elect.listen) {
         ([name], true) => observe(name, global, style, say).await,
         ([name, proposal], false) => campaign(name, proposal, global, style, say).await,
         ([_], false) => refused("no proposal argument but -l not set"),
@@ -33,8 +36,8 @@ pub async fn run(
 }
 
 async fn campaign(
-    name: &str,
-    proposal: &str,
+    name: &[u8],
+    proposal: &[u8],
     global: &Global,
     style: &Style,
     say: &mut impl FnMut(&[u8]),
@@ -77,7 +80,7 @@ async fn show(
     say: &mut impl FnMut(&[u8]),
 ) -> Result<(), Failure> {
     let request = RangeRequest { key: leader.key.clone(), ..RangeRequest::default() };
-    let found = session.answer(session.client.kv().range(request)).await?;
+    let found = repeated!(session, kv.range(request)).await?;
     say(&style.print(&Answer::Range(found))?);
     Ok(())
 }
@@ -99,7 +102,7 @@ async fn lead(
 }
 
 async fn observe(
-    name: &str,
+    name: &[u8],
     global: &Global,
     style: &Style,
     say: &mut impl FnMut(&[u8]),
@@ -115,7 +118,7 @@ async fn observe(
 
 async fn print_leaders(
     mut session: Session,
-    name: &str,
+    name: &[u8],
     style: &Style,
     say: &mut impl FnMut(&[u8]),
 ) -> Result<(), Failure> {

@@ -52,9 +52,8 @@ async fn check(endpoint: &str, global: &Global) -> Result<(), String> {
     let told = |failure: Failure| failure.text.unwrap_or_default();
     let session = Session::open_one(endpoint, global).await.map_err(told)?;
     let request = RangeRequest { key: HEALTH_KEY.to_vec().into(), ..RangeRequest::default() };
-    let mut kv = session.client.kv();
-    let read = async move {
-        match kv.range(request).await {
+    let read = || async {
+        match session.client.kv().range(request.clone()).await {
             // "Permission denied" counts as healthy, because the server checks permissions only
             // after a quorum has confirmed the read.
             Err(status) if status.code() == Code::PermissionDenied => {
@@ -63,10 +62,9 @@ async fn check(endpoint: &str, global: &Global) -> Result<(), String> {
             other => other,
         }
     };
-    session.answer(read).await.map_err(told)?;
-    let mut maintenance = session.client.maintenance();
-    let alarms = async move {
-        match maintenance.alarm(AlarmRequest::default()).await {
+    session.repeat(read).await.map_err(told)?;
+    let alarms = || async {
+        match session.client.maintenance().alarm(AlarmRequest::default()).await {
             // A server without the alarm API has no alarms.
             Err(status) if status.code() == Code::Unimplemented => {
                 Ok(tonic::Response::new(Default::default()))
@@ -74,7 +72,7 @@ async fn check(endpoint: &str, global: &Global) -> Result<(), String> {
             other => other,
         }
     };
-    let raised = session.answer(alarms).await.map_err(told)?.alarms;
+    let raised = session.repeat(alarms).await.map_err(told)?.alarms;
     let names: String = raised
         .iter()
         .map(|alarm| match alarm.alarm() {
@@ -113,7 +111,7 @@ async fn ask_status(
     global: &Global,
 ) -> Result<detcd_api::etcdserverpb::StatusResponse, Failure> {
     let session = Session::open_one(endpoint, global).await?;
-    session.answer(session.client.maintenance().status(StatusRequest {})).await
+    repeated!(session, maintenance.status(StatusRequest {})).await
 }
 
 /// Returns the client URLs of all members if `all` is true, and otherwise the value of
@@ -146,7 +144,7 @@ async fn hashkv(
         let asked = async {
             let session = Session::open_one(&endpoint, global).await?;
             let request = HashKvRequest { revision: hashkv.rev };
-            session.answer(session.client.maintenance().hash_kv(request)).await
+            repeated!(session, maintenance.hash_kv(request)).await
         };
         match asked.await {
             Ok(hash) => all.push((endpoint, hash)),

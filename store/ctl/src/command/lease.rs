@@ -71,7 +71,7 @@ struct Granted {
 
 pub fn granted(answer: &LeaseGrantResponse) -> Report {
     let (id, ttl) = (answer.id, answer.ttl);
-    let lines = [format!("lease {id:016x} granted with TTL({ttl}s)")];
+    let lines = [format!("lease {} granted with TTL({ttl}s)", Ids::hex_lease(id))];
     let header = header(&answer.header);
     let json = Granted { header, id, ttl, error: answer.error.clone() };
     Report::of_lines(lines)
@@ -92,7 +92,7 @@ struct Bare {
 }
 
 pub fn revoked(id: i64, answer: &LeaseRevokeResponse) -> Report {
-    Report::of_lines([format!("lease {id:016x} revoked")])
+    Report::of_lines([format!("lease {} revoked", Ids::hex_lease(id))])
         .fields(|ids| header_fields(&answer.header, ids))
         .json(&Bare { header: header(&answer.header) })
         .protobuf(answer)
@@ -111,15 +111,16 @@ struct Left {
 
 pub fn left(answer: &LeaseTimeToLiveResponse, with_keys: bool) -> Report {
     let LeaseTimeToLiveResponse { id, ttl, granted_ttl, keys, .. } = answer;
+    let hex = Ids::hex_lease(*id);
     let line = if *ttl < 0 {
-        format!("lease {id:016x} already expired")
+        format!("lease {hex} already expired")
     } else {
         let words: Vec<_> = keys.iter().map(|key| String::from_utf8_lossy(key)).collect();
         let keys = match with_keys {
             true => format!(", attached keys([{}])", words.join(" ")),
             false => String::new(),
         };
-        format!("lease {id:016x} granted with TTL({granted_ttl}s), remaining({ttl}s){keys}")
+        format!("lease {hex} granted with TTL({granted_ttl}s), remaining({ttl}s){keys}")
     };
     let fields = |ids: Ids| {
         let mut fields = id_fields(&answer.header, *id, *ttl, ids);
@@ -148,7 +149,7 @@ struct Id {
 pub fn listed(answer: &LeaseLeasesResponse) -> Report {
     let ids: Vec<i64> = answer.leases.iter().map(|lease| lease.id).collect();
     let head = format!("found {} leases", ids.len());
-    let lines = std::iter::once(head).chain(ids.iter().map(|id| format!("{id:016x}")));
+    let lines = std::iter::once(head).chain(ids.iter().map(|id| Ids::hex_lease(*id)));
     let fields = |style: Ids| {
         let mut fields = header_fields(&answer.header, style);
         fields.extend(ids.iter().map(|id| format!("\"ID\" : {}", style.lease(*id))));
@@ -171,7 +172,7 @@ struct Kept {
 
 pub fn kept(answer: &LeaseKeepAliveResponse) -> Report {
     let (id, ttl) = (answer.id, answer.ttl);
-    Report::of_lines([format!("lease {id:016x} keepalived with TTL({ttl})")])
+    Report::of_lines([format!("lease {} keepalived with TTL({ttl})", Ids::hex_lease(id))])
         .fields(|ids| id_fields(&answer.header, id, ttl, ids))
         .json(&Kept { header: header(&answer.header), id, ttl })
         .protobuf(answer)
@@ -186,17 +187,18 @@ async fn keep_alive(
     let refusal = "lease keep-alive command needs lease ID as argument";
     let id = ids::lease(ids::one(&keep.arguments, refusal)?)?;
     let session = Session::open(global).await?;
+    let hex = Ids::hex_lease(id);
     let mut renewal = Renewal::new(session, id);
     loop {
         let answer = renewal.renew().await.map_err(|failure| match keep.once {
             true => failure.of_connection(),
-            false => failure.because(&format!("cannot renew lease {id:016x}")).of_connection(),
+            false => failure.because(&format!("cannot renew lease {hex}")).of_connection(),
         })?;
         if answer.ttl <= 0 && keep.once {
             return Err(Failure::connection("etcdserver: requested lease not found"));
         }
         if answer.ttl <= 0 {
-            say(format!("lease {id:016x} expired or revoked.\n").as_bytes());
+            say(format!("lease {hex} expired or revoked.\n").as_bytes());
             return Ok(());
         }
         say(&kept(&answer).print(style)?);

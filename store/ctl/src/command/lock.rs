@@ -1,5 +1,7 @@
 //! The `lock` command (C38).
 
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, ExitStatus, Stdio};
 
@@ -12,7 +14,7 @@ use super::lease_session::{Interrupts, Tenure};
 use crate::cli::{Global, Lock};
 use crate::failure::Failure;
 use crate::print::{Answer, Style};
-use crate::session::Session;
+use crate::session::{Session, repeated};
 
 /// Holds a lock while a command runs, or until the program is interrupted.
 pub async fn run(
@@ -31,7 +33,7 @@ pub async fn run(
     let done = tokio::select! {
         biased;
         () = interrupts.next() => Err(Failure::error("context canceled")),
-        held = acquire(&mut tenure, name) => match held {
+        held = acquire(&mut tenure, name.as_bytes()) => match held {
             Err(failure) => Err(failure),
             Ok(held) if command.is_empty() => {
                 let holding = async {
@@ -53,7 +55,7 @@ pub async fn run(
 }
 
 /// Waits for the lock without a time limit.
-async fn acquire(tenure: &mut Tenure, name: &str) -> Result<LockResponse, Failure> {
+async fn acquire(tenure: &mut Tenure, name: &[u8]) -> Result<LockResponse, Failure> {
     let winning = tenure.win(|session, lease| {
         let request = LockRequest { name: name.to_owned().into(), lease };
         async move { session.client.lock().lock(request).await }
@@ -74,7 +76,7 @@ async fn show(
     say: &mut impl FnMut(&[u8]),
 ) -> Result<(), Failure> {
     let request = RangeRequest { key: held.key.clone(), ..RangeRequest::default() };
-    let found = session.answer(session.client.kv().range(request)).await?;
+    let found = repeated!(session, kv.range(request)).await?;
     if found.kvs.is_empty() {
         return Err(Failure::error("lock lost on init"));
     }
@@ -97,14 +99,14 @@ async fn keep(
 /// Runs `command` while renewing the lock's lease. The command's exit code becomes this program's.
 async fn under(
     held: &LockResponse,
-    command: &[String],
+    command: &[OsString],
     tenure: &mut Tenure,
 ) -> Result<(), Failure> {
     let [program, arguments @ ..] = command else { return Ok(()) };
     let mut child = Command::new(program);
     child.stdin(Stdio::null());
     let revision = held.header.as_ref().map_or(0, |header| header.revision);
-    child.args(arguments).env("ETCD_LOCK_KEY", String::from_utf8_lossy(&held.key).as_ref());
+    child.args(arguments).env("ETCD_LOCK_KEY", OsStr::from_bytes(&held.key));
     child.env("ETCD_LOCK_REV", revision.to_string());
     let running = TokioRuntime::blocking(move || child.status());
     let mut running = std::pin::pin!(running);
@@ -120,7 +122,7 @@ async fn under(
     match ended {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(failed(status)),
-        Err(error) => Err(Failure::error(format!("exec: \"{program}\": {error}"))),
+        Err(error) => Err(Failure::error(format!("exec: {program:?}: {error}"))),
     }
 }
 

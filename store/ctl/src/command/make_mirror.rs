@@ -1,5 +1,6 @@
 //! The `make-mirror` command (C37).
 
+use std::os::unix::ffi::OsStrExt as _;
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -83,17 +84,18 @@ struct Names {
 
 impl Names {
     fn new(mirror: &MakeMirror) -> Result<Self, Failure> {
-        let new_prefix = match (mirror.no_dest_prefix, mirror.dest_prefix.as_str()) {
-            (true, "") => "",
-            (false, "") => &mirror.prefix,
-            (false, prefix) => prefix,
+        let prefix = mirror.prefix.as_bytes();
+        let new_prefix = match (mirror.no_dest_prefix, mirror.dest_prefix.as_bytes()) {
+            (true, []) => &[],
+            (false, []) => prefix,
+            (false, given) => given,
             (true, _) => {
                 let text = "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same \
                             time, choose one";
                 return Err(Failure::arguments(text));
             }
         };
-        Ok(Self { prefix: mirror.prefix.clone().into(), new_prefix: new_prefix.to_owned().into() })
+        Ok(Self { prefix: prefix.to_owned().into(), new_prefix: new_prefix.to_owned().into() })
     }
 
     fn of(&self, key: &Bytes) -> Bytes {

@@ -1,5 +1,8 @@
 //! The `role` commands (C43 to C45).
 
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt as _;
+
 use detcd_api::authpb::{self, permission};
 use detcd_api::etcdserverpb::{
     AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest, AuthRoleGetResponse,
@@ -98,7 +101,7 @@ async fn role_revoke(permission: &Permission, global: &Global) -> Result<Report,
     Ok(done(line, &answer.header).protobuf(&answer))
 }
 
-fn range(permission: &Permission, arguments: &[String]) -> Result<KeyRange, Failure> {
+fn range(permission: &Permission, arguments: &[OsString]) -> Result<KeyRange, Failure> {
     match arguments {
         _ if permission.prefix && permission.from_key => {
             Err(Failure::arguments("--from-key and --prefix flags are mutually exclusive"))
@@ -124,6 +127,7 @@ pub fn grant_request(given: &Permission) -> Result<(String, authpb::Permission),
             "role grant command requires role name, permission type, and key [endkey]",
         ));
     }
+    let kind = kind.to_string_lossy();
     let perm_type = match kind.to_uppercase().as_str() {
         "READ" => permission::Type::Read,
         "WRITE" => permission::Type::Write,
@@ -133,16 +137,21 @@ pub fn grant_request(given: &Permission) -> Result<(String, authpb::Permission),
     let KeyRange { key, end } = range(given, key)?;
     let perm =
         authpb::Permission { perm_type: perm_type.into(), key: key.into(), range_end: end.into() };
-    Ok((name.clone(), perm))
+    Ok((utf8_name(name)?, perm))
 }
 
 pub fn revoke_request(given: &Permission) -> Result<(String, KeyRange), Failure> {
     match given.arguments.as_slice() {
         [role, key @ ..] if !key.is_empty() && key.len() <= 2 => {
-            Ok((role.clone(), range(given, key)?))
+            Ok((utf8_name(role)?, range(given, key)?))
         }
         _ => Err(few("role revoke-permission command requires role name and key [endkey]")),
     }
+}
+
+fn utf8_name(role: &OsStr) -> Result<String, Failure> {
+    let name = role.to_str().map(str::to_owned);
+    name.ok_or_else(|| Failure::arguments(format!("role name {role:?} is not valid UTF-8")))
 }
 
 fn few(what: &str) -> Failure {

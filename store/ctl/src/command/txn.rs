@@ -14,7 +14,7 @@ const PROMPTS: [&str; 3] =
 
 pub fn request_from_stdin(txn: &Txn, say: &mut impl FnMut(&[u8])) -> Result<TxnRequest, Failure> {
     let told = |error: std::io::Error| Failure::input(format!("reading stdin: {error}"));
-    let mut lines = std::io::stdin().lock().lines();
+    let mut lines = std::io::stdin().lock().split(b'\n');
     let mut script = Vec::new();
     for prompt in PROMPTS {
         if txn.interactive {
@@ -22,13 +22,25 @@ pub fn request_from_stdin(txn: &Txn, say: &mut impl FnMut(&[u8])) -> Result<TxnR
         }
         loop {
             // An early EOF is an error, because a truncated transaction must not be executed.
-            let line = lines.next().ok_or_else(|| Failure::input("EOF"))?.map_err(told)?;
-            let is_end = line.trim().is_empty();
+            let mut line = lines.next().ok_or_else(|| Failure::input("EOF"))?.map_err(told)?;
+            if script.is_empty() {
+                line = without_byte_order_mark(&line)?.to_vec();
+            }
+            let is_end = line.trim_ascii().is_empty();
             script.push(line);
             if is_end {
                 break;
             }
         }
     }
-    txn_script::parse(script.iter().map(String::as_str))
+    txn_script::parse(script)
+}
+
+fn without_byte_order_mark(line: &[u8]) -> Result<&[u8], Failure> {
+    match line {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
+            Err(Failure::input("the transaction is in UTF-16; save it as UTF-8"))
+        }
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => Ok(rest),
+    }
 }

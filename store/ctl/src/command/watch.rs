@@ -104,7 +104,8 @@ pub(super) async fn show(
 fn tell_reason(response: &WatchResponse) {
     let (compacted, reason) = (response.compact_revision, &response.cancel_reason);
     if compacted > 0 {
-        eprintln!("watch was canceled (the history before revision {compacted} is compacted)");
+        eprintln!("watch was canceled (etcdserver: mvcc: required revision has been compacted)");
+        eprintln!("the history before revision {compacted} is compacted");
     } else if !reason.is_empty() {
         eprintln!("watch was canceled ({reason})");
     }

@@ -94,7 +94,9 @@ enum Line {
 
 /// Parses one line of input. An invalid flag for `watch` is a fatal error, as in etcdctl.
 fn parse(line: &str, global: &Global) -> Result<Line, Failure> {
-    let Some(words) = words(line) else { return Ok(Line::Invalid("a quote is not closed")) };
+    let Some(words) = words(line.as_bytes()) else {
+        return Ok(Line::Invalid("a quote is not closed"));
+    };
     match words.first().and_then(|word| word.to_str()) {
         None => Ok(Line::Invalid("watch and progress supported")),
         Some("progress") => Ok(Line::Progress),

@@ -12,7 +12,11 @@ pub(super) fn migrate(migrate: &Migrate) -> Result<(), Failure> {
     let (major, minor) = version(&migrate.target_version).map_err(Failure::arguments)?;
     defrag::folder(&migrate.data_dir).map_err(Failure::error)?;
     if (major, minor) > NEWEST && !migrate.force {
-        let text = format!("version \"{major}.{}.0\" is not supported", NEWEST.1 + 1);
+        let text = if major == NEWEST.0 {
+            format!("version \"{major}.{}.0\" is not supported", NEWEST.1 + 1)
+        } else {
+            "changing major storage version is not supported".to_owned()
+        };
         return Err(Failure::error(format!("cannot create migration plan: {text}")));
     }
     eprintln!("storage version up-to-date\t{{\"storage-version\": \"{major}.{minor}\"}}");

@@ -19,7 +19,12 @@ impl Ids {
     }
 
     pub(crate) fn lease(self, id: i64) -> String {
-        if self.hex { format!("{id:016x}") } else { id.to_string() }
+        if self.hex { Self::hex_lease(id) } else { id.to_string() }
+    }
+
+    /// Formats like Go's `%016x`, which gives a negative number a sign. Clients may choose negative ids.
+    pub(crate) fn hex_lease(id: i64) -> String {
+        if id < 0 { format!("-{:015x}", id.unsigned_abs()) } else { format!("{id:016x}") }
     }
 }
 

@@ -1,5 +1,5 @@
 //! Runs the binaries through links named etcdctl and etcdutl, and compares their output with golden
-//! files (C1 to C57). If etcd's own tools are installed, their output must match the same files.
+//! files (C1 to C57). The files were recorded with etcd 3.6.14.
 
 #![expect(
     clippy::disallowed_types,
@@ -7,19 +7,20 @@
     reason = "the tools under test use real sockets and files"
 )]
 
+use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use detcd_daemon as daemon;
 
-use crate::cases::{Tools, differences, installed};
+use crate::cases::{Tools, differences};
 use crate::member;
 
 const SINGLE: &str = include_str!("cases/single.txt");
 
-/// Runs the cases against a new member.
-async fn check(name: &str, etcdctl: &Path, etcdutl: &Path) {
+/// Runs the cases against a new member, and returns the differences.
+async fn check(name: &str, etcdctl: &Path, etcdutl: &Path) -> Vec<String> {
     let folder = member::directory(name);
     let node = member::start(&folder.join("data")).await;
     // This endpoint accepts connections but never answers.
@@ -34,7 +35,7 @@ async fn check(name: &str, etcdctl: &Path, etcdutl: &Path) {
     let found = tokio::task::spawn_blocking(move || differences(&text, &tools)).await.unwrap();
     daemon::stop(node).await;
     std::fs::remove_dir_all(&folder).unwrap();
-    assert!(found.is_empty(), "{} differences\n\n{}", found.len(), found.join("\n"));
+    found
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -44,15 +45,20 @@ async fn the_tools_print_what_those_of_etcd_print() {
     let (etcdctl, etcdutl) = (links.join("etcdctl"), links.join("etcdutl"));
     symlink(env!("CARGO_BIN_EXE_detcdctl"), &etcdctl).unwrap();
     symlink(env!("CARGO_BIN_EXE_detcdutl"), &etcdutl).unwrap();
-    check("golden-own", &etcdctl, &etcdutl).await;
+    let found = check("golden-own", &etcdctl, &etcdutl).await;
     std::fs::remove_dir_all(&links).unwrap();
+    assert!(found.is_empty(), "{} differences\n\n{}", found.len(), found.join("\n"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_tools_of_etcd_fit_the_same_files_if_they_are_installed() {
-    let (Some(etcdctl), Some(etcdutl)) = (installed("etcdctl"), installed("etcdutl")) else {
-        println!("etcdctl and etcdutl are not installed, so there is nothing to compare");
-        return;
-    };
-    check("golden-etcd", &etcdctl, &etcdutl).await;
+#[ignore = "needs etcd 3.7.4; .ci/releases builds it and runs this test"]
+async fn the_tools_of_etcd_3_7_differ_only_in_known_commands() {
+    let release = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../jepsen-like/clients/target/releases/etcd-3.7.4");
+    assert!(release.is_dir(), "run `.ci/build-release etcd-3.7.4` first");
+    let found = check("golden-etcd", &release.join("etcdctl"), &release.join("etcdutl")).await;
+    println!("{}", found.join("\n"));
+    let commands: BTreeSet<_> = found.iter().filter_map(|report| report.lines().next()).collect();
+    let known = include_str!("cases/changed-in-3.7.txt").lines();
+    assert_eq!(commands, known.filter(|line| line.starts_with("$ ")).collect::<BTreeSet<_>>());
 }

@@ -14,6 +14,7 @@ mod login;
 mod mirror;
 mod offline;
 mod operators;
+mod retries;
 mod tls;
 mod transcript;
 mod watch;

@@ -137,6 +137,9 @@ async fn a_stopped_member_is_defragmented() {
     let newer = ["migrate", "--data-dir", path, "--target-version", "3.9"];
     let refused = run(&newer).await.unwrap_err();
     assert_eq!(refused, "cannot create migration plan: version \"3.8.0\" is not supported");
+    let refused =
+        run(&["migrate", "--data-dir", path, "--target-version", "4.0"]).await.unwrap_err();
+    assert!(refused.ends_with(": changing major storage version is not supported"), "{refused}");
 
     let member = start(&to).await;
     member.replica().read_barrier().await.unwrap();

@@ -175,7 +175,10 @@ fn flags_stand_anywhere_and_switches_may_be_spelled_out() {
 #[test]
 fn what_is_not_there_is_said_not_to_be() {
     let unknown = cli("nonsense").unwrap_err();
-    assert_eq!(unknown.text.unwrap(), "unknown command \"nonsense\" for \"detcdctl\"");
+    assert_eq!(
+        unknown.text.unwrap(),
+        "unknown command \"nonsense\" for \"detcdctl\"\nRun 'detcdctl --help' for usage."
+    );
     let former = cli("ls /").unwrap_err().text.unwrap();
     assert_eq!(former, "unknown command \"ls\" for \"detcdctl\"; use get --prefix --keys-only");
     let flag = cli("get --nonsense x").unwrap_err();

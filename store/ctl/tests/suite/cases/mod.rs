@@ -3,13 +3,13 @@
 //! A case starts with `$ ` and a command. Lines that start with `< ` are its stdin, and unmarked lines are its expected
 //! stdout. `! ` marks the last `Error:` line of stderr, and `[exit N]` a nonzero exit code. `[stopped]` kills a
 //! long-running command once it has printed the expected lines. `{any}` matches any text. Any other `{name}` captures a
-//! hexadecimal id on first use, and stands for that id afterwards.
+//! hexadecimal id on first use, and stands for that id afterwards. `[any order]` accepts the lines in any order.
 
 #![expect(clippy::disallowed_methods, reason = "the tools under test are real processes")]
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
 /// The endpoint in the case files.
@@ -30,6 +30,7 @@ struct Case<'a> {
     stdin: String,
     expected: Vec<&'a str>,
     is_stopped: bool,
+    is_ordered: bool,
 }
 
 fn cases(text: &str) -> Vec<Case<'_>> {
@@ -42,8 +43,9 @@ fn cases(text: &str) -> Vec<Case<'_>> {
             let output = lines().filter(|line| !line.starts_with("< ") && !line.starts_with("# "));
             let mut expected: Vec<&str> = output.collect();
             let is_stopped = expected.pop_if(|line| *line == "[stopped]").is_some();
+            let is_ordered = expected.pop_if(|line| *line == "[any order]").is_none();
             let stdin = input.map(|line| format!("{line}\n")).collect();
-            Case { command, stdin, expected, is_stopped }
+            Case { command, stdin, expected, is_stopped, is_ordered }
         })
         .collect()
 }
@@ -56,7 +58,10 @@ pub(crate) fn differences(text: &str, tools: &Tools) -> Vec<String> {
         let command = with_ids(case.command, &ids);
         let printed = tools.run(&command, &case);
         let is_equal = printed.len() == case.expected.len()
-            && case.expected.iter().zip(&printed).all(|(line, found)| fits(line, found, &mut ids));
+            && case.expected.iter().zip(&printed).all(|(line, found)| match case.is_ordered {
+                true => fits(line, found, &mut ids),
+                false => printed.iter().any(|found| fits(line, found, &mut ids)),
+            });
         if !is_equal {
             let expected = case.expected.join("\n");
             all.push(format!("$ {command}\n{}\n--- expected\n{expected}\n", printed.join("\n")));
@@ -77,6 +82,8 @@ impl Tools {
         child.args(words).current_dir(&self.folder);
         if *program == self.etcdctl && !command.contains("--endpoints") {
             child.env("ETCDCTL_ENDPOINTS", &self.endpoint);
+            // The defaults are too short for a login on a busy machine.
+            child.env("ETCDCTL_DIAL_TIMEOUT", "1m").env("ETCDCTL_COMMAND_TIMEOUT", "1m");
         }
         child.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = child.spawn().unwrap();
@@ -156,15 +163,9 @@ fn fits(expected: &str, line: &str, ids: &mut BTreeMap<String, String>) -> bool 
             .filter(|end| found.is_char_boundary(*end))
             .any(|end| fits(rest, &found[end..], ids));
     }
+    // `member add` pads a short id with spaces.
+    let found = found.trim_start();
     let end = found.find(|letter: char| !letter.is_ascii_hexdigit()).unwrap_or(found.len());
     let known = ids.entry(name.to_owned()).or_insert_with(|| found[..end].to_owned());
     *known == found[..end] && fits(rest, &found[end..], ids)
-}
-
-/// Finds etcd's tool `name` on the `PATH`. Accepts only versions 3.6 and 3.7, whose output the case files record.
-pub(crate) fn installed(name: &str) -> Option<PathBuf> {
-    let ran = Command::new(name).arg("version").output().ok()?;
-    let version = String::from_utf8_lossy(&ran.stdout).into_owned();
-    let is_known = ["version: 3.6.", "version: 3.7."].iter().any(|known| version.contains(known));
-    is_known.then(|| Path::new(name).to_owned())
 }
