@@ -1,8 +1,7 @@
 The command lines of the Procfile, with the server under the name `etcd` (S72 to S82, S133).
 
-  $ process() { start $1 etcd $(grep -e "--name $1 " "$CLIENTS/../../Procfile" | cut -d' ' -f3-); }
-  $ process infra1 && process infra2 && process infra3
-  $ ready infra1 infra2 infra3
+  $ process etcd1 etcd2 etcd3
+  $ ready etcd1 etcd2 etcd3
   $ listeners
   127.0.0.1:12379 etcd
   127.0.0.1:12380 etcd
@@ -17,7 +16,7 @@ The command lines of the Procfile, with the server under the name `etcd` (S72 to
 
 Two members serve, and the third stays in the list. etcdctl 3.7 draws tables with characters beyond ASCII.
 
-  $ stop infra2
+  $ stop etcd2
   $ eventually etcdctl --write-out=table --endpoints=localhost:12379 member list | sed -E 's/─/-/g; s/│/|/g; s/[^ -~]{3}/+/g'
   +------------------+---------+--------+------------------------+------------------------+------------+
   |        ID        | STATUS  |  NAME  |       PEER ADDRS       |      CLIENT ADDRS      | IS LEARNER |
@@ -35,14 +34,14 @@ Two members serve, and the third stays in the list. etcdctl 3.7 draws tables wit
 
 The restarted member has what it missed.
 
-  $ process infra2
+  $ process etcd2
   $ eventually etcdctl --endpoints=localhost:22379 get key
   key
   hello
 
 The last member serves only local reads. It is alive, but not ready (S2, U27).
 
-  $ crash infra1 infra3
+  $ crash etcd1 etcd3
   $ ! impatient --endpoints=localhost:22379 put key lost 2>/dev/null
   $ ! impatient --endpoints=localhost:22379 get key 2>/dev/null
   $ etcdctl --endpoints=localhost:22379 get key --consistency=s

@@ -12,3 +12,4 @@ export FILES=$CLIENTS/sessions/files RELEASES=$CLIENTS/target/releases
 . "$CLIENTS/sessions/shell/cluster.bash"
 . "$CLIENTS/sessions/shell/certificates.bash"
 . "$CLIENTS/sessions/shell/load.bash"
+. "$CLIENTS/sessions/shell/procfile.bash"
