@@ -3,6 +3,7 @@ The archive that store/packaging/build writes has the layout of etcd's archive (
   $ repository=$CLIENTS/../.. && dist=$repository/target/dist
   $ (cd "$dist" && sha256sum --check SHA256SUMS)
   detcd-v*-linux-*.tar.gz: OK (glob)
+  detcd_*.deb: OK (glob)
   $ mkdir empty && tar -xzf "$dist"/*.tar.gz --strip-components=1 && mv etcd etcdctl etcdutl README.md empty/
 
 The programs need no library (S93).

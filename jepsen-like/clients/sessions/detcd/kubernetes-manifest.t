@@ -1,0 +1,44 @@
+The manifest follows the schemas of Kubernetes, and all its selectors match its pods (S134).
+
+  $ file=$CLIENTS/../../store/packaging/kubernetes.yaml
+  $ kubernetes-validate --strict "$file" | grep -c '^INFO'
+  4
+  $ python -c 'import json, sys, yaml; json.dump(list(yaml.safe_load_all(sys.stdin)), sys.stdout)' <"$file" >all.json
+  $ spec() { jq -r ".[] | select(.kind == \"$1\").spec | $2" all.json; }
+  $ jq -c '.[].spec | .template.metadata.labels // empty, .selector.matchLabels // .selector' all.json | uniq
+  {"app.kubernetes.io/name":"detcd"}
+
+The session takes the place of DNS and the kubelet. Each pod gets an address and a directory.
+
+  $ service=$(spec StatefulSet .serviceName)
+  $ jq -c ".[] | select(.metadata.name == \"$service\").spec | [.clusterIP, .publishNotReadyAddresses]" all.json
+  ["None",true]
+  $ pods=$(spec StatefulSet 'range(.replicas)')
+  $ for n in $pods; do echo 127.0.0.1$n etcd-$n.$service{,.shop.svc}; done >hosts && mount --bind hosts /etc/hosts
+  $ container() { spec StatefulSet ".template.spec.containers[0] | $1"; }
+  $ container '.env[] | "\(.name) \(.valueFrom.fieldRef.fieldPath)"'
+  POD metadata.name
+  NAMESPACE metadata.namespace
+  $ pod() {
+  >   start etcd-$1 $(container '.command[]' |
+  >     sed "s/\$(POD)/etcd-$1/; s/\$(NAMESPACE)/shop/; s/0\.0\.0\.0/127.0.0.1$1/; s|--data-dir=|&pod-$1|")
+  > }
+  $ probe() { curl -fso /dev/null "127.0.0.1$2:$(container ".$1Probe.httpGet | \"\(.port)\(.path)\"")"; }
+  $ for n in $pods; do pod $n; done
+  $ for n in $pods; do eventually probe startup $n && eventually probe readiness $n; done
+  $ eventually etcdctl --endpoints=127.0.0.10:2379 endpoint health --cluster >/dev/null
+  $ ls pod-0$(container '.volumeMounts[0].mountPath')
+  data
+
+The cluster serves while the disruption budget is used up.
+
+  $ for n in $(spec PodDisruptionBudget 'range(.maxUnavailable)'); do stop etcd-$n; done
+  $ eventually etcdctl --endpoints=127.0.0.12:2379 put key value
+  OK
+  $ pod 0 && eventually probe readiness 0
+  $ etcdctl --endpoints=127.0.0.10:2379 get key --print-value-only
+  value
+
+A member without a quorum is not restarted, and gets no clients.
+
+  $ crash etcd-1 etcd-2 && ! probe readiness 0 && probe liveness 0

@@ -1,0 +1,147 @@
+# A cluster of three members, without TLS. See docs/install.md.
+apiVersion: v1
+kind: Service
+metadata:
+  name: etcd
+spec:
+  selector:
+    app.kubernetes.io/name: detcd
+  ports:
+    - name: client
+      port: 2379
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: etcd-members
+spec:
+  clusterIP: None
+  # Members must find each other before they can become ready.
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: detcd
+  ports:
+    - name: client
+      port: 2379
+    - name: peer
+      port: 2380
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: etcd
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: detcd
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: etcd
+spec:
+  serviceName: etcd-members
+  replicas: 3
+  # The first member cannot become ready alone.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: detcd
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: detcd
+    spec:
+      automountServiceAccountToken: false
+      # The server would take variables such as ETCD_PORT for settings.
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 2379
+        runAsGroup: 2379
+        fsGroup: 2379
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: detcd
+      containers:
+        - name: etcd
+          image: localhost/detcd
+          imagePullPolicy: IfNotPresent
+          command:
+            - etcd
+            - --name=$(POD)
+            - --data-dir=/var/lib/etcd/data
+            - --listen-client-urls=http://0.0.0.0:2379
+            - --listen-peer-urls=http://0.0.0.0:2380
+            - --listen-metrics-urls=http://0.0.0.0:2381
+            - --advertise-client-urls=http://$(POD).etcd-members.$(NAMESPACE).svc:2379
+            - --initial-advertise-peer-urls=http://$(POD).etcd-members:2380
+            - --initial-cluster=etcd-0=http://etcd-0.etcd-members:2380,etcd-1=http://etcd-1.etcd-members:2380,etcd-2=http://etcd-2.etcd-members:2380
+            - --initial-cluster-state=new
+            - --initial-cluster-token=$(NAMESPACE)
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+          ports:
+            - name: client
+              containerPort: 2379
+            - name: peer
+              containerPort: 2380
+            - name: metrics
+              containerPort: 2381
+          # Before it answers, a new member waits for the others, and a crashed one reads its whole database.
+          startupProbe:
+            httpGet:
+              path: /livez
+              port: 2381
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 120
+          livenessProbe:
+            httpGet:
+              path: /livez
+              port: 2381
+            timeoutSeconds: 10
+            failureThreshold: 6
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: 2381
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources:
+            requests:
+              cpu: 100m
+              memory: 256Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - name: data
+              mountPath: /var/lib/etcd
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 8Gi
