@@ -16,6 +16,7 @@ mod login;
 mod mirror;
 mod offline;
 mod operators;
+mod retries;
 mod tls;
 mod top;
 mod transcript;
