@@ -55,7 +55,11 @@ impl DataDir {
     }
 
     fn cannot_use(&self, error: &io::Error) -> String {
-        format!("cannot use the data directory {}: {error}", self.path.display())
+        let advice = match error.kind() {
+            io::ErrorKind::PermissionDenied => "; give it to the member's user with `chown -R`",
+            _ => "",
+        };
+        format!("cannot use the data directory {}: {error}{advice}", self.path.display())
     }
 
     /// Repeats `open` while its error is `WouldBlock`, which means that another process uses the files.

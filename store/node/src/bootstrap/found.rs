@@ -20,6 +20,7 @@ pub async fn confirm_new<R: Runtime>(
     let mut others = others(flags);
     // The proof that the cluster exists stays valid when its sender becomes unreachable.
     let mut proof = None;
+    let mut logged = None;
     loop {
         let asking =
             others.iter().map(|urls| ask::describe::<R>(dialer, urls, &request, patience(config)));
@@ -31,11 +32,13 @@ pub async fn confirm_new<R: Runtime>(
         }
         others.truncate(flags.members.len() - 1);
         learn(flags, &replies, &mut others);
-        tracing::info!(
-            answered = replies.len(),
-            of = others.len(),
-            "waiting for a quorum of --initial-cluster, or for the leader if the cluster already exists"
-        );
+        if logged.replace(replies.len()) != Some(replies.len()) {
+            tracing::info!(
+                answered = replies.len(),
+                of = others.len(),
+                "waiting for a quorum of --initial-cluster, or for the leader if the cluster already exists"
+            );
+        }
         proof = replies.into_iter().find(|reply| reply.cluster_id == flags.id && reply.established);
         R::sleep(RETRY_INTERVAL).await;
     }
