@@ -15,7 +15,7 @@ use axum::http::{Response, StatusCode, Uri, header};
 use axum::response::IntoResponse;
 use axum::routing::{MethodRouter, get};
 use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use openraft_rt::Instant as _;
 use serde_json::{Value, json};
 use tonic::metadata::MetadataMap;
@@ -98,7 +98,9 @@ fn parameters(uri: &Uri) -> Result<(Grouping, Duration), String> {
             "millis" => millis = number(MILLIS_MAX)?,
             "prefix" => {
                 let max = Grouping::PREFIX_BYTES_MAX;
-                let prefix = URL_SAFE.decode(value).ok().filter(|prefix| prefix.len() <= max);
+                let digits = value.trim_end_matches('=');
+                let prefix =
+                    URL_SAFE_NO_PAD.decode(digits).ok().filter(|prefix| prefix.len() <= max);
                 grouping.prefix = prefix
                     .ok_or_else(|| format!("prefix must be at most {max} bytes in base64url"))?;
             }

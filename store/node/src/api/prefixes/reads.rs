@@ -57,3 +57,23 @@ impl Drop for Sample<'_> {
         self.finish();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::Grouping;
+
+    #[test]
+    fn slots_are_limited_and_a_dropped_sample_frees_its_own() {
+        let reads = Reads::default();
+        let sample = || reads.sample(Tally::new(Grouping { prefix: Vec::new(), depth: 1 }));
+        let mut open: Vec<_> = (0..SAMPLES_MAX).map(|_| sample().unwrap()).collect();
+        assert!(sample().is_none());
+        open.pop();
+        assert!(sample().is_some());
+        reads.note(b"k");
+        assert_eq!(open[0].finish().unwrap().json()["prefixes"][""], 1);
+        drop(open);
+        assert!(!reads.is_sampled.load(Ordering::Relaxed));
+    }
+}

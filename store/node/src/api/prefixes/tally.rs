@@ -40,3 +40,20 @@ impl Tally {
         json!({ "prefixes": counts.collect::<Map<_, _>>(), "other": self.other })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn prefixes_beyond_the_limit_are_summed() {
+        let mut tally = Tally::new(Grouping { prefix: Vec::new(), depth: 1 });
+        for number in (0..PREFIXES_MAX + 2).chain([0]) {
+            tally.add(format!("{number}/k").as_bytes());
+        }
+        assert_eq!(
+            (tally.counts.len(), tally.counts[&b"0/"[..]], tally.other),
+            (PREFIXES_MAX, 2, 2)
+        );
+    }
+}
