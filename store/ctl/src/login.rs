@@ -28,6 +28,14 @@ impl Login {
         Self::with(&global.user, &global.password, ask)
     }
 
+    /// Whether [`Self::of`] would read a password from stdin.
+    pub(crate) fn is_asked_for(global: &Global) -> bool {
+        global.auth_jwt_token.is_empty()
+            && global.password.is_empty()
+            && !global.user.is_empty()
+            && !global.user.contains(':')
+    }
+
     /// Like [`Self::of`], for the destination cluster of `make-mirror`.
     pub(crate) fn with_password(user: &str, password: &str, prompt: &str) -> Result<Self, Failure> {
         Self::with(user, password, || terminal::secret(prompt))

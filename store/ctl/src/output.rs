@@ -4,8 +4,8 @@ use std::io::{ErrorKind, Write};
 
 use crate::failure::Failure;
 
-/// Writes and flushes `text`. On an error, the caller must exit. A broken pipe gives exit code 0, because it only means
-/// that a reader such as `head` has seen enough.
+/// Writes and flushes `text`. A broken pipe gives exit code 0, because it only means that a reader such as `head`
+/// has seen enough.
 pub fn write(out: &mut impl Write, text: &[u8]) -> Result<(), Failure> {
     match out.write_all(text).and_then(|()| out.flush()) {
         Ok(()) => Ok(()),

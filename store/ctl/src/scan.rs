@@ -71,6 +71,8 @@ impl Scan {
         let mut read = self.read_page().await;
         if read.as_ref().is_err_and(|unanswered| unanswered.is_lost) {
             self.session.reconnect().await?;
+            // The page may have timed out because its values are much larger than the earlier ones.
+            self.request.limit = self.request.limit.min(FIRST_PAGE_KEYS);
             read = self.read_page().await;
         }
         read.map_err(|unanswered| match self.revision() {
@@ -93,11 +95,27 @@ impl Scan {
             self.request.key = [&last.key[..], b"\0"].concat().into();
         }
         let bytes: usize = found.kvs.iter().map(|kv| kv.key.len() + kv.value.len()).sum();
-        let limit = (PAGE_BYTES * found.kvs.len() / bytes.max(1)).clamp(1, PAGE_KEYS_MAX);
-        self.request.limit = limit as i64;
+        self.request.limit = next_limit(found.kvs.len(), bytes) as i64;
         self.total = self.total.max(found.count.unsigned_abs());
         self.has_more = found.more;
         self.page = found.kvs.into();
         Ok(())
+    }
+}
+
+/// The number of keys to request after a page of this size. It at most doubles, because a few small values say little
+/// about the next thousand.
+fn next_limit(keys: usize, bytes: usize) -> usize {
+    (PAGE_BYTES * keys / bytes.max(1)).min(2 * keys).clamp(1, PAGE_KEYS_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pages_grow_slowly_and_shrink_at_once() {
+        let pages = [(10, 100), (640, 6400), (1000, 1000 << 20), (1, 9 << 20), (0, 0)];
+        assert_eq!(pages.map(|(keys, bytes)| next_limit(keys, bytes)), [20, 1000, 4, 1, 1]);
     }
 }

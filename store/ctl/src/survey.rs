@@ -22,6 +22,9 @@ use crate::transport::Transport;
 
 pub(crate) struct Survey {
     global: Global,
+    pub(crate) transport: Transport,
+    /// Whether the user has a password or token, and gave only endpoints with TLS.
+    needs_tls: bool,
     cluster_id: u64,
     members: Vec<Member>,
     /// The endpoints from the flags, by member id. They replace the advertised URLs, which may be unreachable.
@@ -71,10 +74,13 @@ impl Seen {
 impl Survey {
     /// Fails for unusable flags, and asks for a missing password.
     pub(crate) fn new(global: &Global) -> Result<Self, Failure> {
-        Transport::new(global)?;
-        Login::of(global)?;
+        let transport = Transport::new(global)?;
+        let needs_tls = Login::of(global)? != Login::Nobody
+            && global.endpoints.iter().all(|endpoint| transport.uses_tls(endpoint));
         Ok(Self {
             global: global.clone(),
+            transport,
+            needs_tls,
             cluster_id: 0,
             members: Vec::new(),
             given: BTreeMap::new(),
@@ -152,6 +158,22 @@ impl Survey {
         voters.filter_map(|member| self.links.get(&member.id))
     }
 
+    /// The URLs at which to try a member. An advertised URL must not expose credentials that the flags protect.
+    fn urls<'a>(&'a self, member: &'a Member) -> Result<Vec<&'a String>, String> {
+        if let Some(given) = self.given.get(&member.id) {
+            return Ok(vec![given]);
+        }
+        let (secure, plain): (Vec<_>, Vec<_>) =
+            member.client_ur_ls.iter().partition(|url| self.transport.uses_tls(url));
+        match plain.first() {
+            _ if !secure.is_empty() => Ok(secure),
+            Some(url) if self.needs_tls => {
+                Err(format!("{url} has no TLS; list it in --endpoints to log in there"))
+            }
+            _ => Ok(plain),
+        }
+    }
+
     async fn link(&self, member: &Member) -> Result<Link, String> {
         if let Some(link) = self.links.get(&member.id) {
             return Ok(link.clone());
@@ -163,13 +185,8 @@ impl Survey {
         {
             global.auth_jwt_token = token;
         }
-        let mut urls: Vec<&String> = member.client_ur_ls.iter().collect();
-        // The password must not travel in plain text if the member offers TLS.
-        if urls.iter().any(|url| url.starts_with("https://")) {
-            urls.retain(|url| !url.starts_with("http://"));
-        }
         let mut reason = "it was added, but has never started".to_owned();
-        for url in self.given.get(&member.id).map_or(urls, |given| vec![given]) {
+        for url in self.urls(member)? {
             match Link::open(url, &global).await {
                 Ok(link) if (link.cluster_id, link.member_id) == (self.cluster_id, member.id) => {
                     return Ok(link);
@@ -239,4 +256,29 @@ impl Link {
 
 async fn status(session: &Session) -> Result<StatusResponse, Failure> {
     repeated!(session, maintenance.status(StatusRequest {})).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::Cli;
+
+    #[test]
+    fn credentials_for_tls_endpoints_never_travel_in_plain_text() {
+        let urls = |flags: &str, advertised: &str| {
+            let cli = Cli::from_arguments(flags.split(' ').chain(["doctor"])).unwrap();
+            let client_ur_ls = advertised.split(' ').map(str::to_owned).collect();
+            let member = Member { client_ur_ls, ..Member::default() };
+            let survey = Survey::new(&cli.global).unwrap();
+            survey.urls(&member).map(|urls| urls.into_iter().cloned().collect::<Vec<_>>())
+        };
+        for login in ["--user=u:p", "--auth-jwt-token=t"] {
+            let flags = format!("--endpoints=https://a {login}");
+            assert!(urls(&flags, "http://b").unwrap_err().contains("has no TLS"));
+            assert_eq!(urls(&flags, "http://b https://b").unwrap(), ["https://b"]);
+        }
+        for flags in ["--endpoints=https://a", "--endpoints=a --user=u:p"] {
+            assert_eq!(urls(flags, "http://b").unwrap(), ["http://b"]);
+        }
+    }
 }

@@ -65,9 +65,12 @@ impl Transport {
         })
     }
 
-    /// Whether endpoints without a scheme use TLS.
-    pub(crate) fn has_tls(&self) -> bool {
-        self.tls.is_some()
+    pub(crate) fn uses_tls(&self, endpoint: &str) -> bool {
+        match Endpoint::parse(endpoint).map(|endpoint| endpoint.security) {
+            Ok(Security::Tls) => true,
+            Ok(Security::ByFlags) => self.tls.is_some(),
+            Ok(Security::Plain) | Err(_) => false,
+        }
     }
 
     /// Returns a channel for gRPC and the origin of its requests.

@@ -39,7 +39,9 @@ fn in_tokio(cli: &Cli) -> u8 {
     let mut say = |text: &[u8]| {
         // Exit if stdout fails. Otherwise, `watch` would keep running after a broken pipe or with a
         // full disk.
-        if let Err(failure) = output::write(&mut std::io::stdout().lock(), text) {
+        if let Err(failure) = output::write(&mut std::io::stdout().lock(), text)
+            && !(failure == Failure::said() && outlives_reader(&cli.command))
+        {
             std::process::exit(failure.tell().into());
         }
     };
@@ -49,5 +51,14 @@ fn in_tokio(cli: &Cli) -> u8 {
     match done {
         Ok(()) => 0,
         Err(failure) => failure.tell(),
+    }
+}
+
+/// Whether the command continues after a broken pipe, because its writes or its exit code still matter.
+fn outlives_reader(command: &Command) -> bool {
+    match command {
+        Command::Import(_) | Command::Doctor(_) => true,
+        Command::Diff(diff) => diff.exit_code,
+        _ => false,
     }
 }

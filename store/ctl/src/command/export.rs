@@ -3,7 +3,7 @@
 use super::arguments;
 use crate::cli::{Export, Global};
 use crate::failure::Failure;
-use crate::key_file::Format;
+use crate::key_file::{Format, INCOMPLETE};
 use crate::print::{Style, readable};
 use crate::progress::Progress;
 use crate::scan::Scan;
@@ -26,8 +26,16 @@ pub(super) async fn run(
     let mut scan = Scan::begin(&Session::open(global).await?, prefix, export.rev).await?;
     let (mut text, mut skipped) = (String::new(), 0);
     let mut progress = Progress::new("exporting");
-    let incomplete = |failure: Failure| failure.because("the export is incomplete");
-    while let Some(kv) = scan.next().await.map_err(incomplete)? {
+    loop {
+        let kv = match scan.next().await {
+            Ok(Some(kv)) => kv,
+            Ok(None) => break,
+            Err(failure) => {
+                progress.clear();
+                say(format!("{INCOMPLETE}\n").as_bytes());
+                return Err(failure.because("the export is incomplete"));
+            }
+        };
         if kv.lease == 0 || export.leased {
             text += &format.entry(&kv.key, &kv.value);
         } else {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Entries, decode_base64, insert};
+use super::{Entries, decode_base64, insert, is_comment};
 use crate::print::{encode_base64, readable};
 
 const EXAMPLE: &str = r#"each line must look like {"key":"/a","value":"text"}"#;
@@ -32,7 +32,8 @@ pub(super) fn entry(key: &[u8], value: &[u8]) -> String {
 
 pub(super) fn parse(text: &str) -> Result<Entries, String> {
     let mut entries = Entries::new();
-    for (index, line) in text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty()) {
+    let lines = text.lines().flat_map(|line| line.split('\r'));
+    for (index, line) in lines.enumerate().filter(|(_, line)| !line.trim().is_empty()) {
         let inserted = record(line).and_then(|(key, value)| insert(&mut entries, key, value));
         inserted.map_err(|problem| format!("line {}: {problem}", index + 1))?;
     }
@@ -40,9 +41,13 @@ pub(super) fn parse(text: &str) -> Result<Entries, String> {
 }
 
 fn record(line: &str) -> Result<(Bytes, Bytes), String> {
-    // serde would also accept an array of the fields.
-    if !line.trim_start().starts_with('{') {
-        return Err(EXAMPLE.to_owned());
+    match line.trim_start() {
+        line if line.starts_with('{') => {}
+        line if line.starts_with('[') => {
+            return Err(format!("an array is not supported; {EXAMPLE}"));
+        }
+        line if is_comment(line) => return Err("JSON has no comments; remove the line".to_owned()),
+        _ => return Err(EXAMPLE.to_owned()),
     }
     let record: Record = serde_json::from_str(line).map_err(|error| {
         format!("{error}; {EXAMPLE}").replace(" at line 1 column ", " at column ")

@@ -16,6 +16,8 @@ use crate::failure::Failure;
 use crate::print::readable;
 
 const KEYS_MAX: usize = 5_000_000;
+/// The last line of a failed export. It is invalid in both formats, so `import --prune` cannot delete the missing keys.
+pub(crate) const INCOMPLETE: &str = "@ the export failed here";
 
 pub(crate) type Entries = BTreeMap<Bytes, Bytes>;
 
@@ -34,10 +36,10 @@ impl Format {
         }
     }
 
-    /// Skips comments, because YAML would read a JSON record after them as two keys named `key` and `value`.
+    /// Skips comments and `---`, because YAML would read a JSON record after them as two keys named `key` and `value`.
     fn detect(text: &str) -> Self {
-        let mut starts = text.lines().filter_map(|line| line.trim_start().chars().next());
-        match starts.find(|start| *start != '#') {
+        let lines = text.lines().map(str::trim).filter(|line| !is_comment(line) && *line != "---");
+        match lines.flat_map(str::chars).next() {
             Some('{' | '[') => Self::JsonLines,
             _ => Self::Yaml,
         }
@@ -61,10 +63,20 @@ pub(crate) fn read(path: &Path, format: Option<Format>) -> Result<Entries, Failu
 }
 
 fn parse(text: &str, format: Option<Format>) -> Result<Entries, String> {
+    if text.lines().any(|line| line == INCOMPLETE) {
+        return Err("the export that wrote this file failed; export again".to_owned());
+    }
+    if text.starts_with("```") {
+        return Err("line 1: remove the Markdown code fence".to_owned());
+    }
     match format.unwrap_or_else(|| Format::detect(text)) {
         Format::JsonLines => json_lines::parse(text),
         Format::Yaml => yaml::parse(text),
     }
+}
+
+fn is_comment(line: &str) -> bool {
+    line.starts_with('#') || line.starts_with("// ")
 }
 
 fn insert(entries: &mut Entries, key: Bytes, value: Bytes) -> Result<(), String> {
@@ -136,8 +148,12 @@ mod tests {
             ("\n{\"key\":\"a\"}", "line 2: give either value or value_base64"),
             (r#"{"key":"a","value":1}"#, "line 1: invalid type"),
             (r#"{"key":"a","value":"","ttl":1}"#, "line 1: unknown field"),
-            (r#"["a",null,"b",null]"#, "line 1: each line"),
-            ("# c\n{\"key\":\"a\",\"value\":\"b\"}", "line 1: each line"),
+            (r#"["a",null,"b",null]"#, "line 1: an array"),
+            ("# c\n{\"key\":\"a\",\"value\":\"b\"}", "line 1: JSON has no comments"),
+            ("// c\n{}", "line 1: JSON has no comments"),
+            ("---\n{\"key\":\"a\",\"value\":\"b\"}", "line 1: each line"),
+            ("{\"key\":\"a\",\"value\":\"b\"}\r\n\r\n\r{}", "line 4: give either"),
+            ("```yaml\na: 1\n```", "line 1: remove the Markdown"),
         ] {
             let problem = parse(text, None).unwrap_err();
             assert!(problem.starts_with(expected), "{text}: {problem}");

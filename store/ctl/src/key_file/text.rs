@@ -6,10 +6,14 @@ use std::path::Path;
 const BYTES_MAX: u64 = 1 << 30;
 
 pub(super) fn read(path: &Path) -> Result<String, String> {
+    read_at_most(open(path).map_err(|error| error.to_string())?, BYTES_MAX)
+}
+
+fn read_at_most(input: impl Read, bytes_max: u64) -> Result<String, String> {
     let mut bytes = Vec::new();
-    let read = open(path).and_then(|input| input.take(BYTES_MAX + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| error.to_string())? as u64 > BYTES_MAX {
-        return Err("the file is larger than 1 GiB; split it by prefix".to_owned());
+    let read = input.take(bytes_max + 1).read_to_end(&mut bytes);
+    if read.map_err(|error| error.to_string())? as u64 > bytes_max {
+        return Err(format!("the file has more than {bytes_max} bytes; split it by prefix"));
     }
     let advice = "save it as UTF-8, or use detcdutl snapshot restore if it is a snapshot";
     decode(bytes).ok_or_else(|| format!("the file is not UTF-8 text; {advice}"))
@@ -42,7 +46,13 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::decode;
+    use super::*;
+
+    #[test]
+    fn a_long_input_is_refused_and_not_cut() {
+        assert_eq!(read_at_most(&b"abc"[..], 3).unwrap(), "abc");
+        assert!(read_at_most(io::repeat(b'a'), 3).unwrap_err().contains("more than 3 bytes"));
+    }
 
     #[test]
     fn a_byte_order_mark_selects_the_encoding() {

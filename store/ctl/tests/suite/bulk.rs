@@ -12,19 +12,25 @@ fn numbered(count: usize) -> String {
     (0..count).map(|number| format!("/n/{number:03}: v\n")).collect()
 }
 
-/// Runs a command, and lets another client put `key` when the first output appears.
-async fn with_concurrent_put(store: &Fixture, line: &[&str], key: &str) -> String {
+const PATIENT: [&str; 2] = ["--command-timeout=60s", "--dial-timeout=60s"];
+
+fn process(store: &Fixture, line: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_detcdctl"));
+    command.args(["--endpoints", &store.endpoint]).args(PATIENT).args(line.split(' '));
+    command
+}
+
+/// Runs a command, and lets another client run `other` when the first output appears. Returns the output and the error.
+async fn disturbed(store: &Fixture, line: &[&str], other: &str) -> (String, String) {
     let mut printed = String::new();
     let mut say = |text: &[u8]| {
         if printed.is_empty() {
-            let put = ["--endpoints", &store.endpoint, "put", key, "theirs"];
-            let done = Command::new(env!("CARGO_BIN_EXE_detcdctl")).args(put).output().unwrap();
-            assert!(done.status.success());
+            assert!(process(store, other).output().unwrap().status.success());
         }
         printed += str::from_utf8(text).unwrap();
     };
-    let failure = member::ctl(&store.endpoint, line, &mut say).await.err();
-    printed + &failure.and_then(|failure| failure.text).unwrap_or_default()
+    let failure = member::ctl(&store.endpoint, &[line, &PATIENT].concat(), &mut say).await.err();
+    (printed, failure.and_then(|failure| failure.text).unwrap_or_default())
 }
 
 #[tokio::test]
@@ -134,6 +140,10 @@ async fn a_refused_import_changes_nothing() {
         ("/app/a: x\n/app/b: 'x", "/app/", 3, "invalid YAML"),
         ("/app/a: x\n/b: x", "/app/", 3, "outside the prefix"),
         ("/app/a: x", "--prune", 128, "needs a prefix"),
+        // The leading space gives an empty argument.
+        ("/app/a: x", " --prune", 128, "not empty"),
+        ("/c: x", "/", 1, "cannot read /c (etcdserver: permission"),
+        (&numbered(129), "--max-txn-ops 129", 1, "lower --max-txn-ops"),
         ("", "/app/ --prune", 3, "would delete everything"),
         ("/app/a: x\n/b: x", "--max-txn-ops 1", 1, "cannot write /b (etcdserver: permission"),
         (&large, "/app/", 1, "cannot write /app/b (etcdserver: request is too large"),
@@ -142,6 +152,7 @@ async fn a_refused_import_changes_nothing() {
             .fails(&format!("import {} {flags} --user app:p", store.file("in", text)), code, part)
             .await;
     }
+    assert_eq!(process(&store, "import - --user app").output().unwrap().status.code(), Some(128));
     assert_eq!(store.run("export --user root:p").await, "");
     store.stop().await;
 }
@@ -150,11 +161,41 @@ async fn a_refused_import_changes_nothing() {
 async fn concurrent_writes_are_neither_overwritten_nor_mixed_in() {
     let store = Fixture::start("import-race").await;
     let import = ["import", &store.file("in", &numbered(30)), "--max-txn-ops=20"];
-    let text = with_concurrent_put(&store, &import, "/n/025").await;
+    let (_, text) = disturbed(&store, &import, "put /n/025 theirs").await;
     assert!(text.contains("stopped after 20 of 30 changes, because another client"), "{text}");
     assert_eq!(store.run("export /n/02").await, "/n/025: theirs\n");
-    let text = with_concurrent_put(&store, &["diff", "--from-rev=1"], "/n/999").await;
+    let (text, _) = disturbed(&store, &["diff", "--from-rev=1"], "put /n/999 theirs").await;
     assert!(text.contains("\n21 added"), "{text}");
+    store.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_failed_export_cannot_prune_the_keys_that_it_lacks() {
+    let store = Fixture::start("export-failed").await;
+    let yaml = format!("/n/: {}\n{}", "v".repeat(70_000), numbered(20));
+    store.run_all(&[&format!("import {}", store.file("in", &yaml)), "put other v"]).await;
+    let (partial, error) = disturbed(&store, &["export", "--rev=2"], "compact 3").await;
+    assert!(partial.starts_with("/n/: v") && error.contains("incomplete"), "{error}");
+    let import = format!("import {} /n/ --prune", store.file("in", &partial));
+    store.fails(&import, 3, "export again").await;
+    store.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_closed_pipe_changes_neither_writes_nor_exit_codes() {
+    let store = Fixture::start("closed-pipe").await;
+    let import = format!("import {} --max-txn-ops 1", store.file("in", &numbered(3)));
+    for (line, code) in
+        [(&*import, 0), ("diff --from-rev 1 --exit-code", 10), ("doctor --strict", 1)]
+    {
+        let (_, writer) = std::io::pipe().unwrap();
+        assert_eq!(
+            process(&store, line).stdout(writer).status().unwrap().code(),
+            Some(code),
+            "{line}"
+        );
+    }
+    assert_eq!(store.run("export").await, numbered(3));
     store.stop().await;
 }
 

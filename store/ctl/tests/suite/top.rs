@@ -14,6 +14,9 @@ use crate::fixture::Fixture;
 use crate::member;
 use crate::relay::Relay;
 
+const TOP: [&str; 5] =
+    ["top", "-wjson", "--interval=100ms", "--command-timeout=60s", "--dial-timeout=60s"];
+
 fn row<'a>(frame: &'a Value, prefix: &str) -> &'a Value {
     let mut rows = frame["prefixes"].as_array().unwrap().iter();
     rows.find(|row| row["prefix"] == prefix).unwrap_or(&Value::Null)
@@ -73,9 +76,8 @@ async fn frames_follow_the_load() {
             }
         }
     };
-    let top = ["top", "-wjson", "--interval=100ms"];
     tokio::select! {
-        ended = member::ctl(&store.endpoint, &top, &mut say) => panic!("{ended:?}"),
+        ended = member::ctl(&store.endpoint, &TOP, &mut say) => panic!("{ended:?}"),
         ended = store.run("watch /a/ --prefix") => panic!("{ended}"),
         () = TokioRuntime::sleep(Duration::from_secs(60)) => panic!("no frame shows the load"),
         () = checking => {}
@@ -100,9 +102,8 @@ async fn an_outage_leaves_no_stale_numbers() {
             while !is_expected(frames.recv().await.unwrap()) {}
         }
     };
-    let top = ["top", "-wjson", "--interval=100ms"];
     tokio::select! {
-        ended = member::ctl(&relay.address, &top, &mut say) => panic!("{ended:?}"),
+        ended = member::ctl(&relay.address, &TOP, &mut say) => panic!("{ended:?}"),
         () = TokioRuntime::sleep(Duration::from_secs(60)) => panic!("a frame is missing"),
         () = checking => {}
     }
@@ -142,6 +143,12 @@ async fn limits_are_enforced() {
     for query in ["depth=0", "depth=33", "millis=2001", "prefix=*", "other=1"] {
         assert!(page(&store, query, "").await.starts_with("HTTP/1.0 400"), "{query}");
     }
+    // These are 1024 bytes with and without padding, and 1025 bytes.
+    for (end, status) in [("==", 200), ("", 200), ("A", 400)] {
+        let query = format!("millis=1&prefix={}{end}", "A".repeat(1366));
+        assert!(page(&store, &query, "").await.starts_with(&format!("HTTP/1.0 {status}")), "{end}");
+    }
+    store.fails(&format!("top {}", "k".repeat(1025)), 128, "at most 1024 bytes").await;
     // More requests than slots show that each frees its slot.
     for _ in 0..9 {
         assert!(page(&store, "millis=1", "").await.starts_with("HTTP/1.0 200"));

@@ -8,7 +8,6 @@ use rustls::pki_types::CertificateDer;
 use super::facts::Facts;
 use super::report::Check;
 use crate::cli::Global;
-use crate::endpoint::{Endpoint, Security};
 use crate::failure::Failure;
 use crate::print::readable::counted;
 use crate::survey::{Seen, Survey};
@@ -39,12 +38,7 @@ pub(super) async fn collect(
             None => urls.extend(&member.client_ur_ls),
         }
     }
-    let by_flags = Transport::new(global)?.has_tls();
-    urls.retain(|url| match Endpoint::parse(url).map(|endpoint| endpoint.security) {
-        Ok(Security::Tls) => true,
-        Ok(Security::ByFlags) => by_flags,
-        Ok(Security::Plain) | Err(_) => false,
-    });
+    urls.retain(|url| survey.transport.uses_tls(url));
     // Verification would hide expired certificates and those of the peers' CA. No request follows the handshake.
     let transport = &Transport::new(&Global { insecure_skip_tls_verify: true, ..global.clone() })?;
     let served = urls.into_iter().map(|url| async move {

@@ -5,10 +5,9 @@ use detcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion
 use detcd_api::etcdserverpb::request_op::Request;
 use detcd_api::etcdserverpb::{Compare, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest};
 
-use super::batches;
 use super::plan::Step;
+use super::{batches, keys, refused};
 use crate::failure::Failure;
-use crate::print::readable;
 use crate::progress::Progress;
 use crate::session::{Session, repeated};
 
@@ -36,7 +35,7 @@ pub(super) async fn all(
         if !answer.succeeded {
             return Err(Failure::error(format!(
                 "{stopped}, because another client changed {}; review with --dry-run and import again",
-                keys(batch)
+                keys(&batch[0].key, batch.len())
             )));
         }
         done += batch.len();
@@ -53,9 +52,9 @@ async fn rehearse(session: &Session, batches: &[&[Step]]) -> Result<(), Failure>
     for (done, batch) in batches.iter().enumerate() {
         progress.at(done as u64, batches.len() as u64);
         let request = transaction(batch, |_| -1);
-        repeated!(session, kv.txn(request)).await.map_err(|failure| {
-            failure.because(&format!("nothing was imported: cannot write {}", keys(batch)))
-        })?;
+        repeated!(session, kv.txn(request))
+            .await
+            .map_err(|failure| refused(failure, "write", &batch[0].key, batch.len()))?;
     }
     Ok(())
 }
@@ -79,12 +78,4 @@ fn operation(step: &Step) -> RequestOp {
         None => Request::RequestDeleteRange(DeleteRangeRequest { key, ..Default::default() }),
     };
     RequestOp { request: Some(request) }
-}
-
-fn keys(batch: &[Step]) -> String {
-    let first = readable::text(&batch[0].key);
-    match batch.len() {
-        1 => first,
-        _ => format!("{first} or another key of its transaction"),
-    }
 }

@@ -5,11 +5,14 @@ mod plan;
 
 use std::path::Path;
 
+use detcd_api::Error;
+
 use self::plan::Step;
 use super::arguments;
 use crate::cli::{Global, Import};
 use crate::failure::Failure;
 use crate::key_file::{self, Entries, Format};
+use crate::login::Login;
 use crate::print::changes::Changes;
 use crate::print::{Style, readable};
 use crate::session::Session;
@@ -24,7 +27,7 @@ pub(super) async fn run(
     say: &mut impl FnMut(&[u8]),
 ) -> Result<(), Failure> {
     let mut changes = Changes::new(arguments::is_json("import", style)?);
-    let (entries, prefix) = input(import)?;
+    let (entries, prefix) = input(import, global)?;
     let session = Session::open(global).await?;
     let has_values = import.dry_run && !import.keys_only;
     let options = plan::Options {
@@ -50,16 +53,23 @@ pub(super) async fn run(
 }
 
 /// Checks the arguments and the whole file. Returns the file's entries and the prefix.
-fn input(import: &Import) -> Result<(Entries, &[u8]), Failure> {
+fn input<'a>(import: &'a Import, global: &Global) -> Result<(Entries, &'a [u8]), Failure> {
     let Some((file, rest)) = import.arguments.split_first() else {
         return Err(Failure::arguments("import needs a file, or - for stdin"));
     };
     let prefix = arguments::prefix("import", rest)?;
-    if import.prune && rest.is_empty() {
-        return Err(Failure::arguments("--prune needs a prefix: import FILE PREFIX --prune"));
+    // An unset shell variable gives an empty prefix, which matches all keys.
+    if import.prune && prefix.is_empty() {
+        return Err(Failure::arguments(
+            "--prune needs a prefix that is not empty: import FILE PREFIX --prune",
+        ));
     }
     if import.max_txn_ops == 0 {
         return Err(Failure::arguments("--max-txn-ops must be at least 1"));
+    }
+    if file == "-" && Login::is_asked_for(global) {
+        let text = "stdin cannot hold both the file and the password; set ETCDCTL_PASSWORD";
+        return Err(Failure::arguments(text));
     }
     let format = import.format.as_deref().map(Format::named).transpose()?;
     let entries = key_file::read(Path::new(file), format)?;
@@ -74,6 +84,23 @@ fn input(import: &Import) -> Result<(Entries, &[u8]), Failure> {
         return Err(Failure::input(text));
     }
     Ok((entries, prefix))
+}
+
+/// Explains a transaction that failed before the first write. `first` is the first of its `count` keys.
+fn refused(failure: Failure, verb: &str, first: &[u8], count: usize) -> Failure {
+    let cause = match failure.text == Some(Error::TooManyOps.to_string()) {
+        true => "lower --max-txn-ops to the server's setting".to_owned(),
+        false => format!("cannot {verb} {}", keys(first, count)),
+    };
+    failure.because(&format!("nothing was imported: {cause}"))
+}
+
+fn keys(first: &[u8], count: usize) -> String {
+    let first = readable::text(first);
+    match count {
+        1 => first,
+        _ => format!("{first} or another key of its transaction"),
+    }
 }
 
 /// Splits items into transactions. An item above the size limit gets its own transaction.

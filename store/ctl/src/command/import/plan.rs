@@ -4,7 +4,7 @@ use bytes::Bytes;
 use detcd_api::etcdserverpb::{RangeRequest, RequestOp, TxnRequest, request_op, response_op};
 use detcd_api::mvccpb::KeyValue;
 
-use super::batches;
+use super::{batches, refused};
 use crate::failure::Failure;
 use crate::key_file::Entries;
 use crate::print::changes::Kind;
@@ -98,7 +98,9 @@ impl Plan {
             progress.at(done as u64, batches.len() as u64);
             let success = batch.iter().map(|(key, _)| get(key)).collect();
             let request = TxnRequest { success, ..TxnRequest::default() };
-            let found = repeated!(session, kv.txn(request)).await?;
+            let found = repeated!(session, kv.txn(request))
+                .await
+                .map_err(|failure| refused(failure, "read", &batch[0].0, batch.len()))?;
             for (at, (key, value)) in batch.iter().enumerate() {
                 let response = found.responses.get(at).and_then(|op| op.response.as_ref());
                 let Some(response_op::Response::ResponseRange(range)) = response else {
@@ -138,4 +140,19 @@ impl Plan {
 fn get(key: &Bytes) -> RequestOp {
     let range = RangeRequest { key: key.clone(), ..RangeRequest::default() };
     RequestOp { request: Some(request_op::Request::RequestRange(range)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_size_of_a_plan_is_limited() {
+        let bytes = PLAN_BYTES_MAX - size_of::<Step>() - 1;
+        let mut plan = Plan { steps: Vec::new(), bytes, keeps_old_values: false };
+        assert_eq!(
+            [b"a", b"b"].map(|key| plan.add(key, None, Some(Bytes::new())).is_ok()),
+            [true, false]
+        );
+    }
 }

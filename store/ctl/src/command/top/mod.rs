@@ -26,6 +26,8 @@ use crate::survey::Survey;
 
 const INTERVAL_MIN: Duration = Duration::from_millis(100);
 const INTERVAL_MAX: Duration = Duration::from_secs(3600);
+/// The live screen shows its first frame after this time, even with a long interval.
+const FIRST_INTERVAL_MAX: Duration = Duration::from_secs(1);
 /// How often the keyboard and the size of the terminal are polled.
 const POLL_PAUSE: Duration = Duration::from_millis(100);
 const CTRL_C: u8 = 3;
@@ -108,11 +110,13 @@ impl Source {
             tracker.first_attempt().await;
         }
         let mut earlier = self.survey.look().await;
+        let mut interval =
+            if self.is_live { self.interval.min(FIRST_INTERVAL_MAX) } else { self.interval };
         loop {
             self.survey.refresh(&earlier).await;
             let sampling =
-                async { Some(sample::all(&self.survey, &tracker?.grouping, self.interval).await) };
-            let (samples, ()) = tokio::join!(sampling, TokioRuntime::sleep(self.interval));
+                async { Some(sample::all(&self.survey, &tracker?.grouping, interval).await) };
+            let (samples, ()) = tokio::join!(sampling, TokioRuntime::sleep(interval));
             let all = self.survey.look().await;
             let mut frame = Frame::of_members(&all, &earlier);
             let foreign = self.survey.foreign.iter();
@@ -125,7 +129,7 @@ impl Source {
             if self.sender.send(frame).await.is_err() {
                 return;
             }
-            earlier = all;
+            (earlier, interval) = (all, self.interval);
         }
     }
 }
