@@ -82,8 +82,19 @@ A full file is rotated.
   25 alice put put a
   audit-????-??-??T??-??-??.??? (glob)
 
+A file that cannot be renamed, such as one that is mounted into a container, keeps growing.
+
+  $ seq 200000 >mounted && mount --bind mounted mounted
+  $ serve --audit-log-path mounted --audit-log-rotation-config-json '{"maxsize": 1}'
+  $ for key in first second; do ctl put $key 1 && eventually grep -q $key mounted; done
+  $ stop etcd && grep -c 'cannot rotate the audit log' etcd.log
+  1
+
 Wrong settings prevent the start.
 
+  $ etcd --audit-log-path stdout
+  detcd: --audit-log-path must name a file, not the stream "stdout"
+  [1]
   $ etcd --audit-log-users alice
   detcd: --audit-log-users needs --audit-log-path
   [1]

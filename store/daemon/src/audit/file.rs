@@ -1,5 +1,6 @@
 //! Appends whole lines to the audit file and syncs them.
 
+use std::cell::Cell;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
@@ -13,17 +14,19 @@ pub(super) struct AuditFile {
     path: PathBuf,
     /// The rotation settings, and a channel that wakes the cleanup thread.
     rotation: Option<(Rotation, SyncSender<()>)>,
+    /// Whether the last rotation failed and was reported.
+    has_warned: Cell<bool>,
 }
 
 impl AuditFile {
     pub(super) fn new(path: PathBuf, rotation: Option<Rotation>) -> io::Result<Self> {
         let cleaner = rotation.map(|rotation| start_cleaner(rotation, path.clone())).transpose()?;
-        Ok(Self { path, rotation: rotation.zip(cleaner) })
+        Ok(Self { path, rotation: rotation.zip(cleaner), has_warned: Cell::new(false) })
     }
 
     /// Opens the path for each call, so that a tool such as logrotate can move the file without a signal.
     pub(super) fn append(&self, lines: &str) -> io::Result<()> {
-        self.rotate_if_full()?;
+        self.rotate_if_full();
         let mut file = open(&self.path)?;
         let length = file.metadata()?.len();
         if length == 0 {
@@ -39,15 +42,22 @@ impl AuditFile {
         written
     }
 
-    fn rotate_if_full(&self) -> io::Result<()> {
+    /// If the file cannot be renamed, it grows beyond its limit, so that no record is lost.
+    fn rotate_if_full(&self) {
         if let Some((rotation, cleaner)) = &self.rotation
             && fs::metadata(&self.path).is_ok_and(|file| file.len() >= rotation.bytes_max)
         {
-            fs::rename(&self.path, Rotation::next_path(&self.path))?;
-            // If the channel is full, a wake-up is already pending.
-            let _ = cleaner.try_send(());
+            let renamed = fs::rename(&self.path, Rotation::next_path(&self.path));
+            let has_warned = self.has_warned.replace(renamed.is_err());
+            match renamed {
+                Ok(()) => {
+                    // If the channel is full, a wake-up is already pending.
+                    let _ = cleaner.try_send(());
+                }
+                Err(_) if has_warned => {}
+                Err(error) => tracing::warn!(%error, "cannot rotate the audit log"),
+            }
         }
-        Ok(())
     }
 }
 

@@ -43,6 +43,10 @@ impl Audit {
         value: impl Fn(&'static str) -> &'a str,
     ) -> Result<Option<Self>, String> {
         let path = value("audit-log-path").to_owned();
+        // `--log-outputs` and Kubernetes' `--audit-log-path` read these names as streams.
+        if ["-", "stdout", "stderr"].contains(&path.as_str()) {
+            return Err(format!("--audit-log-path must name a file, not the stream {path:?}"));
+        }
         let option = |name| match value(name) {
             given if path.is_empty() && !given.is_empty() => {
                 Err(format!("--{name} needs --audit-log-path"))
