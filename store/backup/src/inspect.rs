@@ -1,11 +1,11 @@
 //! The `list` and `verify` commands.
 
 use chrono::{SecondsFormat, Utc};
+use detcd_ctl::offline::verify::Verdict;
 
 use crate::flags::{Place, Verify};
 use crate::location::Location;
 use crate::output::say;
-use crate::snapshot;
 
 pub(crate) async fn list(place: &Place) -> Result<(), String> {
     for (backup, bytes) in Location::new(place)?.list().await? {
@@ -19,19 +19,19 @@ pub(crate) async fn verify(flags: &Verify) -> Result<(), String> {
     let location = Location::new(&flags.place)?;
     let backups = location.series().await?;
     let checked = if flags.all { backups.len() } else { 1 };
-    let mut damaged = 0;
+    let mut good = 0;
     for backup in backups.iter().take(checked) {
-        let file = location.fetch(backup).await?;
-        match snapshot::verify(&file.path).await {
-            Ok(revision) => say(&format!("{backup} is good, revision {revision}")),
-            Err(damage) => {
-                damaged += 1;
-                say(&format!("{backup} is damaged: {damage}"));
+        match location.fetch(backup).await.map(|file| file.verdict) {
+            Ok(Verdict::Good { revision }) => {
+                good += 1;
+                say(&format!("{backup} is good, revision {revision}"));
             }
+            Ok(Verdict::Damaged(damage)) => say(&format!("{backup} is damaged: {damage}")),
+            Err(problem) => say(&problem),
         }
     }
-    if damaged > 0 {
-        return Err(format!("damaged backups: {damaged} of {checked}"));
+    if good < checked {
+        return Err(format!("damaged or unreadable backups: {} of {checked}", checked - good));
     }
     // A backup that is dated in the future has no age, so it cannot hide a stopped schedule.
     let age = backups.iter().find_map(|backup| backup.age(Utc::now()));

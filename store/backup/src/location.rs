@@ -8,7 +8,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{Advice, fadvise};
+use detcd_ctl::offline::verify::Verdict;
 
 use crate::backup::Backup;
 use crate::bucket::Bucket;
@@ -31,6 +31,7 @@ enum Medium {
 /// A backup as a readable local file.
 pub(crate) struct Fetched {
     pub(crate) path: PathBuf,
+    pub(crate) verdict: Verdict,
     _download: Option<Scratch>,
 }
 
@@ -50,7 +51,7 @@ impl Location {
     /// The backups that match `--label`, with their sizes.
     pub(crate) async fn list(&self) -> Result<BTreeMap<Backup, u64>, String> {
         let files = match &self.medium {
-            Medium::Folder(folder) => files_in(folder),
+            Medium::Folder(folder) => backups_in(folder),
             Medium::Bucket(bucket) => bucket.files().await,
         };
         let files = files.map_err(|error| format!("cannot list {}: {error}", self.name))?;
@@ -97,22 +98,20 @@ impl Location {
         stored.map_err(|error| format!("cannot store {backup} in {}: {error}", self.name))
     }
 
-    /// An error here does not mean that the backup is damaged.
+    /// Reads and verifies a backup. An error does not mean that the backup is damaged.
     pub(crate) async fn fetch(&self, backup: &Backup) -> Result<Fetched, String> {
         let name = backup.to_string();
         let failed = |error| format!("cannot read {backup} from {}: {error}", self.name);
-        match &self.medium {
-            Medium::Folder(folder) => {
-                let path = folder.join(name);
-                evict_from_cache(&path).map_err(failed)?;
-                Ok(Fetched { path, _download: None })
-            }
+        let (path, download) = match &self.medium {
+            Medium::Folder(folder) => (folder.join(name), None),
             Medium::Bucket(bucket) => {
                 let scratch = self.scratch()?;
                 bucket.download(&name, &scratch.file()).await.map_err(failed)?;
-                Ok(Fetched { path: scratch.file(), _download: Some(scratch) })
+                (scratch.file(), Some(scratch))
             }
-        }
+        };
+        let verdict = snapshot::verify(&path).await.map_err(failed)?;
+        Ok(Fetched { path, verdict, _download: download })
     }
 
     pub(crate) async fn remove(&self, backup: &Backup) -> Result<(), String> {
@@ -124,14 +123,17 @@ impl Location {
     }
 }
 
-fn files_in(folder: &Path) -> io::Result<Vec<(String, u64)>> {
+fn backups_in(folder: &Path) -> io::Result<Vec<(String, u64)>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        // An unrelated entry that cannot be read must not prevent backups.
+        if Backup::parse(&name).is_none() {
+            continue;
+        }
         match fs::metadata(entry.path()) {
-            Ok(file) if file.is_file() => {
-                files.push((entry.file_name().to_string_lossy().into_owned(), file.len()))
-            }
+            Ok(file) if file.is_file() => files.push((name, file.len())),
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
@@ -140,8 +142,7 @@ fn files_in(folder: &Path) -> io::Result<Vec<(String, u64)>> {
 }
 
 async fn store_in_folder(file: &Path, folder: &Path, name: &str) -> io::Result<i64> {
-    evict_from_cache(file)?;
-    let revision = snapshot::verify(file).await.map_err(io::Error::other)?;
+    let revision = verified_revision(file).await?;
     fs::rename(file, folder.join(name))?;
     File::open(folder)?.sync_all()?;
     Ok(revision)
@@ -150,7 +151,7 @@ async fn store_in_folder(file: &Path, folder: &Path, name: &str) -> io::Result<i
 async fn store_in_bucket(file: &Path, bucket: &Bucket, name: &str) -> io::Result<i64> {
     bucket.upload(file, name).await?;
     let verified = match bucket.download(name, file).await {
-        Ok(()) => snapshot::verify(file).await.map_err(io::Error::other),
+        Ok(()) => verified_revision(file).await,
         Err(error) => Err(error),
     };
     // Retention would count an unverified object as a backup.
@@ -162,8 +163,9 @@ async fn store_in_bucket(file: &Path, bucket: &Bucket, name: &str) -> io::Result
     verified.map_err(|error| io::Error::other(format!("reading it back failed: {error}")))
 }
 
-/// Makes the next read use the disk, if the file system supports this. Fails only if the file cannot be opened.
-fn evict_from_cache(path: &Path) -> io::Result<()> {
-    let _ = fadvise(File::open(path)?, 0, None, Advice::DontNeed);
-    Ok(())
+async fn verified_revision(file: &Path) -> io::Result<i64> {
+    match snapshot::verify(file).await? {
+        Verdict::Good { revision } => Ok(revision),
+        Verdict::Damaged(damage) => Err(io::Error::other(damage)),
+    }
 }

@@ -1,28 +1,27 @@
 //! The `restore` command.
 
-use detcd_ctl::offline::{self, cli::Snapshot};
+use detcd_ctl::offline::{self, cli::Snapshot, verify::Verdict};
 
 use crate::backup::Backup;
 use crate::flags::Restore;
 use crate::location::Location;
 use crate::output::{message, say, warn};
-use crate::snapshot;
 
-/// Skips only damaged backups. If a failed download also led to an older backup, the members of one cluster could
+/// Skips only damaged backups. If a failed read also led to an older backup, the members of one cluster could
 /// restore different data.
 pub(crate) async fn run(flags: &Restore) -> Result<(), String> {
     let location = Location::new(&flags.place)?;
     for backup in candidates(flags, &location).await? {
         let file = location.fetch(&backup).await?;
-        match snapshot::verify(&file.path).await {
-            Ok(revision) => {
+        match &file.verdict {
+            Verdict::Good { revision } => {
                 let mut member = flags.member.clone();
                 member.arguments = vec![file.path.display().to_string()];
                 offline::snapshot(&Snapshot::Restore(member), "simple").await.map_err(message)?;
                 say(&format!("restored {backup}, revision {revision}"));
                 return Ok(());
             }
-            Err(damage) => warn(&format!("skipping the damaged {backup}: {damage}")),
+            Verdict::Damaged(damage) => warn(&format!("skipping the damaged {backup}: {damage}")),
         }
     }
     Err("no good backup matches; `detcd backup verify --all` shows the good ones".to_owned())

@@ -1,10 +1,12 @@
 //! Receives and verifies snapshot files.
 
+use std::io;
 use std::path::Path;
 
 use detcd_api::etcdserverpb::RangeRequest;
 use detcd_ctl::cli::{Global, Save, Snapshot};
 use detcd_ctl::failure::Failure;
+use detcd_ctl::offline::verify::Verdict;
 use detcd_ctl::session::Session;
 use detcd_ctl::{command, discovery, offline};
 
@@ -39,9 +41,10 @@ async fn receive_from(member: Global, to: &Path) -> Result<(), Failure> {
     command::snapshot::run(&save, &Global { command_timeout: None, ..member }, &mut |_| {}).await
 }
 
-/// Returns the file's revision, or describes its damage.
-pub(crate) async fn verify(path: &Path) -> Result<i64, String> {
+/// Reads from the disk instead of the page cache, where the system allows this.
+pub(crate) async fn verify(path: &Path) -> io::Result<Verdict> {
+    #[cfg(target_os = "linux")]
+    let _ = rustix::fs::fadvise(std::fs::File::open(path)?, 0, None, rustix::fs::Advice::DontNeed);
     let path = path.display().to_string();
-    let verified = tokio::task::spawn_blocking(move || offline::verify::verify(&path)).await;
-    verified.map_err(|error| error.to_string())?.map_err(message)
+    tokio::task::spawn_blocking(move || offline::verify::verify(&path)).await?
 }

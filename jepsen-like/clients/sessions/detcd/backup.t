@@ -19,6 +19,21 @@ Backups in a folder (S32).
   detcd: no backup was saved within --max-age
   [1]
 
+A read error may be temporary, so it does not lead to an older backup. `verify` continues with the other backups.
+
+  $ unreadable() {
+  >   strace -f -o trace -P "$(realpath backups/etcd_2020-01-03_12-00-00.bak)" -e inject=pread64:error=EIO etcd backup "$@"
+  > }
+  $ unreadable restore backups --data-dir none
+  detcd: cannot read etcd_2020-01-03_12-00-00.bak from backups: Input/output error (os error 5)
+  [1]
+  $ unreadable verify backups --all
+  cannot read etcd_2020-01-03_12-00-00.bak from backups: Input/output error (os error 5)
+  etcd_2020-01-02_12-00-00.bak is good, revision 3
+  etcd_2020-01-01_12-00-00.bak is good, revision 2
+  detcd: damaged or unreadable backups: 1 of 3
+  [1]
+
 A restore skips a damaged backup, unless it was asked for by name.
 
   $ printf damage | dd of=backups/etcd_2020-01-03_12-00-00.bak bs=1 seek=9000 conv=notrunc status=none
@@ -26,7 +41,7 @@ A restore skips a damaged backup, unless it was asked for by name.
   etcd_2020-01-03_12-00-00.bak is damaged: its SHA-256 hash is missing or wrong
   etcd_2020-01-02_12-00-00.bak is good, revision 3
   etcd_2020-01-01_12-00-00.bak is good, revision 2
-  detcd: damaged backups: 1 of 3
+  detcd: damaged or unreadable backups: 1 of 3
   [1]
   $ restore() { etcd backup restore backups "$@" 2>&1 | grep -v '{'; }
   $ restore --data-dir newest
@@ -47,7 +62,7 @@ A restore skips a damaged backup, unless it was asked for by name.
 
 Retention leaves other files and other labels alone.
 
-  $ touch backups/notes.txt backups/other_2019-01-01_00-00-00.bak
+  $ touch backups/notes.txt backups/other_2019-01-01_00-00-00.bak && ln -s loop backups/loop
   $ etcd backup save backups --keep 3
   saved and verified *, revision 3 (glob)
   removed etcd_2020-01-01_12-00-00.bak
@@ -56,6 +71,7 @@ Retention leaves other files and other labels alone.
   removed etcd_2020-01-02_12-00-00.bak
   removed etcd_2020-01-03_12-00-00.bak
   $ ls -A backups | grep -v ^etcd_
+  loop
   notes.txt
   other_2019-01-01_00-00-00.bak
   $ restore

@@ -4,7 +4,7 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use detcd_bolt::ReadAt;
 use detcd_node::etcd_format::ImportError;
@@ -26,6 +26,7 @@ pub(super) struct SnapshotPath {
     database_bytes: u64,
     has_hash: bool,
     pass: Mutex<Option<Pass>>,
+    read_error: OnceLock<String>,
 }
 
 /// Progress of one scan of the file. A scan reads each page about once, so `read_bytes` approximates its progress.
@@ -51,7 +52,13 @@ impl SnapshotPath {
         let len = file.metadata().map_err(failed)?.len();
         let has_hash = len % SECTOR_BYTES == HASH_BYTES;
         let database_bytes = if has_hash { len - HASH_BYTES } else { len };
-        Ok(Self { file, database_bytes, has_hash, pass: Mutex::default() })
+        Ok(Self {
+            file,
+            database_bytes,
+            has_hash,
+            pass: Mutex::default(),
+            read_error: OnceLock::new(),
+        })
     }
 
     /// Starts a progress line with the label `what`, which later reads advance.
@@ -63,6 +70,17 @@ impl SnapshotPath {
     /// Removes the progress from the terminal.
     pub(super) fn end(&self) {
         *self.pass.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+
+    /// The first error of the file system. Unlike other errors, it says nothing about the file's content.
+    pub(super) fn read_error(&self) -> Option<&String> {
+        self.read_error.get()
+    }
+
+    fn read_file(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        self.file.read_exact_at(buffer, offset).inspect_err(|error| {
+            self.read_error.get_or_init(|| error.to_string());
+        })
     }
 
     fn count(&self, bytes: usize) {
@@ -85,13 +103,13 @@ impl SnapshotPath {
         while offset < self.database_bytes {
             let left = usize::try_from(self.database_bytes - offset).unwrap_or(CHUNK_BYTES);
             let chunk = &mut buffer[..left.min(CHUNK_BYTES)];
-            self.file.read_exact_at(chunk, offset).map_err(failed)?;
+            self.read_file(chunk, offset).map_err(failed)?;
             hash.update(&*chunk);
             offset += chunk.len() as u64;
             self.count(chunk.len());
         }
         let mut expected = [0; HASH_BYTES as usize];
-        self.file.read_exact_at(&mut expected, self.database_bytes).map_err(failed)?;
+        self.read_file(&mut expected, self.database_bytes).map_err(failed)?;
         let found: [u8; HASH_BYTES as usize] = hash.finalize().into();
         if found != expected {
             let text = |bytes: &[u8]| format!("{bytes:?}").replace(',', "");
@@ -116,6 +134,6 @@ impl ReadAt for SnapshotPath {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         self.count(buffer.len());
-        self.file.read_exact_at(buffer, offset)
+        self.read_file(buffer, offset)
     }
 }
