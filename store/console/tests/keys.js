@@ -59,6 +59,19 @@ await run({
     assert.deepEqual(stored("/config/owner"), {});
   },
 
+  async "an edit warns before it makes an expired key permanent"() {
+    const lease = grantLease();
+    ctl("put", "/config/lock", "held", "--lease", lease);
+    await open("keys?key=/config/lock");
+    await click("Edit");
+    ctl("lease", "revoke", lease);
+    await click("Save");
+    await see("without a lease");
+    assert.deepEqual(stored("/config/lock"), {});
+    await confirm("Save");
+    assert.deepEqual(stored("/config/lock"), { "/config/lock": "held" });
+  },
+
   async "history reaches back to the compaction and restores a version"() {
     for (let version = 1; version <= 13; version++) {
       ctl("put", "/config/pool", `size: ${version}`);

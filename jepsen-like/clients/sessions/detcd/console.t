@@ -43,6 +43,7 @@ The state of the members needs a valid token.
   $ browse access
 
 A learner misses twenty writes, and cannot catch up because the cluster has lost its quorum.
+m1 must be a follower, because a restarted leader could send it the writes.
 
   $ etcdctl auth disable >/dev/null && unset ETCDCTL_USER
   $ eventually etcdctl member add m4 --learner --peer-urls "$(url 3 2480)" | grep ^ETCD_ | tr -d '"' >m4.env
@@ -50,7 +51,8 @@ A learner misses twenty writes, and cannot catch up because the cluster has lost
   >   start m4 env $(<m4.env) etcd "${flags[@]}" --listen-peer-urls "$(url 3 2480)" \
   >     --listen-client-urls "$(url 3 2479)" --advertise-client-urls "$(url 3 2479)"
   > }
-  $ learner && eventually member_id m4 >/dev/null && stop m4
+  $ learner && ready m4 && stop m4
+  $ ETCDCTL_ENDPOINTS=$(endpoints) eventually etcdctl move-leader "$(member_id m2)" >/dev/null
   $ seq 20 | xargs -L1 etcdctl put missed >/dev/null
   $ stop m1 && crash m2 m3
   $ member 1 "${flags[@]}" --enable-console && learner && eventually members >/dev/null

@@ -49,8 +49,14 @@ function changeKey(kv, { title, action, input, value }) {
   let seen = kv;
   async function submit() {
     if (await compareAndSwap(key, seen, value())) return showKey(key);
+    const hadLease = !!seen?.lease;
     seen = await get(key);
     conflict.replaceChildren(seen ? block(note(`Value at revision ${seen.mod_revision}:`), valueBox(seen)) : "");
+    if (!seen && hadLease && value() !== null) {
+      throw new Error(
+        "The key expired or was deleted after you opened it. Save again to create it without a lease. It will then never expire.",
+      );
+    }
     throw new Error(
       `The key was ${seen ? "changed" : "deleted"} after you opened it. ${action} again to proceed anyway.`,
     );
