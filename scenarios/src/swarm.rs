@@ -24,7 +24,7 @@ use std::time::Duration;
 use sim::Streams;
 use sim::random::{Source, Stream};
 
-use self::schedule::Schedule;
+pub use self::schedule::Schedule;
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Counter, Floor, Mix, Plan, Workload};
 use crate::step::StepKind;

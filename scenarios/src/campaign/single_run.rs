@@ -71,7 +71,7 @@ fn guarded(plan: &Plan, seed: u64, work: impl FnOnce(&Slot) -> Run) -> Run {
     Run { wall_us, ..run }
 }
 
-fn record(plan: &Plan, seed: u64, ran: Ran, judged: run::Judged, details: &Details) -> Run {
+pub fn record(plan: &Plan, seed: u64, ran: Ran, judged: run::Judged, details: &Details) -> Run {
     let passed = judged.verdict == Verdict::Pass;
     let ledger = ledger(plan, &ran);
     let story =

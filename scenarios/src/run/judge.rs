@@ -102,7 +102,7 @@ pub(super) fn micros(time: Duration) -> Micros {
 }
 
 /// The reasons why a run without violations is inconclusive.
-fn doubts(plan: &Plan, ran: &Ran, report: &Report) -> Vec<Finding> {
+pub fn doubts(plan: &Plan, ran: &Ran, report: &Report) -> Vec<Finding> {
     // Faults may block all activity in a swarm run, so activity is required only of the campaign as a whole.
     let verdicts = if is_random(plan) { &[] } else { report.verdicts.as_slice() };
     let mut doubts: Vec<Finding> = verdicts

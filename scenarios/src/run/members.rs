@@ -62,7 +62,7 @@ pub(super) struct State {
 
 /// The members, numbered from 1. Clones share the state.
 #[derive(Debug, Clone)]
-pub(super) struct Members {
+pub struct Members {
     pub(super) world: World,
     pub(super) cluster: Cluster,
     pub(super) endpoints: Endpoints,
@@ -140,7 +140,7 @@ impl Members {
     }
 
     /// Creates a machine for a client. This must happen before the first fault.
-    pub(super) fn client(&self, name: &str) -> ClientHost {
+    pub fn client(&self, name: &str) -> ClientHost {
         let number = self.lock().clients.len() + 1;
         let host = self.cluster.client(name, number);
         self.lock().clients.push(host.host().id());

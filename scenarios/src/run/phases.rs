@@ -110,18 +110,18 @@ pub fn simulate(plan: &Plan, seed: u64, options: &Options) -> Ran {
     })
 }
 
-pub(super) struct Run {
+pub struct Run {
     world: World,
     plan: Plan,
-    members: Members,
+    pub members: Members,
     changes: Changes,
-    recorder: Recorder,
+    pub recorder: Recorder,
     findings: Findings,
     panics: Option<Slot>,
 }
 
 impl Run {
-    pub(super) fn boot(world: World, plan: Plan, options: &Options) -> Self {
+    pub fn boot(world: World, plan: Plan, options: &Options) -> Self {
         if options.panics.is_some() {
             // Panics are caught only if `options.panics` is set, because only then is their source location recorded.
             world.keep_panics(panics::last);
@@ -146,7 +146,7 @@ impl Run {
         Self { world, plan, members, changes, recorder, findings, panics }
     }
 
-    pub(super) fn cluster(&self) -> &Cluster {
+    pub fn cluster(&self) -> &Cluster {
         self.members.cluster()
     }
 
@@ -233,7 +233,7 @@ impl Run {
         self.members.choose_core(dice)
     }
 
-    fn heal(&self) {
+    pub fn heal(&self) {
         self.members.heal_everything();
         self.recorder.healed();
     }
@@ -242,7 +242,7 @@ impl Run {
         (self.plan.cluster.election_timeout + self.plan.cluster.speeds.slack()) * ELECTION_TIMEOUTS
     }
 
-    async fn first_leader(&self) -> bool {
+    pub async fn first_leader(&self) -> bool {
         let (start, limit) = (self.world.true_time(), self.election_limit());
         while self.members.leader().is_none() {
             if self.world.true_time() > start + limit {
@@ -300,7 +300,7 @@ impl Run {
         (tasks, Some(operator()))
     }
 
-    fn steps(&self) -> Steps {
+    pub fn steps(&self) -> Steps {
         let (crew, machine) = (self.crew(), self.machine("script"));
         let needed = self.plan.steps.iter().map(|step| step.action.sessions()).sum();
         let session = |_| crew.session(&machine);
@@ -336,7 +336,7 @@ impl Run {
         }
     }
 
-    fn finish(self, stopped: Option<Violation>) -> Ran {
+    pub fn finish(self, stopped: Option<Violation>) -> Ran {
         let records = self.members.records();
         let mut excused_stops = 0;
         for record in &records {

@@ -20,7 +20,7 @@ use crate::workload::{Session, StopSign, burst, grant_many};
 /// The timeout of a write in a healthy cluster of fast machines.
 pub(super) const SERVING_PATIENCE: Duration = Duration::from_millis(500);
 
-pub(super) struct Steps {
+pub struct Steps {
     pub(super) world: World,
     pub(super) members: Members,
     pub(super) changes: Changes,
@@ -36,7 +36,7 @@ pub(super) struct Steps {
 
 impl Steps {
     /// Executes every step at its time, counted from now, and returns after the duration of the plan.
-    pub(super) async fn run(mut self, plan: &Plan) {
+    pub async fn run(mut self, plan: &Plan) {
         let start = self.world.true_time();
         let settled = start + settling_time(&plan.cluster);
         let mut is_calm = true;

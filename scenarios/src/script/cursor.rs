@@ -23,28 +23,28 @@ pub struct ParseError {
 
 /// The words of a line that have not been read yet.
 #[derive(Debug)]
-pub(crate) struct Cursor<'a> {
+pub struct Cursor<'a> {
     line: usize,
     words: std::iter::Peekable<std::vec::IntoIter<&'a str>>,
 }
 
 impl<'a> Cursor<'a> {
     /// Splits a line at spaces and braces. A comment ends the line.
-    pub(crate) fn new(line: usize, text: &'a str) -> Self {
+    pub fn new(line: usize, text: &'a str) -> Self {
         let text = text.split_once('#').map_or(text, |(before, _)| before);
         let words: Vec<&str> = text.split_whitespace().flat_map(split_braces).collect();
         Self { line, words: words.into_iter().peekable() }
     }
 
-    pub(crate) fn error<T>(&self, reason: impl Into<String>) -> Result<T, ParseError> {
+    pub fn error<T>(&self, reason: impl Into<String>) -> Result<T, ParseError> {
         Err(ParseError { line: self.line, reason: reason.into() })
     }
 
-    pub(crate) fn peek(&mut self) -> Option<&'a str> {
+    pub fn peek(&mut self) -> Option<&'a str> {
         self.words.peek().copied()
     }
 
-    pub(crate) fn word(&mut self, wanted: &str) -> Result<&'a str, ParseError> {
+    pub fn word(&mut self, wanted: &str) -> Result<&'a str, ParseError> {
         match self.words.next() {
             Some(word) => Ok(word),
             None => self.error(format!("the line ends where {wanted} should stand")),
@@ -60,11 +60,11 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads the next word if it is `wanted`, and returns whether it was.
-    pub(crate) fn take(&mut self, wanted: &str) -> bool {
+    pub fn take(&mut self, wanted: &str) -> bool {
         self.words.next_if(|word| *word == wanted).is_some()
     }
 
-    pub(crate) fn end(&mut self) -> Result<(), ParseError> {
+    pub fn end(&mut self) -> Result<(), ParseError> {
         match self.words.next() {
             None => Ok(()),
             Some(word) => self.error(format!("`{word}` is too much")),
@@ -120,7 +120,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads a duration in the form `for 2s`.
-    pub(crate) fn lasting(&mut self) -> Result<Duration, ParseError> {
+    pub fn lasting(&mut self) -> Result<Duration, ParseError> {
         self.expect("for")?;
         self.duration()
     }
@@ -132,7 +132,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads a time such as `2s`, or a range such as `2s..3s`.
-    pub(crate) fn moment(&mut self) -> Result<RangeInclusive<Duration>, ParseError> {
+    pub fn moment(&mut self) -> Result<RangeInclusive<Duration>, ParseError> {
         let word = self.word("a time")?;
         let Some((from, to)) = word.split_once("..") else {
             let at = self.as_duration(word)?;

@@ -26,10 +26,9 @@ mod settings;
 mod sizes;
 mod speeds;
 
-pub(crate) use self::cursor::Cursor;
-pub use self::cursor::ParseError;
-pub use self::parse::parse;
+pub use self::cursor::{Cursor, ParseError};
 pub(crate) use self::parse::{Parsed, Parser};
+pub use self::parse::{RESERVED, parse};
 pub use self::print::with_seed;
 pub(crate) use self::settings::AUTO_COMPACTION_MIN;
 pub(crate) use self::speeds::bandwidth;

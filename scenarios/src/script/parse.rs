@@ -15,7 +15,7 @@ use crate::step::{
 const REQUESTS_MAX: u64 = 100_000;
 const DURATION_DEFAULT: Duration = Duration::from_secs(10);
 /// Words that cannot be names of members.
-const RESERVED: [&str; 8] =
+pub const RESERVED: [&str; 8] =
     ["leader", "follower", "followers", "any", "all", "learner", "clients", "members"];
 
 /// Parses a script into a plan with this name.

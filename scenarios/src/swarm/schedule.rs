@@ -27,7 +27,7 @@ const ALWAYS_FAULTS: [Kind; 3] = [
     Kind::Machine(MachineKind::Pause),
 ];
 
-pub(super) struct Schedule {
+pub struct Schedule {
     pub(super) dice: Dice,
     pub(super) members: usize,
     now: Duration,
@@ -35,7 +35,7 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    pub(super) fn draw(dice: Dice, members: usize, duration: Duration) -> Vec<Step> {
+    pub fn draw(dice: Dice, members: usize, duration: Duration) -> Vec<Step> {
         let mut schedule = Self { dice, members, now: Duration::from_secs(1), steps: Vec::new() };
         let kinds = schedule.kinds();
         let pause = schedule.dice.between(200..=3_000);
