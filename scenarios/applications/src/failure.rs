@@ -1,0 +1,92 @@
+//! Why a test did not pass.
+
+use std::fmt::{self, Display, Formatter};
+use std::path::PathBuf;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FailureKind {
+    /// A setting or the script is invalid.
+    Invalid,
+    Always,
+    Sometimes,
+    Eventually,
+    /// A program panicked or returned an error.
+    Program,
+    /// The cluster broke one of its own invariants.
+    Cluster,
+    /// A scripted fault had no effect, or a run missed a floor of its script.
+    Inconclusive,
+    /// Two runs of a seed gave different events.
+    Nondeterministic,
+    RealTimeLimit,
+    /// The simulator panicked, or a check did outside a program.
+    Harness,
+}
+
+impl Display for FailureKind {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        out.write_str(match self {
+            Self::Invalid => "invalid test",
+            Self::Always => "always",
+            Self::Sometimes => "sometimes",
+            Self::Eventually => "eventually",
+            Self::Program => "program",
+            Self::Cluster => "cluster",
+            Self::Inconclusive => "inconclusive",
+            Self::Nondeterministic => "nondeterministic",
+            Self::RealTimeLimit => "real time limit",
+            Self::Harness => "harness error",
+        })
+    }
+}
+
+/// Why a test did not pass. [`Display`] prints the whole report.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Failure {
+    pub kind: FailureKind,
+    /// `None` if no single seed is to blame.
+    pub seed: Option<u64>,
+    pub message: String,
+    /// The faults of the run, for [`crate::Simulation::script`].
+    pub script: String,
+    /// The HTML page of the run.
+    pub page: Option<PathBuf>,
+    pub(crate) details: Vec<String>,
+}
+
+impl Failure {
+    pub(crate) fn new(kind: FailureKind, seed: Option<u64>, message: String) -> Self {
+        Self { kind, seed, message, script: String::new(), page: None, details: Vec::new() }
+    }
+
+    pub(crate) fn invalid(message: String) -> Self {
+        Self::new(FailureKind::Invalid, None, message)
+    }
+}
+
+impl Display for Failure {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        if let Some(seed) = self.seed {
+            write!(out, "seed {seed}: ")?;
+        }
+        write!(out, "{}: {}", self.kind, self.message)?;
+        for line in &self.details {
+            write!(out, "\n  {line}")?;
+        }
+        if let Some(seed) = self.seed {
+            write!(out, "\nreplay: {}", replay(seed))?;
+        }
+        if let Some(page) = &self.page {
+            write!(out, "\npage: {}", page.display())?;
+        }
+        Ok(())
+    }
+}
+
+impl std::error::Error for Failure {}
+
+pub(crate) fn replay(seed: u64) -> String {
+    format!("run the same command with DETCD_SEEDS={seed}")
+}

@@ -1,0 +1,87 @@
+//! Records the events of programs, and the first problem of a run.
+
+use std::collections::VecDeque;
+use std::fmt::Debug;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use reports::{Finding, When};
+use sim::World;
+
+use crate::failure::FailureKind;
+
+/// Older events are dropped. The hash of the run still covers them.
+const EVENTS_MAX: usize = 10_000;
+const TEXT_CHARS_MAX: usize = 1_000;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Event {
+    pub(crate) at_us: u64,
+    pub(crate) program: String,
+    pub(crate) text: String,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Problem {
+    pub(crate) kind: FailureKind,
+    pub(crate) finding: Finding,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Entries {
+    pub(crate) events: VecDeque<Event>,
+    pub(crate) problem: Option<Problem>,
+    pub(crate) faults_are_over: bool,
+}
+
+/// Clones share the entries.
+#[derive(Debug, Clone)]
+pub(crate) struct Journal {
+    world: World,
+    entries: Arc<Mutex<Entries>>,
+}
+
+impl Journal {
+    pub(crate) fn new(world: &World) -> Self {
+        Self { world: world.clone(), entries: Arc::default() }
+    }
+
+    /// Records an event, unless the run has a problem already.
+    pub(crate) fn event(&self, program: &str, text: &str) {
+        self.world.trace().event("program", &[("host", program.into()), ("text", text.into())]);
+        let at_us = micros(self.world.true_time());
+        let Entries { events, problem: None, .. } = &mut *self.entries() else { return };
+        if events.len() == EVENTS_MAX {
+            events.pop_front();
+        }
+        events.push_back(Event { at_us, program: program.to_owned(), text: one_line(text) });
+    }
+
+    /// Records a problem, unless the run has one already.
+    pub(crate) fn fail(&self, kind: FailureKind, message: &str, state: Option<&dyn Debug>) {
+        self.entries().problem.get_or_insert_with(|| {
+            let finding = Finding {
+                when: Some(When::at(micros(self.world.true_time()))),
+                details: state.iter().map(|it| one_line(&format!("state: {it:?}"))).collect(),
+                ..Finding::new(&kind.to_string(), one_line(message))
+            };
+            Problem { kind, finding }
+        });
+    }
+
+    pub(crate) fn entries(&self) -> MutexGuard<'_, Entries> {
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+pub(crate) fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
+
+/// Shortens the text and blanks its control characters, which a terminal would execute.
+fn one_line(text: &str) -> String {
+    let mut letters = text.chars().map(|it| if it.is_control() { ' ' } else { it });
+    let mut line: String = letters.by_ref().take(TEXT_CHARS_MAX).collect();
+    line.extend(letters.next().map(|_| '…'));
+    line
+}

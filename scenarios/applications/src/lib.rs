@@ -1,0 +1,24 @@
+//! Tests an application beside a simulated detcd cluster, under faults, from a seed.
+//!
+//! A [`Simulation`] runs ordinary tokio programs, each on its own [`Machine`]. The programs record what they did in a
+//! state of your type, and your checks judge that state. `docs/testing-applications.md` is the manual, and
+//! `examples/lock_worker.rs` is a complete test.
+
+mod checks;
+mod failure;
+mod journal;
+mod machine;
+mod network;
+mod page;
+mod process;
+mod random_faults;
+mod run;
+mod script;
+mod seeds;
+mod simulation;
+mod tokio_driver;
+
+pub use self::failure::{Failure, FailureKind};
+pub use self::machine::Machine;
+pub use self::network::Listener;
+pub use self::simulation::{Outcome, Simulation};

@@ -1,0 +1,170 @@
+//! Reports a failed run: the page of `cargo sim`, with the events and faults of the programs.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+use std::{env, fs};
+
+use reports::{
+    Bar, Campaign, Lane, LaneGroup, Mark, Plot, PlotRow, Run, Scenario, Tone, Verdict, seconds,
+};
+use scenarios::campaign::{self, Details};
+use scenarios::run::Judged;
+
+use crate::failure::{self, Failure, FailureKind};
+use crate::journal::{Event, Problem, micros};
+use crate::run::Record;
+use crate::simulation::Settings;
+
+const PAGE_EVENTS: usize = 30;
+const TERMINAL_EVENTS: usize = 12;
+/// The detailed timeline begins this long before the finding, because the cause is often a lease that ran out.
+const FOCUS_US: u64 = 8_000_000;
+
+/// Writes the page of a run that has a problem, and describes the problem.
+pub(crate) fn report(
+    settings: &Settings,
+    seed: u64,
+    mut record: Record,
+    took: Duration,
+) -> Failure {
+    let Problem { kind, finding } = record.problem.take().expect("only failed runs are reported");
+    let found_us = finding.when.map_or(micros(record.cluster.simulated), |when| when.noticed_us);
+    let events = events_until(&record, found_us);
+    let mut failure = Failure::new(kind, Some(seed), finding.message.clone());
+    failure.script.clone_from(&record.script.text);
+    failure.details = lines(last(&events, TERMINAL_EVENTS));
+    failure.details.extend(finding.details.iter().cloned());
+
+    let lanes: Vec<Lane> = settings.programs.iter().map(|name| lane(name, &record)).collect();
+    let is_inconclusive = kind == FailureKind::Inconclusive;
+    let judged = Judged {
+        verdict: if is_inconclusive { Verdict::Inconclusive } else { Verdict::Violation },
+        findings: vec![finding],
+        witnesses: Vec::new(),
+        times: Vec::new(),
+        checked: 0,
+        reached: BTreeMap::new(),
+        statistics: Vec::new(),
+    };
+    let Record { script, cluster, .. } = record;
+    let mut run = campaign::record(&script.cluster, seed, cluster, judged, &Details::default());
+    (run.replay, run.wall_us) = (failure::replay(seed), micros(took));
+    if let Some(story) = &mut run.story {
+        story.script = script.text;
+        story.timeline.lanes.extend(lanes);
+        if kind != FailureKind::Cluster {
+            story.focus = Some((found_us.saturating_sub(FOCUS_US), story.timeline.end_us));
+            story.plot = plot(last(&events, PAGE_EVENTS), found_us, &failure.message);
+            story.log.clear();
+        }
+        story.trim();
+    }
+
+    remove(settings);
+    let folder = folder(settings);
+    let page = folder.join(reports::failure_name(&settings.name, seed)).with_extension("html");
+    match reports::write(&folder, &campaign_of(settings, run)) {
+        Ok(_) => failure.page = Some(page),
+        Err(error) => failure.details.push(format!("cannot write {}: {error}", page.display())),
+    }
+    failure
+}
+
+/// Removes the pages of an earlier failure.
+pub(crate) fn remove(settings: &Settings) {
+    _ = fs::remove_dir_all(folder(settings));
+}
+
+fn folder(settings: &Settings) -> PathBuf {
+    // Cargo marks its target folder with this file. The working directory of a test is its package instead.
+    let program = env::current_exe().unwrap_or_default();
+    let target = program.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());
+    target.unwrap_or("target".as_ref()).join("sim-reports/applications").join(&settings.name)
+}
+
+/// The events of programs and the starts and ends of all faults, by time.
+fn events_until(record: &Record, until_us: u64) -> Vec<Event> {
+    let of_programs =
+        record.faults.iter().map(|it| (it.program.as_str(), it.text.to_owned(), it.from, it.to));
+    let of_cluster = record.cluster.faults.iter().map(|it| {
+        let text = match (it.member, &it.outage) {
+            (Some(member), Some(outage)) => format!("member {member} {outage}"),
+            _ => it.text.clone(),
+        };
+        ("cluster", text, it.from, it.to)
+    });
+    let mut events = Vec::new();
+    for (who, text, from, to) in of_programs.chain(of_cluster) {
+        let event = |at, text| Event { at_us: micros(at), program: who.to_owned(), text };
+        events.push(event(from, format!("fault: {text}")));
+        if let Some(to) = to.filter(|to| *to > from) {
+            let lasted = seconds(micros(to - from));
+            events.push(event(to, format!("fault ends after {lasted} s: {text}")));
+        }
+    }
+    events.extend(record.events.iter().cloned());
+    events.retain(|event| event.at_us <= until_us);
+    events.sort_by_key(|event| event.at_us);
+    events
+}
+
+fn last(events: &[Event], count: usize) -> &[Event] {
+    &events[events.len().saturating_sub(count)..]
+}
+
+fn lines(events: &[Event]) -> Vec<String> {
+    let width = events.iter().map(|event| event.program.len()).max().unwrap_or(0);
+    let line =
+        |it: &Event| format!("{:>7} s  {:width$}  {}", seconds(it.at_us), it.program, it.text);
+    events.iter().map(line).collect()
+}
+
+fn plot(events: &[Event], found_us: u64, finding: &str) -> Plot {
+    let mut actors: Vec<String> = events.iter().map(|event| event.program.clone()).collect();
+    actors.sort();
+    actors.dedup();
+    let row = |at_us, column: Option<usize>, text: &str| {
+        let mut cells = vec![String::new(); actors.len() + 1];
+        cells[column.unwrap_or(actors.len())].push_str(text);
+        PlotRow { at_us, is_witness: column.is_none(), cells }
+    };
+    let rows =
+        events.iter().map(|it| row(it.at_us, actors.binary_search(&it.program).ok(), &it.text));
+    let rows = rows.chain([row(found_us, None, finding)]).collect();
+    actors.push("found".to_owned());
+    Plot { actors, rows, left_out: 0 }
+}
+
+fn lane(program: &str, record: &Record) -> Lane {
+    let end = record.cluster.simulated;
+    let bars = record.faults.iter().filter(|it| it.program == program).map(|fault| Bar {
+        from_us: micros(fault.from),
+        to_us: Some(micros(fault.to.map_or(end, |to| to.min(end)))),
+        tone: Tone::Fault,
+        label: fault.text.to_owned(),
+        title: fault.text.to_owned(),
+    });
+    let events = record.events.iter().filter(|it| it.program == program);
+    let marks =
+        events.map(|it| Mark { at_us: it.at_us, tone: Tone::Quiet, title: it.text.clone() });
+    let (bars, marks) = (bars.collect(), marks.collect());
+    Lane { group: LaneGroup::Client, name: program.to_owned(), bars, marks }
+}
+
+fn campaign_of(settings: &Settings, run: Run) -> Campaign {
+    let Settings { name, members, programs, .. } = settings;
+    let about = format!("Members: {members}. Programs: {}.", programs.join(", "));
+    Campaign {
+        title: name.clone(),
+        command: run.replay.clone(),
+        commit: None,
+        program: None,
+        verdict: run.verdict,
+        wall_us: run.wall_us,
+        jobs: 1,
+        floors: Vec::new(),
+        coverage: Vec::new(),
+        scenarios: vec![Scenario { name: name.clone(), about, runs: vec![run] }],
+    }
+}

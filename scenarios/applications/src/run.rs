@@ -1,0 +1,182 @@
+//! Runs one seed: elects a leader, starts the programs, injects faults, ends them, and waits for the recovery.
+
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{env, mem};
+
+use futures_util::future::{join, join_all};
+use jepsen_like::checker::online::Online;
+use jepsen_like::checker::{Report, Statistics};
+use openraft_rt::AsyncRuntime;
+use reports::Finding;
+use scenarios::panics::Slot;
+use scenarios::run::{self, Options, Ran};
+use sim::network::NetworkOptions;
+use sim::{SimRuntime, Trace, World};
+
+use crate::checks::CheckedState;
+use crate::failure::FailureKind;
+use crate::journal::{Entries, Event, Journal, Problem};
+use crate::machine::Machine;
+use crate::process::{Process, ProgramFault};
+use crate::script::Script;
+use crate::simulation::{Main, Simulation};
+
+const POLL: Duration = Duration::from_millis(50);
+
+/// What a run leaves behind.
+pub(crate) struct Record {
+    pub(crate) script: Script,
+    pub(crate) cluster: Ran,
+    pub(crate) events: Vec<Event>,
+    pub(crate) faults: Vec<ProgramFault>,
+    /// The indexes of the `sometimes` checks that have held.
+    pub(crate) reached: BTreeSet<usize>,
+    pub(crate) problem: Option<Problem>,
+}
+
+struct Run<S> {
+    simulation: Arc<Simulation<S>>,
+    script: Script,
+    world: World,
+    store: run::Run,
+    journal: Journal,
+    state: Arc<CheckedState<S>>,
+}
+
+pub(crate) fn simulate<S: Default + Debug + Send + 'static>(
+    simulation: Arc<Simulation<S>>,
+    script: Script,
+    seed: u64,
+    panics: Slot,
+) -> Record {
+    sim::run(seed, move || async move {
+        panics.enter();
+        let world = World::new(Trace::default(), NetworkOptions::default());
+        let _log = env::var("DETCD_SIM_LOG").map(|it| sim::log::to_stderr(world.trace(), &it));
+        let options = Options { panics: Some(panics), ..Options::default() };
+        let store = run::Run::boot(world.clone(), script.cluster.clone(), &options);
+        let journal = Journal::new(&world);
+        let state = CheckedState::new(S::default(), simulation.checks.clone(), journal.clone());
+        let run = Run { simulation, script, world, store, journal, state: Arc::new(state) };
+        let mut processes = Vec::new();
+        tokio::select! {
+            biased;
+            panic = run.world.first_panic() => {
+                let message = format!("{} panicked: {}", panic.machine, panic.message);
+                run.journal.fail(FailureKind::Cluster, &message, None);
+            }
+            () = run.monitor() => {}
+            () = run.phases(&mut processes) => {}
+        }
+        run.finish(processes)
+    })
+}
+
+impl<S: Debug + Send + 'static> Run<S> {
+    async fn phases(&self, processes: &mut Vec<Process>) {
+        if !self.store.first_leader().await {
+            return;
+        }
+        let programs = self.simulation.settings.programs.iter().zip(&self.simulation.mains);
+        processes.extend(programs.map(|(name, main)| self.start(name, Arc::clone(main))));
+        self.inject(processes).await;
+        self.store.heal();
+        self.journal.entries().faults_are_over = true;
+        self.recover().await;
+    }
+
+    fn start(&self, name: &str, main: Main<S>) -> Process {
+        let cluster = self.store.cluster();
+        let endpoint = |member| format!("{}:2379", cluster.host(member).ip());
+        let endpoints: Vec<String> = cluster.members().map(endpoint).collect();
+        let host = self.store.members.client(name).host().clone();
+        let (name, state, journal) = (name.to_owned(), self.state.clone(), self.journal.clone());
+        Process::start(&self.world, host, journal.clone(), move |interface| {
+            let machine = Machine {
+                name: name.clone(),
+                endpoints: endpoints.clone(),
+                interface,
+                state: Arc::clone(&state),
+                journal: journal.clone(),
+            };
+            let main = Arc::clone(&main);
+            // The call itself may already use tokio, so it happens inside the runtime.
+            Box::pin(async move { main(machine).await })
+        })
+    }
+
+    async fn inject(&self, processes: &mut [Process]) {
+        let (cluster, plan) = (self.store.cluster(), &self.script.cluster);
+        let members = cluster.members().map(|member| cluster.host(member).id());
+        let hosts: Vec<_> = members.chain(processes.iter().map(Process::id)).collect();
+        let programs = processes.iter_mut().enumerate().map(|(index, process)| {
+            let steps = self.script.programs.iter().filter(|step| step.program == index);
+            process.inject(steps.collect(), self.simulation.settings.duration, &hosts)
+        });
+        join(self.store.steps().run(plan), join_all(programs)).await;
+    }
+
+    async fn recover(&self) {
+        let limit = self.simulation.settings.recovery_limit;
+        let deadline = self.world.true_time() + limit;
+        loop {
+            SimRuntime::sleep(POLL).await;
+            let Some(check) = self.state.awaited() else { return };
+            if self.world.true_time() >= deadline {
+                let message = format!("{check:?} does not hold {limit:?} after the faults ended");
+                return self.state.fail(FailureKind::Eventually, &message);
+            }
+        }
+    }
+
+    /// Returns at the first problem.
+    async fn monitor(&self) {
+        let cluster = self.store.cluster();
+        while self.journal.entries().problem.is_none() {
+            // `compact` steps need the revision, which the built-in workload would report.
+            if let Some(leader) = cluster.leader() {
+                let revision = cluster.observed().status(leader).revision;
+                self.store.recorder.knowledge(|known| known.revision = revision);
+            }
+            SimRuntime::sleep(POLL).await;
+        }
+    }
+
+    fn finish(self, mut processes: Vec<Process>) -> Record {
+        let Self { simulation, script, store, journal, state, .. } = self;
+        let Entries { events, problem, .. } = mem::take(&mut *journal.entries());
+        let faults: Vec<_> = processes.iter_mut().flat_map(|it| it.faults.drain(..)).collect();
+        let mut cluster = store.finish(None);
+        cluster.counts.faults += faults.len() as u64;
+        // A bug of the cluster comes first, because it may have caused the application's problem.
+        let mut problem = cluster_problem(&cluster).or(problem);
+        if problem.is_none() && simulation.settings.script.is_some() {
+            problem = script_problem(&script, &cluster, &processes);
+        }
+        Record { script, cluster, events: events.into(), faults, reached: state.reached(), problem }
+    }
+}
+
+/// Runs the built-in checkers that need only the reports of members.
+fn cluster_problem(cluster: &Ran) -> Option<Problem> {
+    let mut checkers = Online::default();
+    cluster.history.events.iter().for_each(|event| checkers.look(event));
+    let violation = checkers.violation().map(|it| jepsen_like::finding(it, &cluster.history));
+    let finding = violation.or_else(|| cluster.findings.first().cloned())?;
+    Some(Problem { kind: FailureKind::Cluster, finding })
+}
+
+/// Finds a part of the script that did not do what it says.
+fn script_problem(script: &Script, cluster: &Ran, processes: &[Process]) -> Option<Problem> {
+    let finding = match processes.iter().find_map(|process| process.idle_steps.first()) {
+        Some(step) => Finding::new("run validity", format!("the step {step:?} had no effect")),
+        None => {
+            let report = Report { verdicts: Vec::new(), statistics: Statistics::default() };
+            run::doubts(&script.cluster, cluster, &report).into_iter().next()?
+        }
+    };
+    Some(Problem { kind: FailureKind::Inconclusive, finding })
+}

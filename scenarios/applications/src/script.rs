@@ -1,0 +1,147 @@
+//! Splits a script into steps for programs and a plan for the cluster.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use scenarios::plan::Plan;
+use scenarios::script::{self, Cursor, ParseError};
+use scenarios::step::{OtherKind, StepKind};
+
+use crate::simulation::Settings;
+
+/// The settings of the scenario language that apply to applications.
+const SETTINGS: [&str; 11] = [
+    "election-timeout",
+    "heartbeat",
+    "snapshot-count",
+    "quota",
+    "max-request-bytes",
+    "auto-compaction",
+    "clock-offsets",
+    "round-trip",
+    "fsync",
+    "bandwidth",
+    "slow-members",
+];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Action {
+    Kill,
+    PowerLoss,
+    Restart,
+    Pause(Duration),
+    Isolate(Duration),
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct ProgramStep {
+    pub(crate) text: String,
+    pub(crate) at: RangeInclusive<Duration>,
+    /// An index into `Settings::programs`.
+    pub(crate) program: usize,
+    pub(crate) action: Action,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Script {
+    pub(crate) text: String,
+    pub(crate) cluster: Plan,
+    pub(crate) programs: Vec<ProgramStep>,
+}
+
+/// Whether a name means something else in a script or in the simulated network.
+pub(crate) fn is_reserved(name: &str) -> bool {
+    let is_member = name.strip_prefix('n').is_some_and(|rest| rest.parse::<u8>().is_ok());
+    is_member
+        || script::RESERVED.contains(&name)
+        || matches!(name, "cluster" | "script" | "localhost")
+}
+
+/// Whether a step of the cluster works without the built-in workload and operator.
+pub(crate) fn is_supported(kind: StepKind) -> bool {
+    use OtherKind::{Compact, Heal, Remember, Restart};
+    match kind {
+        StepKind::Machine(_) | StepKind::Link(_) => true,
+        StepKind::Other(kind) => matches!(kind, Compact | Heal | Remember | Restart),
+        StepKind::Membership(_) | StepKind::Upkeep(_) => false,
+    }
+}
+
+pub(crate) fn parse(text: &str, settings: &Settings) -> Result<Script, ParseError> {
+    let Settings { name, members, duration, .. } = settings;
+    let mut cluster = format!("# {name}\nmembers {members}\nduration {}ms\n", duration.as_millis());
+    let header_lines = cluster.lines().count();
+    let (mut programs, mut lines) = (Vec::new(), Vec::new());
+    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
+        match program_step(number, line, settings, &lines)? {
+            Some(step) => programs.push(step),
+            None => cluster.push_str(line),
+        }
+        cluster.push('\n');
+        lines.push(line);
+    }
+    let cluster = script::parse(name, &cluster).map_err(|ParseError { line, mut reason }| {
+        if reason.ends_with("is not a member") {
+            reason += &format!(", and the programs are {}", settings.programs.join(", "));
+        }
+        ParseError { line: line.saturating_sub(header_lines), reason }
+    })?;
+    Ok(Script { text: lines.join("\n") + "\n", cluster, programs })
+}
+
+/// Returns `None` for a line that concerns the cluster.
+fn program_step(
+    number: usize,
+    text: &str,
+    settings: &Settings,
+    earlier: &[&str],
+) -> Result<Option<ProgramStep>, ParseError> {
+    let mut line = Cursor::new(number, text);
+    if !line.take("at") {
+        return validate_setting(line, earlier).map(|()| None);
+    }
+    let (at, verb, target) = (line.moment()?, line.word("a step")?, line.peek());
+    let program = settings.programs.iter().position(|name| Some(name.as_str()) == target);
+    let Some(program) = program else {
+        if verb == "isolate" {
+            let programs = settings.programs.join(", ");
+            return line.error(format!("`isolate` needs one of the programs {programs}"));
+        }
+        if StepKind::of(verb).is_some_and(|kind| !is_supported(kind)) {
+            return line.error(format!("tests of applications do not support the step `{verb}`"));
+        }
+        return Ok(None);
+    };
+    line.word("a program")?;
+    let action = match verb {
+        "kill" => Action::Kill,
+        "power-loss" => Action::PowerLoss,
+        "restart" => Action::Restart,
+        "pause" => Action::Pause(line.lasting()?),
+        "isolate" => Action::Isolate(line.lasting()?),
+        _ => return line.error("a program accepts kill, power-loss, restart, pause and isolate"),
+    };
+    line.end()?;
+    if *at.end() > settings.duration {
+        return line
+            .error(format!("this step is later than the duration of {:?}", settings.duration));
+    }
+    Ok(Some(ProgramStep { text: text.to_owned(), at, program, action }))
+}
+
+fn validate_setting(mut line: Cursor<'_>, earlier: &[&str]) -> Result<(), ParseError> {
+    match line.peek() {
+        None | Some("check") => Ok(()),
+        Some(word @ ("members" | "duration")) => {
+            line.error(format!("set `{word}` with `Simulation::{word}`"))
+        }
+        Some(word) if !SETTINGS.contains(&word) => {
+            line.error(format!("{word:?} is not one of the settings {}", SETTINGS.join(", ")))
+        }
+        // The parser of scenarios would name a line number that includes the header.
+        Some(word) if earlier.iter().any(|it| it.split_whitespace().next() == Some(word)) => {
+            line.error(format!("`{word}` is set twice"))
+        }
+        Some(_) => Ok(()),
+    }
+}

@@ -1,0 +1,61 @@
+//! Ordinary tokio code works, or the failure names the replacement.
+
+use std::time::{Duration, Instant};
+
+use detcd_sim::FailureKind::Program;
+use tokio::time::{interval, sleep, timeout};
+
+use crate::{fails, idle, small};
+
+#[test]
+fn timers_and_tasks_run_in_simulated_time_on_all_machines() {
+    small::<Vec<Instant>>("timers")
+        .program("early", |machine| async move {
+            machine.update(|times| times.push(Instant::now()));
+            Ok(())
+        })
+        .program("late", |machine| async move {
+            let step = Duration::from_millis(200);
+            tokio::spawn(sleep(step)).await?;
+            assert!(timeout(step, sleep(step * 9)).await.is_err());
+            let mut ticks = interval(step);
+            ticks.tick().await;
+            ticks.tick().await;
+            machine.update(|times| times.push(Instant::now()));
+            Ok(())
+        })
+        .eventually("600 ms passed", |it| (600..=624).contains(&(it[1] - it[0]).as_millis()))
+        .run();
+}
+
+#[test]
+fn errors_and_panics_of_any_task_fail_the_test() {
+    let test = small::<()>("error").program("a", |_| async { Err("no luck".into()) });
+    fails(test, Program, "a failed: no luck");
+
+    let test = small("panic").program("a", |machine| {
+        tokio::spawn(async { panic!("in the background") });
+        idle(machine)
+    });
+    fails(test, Program, "a panicked: in the background");
+
+    let test = small::<()>("nested")
+        .program("a", |machine| async move { machine.update(|()| machine.update(|()| Ok(()))) });
+    fails(test, Program, "must not be nested");
+}
+
+#[test]
+fn what_is_not_simulated_names_its_replacement() {
+    let test = small::<()>("socket").program("a", |_| async {
+        tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+        Ok(())
+    });
+    fails(test, Program, "`Machine::channel`");
+
+    let test = small::<()>("thread")
+        .program("a", |_| async { Ok(tokio::task::spawn_blocking(|| ()).await?) });
+    fails(test, Program, "`tokio::spawn`");
+
+    let test = small::<()>("signal").program("a", |_| async { Ok(tokio::signal::ctrl_c().await?) });
+    fails(test, Program, "no signals");
+}

@@ -1,0 +1,172 @@
+//! Exclusive and ordered locks, with fencing.
+//!
+//! A lock is a key with a lease. A paused holder can lose its lease without noticing, so only fenced writes are safe:
+//! [`Lock::commit`] for keys of the cluster, and [`Fence`] for any other resource.
+//!
+//! Each acquisition has its own lease, and releasing revokes it. With a shared lease, a delayed request could create
+//! the key again after the release, and block the lock for as long as the process lives.
+
+use std::time::Duration;
+
+use detcd_client::api::etcdserverpb::range_request::{SortOrder, SortTarget};
+use detcd_client::api::etcdserverpb::{RangeRequest, RequestOp, TxnRequest, TxnResponse};
+
+use crate::mirror::until_deleted;
+use crate::retry::once;
+use crate::session::{Claim, Session};
+use crate::{Client, Error, Result, requests};
+
+/// An acquired lock. Dropping it releases the lock in the background.
+///
+/// All users of a name must use the same kind of lock. `owner` becomes the value of the key. `ttl` is how long the lock
+/// outlives a holder that has crashed.
+#[derive(Debug)]
+#[must_use = "dropping a lock releases it"]
+pub struct Lock {
+    session: Session,
+    key: String,
+    token: i64,
+}
+
+impl Lock {
+    /// Acquires the exclusive lock, or returns `None` if it has a holder.
+    pub async fn try_exclusive(
+        client: &Client,
+        name: &str,
+        owner: &str,
+        ttl: Duration,
+    ) -> Result<Option<Self>> {
+        let session = Session::open(client, ttl).await?;
+        Ok(match session.guard(session.claim(name, owner)).await? {
+            Claim::Won(token) => Some(Self { session, key: name.to_owned(), token }),
+            Claim::Taken(_) => None,
+        })
+    }
+
+    /// Waits for the exclusive lock. All waiters compete at each release.
+    pub async fn exclusive(
+        client: &Client,
+        name: &str,
+        owner: &str,
+        ttl: Duration,
+    ) -> Result<Self> {
+        loop {
+            let session = Session::open(client, ttl).await?;
+            match session.guard(compete(&session, name, owner)).await {
+                Err(Error::Lost) => {}
+                token => return Ok(Self { session, key: name.to_owned(), token: token? }),
+            }
+        }
+    }
+
+    /// Waits for the ordered lock. Waiters get it in the order of their arrival. A waiter that loses its lease goes to
+    /// the end of the queue.
+    pub async fn ordered(client: &Client, name: &str, owner: &str, ttl: Duration) -> Result<Self> {
+        loop {
+            let session = Session::open(client, ttl).await?;
+            match session.guard(queue(&session, name, owner)).await {
+                Err(Error::Lost) => {}
+                token => return Ok(Self { key: session.own_key(name), session, token: token? }),
+            }
+        }
+    }
+
+    /// The fencing token. Every later holder has a higher one.
+    pub fn token(&self) -> i64 {
+        self.token
+    }
+
+    /// Runs `work`, and cancels it with [`Error::Lost`] when this process learns that the lock is lost.
+    pub async fn while_held<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
+        let deleted = until_deleted(&self.session.client, self.key.as_bytes(), self.token);
+        tokio::select! {
+            biased;
+            result = deleted => result.and(Err(Error::Lost)),
+            result = self.session.guard(work) => result,
+        }
+    }
+
+    /// Writes one key with [`Self::commit`].
+    pub async fn put(&self, key: &str, value: &str) -> Result<()> {
+        self.commit(vec![requests::put(key, value, 0)]).await.map(drop)
+    }
+
+    /// Executes the operations atomically if the lock is still held, and otherwise fails with [`Error::Lost`].
+    ///
+    /// A call that fails or is cancelled releases the lock. Its request may still be under way, and could otherwise
+    /// overwrite a later write of this holder.
+    pub async fn commit(&self, operations: Vec<RequestOp>) -> Result<TxnResponse> {
+        if self.session.has_ended() {
+            return Err(Error::Lost);
+        }
+        let compare = vec![requests::created_at(&self.key, self.token)];
+        let request = TxnRequest { compare, success: operations, failure: Vec::new() };
+        let unconfirmed = EndOnDrop(&self.session);
+        let response = once(self.session.client.kv().txn(request)).await?;
+        if !response.succeeded {
+            return Err(Error::Lost);
+        }
+        std::mem::forget(unconfirmed);
+        Ok(response)
+    }
+
+    /// Releases the lock, and waits at most one TTL for the cluster to confirm it.
+    pub async fn release(self) {
+        self.session.close().await;
+    }
+}
+
+async fn compete(session: &Session, name: &str, owner: &str) -> Result<i64> {
+    loop {
+        match session.claim(name, owner).await? {
+            Claim::Won(token) => return Ok(token),
+            Claim::Taken(token) => until_deleted(&session.client, name.as_bytes(), token).await?,
+        }
+    }
+}
+
+/// Each waiter watches only the one before it, so a release wakes one process.
+async fn queue(session: &Session, name: &str, owner: &str) -> Result<i64> {
+    let Claim::Won(token) = session.claim(&session.own_key(name), owner).await? else {
+        return Err(Error::Lost);
+    };
+    let own_and_previous = RangeRequest {
+        max_create_revision: token,
+        sort_target: SortTarget::Create.into(),
+        sort_order: SortOrder::Descend.into(),
+        limit: 2,
+        ..requests::children(name)
+    };
+    loop {
+        match &requests::read(&session.client, &own_and_previous).await?.kvs[..] {
+            [own] if own.create_revision == token => return Ok(token),
+            [own, previous] if own.create_revision == token => {
+                until_deleted(&session.client, &previous.key, previous.create_revision).await?;
+            }
+            _ => return Err(Error::Lost),
+        }
+    }
+}
+
+struct EndOnDrop<'a>(&'a Session);
+
+impl Drop for EndOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.end();
+    }
+}
+
+/// Protects a resource outside the cluster. The resource stores the fence with its data.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Fence {
+    pub highest_token: i64,
+}
+
+impl Fence {
+    /// Whether to serve a request with this token. Check reads too, and check atomically with the request.
+    #[must_use]
+    pub fn admits(&mut self, token: i64) -> bool {
+        self.highest_token = self.highest_token.max(token);
+        token == self.highest_token
+    }
+}

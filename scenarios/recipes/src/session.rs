@@ -1,0 +1,145 @@
+//! A lease that a background task renews, and revokes at the end.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use detcd_client::api::etcdserverpb::{
+    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, TxnRequest,
+};
+use tokio::sync::Semaphore;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tonic::{Response, Status};
+
+use crate::retry::retry;
+use crate::{Client, Error, Result, requests};
+
+#[derive(Debug)]
+pub(crate) struct Session {
+    pub(crate) client: Client,
+    lease: i64,
+    /// Has no permits, and is closed when the session ends.
+    alive: Arc<Semaphore>,
+    task: JoinHandle<()>,
+}
+
+/// The create revision of a key, and whether the key belongs to this session.
+pub(crate) enum Claim {
+    Won(i64),
+    Taken(i64),
+}
+
+impl Session {
+    pub(crate) async fn open(client: &Client, ttl: Duration) -> Result<Self> {
+        let ttl = i64::try_from(ttl.as_millis().div_ceil(1_000)).unwrap_or(i64::MAX);
+        let (sent, granted) = retry(|| async {
+            let sent = Instant::now();
+            let response = client.lease().lease_grant(LeaseGrantRequest { ttl, id: 0 }).await?;
+            Ok(response.map(|granted| (sent, granted)))
+        })
+        .await?;
+        // The cluster raises a TTL that is below its minimum.
+        let ttl = Duration::from_secs(u32::try_from(granted.ttl).unwrap_or(u32::MAX).into());
+        let lease = Lease { client: client.clone(), id: granted.id, ttl };
+        let alive = Arc::new(Semaphore::new(0));
+        let task = tokio::spawn(lease.maintain(sent, Arc::clone(&alive)));
+        Ok(Self { client: client.clone(), lease: granted.id, alive, task })
+    }
+
+    /// A key under `name/` that no other session uses. etcd's own locks and elections use the same form.
+    pub(crate) fn own_key(&self, name: &str) -> String {
+        format!("{name}/{:x}", self.lease)
+    }
+
+    /// Creates the key with this lease, unless the key exists.
+    pub(crate) async fn claim(&self, key: &str, value: &str) -> Result<Claim> {
+        let create = TxnRequest {
+            compare: vec![requests::created_at(key, 0)],
+            success: vec![requests::put(key, value, self.lease)],
+            failure: Vec::new(),
+        };
+        loop {
+            let created = retry(|| async { self.client.kv().txn(create.clone()).await }).await?;
+            if created.succeeded {
+                return Ok(Claim::Won(created.header.unwrap_or_default().revision));
+            }
+            match requests::read(&self.client, &requests::key(key.as_bytes())).await?.kvs.first() {
+                // An earlier attempt took effect, but its response was lost.
+                Some(it) if it.lease == self.lease => return Ok(Claim::Won(it.create_revision)),
+                Some(it) => return Ok(Claim::Taken(it.create_revision)),
+                None => {}
+            }
+        }
+    }
+
+    /// Runs `work`, and cancels it when the session ends.
+    pub(crate) async fn guard<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
+        tokio::select! {
+            biased;
+            _ = self.alive.acquire() => Err(Error::Lost),
+            result = work => result,
+        }
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.alive.is_closed()
+    }
+
+    pub(crate) fn end(&self) {
+        self.alive.close();
+    }
+
+    /// Ends the session, and waits at most one TTL for the revocation.
+    pub(crate) async fn close(mut self) {
+        self.end();
+        _ = (&mut self.task).await;
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        self.end();
+    }
+}
+
+struct Lease {
+    client: Client,
+    id: i64,
+    ttl: Duration,
+}
+
+impl Lease {
+    async fn maintain(self, requested: Instant, alive: Arc<Semaphore>) {
+        tokio::select! {
+            biased;
+            _ = alive.acquire() => {}
+            () = self.renew_until_lost(requested) => alive.close(),
+        }
+        let request = LeaseRevokeRequest { id: self.id };
+        let revoke = retry(|| async { self.client.lease().lease_revoke(request).await });
+        // If this fails, the lease expires by itself.
+        _ = timeout(self.ttl, revoke).await;
+    }
+
+    /// Counts the TTL from the sending of a request, so that the holder gives up before the cluster does.
+    async fn renew_until_lost(&self, mut renewed: Instant) {
+        loop {
+            sleep_until(renewed + self.ttl / 3).await;
+            match timeout_at(renewed + self.ttl, retry(|| self.renew())).await {
+                Ok(Ok(Some(sent))) => renewed = sent,
+                _ => return,
+            }
+        }
+    }
+
+    /// Returns when the request was sent, or `None` if the lease has expired.
+    async fn renew(&self) -> tonic::Result<Response<Option<Instant>>> {
+        let sent = Instant::now();
+        let request = tokio_stream::once(LeaseKeepAliveRequest { id: self.id });
+        let mut responses = self.client.lease().lease_keep_alive(request).await?.into_inner();
+        let response = responses.message().await?;
+        let response =
+            response.ok_or_else(|| Status::unavailable("the member ended the stream"))?;
+        Ok(Response::new((response.ttl > 0).then_some(sent)))
+    }
+}

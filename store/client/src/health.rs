@@ -1,0 +1,62 @@
+//! Decides from the outcome of calls when to leave a member.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use http::HeaderMap;
+use tokio::time::Instant;
+use tonic::{Code, Status};
+
+/// A caller that gives up sooner than this says nothing about the member.
+const SILENCE_MIN: Duration = Duration::from_millis(250);
+
+/// Whether a connection deserves further calls. Clones share the answer.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Health {
+    has_failed: Arc<AtomicBool>,
+}
+
+impl Health {
+    pub(crate) fn has_failed(&self) -> bool {
+        self.has_failed.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn fail(&self) {
+        self.has_failed.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn begin_call(&self) -> Call {
+        Call { health: self.clone(), silent_since: Some(Instant::now()) }
+    }
+}
+
+/// Fails the connection if the member is unavailable, or if the caller gives up before the first message.
+#[derive(Debug)]
+pub(crate) struct Call {
+    health: Health,
+    silent_since: Option<Instant>,
+}
+
+impl Call {
+    pub(crate) fn saw_message(&mut self) {
+        self.silent_since = None;
+    }
+
+    /// Takes headers or trailers, because both may carry the status.
+    pub(crate) fn saw_headers(&mut self, headers: &HeaderMap) {
+        let Some(code) = headers.get(Status::GRPC_STATUS) else { return };
+        self.silent_since = None;
+        if Code::from_bytes(code.as_bytes()) == Code::Unavailable {
+            self.health.fail();
+        }
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        if self.silent_since.is_some_and(|since| since.elapsed() >= SILENCE_MIN) {
+            self.health.fail();
+        }
+    }
+}

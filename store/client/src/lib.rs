@@ -1,0 +1,30 @@
+//! A client on tokio that reconnects to any member of a cluster of detcd or etcd.
+//!
+//! ```no_run
+//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+//! use detcd_client::Channel;
+//! use detcd_client::api::etcdserverpb::PutRequest;
+//!
+//! let client = Channel::tcp(["127.0.0.1:2379", "127.0.0.1:22379"])?.client();
+//! client.kv().put(PutRequest { key: "k".into(), ..Default::default() }).await?;
+//! # Ok(())
+//! # }
+//! ```
+
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "applications run on tokio, also in the simulator"
+)]
+
+mod channel;
+mod endpoint;
+mod health;
+
+pub use detcd_api as api;
+
+pub use self::channel::{Channel, Stream};
+pub use self::endpoint::EndpointError;
+
+/// The typed client of all services. [`Channel::client`] creates it.
+pub type Client = detcd_api::Client<Channel>;
