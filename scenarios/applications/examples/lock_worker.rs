@@ -6,10 +6,10 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use detcd_client::Client;
-use detcd_client::api::etcdserverpb::compare::{CompareTarget, TargetUnion};
-use detcd_client::api::etcdserverpb::request_op::Request;
-use detcd_client::api::etcdserverpb::{
+use detcd_sim::client::Client;
+use detcd_sim::client::api::etcdserverpb::compare::{CompareTarget, TargetUnion};
+use detcd_sim::client::api::etcdserverpb::request_op::Request;
+use detcd_sim::client::api::etcdserverpb::{
     Compare, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
 };
 use detcd_sim::{Machine, Outcome, Simulation};

@@ -18,7 +18,13 @@ mod seeds;
 mod simulation;
 mod tokio_driver;
 
+pub use detcd_client as client;
+
 pub use self::failure::{Failure, FailureKind};
 pub use self::machine::Machine;
 pub use self::network::Listener;
 pub use self::simulation::{Outcome, Simulation};
+
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/testing-applications.md")]
+struct Manual;

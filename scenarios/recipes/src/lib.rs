@@ -16,6 +16,10 @@ mod requests;
 mod retry;
 mod session;
 
-pub use detcd_client::{Channel, Client};
+pub use detcd_client::{Channel, Client, api};
 
 pub use self::error::{Error, Result};
+
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/recipes.md")]
+struct Manual;
