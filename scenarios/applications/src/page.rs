@@ -16,6 +16,7 @@ use crate::journal::{Event, Problem, micros};
 use crate::run::Record;
 use crate::simulation::Settings;
 
+const CLUSTER: &str = "cluster";
 const PAGE_EVENTS: usize = 30;
 const TERMINAL_EVENTS: usize = 12;
 /// The detailed timeline begins this long before the finding, because the cause is often a lease that ran out.
@@ -33,7 +34,9 @@ pub(crate) fn report(
     let events = events_until(&record, found_us);
     let mut failure = Failure::new(kind, Some(seed), finding.message.clone());
     failure.script.clone_from(&record.script.text);
-    failure.details = lines(last(&events, TERMINAL_EVENTS));
+    let of_programs: Vec<Event> =
+        events.iter().filter(|it| it.program != CLUSTER).cloned().collect();
+    failure.details = lines(last(&of_programs, TERMINAL_EVENTS));
     failure.details.extend(finding.details.iter().cloned());
 
     let lanes: Vec<Lane> = settings.programs.iter().map(|name| lane(name, &record)).collect();
@@ -92,7 +95,7 @@ fn events_until(record: &Record, until_us: u64) -> Vec<Event> {
             (Some(member), Some(outage)) => format!("member {member} {outage}"),
             _ => it.text.clone(),
         };
-        ("cluster", text, it.from, it.to)
+        (CLUSTER, text, it.from, it.to)
     });
     let mut events = Vec::new();
     for (who, text, from, to) in of_programs.chain(of_cluster) {

@@ -58,7 +58,7 @@ fn setting(text: &str) -> Result<(String, String), &'static str> {
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    tracing_subscriber::fmt().with_writer(io::stderr).with_target(false).init();
+    tracing_subscriber::fmt().with_writer(io::stderr).with_ansi(false).with_target(false).init();
     if let Err(error) = run_until_stopped(Arguments::parse()).await {
         eprintln!("error: {error}");
         return ExitCode::FAILURE;
