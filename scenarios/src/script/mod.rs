@@ -28,11 +28,11 @@ mod settings;
 mod sizes;
 mod speeds;
 
-pub(crate) use self::cursor::Cursor;
+pub use self::cursor::Cursor;
 pub(crate) use self::error::suggestion;
 pub use self::error::{ParseError, ParseErrors};
-pub use self::parse::parse;
 pub(crate) use self::parse::{Parsed, Parser};
+pub use self::parse::{RESERVED, parse};
 pub use self::print::with_seed;
 pub(crate) use self::settings::AUTO_COMPACTION_MIN;
 pub(crate) use self::speeds::bandwidth;
