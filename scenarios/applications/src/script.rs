@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use scenarios::plan::Plan;
-use scenarios::script::{self, Cursor, ParseError};
+use scenarios::script::{self, Cursor, ParseError, ParseErrors};
 use scenarios::step::{OtherKind, StepKind};
 
 use crate::simulation::Settings;
@@ -67,26 +67,35 @@ pub(crate) fn is_supported(kind: StepKind) -> bool {
     }
 }
 
-pub(crate) fn parse(text: &str, settings: &Settings) -> Result<Script, ParseError> {
+pub(crate) fn parse(text: &str, settings: &Settings) -> Result<Script, ParseErrors> {
     let Settings { name, members, duration, .. } = settings;
     let mut cluster = format!("# {name}\nmembers {members}\nduration {}ms\n", duration.as_millis());
     let header_lines = cluster.lines().count();
-    let (mut programs, mut lines) = (Vec::new(), Vec::new());
+    let (mut programs, mut lines, mut errors) = (Vec::new(), Vec::new(), Vec::new());
     for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
-        match program_step(number, line, settings, &lines)? {
-            Some(step) => programs.push(step),
-            None => cluster.push_str(line),
+        match program_step(number, line, settings, &lines) {
+            Ok(Some(step)) => programs.push(step),
+            Ok(None) => cluster.push_str(line),
+            Err(error) => errors.push(error),
         }
         cluster.push('\n');
         lines.push(line);
     }
-    let cluster = script::parse(name, &cluster).map_err(|ParseError { line, mut reason }| {
+    let in_own_terms = |ParseError { line, mut reason }| {
         if reason.ends_with("is not a member") {
             reason += &format!(", and the programs are {}", settings.programs.join(", "));
         }
         ParseError { line: line.saturating_sub(header_lines), reason }
-    })?;
-    Ok(Script { text: lines.join("\n") + "\n", cluster, programs })
+    };
+    match script::parse(name, &cluster) {
+        Ok(cluster) if errors.is_empty() => {
+            return Ok(Script { text: lines.join("\n") + "\n", cluster, programs });
+        }
+        Ok(_) => {}
+        Err(ParseErrors(more)) => errors.extend(more.into_iter().map(in_own_terms)),
+    }
+    errors.sort_by_key(|error| error.line);
+    Err(ParseErrors(errors))
 }
 
 /// Returns `None` for a line that concerns the cluster.
