@@ -46,8 +46,7 @@ impl Reloads {
     }
 
     async fn reload(&mut self, member: &Member, started: &Settings) -> Result<(), Vec<String>> {
-        let data_dir = started.data_dir.clone();
-        let new = TokioRuntime::blocking(move || read(&data_dir)).await?;
+        let new = TokioRuntime::blocking(read).await?;
         // This check also rejects an empty or half-written file, which would reset the quota and
         // the TLS settings to their defaults.
         if (&new.config.name, &new.data_dir) != (&started.config.name, &started.data_dir) {
@@ -55,6 +54,9 @@ impl Reloads {
                 "the settings describe another member: name or data-dir differs".to_owned(),
             ]);
         }
+        // A refused reload must not leave new certificates behind.
+        member.reloader().check(&new.config).await?;
+        let new = TokioRuntime::blocking(move || with_certificates(new)).await?;
         member.reloader().reload(&new.config).await?;
         self.log.set_level(&new.logging);
         for warning in new.warnings.iter().filter(|warning| !started.warnings.contains(warning)) {
@@ -69,12 +71,17 @@ impl Reloads {
     }
 }
 
-fn read(data_dir: &str) -> Result<Box<Settings>, Vec<String>> {
+fn read() -> Result<Box<Settings>, Vec<String>> {
     let task = settings::read(std::env::args_os(), std::env::vars_os());
-    let Task::Run(mut new) = task.map_err(|refusal| refusal.problems)? else {
+    let Task::Run(new) = task.map_err(|refusal| refusal.problems)? else {
         unreachable!("the same arguments have started the member");
     };
-    let provided = self_signed::provide(&mut new.config, data_dir.as_ref(), new.certificate_years);
+    Ok(new)
+}
+
+fn with_certificates(mut new: Box<Settings>) -> Result<Box<Settings>, Vec<String>> {
+    let provided =
+        self_signed::provide(&mut new.config, new.data_dir.as_ref(), new.certificate_years);
     provided.map_err(|problem| vec![problem])?;
     Ok(new)
 }

@@ -18,12 +18,22 @@ impl<R: Runtime> Reloader<R> {
     /// Applies the reloadable settings of `new` (see [`Config::reloaded`]). If a value or a TLS file is invalid,
     /// changes nothing and returns one line for each problem.
     pub async fn reload(&self, new: &Config) -> Result<(), Vec<String>> {
+        let (config, credentials) = self.prepare(new).await?;
+        self.credentials.replace(&credentials);
+        self.replica.set_config(config);
+        Ok(())
+    }
+
+    /// Returns the problems that [`Self::reload`] would find, and changes nothing.
+    pub async fn check(&self, new: &Config) -> Result<(), Vec<String>> {
+        self.prepare(new).await.map(drop)
+    }
+
+    async fn prepare(&self, new: &Config) -> Result<(Config, MemberCredentials), Vec<String>> {
         let config = self.replica.config().reloaded(new);
         config.validate()?;
         self.replica.config().keeps_tls_checks(&config)?;
         let credentials = MemberCredentials::load::<R>(&config, &self.disk).await;
-        self.credentials.replace(&credentials.map_err(|error| vec![error.to_string()])?);
-        self.replica.set_config(config);
-        Ok(())
+        Ok((config, credentials.map_err(|error| vec![error.to_string()])?))
     }
 }

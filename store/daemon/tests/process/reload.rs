@@ -2,7 +2,11 @@
 
 use std::fs;
 
-use detcd_api::etcdserverpb::{RangeRequest, StatusRequest};
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::{
+    DeleteRangeRequest, RangeRequest, StatusRequest, WatchCreateRequest, WatchRequest,
+};
+use tokio_stream::StreamExt as _;
 
 use super::connections::{connected, logged, member, put, started};
 use super::daemon::{Member, Scratch, eventually, send};
@@ -85,4 +89,53 @@ async fn signals_switch_debug_logging_and_reopen_the_log_file() {
     member.terminated().await;
     let log = fs::read_to_string(file).unwrap();
     assert!(log.contains(RELOADED) && !log.contains("\tdebug\t"), "{log}");
+}
+
+#[tokio::test]
+async fn only_an_accepted_reload_creates_certificates() {
+    let scratch = Scratch::new();
+    let mut member = member(&scratch);
+    let check = "peer-transport-security:\n  allowed-cn: [peer]\n";
+    member.flags.push(configure(&member, check));
+    member.start();
+    connected(&member).await;
+    let auto_tls = "client-transport-security:\n  auto-tls: true\n";
+    for (rest, problem) in [("name: other", "another member"), ("", "allowed-cn for peers")] {
+        configure(&member, &format!("{auto_tls}{rest}"));
+        reload(&member, problem).await;
+        assert!(!member.data_dir.join("fixtures").exists(), "{problem}");
+    }
+    configure(&member, &format!("{auto_tls}{check}"));
+    reload(&member, RELOADED).await;
+    assert!(member.data_dir.join("fixtures/client/cert.pem").exists());
+}
+
+#[tokio::test]
+async fn an_open_watch_fragments_by_the_reloaded_request_limit() {
+    let scratch = Scratch::new();
+    let mut member = member(&scratch);
+    member.flags.push(configure(&member, ""));
+    member.start();
+    let client = connected(&member).await;
+    for key in ["a", "b"] {
+        put(&client, key, &"v".repeat(400 << 10)).await.unwrap();
+    }
+    let create = WatchCreateRequest {
+        key: "a".into(),
+        range_end: "c".into(),
+        prev_kv: true,
+        fragment: true,
+        ..Default::default()
+    };
+    let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let requests = tokio_stream::once(create).chain(tokio_stream::pending());
+    let mut watch = client.watch().watch(requests).await.unwrap().into_inner();
+    assert!(watch.message().await.unwrap().unwrap().created);
+
+    configure(&member, "max-request-bytes: 1000");
+    reload(&member, RELOADED).await;
+    let both = DeleteRangeRequest { key: "a".into(), range_end: "c".into(), ..Default::default() };
+    client.kv().delete_range(both).await.unwrap();
+    let first = watch.message().await.unwrap().unwrap();
+    assert_eq!((first.events.len(), first.fragment), (1, true));
 }

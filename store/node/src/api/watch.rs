@@ -23,6 +23,10 @@ impl<R: Runtime> watch::Member for Replica<R> {
         }
     }
 
+    fn fragment_bytes_max(&self) -> usize {
+        self.config().message_bytes_max()
+    }
+
     fn has_leader(&self) -> bool {
         self.present_leader().is_some()
     }

@@ -23,14 +23,14 @@ use crate::stop::Stop;
 /// Capacity of the channel that carries responses from a stream's task to its connection.
 const RESPONSE_COUNT_MAX: usize = 16;
 
-/// As in etcd, a gRPC message may exceed the maximum request size by this much.
-const GRPC_OVERHEAD_BYTES: usize = 512 << 10;
-
 const PROGRESS_NOTIFY_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 pub trait Member: Send + Sync + 'static {
     /// Returns a response header for this member. The caller overwrites the revision for each response.
     fn header(&self) -> ResponseHeader;
+
+    /// The size at which a response is split into fragments (G48). A reload can change it.
+    fn fragment_bytes_max(&self) -> usize;
 
     /// Whether the member currently knows a leader.
     fn has_leader(&self) -> bool;
@@ -50,8 +50,6 @@ pub trait Member: Send + Sync + 'static {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Options {
-    /// Maximum size of a client request, in bytes. Fragments of a response may be 512 KiB larger (G48).
-    pub max_request_bytes: usize,
     /// A watcher gets a progress notification after this time without events (G49). The minimum is 100 ms. Up to 10
     /// percent is added at random, so that the member does not notify many clients at the same moment.
     pub progress_notify_interval: Duration,
@@ -59,15 +57,11 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Self { max_request_bytes: 1536 << 10, progress_notify_interval: Duration::from_secs(600) }
+        Self { progress_notify_interval: Duration::from_secs(600) }
     }
 }
 
 impl Options {
-    pub(super) fn fragment_bytes_max(&self) -> usize {
-        self.max_request_bytes.saturating_add(GRPC_OVERHEAD_BYTES)
-    }
-
     /// The progress notification interval with up to 10 percent of random jitter added.
     pub(super) fn interval<R: Runtime>(&self) -> Duration {
         let interval = self.progress_notify_interval.max(PROGRESS_NOTIFY_INTERVAL_MIN);

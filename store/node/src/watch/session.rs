@@ -198,7 +198,7 @@ impl<R: Runtime> Session<R> {
         };
         let response = response(self.service.member.header(), output, &previous);
         Ok(match fragmented {
-            true => fragments(response, self.service.options.fragment_bytes_max()).into(),
+            true => fragments(response, self.service.member.fragment_bytes_max()).into(),
             false => [response].into(),
         })
     }

@@ -98,10 +98,8 @@ pub(super) async fn to_clients<R: Runtime>(
     hub: &Hub,
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
 ) -> Result<Clients<R>, StartError> {
-    let watching = watch::Options {
-        max_request_bytes: config.max_request_bytes,
-        progress_notify_interval: config.watch_progress_notify_interval,
-    };
+    let watching =
+        watch::Options { progress_notify_interval: config.watch_progress_notify_interval };
     let (member, stop) = (Arc::new(replica.clone()), tasks.stop().clone());
     let watch = WatchService::<R>::new(hub.clone(), member, watching, stop);
     let answers = api::answers(pages, replica.clone(), watch, config, tasks);

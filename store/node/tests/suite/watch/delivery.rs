@@ -135,9 +135,8 @@ async fn g47_unknown_and_both_filters_are_legal() {
 
 #[tokio::test]
 async fn g48_large_revision_is_fragmented_only_where_allowed() {
-    let mut world = World::new();
-    world.options.max_request_bytes = 1 << 10;
-    let bytes_max = (1 << 10) + (512 << 10);
+    let world = World::new();
+    let bytes_max = detcd_node::watch::Member::fragment_bytes_max(&*world.member);
     let fragmented = WatchCreateRequest { fragment: true, ..everything() };
     let mut fragmented = world.watch(fragmented).await;
     let mut whole = world.watch(everything()).await;
@@ -166,8 +165,7 @@ fn header(revision: i64) -> detcd_api::etcdserverpb::ResponseHeader {
 
 #[tokio::test]
 async fn g48_single_large_event_is_sent_whole() {
-    let mut world = World::new();
-    world.options.max_request_bytes = 1;
+    let world = World::new();
     let mut client = world.watch(WatchCreateRequest { fragment: true, ..everything() }).await;
     world.put("a", &"v".repeat(600 << 10));
     let told = client.rest().await;

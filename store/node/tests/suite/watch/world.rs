@@ -126,6 +126,10 @@ impl Member for OneMember {
         ResponseHeader { cluster_id: 77, member_id: 7, revision: 0, raft_term: 3 }
     }
 
+    fn fragment_bytes_max(&self) -> usize {
+        513 << 10
+    }
+
     fn has_leader(&self) -> bool {
         !self.state.lock().unwrap().leaderless
     }
