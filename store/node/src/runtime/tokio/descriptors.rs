@@ -5,14 +5,18 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 /// Descriptors reserved for the log, the database, snapshots and peer connections.
 const RESERVED: u64 = 256;
 
+/// The soft limit if there is no hard limit. That is usual on macOS, which may refuse more than its `OPEN_MAX`.
+const OPEN_MAX: u64 = 10_240;
+
 /// Raises the soft limit to the hard limit, as the Go runtime does for etcd. The usual soft limit of 1,024 exists for
 /// programs that use `select`.
 pub fn raise_descriptor_limit() {
     let limit = getrlimit(Resource::Nofile);
-    if limit.current == limit.maximum {
+    let wanted = limit.maximum.unwrap_or(OPEN_MAX);
+    if limit.current.is_none_or(|current| current >= wanted) {
         return;
     }
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), ..limit }) {
         tracing::warn!(%error, ?limit, "cannot raise the limit on open files");
     }
 }
