@@ -10,6 +10,7 @@ mod log_file;
 mod log_format;
 mod log_rotation;
 mod logging;
+mod profiles;
 mod proxy;
 mod reload;
 mod self_signed;
@@ -81,6 +82,7 @@ fn main() -> ExitCode {
     raise_descriptor_limit();
     // Disable transparent huge pages to save memory: a huge page stays resident while any part of it is in use. A
     // failure here is harmless.
+    #[cfg(target_os = "linux")]
     let _ = rustix::thread::disable_transparent_huge_pages(true);
     match live(*settings, log) {
         Ok(Reason::Signal(signal)) => signals::end_by(signal),
@@ -135,6 +137,10 @@ async fn run(settings: Settings, log: Log, mut signal: EndSignal) -> Result<Reas
         started = start(settings.clone()) => started?,
     };
     let Some(node) = node else { return Ok(Reason::Removed) };
+    if settings.serves_profiles {
+        node.answers().add_pages(profiles::pages());
+        tracing::info!(path = "/debug/pprof", "pprof is enabled");
+    }
     startup::announce_readiness(&node);
     let reason = tokio::select! {
         biased;

@@ -46,6 +46,7 @@ pub(crate) struct Settings {
     pub(crate) certificate_years: u32,
     pub(crate) srv: Option<Srv>,
     pub(crate) skips_fsync: bool,
+    pub(crate) serves_profiles: bool,
     pub(crate) logging: Logging,
     pub(crate) tracing: Option<Tracing>,
     /// Warnings to log once logging has started, for example about settings without effect.
@@ -171,6 +172,7 @@ fn settings(mut source: Source) -> Result<Settings, Vec<String>> {
     if let Some(logger) = values.get("logger").filter(|given| given.value != "zap") {
         problems.push(format!("{}: the only value is \"zap\"", logger.origin));
     }
+    let serves_profiles = text("enable-pprof") == "true" || text("log-level") == "debug";
     let skips_fsync = text("unsafe-no-fsync") == "true";
     if skips_fsync {
         warnings.push("--unsafe-no-fsync is set: a power loss can destroy the data".to_owned());
@@ -199,6 +201,7 @@ fn settings(mut source: Source) -> Result<Settings, Vec<String>> {
             certificate_years,
             srv,
             skips_fsync,
+            serves_profiles,
             logging,
             tracing,
             warnings,

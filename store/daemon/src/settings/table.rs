@@ -395,7 +395,11 @@ pub(super) static FLAGS: &[Flag] = &[
         "Validity of a simple token after its last use, in seconds.",
     ),
     // Monitoring.
-    Flag("enable-pprof", fixed("false", "profiles are not served"), ""),
+    Flag(
+        "enable-pprof",
+        process("false"),
+        "Serve CPU profiles at /debug/pprof/ on the client URLs.",
+    ),
     Flag(
         "metrics",
         METRICS,

@@ -110,13 +110,13 @@ fn flags_without_an_effect_are_accepted_and_other_values_cause_a_warning() {
             "--corrupt-check-time=0",
             "--auto-compaction-retention=0",
             "--v2-deprecation=gone",
-            "--enable-pprof",
+            "--memory-mlock",
             "--experimental-watch-progress-notify-interval=5s",
         ],
         &[],
     );
     assert_eq!(settings.config.watch_progress_notify_interval, Duration::from_secs(5));
-    assert_eq!(settings.warnings, ["--enable-pprof has no effect: profiles are not served"]);
+    assert_eq!(settings.warnings, ["--memory-mlock has no effect: memory is never locked"]);
 }
 
 #[test]
@@ -297,7 +297,7 @@ fn flags_that_detcd_does_not_need_change_nothing() {
         --pre-vote --enable-v2=false --cluster-active-size=1 --cluster-remove-delay=1 --cluster-sync-interval=1 \
         --config=a --force --max-result-buffer=1 --max-retry-attempts=1 --peer-heartbeat-interval=1 \
         --peer-election-timeout=1 --retry-interval=1 --snapshot -v -vv";
-    let with_warning = "--memory-mlock --socket-reuse-port --pre-vote=false --enable-v2 --enable-pprof \
+    let with_warning = "--memory-mlock --socket-reuse-port --pre-vote=false --enable-v2 \
         --experimental-enable-lease-checkpoint --experimental-enable-lease-checkpoint-persist \
         --experimental-stop-grpc-service-on-defrag";
     for (arguments, warnings) in [(silent, 0), (with_warning, 1)] {

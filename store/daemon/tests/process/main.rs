@@ -27,6 +27,7 @@ mod name_server;
 #[expect(dead_code, unreachable_pub, reason = "shared with the tests of the member")]
 #[path = "../../../node/src/tls/tests/pki.rs"]
 mod pki;
+mod profiles;
 mod proxies;
 mod reload;
 mod settings;

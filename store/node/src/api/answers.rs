@@ -1,7 +1,7 @@
 //! Answers client requests, independently of how they are transported.
 
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
 use axum::Router;
@@ -42,6 +42,8 @@ pub(super) struct Front {
     pub(super) access: CorsPolicy,
     /// `None` if `--enable-grpc-gateway` is false.
     pub(super) gateway: Option<Gateway>,
+    /// All HTTP endpoints, if the process has added its own.
+    pub(super) extended: OnceLock<Router>,
 }
 
 impl Front {
@@ -63,6 +65,13 @@ impl<R: Runtime> Answers<R> {
 
     pub(super) fn with(self, services: Services, front: Front) -> Self {
         Self { services: Arc::new(services), front: Some(Arc::new(front)), ..self }
+    }
+
+    /// Serves `pages` on the client URLs too. Their paths must be new, and only the first call has an effect.
+    pub fn add_pages(&self, pages: Router) {
+        if let Some(front) = &self.front {
+            front.extended.get_or_init(|| self.http.clone().merge(pages));
+        }
     }
 
     async fn answer(self, request: Request<Body>) -> Response<Body> {
@@ -123,8 +132,9 @@ impl<R: Runtime> Answers<R> {
         user.is_some() && self.replica.with_auth(Auth::is_enabled)
     }
 
-    async fn page(mut self, request: Request<Body>) -> Response<Body> {
-        let Ok(response) = self.http.call(request).await;
+    async fn page(self, request: Request<Body>) -> Response<Body> {
+        let extended = self.front.and_then(|front| front.extended.get().cloned());
+        let Ok(response) = extended.unwrap_or(self.http).call(request).await;
         response.map(Body::new)
     }
 }
@@ -174,7 +184,7 @@ mod tests {
     #[test]
     fn host_names_are_checked_only_without_tls() {
         let access = CorsPolicy::new(&[], &["a.example".to_owned()]);
-        let front = Front { access, gateway: None };
+        let front = Front { access, gateway: None, extended: OnceLock::new() };
         let mut request = Request::builder().header("host", "b.example").body(()).unwrap();
         assert!(front.refuse_host(&request).is_some());
         request.extensions_mut().insert(grpc::Secured);

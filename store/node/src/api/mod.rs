@@ -35,7 +35,7 @@ mod validate;
 mod vars;
 mod watch;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use detcd_api::MESSAGE_BYTES_MAX;
 use detcd_api::etcdserverpb::auth_server::AuthServer;
@@ -125,6 +125,7 @@ pub fn answers<R: Runtime>(
     let front = Front {
         access: CorsPolicy::new(&config.cors, &config.host_whitelist),
         gateway: config.enable_grpc_gateway.then(Gateway::default),
+        extended: OnceLock::new(),
     };
     pages.with(services, front)
 }

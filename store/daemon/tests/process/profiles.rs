@@ -1,0 +1,43 @@
+//! Tests the pages below `/debug/pprof/` (H10). The session `profiles.t` reads a profile with Go's tool.
+
+use super::connections::{logged, started};
+use super::daemon::{Scratch, eventually, free_port};
+use super::http::{get, send};
+
+const READY: &str = "ready to serve client requests";
+
+#[tokio::test]
+async fn only_client_urls_serve_profiles_and_only_if_enabled() {
+    for (flag, is_enabled) in
+        [("--log-level=info", false), ("--log-level=debug", true), ("--enable-pprof", true)]
+    {
+        let (scratch, metrics) = (Scratch::new(), free_port());
+        let member = started(
+            &scratch,
+            &[flag, &format!("--listen-metrics-urls=http://127.0.0.1:{metrics}")],
+        );
+        logged(&member, READY, 1).await;
+        let answer = get(member.client_port, "/debug/pprof/cmdline");
+        assert_eq!(answer.contains(&format!("\0{flag}\0")), is_enabled, "{answer}");
+        assert!(get(metrics, "/debug/pprof/cmdline").contains("404 page not found"));
+        assert!(get(member.client_port, "/debug/pprof/none").contains("404 page not found"));
+        assert!(get(member.client_port, "/version").contains("200 OK"));
+    }
+}
+
+#[tokio::test]
+async fn one_bounded_profile_runs_until_its_client_leaves() {
+    let scratch = Scratch::new();
+    let member = started(&scratch, &["--enable-pprof"]);
+    logged(&member, READY, 1).await;
+    let port = member.client_port;
+    let profile = |seconds: &str| get(port, &format!("/debug/pprof/profile?seconds={seconds}"));
+    for seconds in ["", "0", "-1", "1.5", "601", "99999999999999999999"] {
+        assert!(profile(seconds).contains("400 Bad Request"), "{seconds}");
+    }
+    let first = send(port, "GET /debug/pprof/profile?seconds=600", "", &[]);
+    logged(&member, "recording a CPU profile", 1).await;
+    assert!(profile("1").contains("409 Conflict"));
+    drop(first);
+    eventually("the next profile", async || profile("1").contains("200 OK").then_some(())).await;
+}
