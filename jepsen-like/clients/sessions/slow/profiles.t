@@ -6,7 +6,7 @@
   $ shows_the_store() { pprof -top -nodefraction=0 "$pages/profile?seconds=2" >top && grep -q detcd_node:: top; }
   $ profile() {
   >   SERVER=$1 cluster --enable-pprof && ready m1 && start_writer
-  >   eventually shows_the_store && grep -E '^(File|Type):|backtrace::' top
+  >   eventually shows_the_store && grep -E '^(File|Type):|pprof::backtrace|backtrace::backtrace' top
   >   load_continues && stop writer && crash m1 m2 m3
   > }
   $ profile etcd
