@@ -1,14 +1,24 @@
 The Debian package, in a copy-on-write view of this machine's files (S19).
+Changes to these files go through `inside`, because a symbolic link could lead out of the view.
 
   $ mkdir layers root && mount -t tmpfs none layers && mkdir layers/{upper,work} &&
   >   mount -t overlay -o lowerdir=/,upperdir=layers/upper,workdir=layers/work none root &&
   >   mount -t tmpfs none root/run && mount -t tmpfs none root/tmp && mount -t tmpfs none root/dev &&
   >   mount -t proc none root/proc && cp -a /dev/{null,random,urandom} root/dev/ || exit
-  $ rm -rf root/var/lib/etcd root/etc/default/etcd
   $ cp "$CLIENTS"/../../target/dist/detcd_*.deb root/tmp/detcd.deb && cp "$CLIENTS/python/start_unit.py" root/tmp/
   $ enter=(chroot root env -u TMPDIR -C /tmp PATH=/usr/sbin:/usr/bin:/sbin:/bin)
   $ inside() { "${enter[@]}" "$@"; }
   $ install_package() { inside dpkg --path-include='*' -i detcd.deb >dpkg.log 2>&1 || cat dpkg.log; }
+  $ inside dpkg --force-depends --purge detcd etcd-server >dpkg.log 2>&1 && inside rm -rf /var/lib/etcd /etc/default/etcd
+
+The package refuses to install while dpkg has the purge script of etcd-server, which deletes /var/lib/etcd.
+
+  $ mkdir -p -m 755 old/DEBIAN && echo '#!/bin/sh' >old/DEBIAN/postrm && chmod 755 old/DEBIAN/postrm
+  $ printf '%s: %s\n' Package etcd-server Version 1 Architecture all Maintainer none Description none >old/DEBIAN/control
+  $ dpkg-deb --build old root/tmp/old.deb >dpkg.log && inside dpkg -i old.deb >dpkg.log
+  $ for action in --remove --purge; do install_package | grep ^Cannot; inside dpkg $action etcd-server >dpkg.log; done
+  Cannot install detcd: a later purge of etcd-server would delete its data in /var/lib/etcd.
+  Cannot install detcd: a later purge of etcd-server would delete its data in /var/lib/etcd.
   $ install_package && grep systemctl dpkg.log
   Check /etc/default/etcd, then run: systemctl enable --now etcd
   $ inside stat -c '%A %U %G' /var/lib/etcd
@@ -42,7 +52,7 @@ The service runs as its own user, with the settings in the environment file.
   >   start etcd "${enter[@]}" python3 start_unit.py /usr/lib/systemd/system/etcd.service
   >   eventually grep -qx active etcd.log
   > }
-  $ echo ETCD_NAME=packaged >>root/etc/default/etcd && start_service
+  $ inside sh -c 'echo ETCD_NAME=packaged >>/etc/default/etcd' && start_service
   $ inside etcdctl member list | cut -d' ' -f3
   packaged,
   $ inside stat -c %U /var/lib/etcd/member
@@ -66,9 +76,13 @@ Save, stop, move the data away, restore and start (S33 to S40). Without `chown`,
   $ start_service && inside etcdctl get a --print-value-only
   saved
 
-The service finds data in the directory of Debian's etcd-server package (S138).
+The service finds data in the directory of Debian's etcd-server package (S138). It does not choose between two.
 
-  $ stop etcd && inside install -d -m 700 -o etcd /var/lib/etcd/default && inside mv /var/lib/etcd/{member,default}
+  $ stop etcd && inside install -d -m 700 -o etcd /var/lib/etcd/default
+  $ inside timeout 1m /usr/libexec/detcd/start
+  Both /var/lib/etcd and /var/lib/etcd/default may hold the data. Set ETCD_DATA_DIR in /etc/default/etcd.
+  [1]
+  $ inside mv /var/lib/etcd/{member,default}
   $ start_service && inside etcdctl get a --print-value-only
   saved
 
