@@ -21,6 +21,7 @@ pub mod environment;
 pub mod failure;
 mod go_text;
 mod help;
+mod inspection;
 pub mod key_range;
 mod login;
 pub mod offline;

@@ -16,6 +16,7 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::cli::Global;
 use crate::failure::{Failure, TIME_IS_UP};
+use crate::inspection::InspectedChannel;
 use crate::login::Login;
 use crate::transport::Transport;
 
@@ -64,7 +65,7 @@ pub(crate) struct Unanswered {
 
 #[derive(Debug, Clone)]
 pub struct Session {
-    pub client: Client<InterceptedService<Channel, Token>>,
+    pub client: Client<InterceptedService<InspectedChannel, Token>>,
     /// Time limit for each response.
     pub(crate) limit: Duration,
     /// The endpoints in the order in which they are tried.
@@ -135,7 +136,8 @@ impl Session {
     ) -> Result<Self, Failure> {
         let (channel, origin) = reach(&endpoints, limit, &transport).await?;
         let token = Token::default();
-        let client = Client::new(InterceptedService::new(channel.clone(), token.clone()), origin);
+        let inspected = transport.inspection.wrap(channel.clone());
+        let client = Client::new(InterceptedService::new(inspected, token.clone()), origin);
         let session = Self { client, limit, endpoints, channel, login, token, transport };
         session.log_in().await?;
         Ok(session)

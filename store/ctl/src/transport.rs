@@ -18,6 +18,7 @@ use tokio_rustls::TlsConnector;
 use crate::cli::Global;
 use crate::endpoint::{Address, Endpoint, Security};
 use crate::failure::Failure;
+use crate::inspection::Inspection;
 use crate::tls::{self, Files};
 
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
@@ -32,6 +33,7 @@ pub(crate) struct Transport {
     server_name: Option<String>,
     dial_timeout: Duration,
     keep_alive: KeepAlive,
+    pub(crate) inspection: Inspection,
 }
 
 /// The HTTP version to request through ALPN, because a server may offer both on one port.
@@ -55,6 +57,7 @@ impl Transport {
             tls: tls.transpose()?.map(Arc::new),
             server_name: verifies_domain.then(|| domain.to_owned()),
             dial_timeout: global.dial_timeout,
+            inspection: Inspection::new(global),
             keep_alive: KeepAlive {
                 interval,
                 timeout: global.keepalive_timeout,

@@ -11,6 +11,37 @@ A user is ignored while authentication is off.
   a
   1
 
+Without events, `watch` and `elect -l` print nothing. Ctrl-C kills the first and ends the second normally (C18, C39).
+
+  $ calls() { curl -s localhost:2379/metrics | awk '/^grpc_server_started.*"(Watch|Observe)"/ { n += $2 } END { print n + 0 }'; }
+  $ interrupted() {
+  >   local before=$(calls)
+  >   start waiting env --default-signal=INT "$@" && eventually prints $((before + 1)) calls
+  >   kill -INT ${pids[waiting]} && wait ${pids[waiting]}
+  >   echo "exit $?" && cat waiting.log
+  > }
+  $ interrupted etcdctl watch /w
+  exit 130
+  $ interrupted etcdctl elect -l e
+  exit 0
+
+The client limits the size of messages. A request over the limit changes nothing (C1).
+
+  $ etcdctl put a 1 --max-request-bytes 6
+  OK
+  $ etcdctl put a 2 --max-request-bytes 5 2>&1 | tail -1
+  Error: rpc error: code = ResourceExhausted desc = trying to send message larger than max (6 vs. 5)
+  [1]
+  $ etcdctl get a --max-recv-bytes 43 2>&1 | tail -1
+  Error: rpc error: code = ResourceExhausted desc = grpc: received message larger than max (44 vs. 43)
+  [1]
+  $ etcdctl get a --max-recv-bytes 44 --print-value-only
+  1
+  $ ! etcdctl watch a --rev 1 --max-recv-bytes 40 2>errors && grep -o 'received message larger than max' errors
+  received message larger than max
+  $ ! etcdctl watch a --max-request-bytes 1 2>errors && grep -o 'send message larger than max' errors
+  send message larger than max
+
 Unknown variables cause a warning (C2). Help goes to stdout and uses the name of the link (C5).
 
   $ ETCDCTL_API=3 etcdctl get none 2>&1 >/dev/null
@@ -26,6 +57,9 @@ A transaction has Go's escapes, and does not run if its input ends early (C16).
   
   OK
   $ printf '\nput a truncated\n\n' | etcdctl txn
+  Error: EOF
+  [3]
+  $ printf '\n  put a truncated\n\n  ' | etcdctl txn
   Error: EOF
   [3]
   $ etcdctl txn </dev/null
@@ -66,7 +100,7 @@ A watch takes its range from variables or from stdin. A restart neither loses no
 
   $ start variables env ETCDCTL_WATCH_KEY=w ETCDCTL_WATCH_RANGE_END=x etcdctl watch --rev 1
   $ mkfifo typed && exec 3<>typed && start prompt sh -c 'exec etcdctl watch -i <typed'
-  $ echo 'watch w --prefix --rev 1' >&3
+  $ printf 'watch w w\xff --rev 1\n' >&3
   $ watched() { etcdctl put $1 v >/dev/null && for log in {variables,prompt}.log; do eventually grep -qx $1 $log; done; }
   $ watched w1 && echo progress >&3 && eventually grep -q '^progress notify: ' prompt.log
   $ crash etcd && start etcd etcd --{listen,advertise}-client-urls=http://127.0.0.2:2379 && ready etcd

@@ -15,6 +15,15 @@ A warning omits the value of a misspelled variable (C2).
   Warning: unrecognized environment variable ETCDCTL_PASWORD
   OK
 
+`--debug` logs each call to stderr, without passwords, keys or values (C1).
+
+  $ etcdctl --debug --user name:secret get a >/dev/null
+  Debug: http://127.0.0.1:2379/etcdserverpb.Auth/Authenticate: request of 14 bytes
+  Debug: http://127.0.0.1:2379/etcdserverpb.Auth/Authenticate: status FailedPrecondition etcdserver: authentication is not enabled
+  Debug: http://127.0.0.1:2379/etcdserverpb.KV/Range: request of 3 bytes
+  Debug: http://127.0.0.1:2379/etcdserverpb.KV/Range: response of 44 bytes
+  Debug: http://127.0.0.1:2379/etcdserverpb.KV/Range: status Ok
+
 A watch names the compacted revision (C18).
 
   $ etcdctl compact 2 && etcdctl watch a --rev 1

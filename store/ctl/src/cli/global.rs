@@ -22,7 +22,7 @@ pub struct Global {
     /// Timeout for connecting and, separately, for each response (default 5s; none for a snapshot download)
     #[arg(long, global = true, value_parser = duration::parse)]
     pub command_timeout: Option<Duration>,
-    /// Accepted for compatibility
+    /// Log the endpoint, method, message sizes and status of each call to stderr
     #[arg(long, global = true)]
     pub debug: bool,
     /// Time limit for one attempt to connect
@@ -60,10 +60,10 @@ pub struct Global {
     /// File with the key of the client certificate
     #[arg(long, global = true)]
     pub key: Option<String>,
-    /// Accepted for compatibility; responses may have any size
+    /// Maximum size of a response in bytes; 0 means no limit
     #[arg(long, global = true, default_value_t = 0)]
     pub max_recv_bytes: i64,
-    /// Accepted for compatibility; only the server limits the request size
+    /// Maximum size of a request in bytes; with 0, only the server limits it
     #[arg(long, global = true, default_value_t = 0)]
     pub max_request_bytes: i64,
     /// The user's password, if --user has only the name

@@ -14,17 +14,21 @@ const PROMPTS: [&str; 3] =
 
 pub fn request_from_stdin(txn: &Txn, say: &mut impl FnMut(&[u8])) -> Result<TxnRequest, Failure> {
     let told = |error: std::io::Error| Failure::input(format!("reading stdin: {error}"));
-    let mut lines = std::io::stdin().lock().split(b'\n');
+    let mut stdin = std::io::stdin().lock();
     let mut script = Vec::new();
     for prompt in PROMPTS {
         if txn.interactive {
             say(format!("{prompt}\n").as_bytes());
         }
         loop {
-            // An early EOF is an error, because a truncated transaction must not be executed.
-            let mut line = lines.next().ok_or_else(|| Failure::input("EOF"))?.map_err(told)?;
+            let mut line = Vec::new();
+            stdin.read_until(b'\n', &mut line).map_err(told)?;
             if script.is_empty() {
                 line = without_byte_order_mark(&line)?.to_vec();
+            }
+            // A truncated transaction must not be executed.
+            if !line.ends_with(b"\n") {
+                return Err(Failure::input("EOF"));
             }
             let is_end = line.trim_ascii().is_empty();
             script.push(line);

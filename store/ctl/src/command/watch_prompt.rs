@@ -41,6 +41,7 @@ pub(super) async fn run(
                 }
             }
         };
+        let text = String::from_utf8_lossy(&line);
         match parse(&line, global)? {
             Line::Watch(watch) => match watch::request(&watch, global) {
                 Ok(create) => {
@@ -54,11 +55,11 @@ pub(super) async fn run(
                 }
                 Err(failure) => {
                     let reason = failure.text.unwrap_or_default();
-                    eprintln!("Invalid command {line} ({reason})");
+                    eprintln!("Invalid command {text} ({reason})");
                 }
             },
             Line::Progress => streams.iter().for_each(Requests::ask_progress),
-            Line::Invalid(reason) => eprintln!("Invalid command {line} ({reason})"),
+            Line::Invalid(reason) => eprintln!("Invalid command {text} ({reason})"),
         }
     }
 }
@@ -77,12 +78,12 @@ fn responses(watching: Watching, command: Vec<OsString>) -> Responses {
     begun.boxed()
 }
 
-fn read_line() -> Result<String, Failure> {
+fn read_line() -> Result<Vec<u8>, Failure> {
     let failed =
         |reason: &str| Failure::input(format!("error reading watch request line: {reason}"));
-    let mut line = String::new();
-    io::stdin().lock().read_line(&mut line).map_err(|error| failed(&error.to_string()))?;
-    line.strip_suffix('\n').map(str::to_owned).ok_or_else(|| failed("EOF"))
+    let mut line = Vec::new();
+    io::stdin().lock().read_until(b'\n', &mut line).map_err(|error| failed(&error.to_string()))?;
+    line.strip_suffix(b"\n").map(<[u8]>::to_vec).ok_or_else(|| failed("EOF"))
 }
 
 #[derive(Debug, PartialEq)]
@@ -93,8 +94,8 @@ enum Line {
 }
 
 /// Parses one line of input. An invalid flag for `watch` is a fatal error, as in etcdctl.
-fn parse(line: &str, global: &Global) -> Result<Line, Failure> {
-    let Some(words) = words(line.as_bytes()) else {
+fn parse(line: &[u8], global: &Global) -> Result<Line, Failure> {
+    let Some(words) = words(line) else {
         return Ok(Line::Invalid("a quote is not closed"));
     };
     match words.first().and_then(|word| word.to_str()) {
@@ -118,7 +119,7 @@ mod tests {
     #[test]
     fn lines_are_commands_as_in_etcdctl() {
         let global = Cli::from_arguments(["watch", "-i"]).unwrap().global;
-        let parsed = |line| parse(line, &global).unwrap();
+        let parsed = |line: &str| parse(line.as_bytes(), &global).unwrap();
         assert_eq!(parsed("progress"), Line::Progress);
         let Line::Watch(watch) = parsed("watch --rev 3 'a b' -- echo x") else {
             panic!("no watch")
@@ -127,6 +128,6 @@ mod tests {
         for invalid in ["", "watch", "get a", "watch 'a"] {
             assert!(matches!(parsed(invalid), Line::Invalid(_)), "{invalid}");
         }
-        assert!(parse("watch a --nonsense", &global).is_err());
+        assert!(parse(b"watch a --nonsense", &global).is_err());
     }
 }
