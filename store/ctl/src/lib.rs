@@ -22,6 +22,7 @@ pub mod failure;
 mod go_text;
 mod help;
 mod http_page;
+mod inspection;
 mod key_file;
 pub mod key_range;
 mod login;
