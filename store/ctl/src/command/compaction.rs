@@ -2,8 +2,23 @@
 
 use detcd_api::etcdserverpb::CompactionRequest;
 
-use crate::cli::Compaction;
+use crate::cli::{Compaction, Global};
 use crate::failure::Failure;
+use crate::session::Session;
+
+pub(super) async fn run(
+    compaction: &Compaction,
+    global: &Global,
+    say: &mut impl FnMut(&[u8]),
+) -> Result<(), Failure> {
+    let request = request(compaction)?;
+    let revision = request.revision;
+    let session = Session::open(global).await?;
+    session.answer(session.client.kv().compact(request)).await?;
+    // etcdctl prints this line in every format.
+    say(format!("compacted revision {revision}\n").as_bytes());
+    Ok(())
+}
 
 pub fn request(compaction: &Compaction) -> Result<CompactionRequest, Failure> {
     let [revision] = compaction.arguments.as_slice() else {

@@ -116,15 +116,7 @@ pub async fn run(cli: &Cli, say: &mut impl FnMut(&[u8])) -> Result<(), Failure> 
             let session = Session::open(global).await?;
             Answer::Txn(session.answer(session.client.kv().txn(request)).await?)
         }
-        Command::Compaction(compaction) => {
-            let request = compaction::request(compaction)?;
-            let revision = request.revision;
-            let session = Session::open(global).await?;
-            session.answer(session.client.kv().compact(request)).await?;
-            // etcdctl prints this line in every format.
-            say(format!("compacted revision {revision}\n").as_bytes());
-            return Ok(());
-        }
+        Command::Compaction(compaction) => return compaction::run(compaction, global, say).await,
     };
     say(&style.print(&answer)?);
     Ok(())
