@@ -3,12 +3,12 @@
 mod cpu;
 mod format;
 
-use std::os::unix::ffi::OsStringExt as _;
 use std::time::Duration;
 
 use axum::Router;
 use axum::response::{Html, IntoResponse as _, Redirect, Response};
 use axum::routing::{any, get};
+use detcd_node::config::without_passwords;
 use http::{HeaderName, StatusCode, Uri, header};
 
 const SECONDS_DEFAULT: u64 = 30;
@@ -55,8 +55,8 @@ It takes {SECONDS_DEFAULT} seconds; the parameter <code>seconds</code> allows 1 
 }
 
 async fn command_line() -> Response {
-    let arguments: Vec<_> = std::env::args_os().map(|argument| argument.into_vec()).collect();
-    (TEXT, arguments.join(&0)).into_response()
+    let arguments = std::env::args_os().map(|argument| argument.to_string_lossy().into_owned());
+    (TEXT, without_passwords(arguments).join("\0")).into_response()
 }
 
 async fn profile(uri: Uri) -> Response {

@@ -14,11 +14,16 @@ async fn only_client_urls_serve_profiles_and_only_if_enabled() {
         let (scratch, metrics) = (Scratch::new(), free_port());
         let member = started(
             &scratch,
-            &[flag, &format!("--listen-metrics-urls=http://127.0.0.1:{metrics}")],
+            &[
+                flag,
+                "--discovery-password=secret",
+                &format!("--listen-metrics-urls=http://127.0.0.1:{metrics}"),
+            ],
         );
         logged(&member, READY, 1).await;
         let answer = get(member.client_port, "/debug/pprof/cmdline");
         assert_eq!(answer.contains(&format!("\0{flag}\0")), is_enabled, "{answer}");
+        assert!(!answer.contains("secret"), "{answer}");
         assert!(get(metrics, "/debug/pprof/cmdline").contains("404 page not found"));
         assert!(get(member.client_port, "/debug/pprof/none").contains("404 page not found"));
         assert!(get(member.client_port, "/version").contains("200 OK"));
