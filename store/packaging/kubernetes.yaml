@@ -73,6 +73,9 @@ spec:
                 labelSelector:
                   matchLabels:
                     app.kubernetes.io/name: detcd
+      volumes:
+        - name: tmp
+          emptyDir: {}
       containers:
         - name: etcd
           image: localhost/detcd
@@ -137,6 +140,9 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/etcd
+            # CPU profiles need a temporary file.
+            - name: tmp
+              mountPath: /tmp
   volumeClaimTemplates:
     - metadata:
         name: data
