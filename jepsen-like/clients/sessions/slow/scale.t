@@ -8,7 +8,7 @@ make 1.2 GB, with 10,000 watchers. The session needs 15 GB of disk. It does not 
 
 Each watcher gets its events in order, and each member lists all pods.
 
-  $ "$CLIENTS/target/go/scale" $nodes "$(endpoints)" 2>scale.log || tail scale.log
+  $ "$CLIENTS/target/go/scale" $nodes "$(endpoints)" 2>scale.log || { tail scale.log; false; }
 
 A killed member recovers the same history as the others have.
 
