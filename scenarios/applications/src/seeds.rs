@@ -40,7 +40,7 @@ pub(crate) fn run_all<S: Default + Debug + Send + 'static>(
     let (mut reached, mut failed) = (BTreeSet::new(), BTreeMap::new());
     let work = |seed: u64| {
         let start = Instant::now();
-        let is_repeated = !is_replay && (seed - seeds.start).is_multiple_of(REPEAT_EVERY);
+        let is_repeated = (seed - seeds.start).is_multiple_of(REPEAT_EVERY);
         let result = run_one(simulation, seed).and_then(|record| {
             if is_repeated && record.problem.is_none() && !repeats(simulation, seed, &record) {
                 let message = NONDETERMINISTIC.to_owned();

@@ -14,7 +14,8 @@ pub type Settings = BTreeMap<String, String>;
 /// Changes the settings atomically, and returns the revision of the change.
 ///
 /// If another change comes first, `edit` runs again on the new settings. After [`Error::UnknownOutcome`], the change
-/// takes effect at most once, and never after a later update.
+/// takes effect at most once, and never after a later successful update. A read cannot tell the outcome, because the
+/// change may follow the read. Call `update` again, with an `edit` that does nothing if it finds its own change.
 pub async fn update(
     client: &Client,
     name: &str,
@@ -37,7 +38,7 @@ pub async fn update(
         success.extend(removed.map(|setting| requests::delete(key(setting))));
         let compare = vec![unchanged_since(name, current.revision())];
         let request = TxnRequest { compare, success, failure: Vec::new() };
-        let response = once(client.kv().txn(request)).await?;
+        let response = once(|| async { client.kv().txn(request.clone()).await }).await?;
         if response.succeeded {
             return Ok(response.header.unwrap_or_default().revision);
         }

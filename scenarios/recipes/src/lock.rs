@@ -6,14 +6,16 @@
 //! Each acquisition has its own lease, and releasing revokes it. With a shared lease, a delayed request could create
 //! the key again after the release, and block the lock for as long as the process lives.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use detcd_client::api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use detcd_client::api::etcdserverpb::{RangeRequest, RequestOp, TxnRequest, TxnResponse};
+use tonic::Status;
 
 use crate::mirror::until_deleted;
 use crate::retry::once;
-use crate::session::{Claim, Session};
+use crate::session::{Claim, OnSilence, Session};
 use crate::{Client, Error, Result, requests};
 
 /// An acquired lock. Dropping it releases the lock in the background.
@@ -26,9 +28,15 @@ pub struct Lock {
     session: Session,
     key: String,
     token: i64,
+    /// The number of commits whose outcome is not known.
+    in_doubt: AtomicUsize,
 }
 
 impl Lock {
+    fn new(key: String, session: Session, token: i64) -> Self {
+        Self { session, key, token, in_doubt: AtomicUsize::new(0) }
+    }
+
     /// Acquires the exclusive lock, or returns `None` if it has a holder.
     pub async fn try_exclusive(
         client: &Client,
@@ -36,9 +44,9 @@ impl Lock {
         owner: &str,
         ttl: Duration,
     ) -> Result<Option<Self>> {
-        let session = Session::open(client, ttl).await?;
+        let session = Session::open(client, ttl, OnSilence::GiveUp).await?;
         Ok(match session.guard(session.claim(name, owner)).await? {
-            Claim::Won(token) => Some(Self { session, key: name.to_owned(), token }),
+            Claim::Won(token) => Some(Self::new(name.to_owned(), session, token)),
             Claim::Taken(_) => None,
         })
     }
@@ -51,10 +59,10 @@ impl Lock {
         ttl: Duration,
     ) -> Result<Self> {
         loop {
-            let session = Session::open(client, ttl).await?;
+            let session = Session::open(client, ttl, OnSilence::GiveUp).await?;
             match session.guard(compete(&session, name, owner)).await {
                 Err(Error::Lost) => {}
-                token => return Ok(Self { session, key: name.to_owned(), token: token? }),
+                token => return Ok(Self::new(name.to_owned(), session, token?)),
             }
         }
     }
@@ -63,10 +71,10 @@ impl Lock {
     /// the end of the queue.
     pub async fn ordered(client: &Client, name: &str, owner: &str, ttl: Duration) -> Result<Self> {
         loop {
-            let session = Session::open(client, ttl).await?;
+            let session = Session::open(client, ttl, OnSilence::GiveUp).await?;
             match session.guard(queue(&session, name, owner)).await {
                 Err(Error::Lost) => {}
-                token => return Ok(Self { key: session.own_key(name), session, token: token? }),
+                token => return Ok(Self::new(session.own_key(name), session, token?)),
             }
         }
     }
@@ -77,12 +85,21 @@ impl Lock {
     }
 
     /// Runs `work`, and cancels it with [`Error::Lost`] when this process learns that the lock is lost.
+    ///
+    /// The error is [`Error::UnknownOutcome`] instead if a commit of this lock has no known outcome. Commits that have
+    /// succeeded stay in effect in both cases.
     pub async fn while_held<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
         let deleted = until_deleted(&self.session.client, self.key.as_bytes(), self.token);
-        tokio::select! {
+        let result = tokio::select! {
             biased;
             result = deleted => result.and(Err(Error::Lost)),
             result = self.session.guard(work) => result,
+        };
+        match result {
+            Err(Error::Lost | Error::Refused(_)) if self.in_doubt.load(Ordering::SeqCst) > 0 => {
+                Err(Error::UnknownOutcome(Status::cancelled("the lock was lost during a write")))
+            }
+            result => result,
         }
     }
 
@@ -102,7 +119,12 @@ impl Lock {
         let compare = vec![requests::created_at(&self.key, self.token)];
         let request = TxnRequest { compare, success: operations, failure: Vec::new() };
         let unconfirmed = EndOnDrop(&self.session);
-        let response = once(self.session.client.kv().txn(request)).await?;
+        self.in_doubt.fetch_add(1, Ordering::SeqCst);
+        let result = once(|| async { self.session.client.kv().txn(request.clone()).await }).await;
+        if !matches!(result, Err(Error::UnknownOutcome(_))) {
+            self.in_doubt.fetch_sub(1, Ordering::SeqCst);
+        }
+        let response = result?;
         if !response.succeeded {
             return Err(Error::Lost);
         }

@@ -123,11 +123,12 @@ impl Program {
     }
 
     fn tolerate_loss(&self, result: Result<()>) -> Result<()> {
-        if let Err(Error::Lost | Error::UnknownOutcome(_)) = result {
-            (self.report)(Event::Lost);
-            return Ok(());
+        match result {
+            Err(Error::Lost) => (self.report)(Event::Lost),
+            Err(Error::UnknownOutcome(_)) => (self.report)(Event::UnknownOutcome),
+            result => return result,
         }
-        result
+        Ok(())
     }
 }
 
@@ -136,6 +137,7 @@ pub enum Event {
     Locked { token: i64 },
     Counted { count: u64, token: i64 },
     Lost,
+    UnknownOutcome,
     Standby,
     Elected { token: i64 },
     Leader(Option<Leader>),
@@ -151,6 +153,7 @@ impl Display for Event {
             Self::Locked { token } => write!(out, "locked with token {token}"),
             Self::Counted { count, token } => write!(out, "counted {count} with token {token}"),
             Self::Lost => out.write_str("lost the lease; starting again"),
+            Self::UnknownOutcome => out.write_str("a write has an unknown outcome; starting again"),
             Self::Standby => out.write_str("standing by"),
             Self::Elected { token } => write!(out, "elected with token {token}"),
             Self::Leader(None) => out.write_str("no leader"),

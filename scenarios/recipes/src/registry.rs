@@ -1,10 +1,10 @@
-//! A service registry. Each instance keeps a key with its address under `service/`, attached to a lease.
+//! A service registry. Each instance keeps a key with its address under `/services/NAME/`, attached to a lease.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::mirror::{Mirror, until_deleted};
-use crate::session::{Claim, Session};
+use crate::session::{Claim, OnSilence, Session};
 use crate::{Client, Error, Result, requests};
 
 /// The entry of one instance. Dropping it removes the entry in the background.
@@ -20,9 +20,9 @@ impl Registration {
     /// Registers an address. `ttl` is how long the entry outlives an instance that has crashed.
     pub async fn new(client: &Client, service: &str, address: &str, ttl: Duration) -> Result<Self> {
         loop {
-            let session = Session::open(client, ttl).await?;
+            let session = Session::open(client, ttl, OnSilence::KeepTrying).await?;
             // With a fixed key, a delayed request of a crashed process could attach the key to its dying lease.
-            let key = session.own_key(service);
+            let key = session.own_key(&path(service));
             match session.guard(session.claim(&key, address)).await {
                 Ok(Claim::Won(created)) => return Ok(Self { session, key, created }),
                 Ok(Claim::Taken(_)) | Err(Error::Lost) => {}
@@ -32,6 +32,8 @@ impl Registration {
     }
 
     /// Waits until the entry is lost, for example after a long pause. The instance must then register again.
+    ///
+    /// An unreachable cluster does not end the wait, because the entry may outlive the outage.
     pub async fn lost(&self) -> Result<()> {
         let deleted = until_deleted(&self.session.client, self.key.as_bytes(), self.created);
         match self.session.guard(deleted).await {
@@ -52,7 +54,7 @@ pub struct Discovery(Mirror);
 
 impl Discovery {
     pub async fn open(client: &Client, service: &str) -> Result<Self> {
-        Mirror::open(client, requests::children(service)).await.map(Self)
+        Mirror::open(client, requests::children(&path(service))).await.map(Self)
     }
 
     /// The addresses as of [`Self::open`] or the last [`Self::changed`].
@@ -63,6 +65,11 @@ impl Discovery {
     pub async fn changed(&mut self) -> Result<()> {
         self.0.changed(addresses).await
     }
+}
+
+/// The web console looks for services under this prefix.
+fn path(service: &str) -> String {
+    format!("/services/{service}")
 }
 
 fn addresses(instances: &Mirror) -> BTreeSet<String> {

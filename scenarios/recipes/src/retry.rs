@@ -34,8 +34,24 @@ where
     }
 }
 
-pub(crate) async fn once<T>(call: impl Future<Output = tonic::Result<Response<T>>>) -> Result<T> {
+/// Lets a request take effect at most once. Only a learner's refusal, which has no effect, leads to another attempt.
+pub(crate) async fn once<T, F>(mut attempt: impl FnMut() -> F) -> Result<T>
+where
+    F: Future<Output = tonic::Result<Response<T>>>,
+{
+    let call = async {
+        loop {
+            match attempt().await {
+                Err(status) if is_from_learner(&status) => sleep(PAUSE_MIN).await,
+                result => return result,
+            }
+        }
+    };
     within(TIMEOUT_MAX, call).await
+}
+
+fn is_from_learner(status: &Status) -> bool {
+    api::Error::from_status(status) == Some(api::Error::NotSupportedForLearner)
 }
 
 async fn within<T>(
@@ -50,9 +66,28 @@ pub(crate) fn classify(status: Status) -> Error {
     use Code::{Cancelled, DeadlineExceeded, Internal, Unavailable, Unknown};
     match (api::Error::from_status(&status), status.code()) {
         (Some(api::Error::LeaseNotFound), _) => Error::Lost,
-        (_, Unavailable | DeadlineExceeded | Cancelled | Internal | Unknown) => {
+        (Some(api::Error::NotSupportedForLearner), _)
+        | (_, Unavailable | DeadlineExceeded | Cancelled | Internal | Unknown) => {
             Error::UnknownOutcome(status)
         }
         _ => Error::Refused(status),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::ready;
+
+    use detcd_client::api::Error::{NoLeader, NotSupportedForLearner};
+    use tonic::Response;
+
+    use super::once;
+
+    #[tokio::test]
+    async fn a_write_is_sent_again_only_after_a_learner_refused_it() {
+        for (error, is_sent_again) in [(NotSupportedForLearner, true), (NoLeader, false)] {
+            let mut responses = [Err(error.into()), Ok(Response::new(()))].into_iter();
+            assert_eq!(once(|| ready(responses.next().unwrap())).await.is_ok(), is_sent_again);
+        }
     }
 }

@@ -29,8 +29,20 @@ pub(crate) enum Claim {
     Taken(i64),
 }
 
+/// What a session does when the cluster has confirmed no renewal for one TTL.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OnSilence {
+    GiveUp,
+    /// The lease may still exist, because a new leader restarts all TTLs.
+    KeepTrying,
+}
+
 impl Session {
-    pub(crate) async fn open(client: &Client, ttl: Duration) -> Result<Self> {
+    pub(crate) async fn open(
+        client: &Client,
+        ttl: Duration,
+        on_silence: OnSilence,
+    ) -> Result<Self> {
         let ttl = i64::try_from(ttl.as_millis().div_ceil(1_000)).unwrap_or(i64::MAX);
         let (sent, granted) = retry(|| async {
             let sent = Instant::now();
@@ -40,7 +52,7 @@ impl Session {
         .await?;
         // The cluster raises a TTL that is below its minimum.
         let ttl = Duration::from_secs(u32::try_from(granted.ttl).unwrap_or(u32::MAX).into());
-        let lease = Lease { client: client.clone(), id: granted.id, ttl };
+        let lease = Lease { client: client.clone(), id: granted.id, ttl, on_silence };
         let alive = Arc::new(Semaphore::new(0));
         let task = tokio::spawn(lease.maintain(sent, Arc::clone(&alive)));
         Ok(Self { client: client.clone(), lease: granted.id, alive, task })
@@ -106,6 +118,7 @@ struct Lease {
     client: Client,
     id: i64,
     ttl: Duration,
+    on_silence: OnSilence,
 }
 
 impl Lease {
@@ -123,10 +136,14 @@ impl Lease {
 
     /// Counts the TTL from the sending of a request, so that the holder gives up before the cluster does.
     async fn renew_until_lost(&self, mut renewed: Instant) {
+        let mut deadline = renewed + self.ttl;
         loop {
             sleep_until(renewed + self.ttl / 3).await;
-            match timeout_at(renewed + self.ttl, retry(|| self.renew())).await {
-                Ok(Ok(Some(sent))) => renewed = sent,
+            match timeout_at(deadline, retry(|| self.renew())).await {
+                Ok(Ok(Some(sent))) => (renewed, deadline) = (sent, sent + self.ttl),
+                Err(_) if self.on_silence == OnSilence::KeepTrying => {
+                    deadline = Instant::now() + self.ttl;
+                }
                 _ => return,
             }
         }

@@ -1,5 +1,6 @@
 //! A gRPC channel to one member at a time.
 
+use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -38,9 +39,9 @@ type Connector = dyn Fn(String) -> BoxFuture<'static, io::Result<Box<dyn Stream>
 
 /// A channel for any tonic client. It connects at the first call, and clones share the connection.
 ///
-/// The channel moves to the next member when the connection breaks, the member responds with `Unavailable`, or a
-/// caller stops waiting for a response. Open streams stay with their member. The channel never sends a request twice,
-/// because a failed write may have taken effect.
+/// The channel moves to the next member when the connection breaks, the member responds with `Unavailable` or
+/// refuses a call as a learner, or a caller stops waiting for a response. Open streams stay with their member. The
+/// channel never sends a request twice, because a failed write may have taken effect.
 #[derive(Clone)]
 pub struct Channel {
     endpoints: Arc<[Authority]>,
@@ -62,8 +63,10 @@ struct Connection {
 }
 
 impl Channel {
-    /// A channel over plain TCP. It tries the endpoints in their order.
+    /// A channel over plain TCP. It tries the endpoints in a random order, so that clients spread over the members.
     pub fn tcp(endpoints: impl IntoIterator<Item: AsRef<str>>) -> Result<Self, EndpointError> {
+        let (mut endpoints, random) = (Vec::from_iter(endpoints), RandomState::new());
+        endpoints.sort_by_key(|endpoint| random.hash_one(endpoint.as_ref()));
         Self::with_connector(endpoints, |address| async move {
             let stream = TcpStream::connect(address).await?;
             stream.set_nodelay(true)?;
@@ -71,7 +74,7 @@ impl Channel {
         })
     }
 
-    /// A channel over the streams that `connect` opens to `host:port`.
+    /// A channel over the streams that `connect` opens to `host:port`. It tries the endpoints in their order.
     pub fn with_connector<F>(
         endpoints: impl IntoIterator<Item: AsRef<str>>,
         connect: impl Fn(String) -> F + Send + Sync + 'static,
@@ -167,5 +170,19 @@ impl Service<Request<Body>> for Channel {
 impl fmt::Debug for Channel {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.debug_struct("Channel").field("endpoints", &self.endpoints).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::Channel;
+
+    /// S11
+    #[test]
+    fn channels_start_at_different_members() {
+        let first = |_| Channel::tcp(["a:1", "b:1", "c:1"]).unwrap().endpoints[0].to_string();
+        assert_eq!((0..200).map(first).collect::<BTreeSet<_>>().len(), 3);
     }
 }

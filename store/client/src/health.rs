@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use detcd_api::Error;
 use http::HeaderMap;
 use tokio::time::Instant;
 use tonic::{Code, Status};
@@ -31,7 +32,7 @@ impl Health {
     }
 }
 
-/// Fails the connection if the member is unavailable, or if the caller gives up before the first message.
+/// Fails the connection if the member is unavailable or a learner, or if the caller gives up before the first message.
 #[derive(Debug)]
 pub(crate) struct Call {
     health: Health,
@@ -47,7 +48,12 @@ impl Call {
     pub(crate) fn saw_headers(&mut self, headers: &HeaderMap) {
         let Some(code) = headers.get(Status::GRPC_STATUS) else { return };
         self.silent_since = None;
-        if Code::from_bytes(code.as_bytes()) == Code::Unavailable {
+        let is_useless = match Code::from_bytes(code.as_bytes()) {
+            Code::Unavailable => true,
+            Code::FailedPrecondition => is_from_learner(headers),
+            _ => false,
+        };
+        if is_useless {
             self.health.fail();
         }
     }
@@ -59,4 +65,9 @@ impl Drop for Call {
             self.health.fail();
         }
     }
+}
+
+fn is_from_learner(headers: &HeaderMap) -> bool {
+    let error = Status::from_header_map(headers).and_then(|status| Error::from_status(&status));
+    error == Some(Error::NotSupportedForLearner)
 }

@@ -1,9 +1,10 @@
 //! Every kind of check can fail.
 
-use std::fs;
+use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, mpsc};
 use std::time::Duration;
+use std::{env, fs};
 
 use detcd_sim::{FailureKind, Machine, Outcome};
 
@@ -55,6 +56,14 @@ fn state_that_outlives_a_run_is_noticed() {
         Ok(())
     });
     fails(test, FailureKind::Nondeterministic, "statics");
+}
+
+#[test]
+fn a_replay_notices_nondeterminism_too() {
+    let mut test = Command::new(env::current_exe().unwrap());
+    test.arg("state_that_outlives_a_run_is_noticed").env("DETCD_SEEDS", "7");
+    let output = String::from_utf8(test.output().unwrap().stdout).unwrap();
+    assert!(output.contains(" 1 passed"), "{output}");
 }
 
 #[test]

@@ -116,3 +116,21 @@ fn subscribers_leave_a_member_that_is_cut_off() {
         })
         .run();
 }
+
+#[test]
+fn an_update_that_changes_nothing_stops_a_transaction_that_is_under_way() {
+    scripted::<u8>("overtaken-update", 3, "round-trip 200ms")
+        .members(1)
+        .program("editor", |machine| async move {
+            let client = machine.client();
+            config::update(&client, "app", |_| {}).await?;
+            let overtaken = async {
+                sleep(Duration::from_millis(100)).await;
+                config::update(&client, "app", |_| machine.update(|edits| *edits += 1)).await
+            };
+            tokio::try_join!(config::update(&client, "app", |_| {}), overtaken)?;
+            Ok(())
+        })
+        .eventually("the overtaken update starts again", |edits| *edits == 2)
+        .run();
+}

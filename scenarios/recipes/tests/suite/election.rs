@@ -29,7 +29,7 @@ fn an_election_survives_random_faults() {
         .always("leaders are observed in order", |log| {
             observed(log).is_sorted_by_key(|it| it.token)
         })
-        .sometimes("a leader is deposed", Log::has_loss)
+        .sometimes("the leader changes", |log| observed(log).count() > 1)
         .eventually("the observed leader keeps working", |log| {
             let leader = observed(log).last();
             leader
@@ -39,15 +39,34 @@ fn an_election_survives_random_faults() {
 }
 
 #[test]
+fn a_paused_leader_learns_that_it_is_deposed() {
+    scripted("paused-leader", 5, "at 400ms pause first for 4s")
+        .program("first", candidate)
+        .program("standby", |machine| async {
+            tokio::time::sleep(Duration::from_millis(500)).await;
+            candidate(machine).await
+        })
+        .always("counts are fenced", Log::counts_are_fenced)
+        .eventually("the leader is deposed", |log| log.of("first").contains(&&Event::Lost))
+        .eventually("the standby works", |log| {
+            matches!(log.late_counts()[..], [("standby", _), ..])
+        })
+        .run();
+}
+
+#[test]
 fn an_isolated_leader_stops_before_the_standby_starts() {
     let is_elected = |log: &Log| matches!(log.of("standby")[..], [_, Event::Elected { .. }, ..]);
+    let has_stopped = |log: &Log| {
+        log.of("first").iter().any(|it| matches!(it, Event::Lost | Event::UnknownOutcome))
+    };
     scripted("isolated-leader", 5, "at 1s isolate first for 4s")
         .program("first", candidate)
         .program("standby", |machine| async {
             tokio::time::sleep(Duration::from_millis(500)).await;
             candidate(machine).await
         })
-        .always("one process leads", move |log| log.has_loss() || !is_elected(log))
+        .always("one process leads", move |log| has_stopped(log) || !is_elected(log))
         .eventually("the standby leads", is_elected)
         .run();
 }

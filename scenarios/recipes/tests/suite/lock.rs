@@ -5,17 +5,18 @@ use std::time::Duration;
 
 use detcd_recipes::Error;
 use detcd_recipes::lock::{Fence, Lock};
-use detcd_recipes::programs::LockKind;
+use detcd_recipes::programs::{Event, LockKind};
 use detcd_sim::{Machine, Outcome, Simulation};
 use tokio::time::{sleep, timeout};
 
-use crate::simulated::{Log, SEEDS, TTL, program, scripted};
+use crate::simulated::{Log, TTL, program, scripted};
 
 const LONG_TTL: Duration = Duration::from_secs(600);
 
 fn workers(name: &str, kind: LockKind) -> Simulation<Log> {
     Simulation::new(name)
-        .seeds(SEEDS)
+        // Not every seed stalls a holder for longer than the TTL.
+        .seeds(0..8)
         .programs("worker", 3, move |machine| async move {
             Ok(program(&machine).lock(kind, "jobs", machine.name()).await?)
         })
@@ -109,4 +110,46 @@ fn a_retry_recognises_its_own_key() {
         })
         .eventually("the only worker holds the lock", |is_held| *is_held)
         .run();
+}
+
+#[test]
+fn a_loss_has_an_unknown_outcome_only_during_a_write() {
+    async fn holder(machine: Machine<u8>, write_at_ms: u64, is_in_doubt: bool) -> Outcome {
+        let write_at = sleep(Duration::from_millis(write_at_ms));
+        let lock = Lock::exclusive(&machine.client(), machine.name(), "", TTL).await?;
+        let work = async {
+            write_at.await;
+            lock.put("k", "1").await?;
+            std::future::pending().await
+        };
+        match lock.while_held::<()>(work).await {
+            Err(Error::Lost) if !is_in_doubt => {}
+            Err(Error::UnknownOutcome(_)) if is_in_doubt => {}
+            result => panic!("{result:?}"),
+        }
+        machine.update(|stopped| *stopped += 1);
+        Ok(())
+    }
+    scripted("loss-during-write", 4, "at 1s pause all for 3s")
+        .members(1)
+        .program("confirmed", |machine| holder(machine, 0, false))
+        .program("unconfirmed", |machine| holder(machine, 1_500, true))
+        .eventually("both have stopped", |stopped| *stopped == 2)
+        .run();
+}
+
+#[test]
+fn a_program_tells_a_loss_from_an_unknown_outcome() {
+    for (script, event) in [
+        ("at 400ms pause worker for 3s", Event::Lost),
+        ("at 400ms kill all", Event::UnknownOutcome),
+    ] {
+        scripted::<Log>("reported-loss", 4, script)
+            .members(1)
+            .program("worker", |machine| async move {
+                Ok(program(&machine).lock(LockKind::Ordered, "jobs", "a").await?)
+            })
+            .eventually(script, move |log| log.events().nth(1) == Some(&event))
+            .run();
+    }
 }

@@ -1,4 +1,4 @@
-//! Runs the binary against three members with real sockets and disks.
+//! Runs the binary against members with real sockets and disks.
 
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
@@ -8,59 +8,121 @@ use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
+use detcd_client::{Channel, Client, Stream};
 use detcd_daemon::Member;
-use detcd_node::config::Config;
+use detcd_node::config::{ClusterState, Config};
 use detcd_node::node::Environment;
 use detcd_node::observer::NoObserver;
 use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork};
+use detcd_recipes::api::etcdserverpb::{MemberAddRequest, MemberListRequest};
+use detcd_recipes::config::Subscription;
+use detcd_recipes::lock::Lock;
 use rustix::process::{Pid, Signal, kill_process};
+use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
 
 /// Shorter than the TTL, so a lease ends in time only if its program revokes it.
 const PATIENCE: Duration = Duration::from_secs(300);
-const TTL: &str = "--ttl=3600";
+const TTL: Duration = Duration::from_secs(3_600);
+const POLL: Duration = Duration::from_millis(20);
+/// The members before this one vote.
+const LEARNER: usize = 3;
 
 struct Cluster {
     members: Vec<Member>,
-    endpoints: String,
+    client_urls: [String; 4],
+    peer_urls: [String; 4],
     folder: PathBuf,
     runtime: Runtime,
 }
 
 impl Cluster {
+    /// Starts the members 0 and 1.
     fn start() -> Self {
         let runtime = Runtime::new().unwrap();
         let folder =
             Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("recipes-{}", process::id()));
         _ = fs::remove_dir_all(&folder);
         // Outgoing connections use 127.0.0.1, so they cannot take these ports before the members do.
-        let reserved = [(); 3].map(|()| TcpListener::bind("127.0.0.2:0").unwrap());
-        let peers = reserved.map(|it| format!("http://{}", it.local_addr().unwrap()));
-        let starting = [0, 1, 2].map(|index| {
-            let config = Config {
-                name: format!("n{index}"),
-                listen_client_urls: vec!["http://127.0.0.1:0".to_owned()],
-                listen_peer_urls: vec![peers[index].clone()],
-                initial_advertise_peer_urls: vec![peers[index].clone()],
-                initial_cluster: format!("n0={},n1={},n2={}", peers[0], peers[1], peers[2]),
-                ..Config::default()
-            };
-            let disk = Arc::new(DirectoryDisk::open(&folder.join(&config.name)).unwrap());
-            let (network, observer) = (Arc::new(TcpNetwork), Arc::new(NoObserver));
-            runtime.spawn(detcd_daemon::start(config, Environment { network, disk, observer }))
-        });
-        let members = starting.map(|member| runtime.block_on(member).unwrap().unwrap());
-        let endpoints = members.each_ref().map(|it| it.client_addresses()[0].as_str()).join(",");
-        Self { members: members.into(), endpoints, folder, runtime }
+        let reserve = |()| [(); 4].map(|()| TcpListener::bind("127.0.0.2:0").unwrap());
+        let url = |it: TcpListener| format!("http://{}", it.local_addr().unwrap());
+        let [client_urls, peer_urls] = [(); 2].map(reserve).map(|ports| ports.map(url));
+        let mut cluster = Self { members: Vec::new(), client_urls, peer_urls, folder, runtime };
+        cluster.start_members(&[0, 1]);
+        cluster
+    }
+
+    fn start_members(&mut self, indexes: &[usize]) {
+        let starting: Vec<_> = indexes.iter().map(|index| self.spawn(*index)).collect();
+        for member in starting {
+            self.members.push(self.wait(member).unwrap());
+        }
+    }
+
+    fn spawn(&self, index: usize) -> JoinHandle<Member> {
+        let (size, initial_cluster_state) = match index {
+            LEARNER => (4, ClusterState::Existing),
+            _ => (3, ClusterState::New),
+        };
+        let peers: Vec<_> = (0..size).map(|it| format!("n{it}={}", self.peer_urls[it])).collect();
+        let config = Config {
+            name: format!("n{index}"),
+            listen_client_urls: vec![self.client_urls[index].clone()],
+            listen_peer_urls: vec![self.peer_urls[index].clone()],
+            initial_advertise_peer_urls: vec![self.peer_urls[index].clone()],
+            initial_cluster: peers.join(","),
+            initial_cluster_state,
+            strict_reconfig_check: false,
+            ..Config::default()
+        };
+        let disk = Arc::new(DirectoryDisk::open(&self.folder.join(&config.name)).unwrap());
+        let (network, observer) = (Arc::new(TcpNetwork), Arc::new(NoObserver));
+        let member = detcd_daemon::start(config, Environment { network, disk, observer });
+        self.runtime.spawn(async { member.await.unwrap() })
+    }
+
+    fn add_learner(&mut self) {
+        let urls = vec![self.peer_urls[LEARNER].clone()];
+        let add = MemberAddRequest { peer_ur_ls: urls, is_learner: true };
+        let list = MemberListRequest { linearizable: true };
+        // The learner may ask either voter for the members, so both must know it.
+        for voter in [1, 2] {
+            let mut api = self.client(&[voter]).cluster();
+            self.wait(async {
+                while !api.member_list(list).await.is_ok_and(|it| it.get_ref().members.len() == 4) {
+                    _ = api.member_add(add.clone()).await;
+                    sleep(POLL).await;
+                }
+            });
+        }
+        self.start_members(&[LEARNER]);
+    }
+
+    /// A client that tries these members in their order.
+    fn client(&self, members: &[usize]) -> Client {
+        let endpoints = members.iter().map(|index| &self.client_urls[*index]);
+        let connect = |address| async move {
+            Ok(Box::new(TcpStream::connect(address).await?) as Box<dyn Stream>)
+        };
+        Channel::with_connector(endpoints, connect).unwrap().client()
+    }
+
+    fn wait<T>(&self, work: impl Future<Output = T>) -> T {
+        self.runtime.block_on(async { timeout(PATIENCE, work).await }).unwrap()
     }
 
     fn stop_first_member(&mut self) {
-        self.runtime.block_on(detcd_daemon::stop(self.members.remove(0)));
+        let member = self.members.remove(0);
+        self.wait(detcd_daemon::stop(member));
     }
 
+    /// Programs know the members 0 and 2, so all of them use member 0 until member 2 starts.
     fn run(&self, arguments: &str) -> Running {
         let mut command = Command::new(env!("CARGO_BIN_EXE_detcd-recipes"));
-        command.args(["--endpoints", &self.endpoints, TTL]).args(arguments.split(' '));
+        command.arg(format!("--endpoints={},{}", self.client_urls[0], self.client_urls[2]));
+        command.arg(format!("--ttl={}", TTL.as_secs())).args(arguments.split(' '));
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
         let output = BufReader::new(child.stdout.take().unwrap());
         let (sender, lines) = mpsc::channel();
@@ -103,6 +165,11 @@ impl Running {
 
     fn stop(mut self) {
         kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
+        let start = Instant::now();
+        while self.child.try_wait().unwrap().is_none() {
+            assert!(start.elapsed() < PATIENCE, "the program did not exit");
+            thread::sleep(POLL);
+        }
         assert!(self.child.wait().unwrap().success());
     }
 }
@@ -126,6 +193,7 @@ fn every_recipe_works_and_moves_to_another_member() {
     observer.prints(r#"leader "a""#);
     let standby = cluster.run("elect cron b");
 
+    cluster.start_members(&[2]);
     cluster.stop_first_member();
 
     cluster.run("publish app host=db port=5432").prints("published");
@@ -136,11 +204,29 @@ fn every_recipe_works_and_moves_to_another_member() {
     observer.prints(r#"leader "b""#);
     assert!(standby.count() > count);
 
-    for kind in ["exclusive-lock", "ordered-lock"] {
-        let first = cluster.run(&format!("{kind} {kind} a"));
-        let count = first.count();
-        let second = cluster.run(&format!("{kind} {kind} b"));
-        first.stop();
-        assert!(second.count() > count);
-    }
+    let client = cluster.client(&[1]);
+    let lock = cluster.wait(Lock::exclusive(&client, "exclusive-lock", "test", TTL));
+    a_program_waits_for_the_holder(&cluster, "exclusive-lock", lock.unwrap());
+    let lock = cluster.wait(Lock::ordered(&client, "ordered-lock", "test", TTL));
+    a_program_waits_for_the_holder(&cluster, "ordered-lock", lock.unwrap());
+
+    cluster.add_learner();
+    let subscription = cluster.wait(Subscription::open(&cluster.client(&[LEARNER, 1]), "app"));
+    assert_eq!(subscription.unwrap().settings()["host"], "db");
+}
+
+fn a_program_waits_for_the_holder(cluster: &Cluster, kind: &str, held: Lock) {
+    let waiter = cluster.run(&format!("{kind} {kind} a"));
+    // A program with a free lock shows how far the waiter could have come on this machine.
+    let unhindered = cluster.run(&format!("{kind} free-{kind} b"));
+    assert!(unhindered.count() < unhindered.count());
+    assert_eq!(waiter.lines.try_recv(), Err(mpsc::TryRecvError::Empty));
+
+    let token = held.token();
+    cluster.wait(held.release());
+    assert!(waiter.prints("locked with token ").parse::<i64>().unwrap() > token);
+    let count = waiter.count();
+    let next = cluster.run(&format!("{kind} {kind} c"));
+    waiter.stop();
+    assert!(next.count() > count);
 }

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use detcd_recipes::api::etcdserverpb::RangeRequest;
 use detcd_recipes::programs::{Event, Program};
+use detcd_recipes::registry::Registration;
 use detcd_sim::{Machine, Outcome, Simulation};
 use tokio::time::timeout;
 
-use crate::simulated::{Log, SEEDS, program, scripted};
+use crate::simulated::{Log, SEEDS, TTL, program, scripted};
 
 async fn balancer(machine: Machine<Log>) -> Outcome {
     Ok(program(&machine).discover("web").await?)
@@ -49,5 +51,41 @@ fn instances_stay_registered_while_the_leader_is_cut_off() {
         })
         .always("no instance loses its entry", |log| !log.has_loss())
         .eventually("all have registered once", |log| log.0.len() == 5)
+        .run();
+}
+
+#[test]
+fn instances_stay_listed_through_an_outage_that_is_longer_than_the_ttl() {
+    scripted("registry-outage", 26, "at 1s kill all\nat 12s restart all")
+        .programs("web", 2, |machine| async move {
+            let program = Program { ttl: Duration::from_secs(10), ..program(&machine) };
+            Ok(program.register("web", machine.name()).await?)
+        })
+        .program("balancer", |machine| async {
+            tokio::time::sleep(Duration::from_millis(700)).await;
+            balancer(machine).await
+        })
+        .always("no instance loses its entry", |log| !log.has_loss())
+        .eventually(
+            "the list has never changed",
+            |log| matches!(log.of("balancer")[..], [only] if lists(only, &["web-1", "web-2"])),
+        )
+        .run();
+}
+
+#[test]
+fn entries_are_where_the_console_looks() {
+    scripted::<bool>("registry-keys", 1, "")
+        .members(1)
+        .program("web", |machine| async move {
+            let client = machine.client();
+            let _entry = Registration::new(&client, "web", "a:80", TTL).await?;
+            let (key, range_end) = ("/services/web/".into(), "/services/web0".into());
+            let range = RangeRequest { key, range_end, ..Default::default() };
+            let found = client.kv().range(range).await?.into_inner().kvs;
+            machine.update(|is_found| *is_found = found.iter().any(|it| it.value == "a:80"));
+            Ok(())
+        })
+        .eventually("the entry is found", |is_found| *is_found)
         .run();
 }
