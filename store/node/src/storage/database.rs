@@ -218,10 +218,12 @@ impl Database {
         delta: &Delta,
         mark: Option<&Mark>,
     ) -> Result<u64, redb::Error> {
-        let mut about = write.open_table(ABOUT)?;
-        let (mut content, has_sum) = Content::read(&about)?;
+        // Only one table is open at a time. If damage makes `open_table` panic, dropping another table panics again,
+        // which aborts the process.
+        let (mut content, has_sum) = Content::read(&write.open_table(ABOUT)?)?;
         apply_rows(write, delta, &mut content)?;
         apply_meta(write, &delta.meta, &mut content)?;
+        let mut about = write.open_table(ABOUT)?;
         content.write(&mut about, has_sum)?;
         if let Some(mark) = mark {
             about.insert(MARK, &*codec::seal(MARK.as_bytes(), &mark.encode()))?;

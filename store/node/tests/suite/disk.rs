@@ -35,6 +35,8 @@ struct State {
     syncs: u64,
     lose_power_at: Option<u64>,
     fail_sync_at: Option<u64>,
+    /// The number of good reads before one that returns only zeros.
+    good_reads: Option<u64>,
     hold_syncs: bool,
     syncs_held: usize,
     /// The maximum size of all files together, in bytes. `None` means no limit.
@@ -213,6 +215,23 @@ impl TestDisk {
         state.inodes[&state.names[name]].bytes.clone()
     }
 
+    /// Lets one read return zeros, after `reads` good ones.
+    pub(crate) fn blank_read_after(&self, reads: u64) {
+        self.state().good_reads = Some(reads);
+    }
+
+    /// Cancels the blank read, and returns whether it was still to come.
+    pub(crate) fn cancel_blank_read(&self) -> bool {
+        self.state().good_reads.take().is_some()
+    }
+
+    fn is_read_blank(&self) -> bool {
+        let mut state = self.state();
+        let good_reads = state.good_reads;
+        state.good_reads = good_reads.and_then(|reads| reads.checked_sub(1));
+        good_reads == Some(0)
+    }
+
     /// Creates a durable file.
     pub(crate) fn put(&self, name: &str, bytes: &[u8]) {
         let mut state = self.state();
@@ -314,6 +333,10 @@ impl File for TestFile {
     }
 
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        if self.disk.is_read_blank() {
+            buffer.fill(0);
+            return Ok(());
+        }
         let start = offset as usize;
         self.with(|inode| {
             let bytes = inode.bytes.get(start..start + buffer.len());

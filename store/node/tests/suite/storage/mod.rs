@@ -1,5 +1,6 @@
 //! Tests the storage on disks that fail or lose power, and compares its state with a model.
 
+mod blank_read;
 mod defragment;
 mod failure;
 mod first_format;
