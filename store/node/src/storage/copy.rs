@@ -15,7 +15,9 @@ use super::shared::Shared;
 use crate::runtime::Runtime;
 
 /// Maximum size of the copy's page cache in bytes.
-const CACHE_BYTES_MAX: usize = 16 << 20;
+const CACHE_BYTES_MAX: usize = 4 << 20;
+/// redb keeps a record of every page that was written since the last durable commit.
+const WRITE_BACKS_PER_COMMIT: usize = 32;
 
 /// Whether rows are left after a chunk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,6 +75,7 @@ pub(super) struct Copy<R: Runtime> {
     target: Database,
     last: Option<Revision>,
     unsynced_bytes: usize,
+    uncommitted_bytes: usize,
     // This must be the last field, so that the copy's database is closed before the next copy can begin.
     ticket: Ticket<R>,
 }
@@ -88,7 +91,7 @@ impl<R: Runtime> Copy<R> {
         let cache = shared.options.sizes.page_cache_bytes.min(CACHE_BYTES_MAX);
         let target = Database::create(disk, &ticket.name, cache).map_err(Error::in_unused_file)?;
         target.initialize(shared.identity).map_err(Error::in_unused_file)?;
-        Ok(Self { source, target, last: None, unsynced_bytes: 0, ticket })
+        Ok(Self { source, target, last: None, unsynced_bytes: 0, uncommitted_bytes: 0, ticket })
     }
 
     /// Copies the next chunk of rows, and replays on the copy the row removals committed since the last call.
@@ -119,9 +122,19 @@ impl<R: Runtime> Copy<R> {
         Ok(left)
     }
 
+    /// Returns an fsync of the copy if one is due. Many small fsyncs delay those of the log less than a large one.
+    pub(super) fn due_write_back(&mut self) -> Option<impl FnOnce() -> Result<(), Error> + use<R>> {
+        if self.unsynced_bytes < self.ticket.shared.options.sizes.unsynced_bytes {
+            return None;
+        }
+        self.unsynced_bytes = 0;
+        let write_back = self.target.write_back();
+        Some(move || write_back().map_err(Error::in_unused_file))
+    }
+
     /// Makes the copied rows durable.
     pub(super) fn sync(&mut self) -> Result<(), Error> {
-        self.unsynced_bytes = 0;
+        (self.unsynced_bytes, self.uncommitted_bytes) = (0, 0);
         self.target.sync().map_err(Error::in_unused_file)
     }
 
@@ -162,7 +175,10 @@ impl<R: Runtime> Copy<R> {
         }
         self.target.write(delta).map_err(Error::in_unused_file)?;
         self.unsynced_bytes += bytes;
-        if self.unsynced_bytes >= self.ticket.shared.options.sizes.unsynced_bytes {
+        self.uncommitted_bytes += bytes;
+        if self.uncommitted_bytes / WRITE_BACKS_PER_COMMIT
+            >= self.ticket.shared.options.sizes.unsynced_bytes
+        {
             self.sync()?;
         }
         Ok(())

@@ -170,6 +170,12 @@ impl Database {
         write.commit().map_err(self.error("commit"))
     }
 
+    /// Returns a call that syncs the pages written so far. It commits nothing, so it can run beside further writes.
+    pub(super) fn write_back(&self) -> impl FnOnce() -> Result<(), Error> + use<> {
+        let (file, name) = (Arc::clone(&self.file), self.name.clone());
+        move || file.sync().map_err(io_error(&name, "sync"))
+    }
+
     pub(super) fn count_rows(&self) -> Result<u64, Error> {
         let read = self.begin_read()?;
         let history = read.open_table(HISTORY).map_err(self.error("count rows"))?;

@@ -10,6 +10,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join;
 use openraft_rt::Instant;
 
 use super::copy::{Copy, Left, Ticket};
@@ -71,17 +72,8 @@ impl<R: Runtime> Storage<R> {
     async fn copy(&self, ticket: Ticket<R>) -> Result<(), Error> {
         let mut copy = self.work(move |_| Copy::create(ticket)).await?;
         for _ in 0..CATCH_UP_ROUNDS_MAX {
-            let mut chunks = 0u64;
-            let mut left = Left::More;
-            while left == Left::More {
-                (copy, left) = self
-                    .work(move |_| {
-                        let left = copy.advance()?;
-                        Ok((copy, left))
-                    })
-                    .await?;
-                chunks += 1;
-            }
+            let chunks;
+            (copy, chunks) = self.catch_up(copy).await?;
             copy = self
                 .work(move |_| {
                     copy.sync()?;
@@ -93,6 +85,34 @@ impl<R: Runtime> Storage<R> {
             }
         }
         self.change_over(copy).await
+    }
+
+    /// Copies all committed rows, and returns the number of chunks. The disk writes earlier chunks meanwhile.
+    async fn catch_up(&self, mut copy: Copy<R>) -> Result<(Copy<R>, u64), Error> {
+        let (mut chunks, mut left) = (0, Left::More);
+        let mut write_back = copy.due_write_back();
+        while left == Left::More {
+            let due = write_back.take();
+            let syncing = async {
+                match due {
+                    Some(sync) => self.work(move |_| sync()).await,
+                    None => Ok(()),
+                }
+            };
+            let copying = async {
+                let mut copy = copy;
+                while left == Left::More && write_back.is_none() {
+                    (copy, left) =
+                        self.work(move |_| copy.advance().map(|left| (copy, left))).await?;
+                    write_back = copy.due_write_back();
+                    chunks += 1;
+                }
+                Ok(copy)
+            };
+            let (synced, copied) = join(syncing, copying).await;
+            copy = synced.and(copied)?;
+        }
+        Ok((copy, chunks))
     }
 
     /// Copies the remaining rows while commits are blocked, and replaces the state's file. This step cannot be
