@@ -29,7 +29,7 @@ fn settings_have_limits() {
 fn errors_in_a_script_name_their_line() {
     for (script, message) in [
         ("at 1s kill a\nat 1s kill b", "line 2: `b` is not a member, and the programs are a"),
-        ("\nat 1s pause a", "line 2: the line ends where `for`"),
+        ("\nat 1s pause a", "line 2: expected `for`"),
         ("at 1s drift a 5", "line 1: a program accepts"),
         ("at 1s isolate leader for 1s", "line 1: `isolate` needs one of the programs a"),
         ("at 2s kill a", "line 1: this step is later"),
