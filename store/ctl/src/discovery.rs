@@ -13,7 +13,7 @@ pub async fn with_endpoints(global: &Global) -> Result<Global, Failure> {
             if target.is_secure || global.insecure_discovery {
                 endpoints.push(target.url());
             } else {
-                eprintln!("ignoring discovered insecure endpoint {:?}", target.url());
+                notice!("ignoring discovered insecure endpoint {:?}", target.url());
             }
         }
     }

@@ -48,7 +48,7 @@ pub fn warn_of_unknown(names: impl IntoIterator<Item = String>) {
     let command = LazyCell::new(Cli::command);
     for name in names {
         if name.starts_with(PREFIX) && flag_of(&command, &name).is_none() {
-            eprintln!("Warning: unrecognized environment variable {}", name.escape_debug());
+            notice!("Warning: unrecognized environment variable {}", name.escape_debug());
         }
     }
 }

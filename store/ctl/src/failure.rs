@@ -85,8 +85,8 @@ impl Failure {
         if let Some(text) = &self.text {
             match text.split_once(": ") {
                 // Scripts compare the last line with etcdctl's, which names no cause.
-                Some((TIME_IS_UP, cause)) => eprintln!("Cause: {cause}\nError: {TIME_IS_UP}"),
-                _ => eprintln!("Error: {text}"),
+                Some((TIME_IS_UP, cause)) => notice!("Cause: {cause}\nError: {TIME_IS_UP}"),
+                _ => notice!("Error: {text}"),
             }
         }
         self.code

@@ -121,7 +121,7 @@ impl Call {
 
     fn log(&self, event: Arguments<'_>) {
         if self.inspection.debug {
-            eprintln!("Debug: {}: {event}", self.uri);
+            notice!("Debug: {}: {event}", self.uri);
         }
     }
 }

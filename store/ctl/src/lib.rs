@@ -10,6 +10,10 @@
     rustdoc::broken_intra_doc_links,
     reason = "the doc comments of arguments are the help text"
 )]
+#![warn(clippy::print_stderr)]
+
+#[macro_use]
+mod notice;
 
 pub mod cli;
 pub mod command;

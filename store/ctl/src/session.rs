@@ -297,7 +297,7 @@ async fn reach(
             // succeed.
             problems = reasons;
             if !told {
-                problems.iter().for_each(|reason| eprintln!("Warning: {reason}"));
+                problems.iter().for_each(|reason| notice!("Warning: {reason}"));
             }
             told = true;
             TokioRuntime::sleep(PAUSE).await;

@@ -6,7 +6,7 @@ use crate::failure::Failure;
 
 /// Asks for a password on stderr, so that stdout has only results.
 pub(crate) fn secret(prompt: &str) -> Result<String, Failure> {
-    eprint!("{prompt}");
+    crate::notice::write(prompt);
     secret_line()
 }
 

@@ -92,7 +92,7 @@ impl Watching {
                 }
                 Err(status) => status.message().to_owned(),
             };
-            eprintln!("Warning: {reason}; resuming");
+            notice!("Warning: {reason}; resuming");
             self.resume().await?;
         }
     }

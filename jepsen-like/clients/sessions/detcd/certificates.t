@@ -30,6 +30,7 @@ The tool refuses a server whose certificate is for another address.
   $ etcdctl --endpoints https://127.0.0.9:2379 --cacert ca.crt --cert good.crt --key good.key get none 2>&1 |
   >   grep -m1 -o 'not valid for name'
   not valid for name
+  [1]
 
 No request fails while the server's files are replaced, not even while one is empty or they do not match.
 Each request has its own handshake.

@@ -60,3 +60,10 @@ A watch resumes on another endpoint (C18).
   $ etcdctl --endpoints=127.0.0.2:2379 put a 2 >/dev/null && eventually grep -qx 2 watch.log && grep -x '[0-9]' watch.log
   1
   2
+
+An unwritable stderr changes neither the work nor the exit code.
+
+  $ etcdutl snapshot restore s.db --data-dir quiet 2>/dev/full && ls quiet
+  member
+  $ etcdctl compaction soon 2>/dev/full
+  [1]

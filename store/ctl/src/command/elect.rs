@@ -147,7 +147,7 @@ async fn print_leaders(
         if !is_transient(&status) {
             return Err(status.into());
         }
-        eprintln!("Warning: {}; resuming", status.message());
+        notice!("Warning: {}; resuming", status.message());
         session.recover().await?;
     }
 }

@@ -97,7 +97,7 @@ async fn status(
             Err(failure) => {
                 missing = true;
                 let text = failure.text.unwrap_or_default();
-                eprintln!("Failed to get the status of endpoint {endpoint} ({text})");
+                notice!("Failed to get the status of endpoint {endpoint} ({text})");
             }
         }
     }
@@ -150,7 +150,7 @@ async fn hashkv(
             Ok(hash) => all.push((endpoint, hash)),
             Err(failure) => {
                 let text = failure.text.as_deref().unwrap_or_default();
-                eprintln!("Failed to get the hash of endpoint {endpoint} ({text})");
+                notice!("Failed to get the hash of endpoint {endpoint} ({text})");
                 missing = Some(failure);
             }
         }

@@ -51,7 +51,7 @@ pub(super) async fn run(
     say(text.as_bytes());
     if skipped > 0 {
         let keys = readable::counted(skipped, "key");
-        eprintln!("Warning: skipped {keys} with a lease; --leased includes such keys");
+        notice!("Warning: skipped {keys} with a lease; --leased includes such keys");
     }
     Ok(())
 }

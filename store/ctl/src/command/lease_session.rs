@@ -47,7 +47,7 @@ impl Tenure {
                 None => return Ok(None),
                 Some(Ok(won)) => return Ok(Some(won.into_inner())),
                 Some(Err(status)) if !is_transient(&status) => return Err(status.into()),
-                Some(Err(status)) => eprintln!("Warning: {}; waiting again", status.message()),
+                Some(Err(status)) => notice!("Warning: {}; waiting again", status.message()),
             }
             let replacing = Self::begin_again(&mut session, self.ttl);
             let Some(next) = self.during(replacing).await else { return Ok(None) };
@@ -65,7 +65,7 @@ impl Tenure {
             match Self::begin(session, ttl).await {
                 Ok(tenure) => return Ok(tenure),
                 Err(failure) if attempts == GRANT_ATTEMPTS => return Err(failure),
-                Err(failure) => eprintln!("Warning: {}", failure.text.unwrap_or_default()),
+                Err(failure) => notice!("Warning: {}", failure.text.unwrap_or_default()),
             }
         }
     }

@@ -115,7 +115,7 @@ async fn under(
         ended = &mut running => ended,
         // The command is not killed when the lock is lost. It can check the lock's key itself.
         () = tenure.expired() => {
-            eprintln!("Warning: the lock is lost, but the command still runs");
+            notice!("Warning: the lock is lost, but the command still runs");
             running.await
         }
     };

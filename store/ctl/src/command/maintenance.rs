@@ -38,7 +38,7 @@ pub async fn defrag(
             Err(failure) => {
                 failed = true;
                 let text = failure.text.unwrap_or_default();
-                eprintln!("Failed to defragment etcd member[{endpoint}]. took {took}. ({text})");
+                notice!("Failed to defragment etcd member[{endpoint}]. took {took}. ({text})");
             }
         }
     }

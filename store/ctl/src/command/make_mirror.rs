@@ -187,7 +187,7 @@ async fn read(from: &mut Session, request: &RangeRequest) -> Result<RangeRespons
             Err(Unanswered { failure, is_lost: false }) => return Err(failure),
             Err(Unanswered { failure, is_lost: true }) => failure.text.unwrap_or_default(),
         };
-        eprintln!("Warning: the source does not answer ({reason}); reconnecting");
+        notice!("Warning: the source does not answer ({reason}); reconnecting");
         from.recover().await?;
     }
 }
@@ -247,7 +247,7 @@ impl Target<'_> {
                 return Err(failure.because("cannot write to the destination"));
             }
             let reason = failure.text.unwrap_or_default();
-            eprintln!("Warning: the destination does not answer ({reason}); reconnecting");
+            notice!("Warning: the destination does not answer ({reason}); reconnecting");
             self.session.recover().await?;
         }
         self.total.fetch_add(changes, Ordering::Relaxed);

@@ -36,7 +36,7 @@ pub async fn run(
         }
         Snapshot::Restore(restore) => offline::cli::Snapshot::Restore(restore.clone()),
     };
-    eprintln!("Deprecated: use `detcdutl snapshot` instead.");
+    notice!("Deprecated: use `detcdutl snapshot` instead.");
     say(&offline::snapshot(&command, &global.write_out).await?);
     Ok(())
 }

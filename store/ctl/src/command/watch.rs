@@ -104,10 +104,10 @@ pub(super) async fn show(
 fn tell_reason(response: &WatchResponse) {
     let (compacted, reason) = (response.compact_revision, &response.cancel_reason);
     if compacted > 0 {
-        eprintln!("watch was canceled (etcdserver: mvcc: required revision has been compacted)");
-        eprintln!("the history before revision {compacted} is compacted");
+        notice!("watch was canceled (etcdserver: mvcc: required revision has been compacted)");
+        notice!("the history before revision {compacted} is compacted");
     } else if !reason.is_empty() {
-        eprintln!("watch was canceled ({reason})");
+        notice!("watch was canceled ({reason})");
     }
 }
 

@@ -55,11 +55,11 @@ pub(super) async fn run(
                 }
                 Err(failure) => {
                     let reason = failure.text.unwrap_or_default();
-                    eprintln!("Invalid command {text} ({reason})");
+                    notice!("Invalid command {text} ({reason})");
                 }
             },
             Line::Progress => streams.iter().for_each(Requests::ask_progress),
-            Line::Invalid(reason) => eprintln!("Invalid command {text} ({reason})"),
+            Line::Invalid(reason) => notice!("Invalid command {text} ({reason})"),
         }
     }
 }

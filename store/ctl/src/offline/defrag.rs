@@ -66,7 +66,7 @@ async fn lock(folder: &Path, wal_dir: &str, limit: Duration) -> Result<Arc<dyn D
             }
             Err(_) if !told => {
                 told = true;
-                eprintln!("waiting: a member uses the data directory {}", folder.display());
+                notice!("waiting: a member uses the data directory {}", folder.display());
             }
             Err(_) => {}
         }
@@ -94,7 +94,7 @@ async fn defragment(disk: Arc<dyn Disk>, folder: &Path) -> Result<(), String> {
     done.map_err(|error| error.to_string())?;
     let [text, used_text] =
         [after, used].map(|bytes| size(i64::try_from(bytes).unwrap_or(i64::MAX)));
-    eprintln!(
+    notice!(
         "finished defragmenting directory\t{{\"path\": {:?}, \"current-db-size-bytes-diff\": {}, \
          \"current-db-size-bytes\": {after}, \"current-db-size\": \"{text}\", \
          \"current-db-size-in-use-bytes\": {used}, \"current-db-size-in-use\": \"{used_text}\", \

@@ -19,7 +19,7 @@ pub(super) fn migrate(migrate: &Migrate) -> Result<(), Failure> {
         };
         return Err(Failure::error(format!("cannot create migration plan: {text}")));
     }
-    eprintln!("storage version up-to-date\t{{\"storage-version\": \"{major}.{minor}\"}}");
+    notice!("storage version up-to-date\t{{\"storage-version\": \"{major}.{minor}\"}}");
     Ok(())
 }
 

@@ -46,7 +46,7 @@ pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
         "{{\"path\": {path:?}, \"wal-dir\": {wal_dir:?}, \"data-dir\": {data_dir:?}, \"snap-dir\": \
          {member:?}}}"
     );
-    eprintln!("restoring snapshot\t{places}");
+    notice!("restoring snapshot\t{places}");
     let disk = folders::open(&member, &flags.wal_dir)
         .map_err(|error| Failure::error(format!("cannot make {data_dir}: {error}")))?;
     file.begin("writing the keys");
@@ -54,14 +54,16 @@ pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
     restored.await.map_err(|error| Failure::error(error.to_string()))?;
     file.end();
     for (id, member) in &cluster.members {
-        eprintln!(
+        notice!(
             "added member\t{{\"cluster-id\": \"{:x}\", \"local-member-id\": \"{:x}\", \
              \"added-peer-id\": \"{id:x}\", \"added-peer-peer-urls\": {:?}, \
              \"added-peer-is-learner\": false}}",
-            cluster.id, cluster.local, member.peer_urls
+            cluster.id,
+            cluster.local,
+            member.peer_urls
         );
     }
-    eprintln!("restored snapshot\t{places}");
+    notice!("restored snapshot\t{places}");
     Ok(())
 }
 

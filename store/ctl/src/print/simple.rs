@@ -100,7 +100,7 @@ impl Page {
                 duration::text(*took)
             )),
             Some(error) => {
-                eprintln!("{endpoint} is unhealthy: failed to commit proposal: {error}");
+                notice!("{endpoint} is unhealthy: failed to commit proposal: {error}");
             }
         }
     }
