@@ -64,6 +64,7 @@ pub(super) async fn authenticate<W: World>(
     let client = client(channel, Token::default());
     let request = AuthenticateRequest { name: login.0.clone(), password: login.0.clone() };
     let mut auth = client.auth();
+    let patience = patience + machine.slack();
     let answer = machine.timeout(patience, auth.authenticate(request)).await.ok()?.ok()?;
     Some(Token(Some(answer.into_inner().token.parse().ok()?)))
 }

@@ -83,6 +83,11 @@ impl Liveness {
         }
         let settled = self.asked_from + settling_time(&plan.cluster);
         self.world.until(settled.max(self.world.true_time())).await;
+        // A disk error that was injected into a stalled call stops its member only when the stall ends.
+        if self.members.serving().into_iter().any(|member| !self.members.is_up(member)) {
+            self.restart();
+            SimRuntime::sleep(settling_time(&plan.cluster)).await;
+        }
         let from = self.world.true_time();
         SimRuntime::sleep(timeout * CALM).await;
         let until = self.world.true_time() + timeout * CALM;

@@ -100,6 +100,6 @@ Configuration files work as people save them.
 
 The tool names the address that refuses its connection (S81).
 
-  $ impatient --endpoints=localhost:22379 get key 2>&1 | grep -i refused | grep -om1 localhost:22379 | uniq
+  $ impatient --endpoints=localhost:22379 get key 2>&1 | grep -i refused | grep -o localhost:22379 | uniq
   localhost:22379
   [1]
