@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 use std::fmt::{self, Write};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use crate::context;
@@ -23,6 +24,8 @@ struct State {
     count: u64,
     kept: VecDeque<Event>,
     kept_max: usize,
+    /// The task in [`Trace::reaches`], with its count.
+    waiting: Option<(u64, Waker)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -106,6 +109,10 @@ impl Trace {
         let now = context::true_nanos();
         let mut state = self.lock();
         state.count += 1;
+        let count = state.count;
+        if let Some((_, waker)) = state.waiting.take_if(|(wanted, _)| *wanted <= count) {
+            waker.wake();
+        }
         state.hash.number(now);
         state.hash.text(kind);
         for (name, value) in fields {
@@ -124,6 +131,19 @@ impl Trace {
         }
         let at = Duration::from_nanos(now);
         state.kept.push_back(Event { at, kind, fields: words(fields) });
+    }
+
+    /// Waits until there are `count` events. Unlike a timer, the wait leaves the run unchanged. Only one task may wait.
+    pub async fn reaches(&self, count: u64) {
+        std::future::poll_fn(|task| {
+            let mut state = self.lock();
+            if state.count >= count {
+                return Poll::Ready(());
+            }
+            state.waiting = Some((count, task.waker().clone()));
+            Poll::Pending
+        })
+        .await;
     }
 
     pub fn digest(&self) -> Digest {

@@ -68,6 +68,7 @@ pub fn inspect(
     only: Option<usize>,
     slot: &Slot,
 ) -> Inspection {
+    let earlier = events_before(plan.clone(), seed, at);
     let (plan, slot) = (plan.clone(), slot.clone());
     sim::run(seed, move || async move {
         slot.enter();
@@ -76,7 +77,12 @@ pub fn inspect(
         let run = Run::boot(world.clone(), plan, &options);
         let cluster = run.cluster().clone();
         {
-            let (mut running, mut moment) = (pin!(run.run()), pin!(world.until(at)));
+            // A pending timer changes the order in which other timers with equal deadlines fire.
+            let moment = async {
+                world.trace().reaches(earlier).await;
+                world.until(at).await;
+            };
+            let (mut running, mut moment) = (pin!(run.run()), pin!(moment));
             poll_fn(|task| match running.as_mut().poll(task) {
                 Poll::Ready(_) => Poll::Ready(()),
                 Poll::Pending => moment.as_mut().poll(task),
@@ -104,6 +110,23 @@ pub fn inspect(
         }
         let panic = slot.judged().map(|judged| judged.message);
         Inspection { at, panic, digest, events, members: found }
+    })
+}
+
+fn events_before(plan: Plan, seed: u64, at: Duration) -> u64 {
+    sim::run(seed, move || async move {
+        let slot = Slot::default();
+        slot.enter();
+        let world = World::new(Trace::recorded(), NetworkOptions::default());
+        let options = Options { panics: Some(slot), ..Options::default() };
+        let mut running = pin!(Run::boot(world.clone(), plan, &options).run());
+        // The run's monitor wakes this task often, so it needs no timer.
+        poll_fn(|task| match world.true_time() < at {
+            true => running.as_mut().poll(task).map(drop),
+            false => Poll::Ready(()),
+        })
+        .await;
+        world.trace().recording().events.iter().filter(|event| event.at < at).count() as u64
     })
 }
 

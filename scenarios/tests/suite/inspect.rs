@@ -42,3 +42,14 @@ fn what_is_durable_is_what_a_member_told_and_no_more_than_it_sees() {
     }
     assert!(ahead > 0, "no member had applied more than its database covers");
 }
+
+#[test]
+fn a_late_moment_of_a_random_run_belongs_to_the_same_run() {
+    let (plan, seed) = (scenarios::swarm::plan(40_000_938), 40_000_938);
+    let options = Options { is_recorded: true, ..Options::default() };
+    let whole = simulate(&plan, seed, &options).recording.events;
+    for seconds in [45, 60] {
+        let found = inspect(&plan, seed, Duration::from_secs(seconds), Some(1), &Slot::default());
+        assert!(whole[..found.digest.count as usize].ends_with(&found.events), "{seconds} s");
+    }
+}
