@@ -156,7 +156,9 @@ impl<R: Runtime> Node<R> {
             self.removed.stopped().await;
             R::sleep(REMOVED_GRACE).await;
         };
-        match R::select2(Box::pin(failure(&self.raft, &self.storage)), Box::pin(removed)).await {
+        match R::select2(Box::pin(failure(&self.raft, &self.log, &self.storage)), Box::pin(removed))
+            .await
+        {
             Select2::First(reason) => Ending::Failed(reason),
             Select2::Second(()) => Ending::Removed,
         }
@@ -221,7 +223,11 @@ impl<R: Runtime> Node<R> {
 }
 
 /// Waits until the log, Raft or the database fails, and returns the reason.
-pub(crate) async fn failure<R: Runtime>(raft: &Raft<R>, storage: &Storage<R>) -> String {
+pub(crate) async fn failure<R: Runtime>(
+    raft: &Raft<R>,
+    log: &wal::Log<R>,
+    storage: &Storage<R>,
+) -> String {
     // Waits for `server_metrics` to close and only then reads the error from `metrics`. Watching `metrics` directly
     // would wake this task on every request.
     let mut told = raft.server_metrics();
@@ -232,8 +238,13 @@ pub(crate) async fn failure<R: Runtime>(raft: &Raft<R>, storage: &Storage<R>) ->
             Ok(()) => "raft stopped".to_owned(),
         }
     };
-    let storage = async { storage.failed().await.to_string() };
-    match R::select2(Box::pin(storage), Box::pin(raft)).await {
+    let disk = async {
+        match R::select2(Box::pin(storage.failed()), Box::pin(log.failed())).await {
+            Select2::First(error) => error.to_string(),
+            Select2::Second(reason) => reason,
+        }
+    };
+    match R::select2(Box::pin(disk), Box::pin(raft)).await {
         Select2::First(reason) | Select2::Second(reason) => reason,
     }
 }

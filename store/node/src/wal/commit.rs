@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::Notify;
+use tokio::sync::{Notify, SetOnce};
 
 use super::Error;
 use super::queue::Queued;
@@ -19,11 +19,18 @@ pub(super) struct Shared<R: Runtime> {
     pub wake: Notify,
     /// Notified after each batch.
     pub drained: Notify,
+    /// The reason why the log has failed.
+    pub failure: SetOnce<String>,
 }
 
 impl<R: Runtime> Shared<R> {
     pub(super) fn new(state: State<R>) -> Self {
-        Self { state: Mutex::new(state), wake: Notify::new(), drained: Notify::new() }
+        Self {
+            state: Mutex::new(state),
+            wake: Notify::new(),
+            drained: Notify::new(),
+            failure: SetOnce::new(),
+        }
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State<R>> {
@@ -54,6 +61,10 @@ impl<R: Runtime> Shared<R> {
     /// Closes the log immediately, and fails all pending operations with `ended`.
     fn end(&self, ended: &Ended, batch: Vec<Queued>) {
         let waiting = self.state_to_end().fail(ended.clone());
+        if let Ended::Failed { reason, .. } = ended {
+            // Only the first reason counts.
+            let _ = self.failure.set(reason.clone());
+        }
         for queued in batch.into_iter().chain(waiting) {
             (queued.done)(Err(ended.io_error()));
         }

@@ -100,6 +100,11 @@ impl<R: Runtime> Log<R> {
         Ok((Self { handle: Arc::new(handle) }, recovered))
     }
 
+    /// Waits until the log fails, and returns the reason. Raft does not wait for every write, so it may not notice.
+    pub async fn failed(&self) -> String {
+        self.handle.shared.failure.wait().await.clone()
+    }
+
     /// Appends entries, which are readable when this returns. `done` is called, in append order, when they are durable
     /// or have failed. For backpressure, a caller that does not wait for `done` must wait for [`Log::room`].
     pub fn append(&self, entries: Vec<Entry>, done: impl FnOnce(io::Result<()>) + Send + 'static) {

@@ -34,7 +34,7 @@ use crate::stop::Stop;
 use crate::storage::Storage;
 use crate::tasks::Tasks;
 use crate::tls::Dialer;
-use crate::wal::{self, LogMeter};
+use crate::wal;
 use crate::watch::{self, Hub};
 
 use self::founding::Founding;
@@ -143,7 +143,7 @@ async fn bring_up<R: Runtime>(
         Served { raft: raft.clone(), local, replica: replica.clone(), lessor: lessor.clone() };
     assert!(served.set(member).is_ok(), "a member starts once");
     let serving = (secured.clients.as_ref(), &begun.clients);
-    let meters: [&dyn Meter; 2] = [&log, &hub];
+    let meters: [&dyn Meter; 2] = [log.meter(), &hub];
     let pages = listen::to_monitors(&config, &environment, (&replica, &meters), serving).await?;
     let known = async {
         let reaching = (peers, dialer.clone());
@@ -154,7 +154,7 @@ async fn bring_up<R: Runtime>(
         cluster_tasks::until::<R>(is_known, &removed).await.map_err(StartError::from)
     };
     // `known` would never resolve after a WAL, storage or Raft failure.
-    match R::select2(Box::pin(known), Box::pin(node::failure(&raft, state.storage()))).await {
+    match R::select2(Box::pin(known), Box::pin(node::failure(&raft, &log, state.storage()))).await {
         Select2::First(known) => known?,
         Select2::Second(reason) => return Err(StartError::Failed(reason)),
     }
@@ -230,7 +230,7 @@ struct Parts<R: Runtime> {
     tokens: Tokens<R>,
     peers: Peers<R>,
     removed: Stop,
-    log: LogMeter,
+    log: wal::Log<R>,
 }
 
 /// Restores the state and creates the Raft instance.
@@ -269,8 +269,7 @@ async fn assemble<R: Runtime>(
     );
     let election_timeout = config.election_timeout();
     let peers = Peers::<R>::new(dialer.clone(), cluster_id, election_timeout);
-    let log_meter = log.meter().clone();
-    let links = Links::new(peers.clone(), log, config);
+    let links = Links::new(peers.clone(), log.clone(), config);
     let raft_config = raft::config(config)
         .validate()
         .map_err(|problem| StartError::Config(vec![problem.to_string()]))?;
@@ -290,16 +289,5 @@ async fn assemble<R: Runtime>(
     let patience = 2 * election_timeout;
     let local = LeaderOps::start(raft.clone(), links, member_id, patience, observer, &begun.tasks);
     let lessor = Lessor::new(deadlines, state.clone(), local.clone(), election_timeout);
-    Ok(Parts {
-        raft,
-        memberships,
-        local,
-        lessor,
-        state,
-        hub,
-        tokens,
-        peers,
-        removed,
-        log: log_meter,
-    })
+    Ok(Parts { raft, memberships, local, lessor, state, hub, tokens, peers, removed, log })
 }
