@@ -99,7 +99,7 @@ impl Step {
                 Self::Enable => auth.auth_enable(AuthEnableRequest {}).await.map(drop),
             }
         };
-        match session.machine().timeout(PATIENCE, sending).await {
+        match session.machine().timeout(PATIENCE + session.machine().slack(), sending).await {
             Ok(Ok(())) => true,
             // An earlier attempt succeeded, but its response was lost.
             Ok(Err(status)) => status.message().ends_with("already exists"),

@@ -139,9 +139,15 @@ impl Members {
         let Armed { fault, member, effect, call, ref files, at } = *armed;
         self.log.end(fault);
         let (kind, words) = (effect.kind(), in_words(call, files));
-        if self.standing(armed) != Standing::Struck {
-            if effect == Effect::Fails {
-                self.allowed_stops.lock().withdraw(member, at);
+        let standing = self.standing(armed);
+        if standing != Standing::Struck {
+            match (effect, standing) {
+                // The call may have failed between the last poll and the loss of the disk.
+                (Effect::Fails, Standing::Gone) => {
+                    self.allowed_stops.lock().limit(member, at, self.world.true_time())
+                }
+                (Effect::Fails, _) => self.allowed_stops.lock().withdraw(member, at),
+                (Effect::LosesPower, _) => {}
             }
             self.steps.spares_kind(kind, &format!("member {member} asked for no {words} any more"));
             return;

@@ -3,6 +3,7 @@
 mod beginnings;
 mod command;
 mod determinism;
+mod fixed_seeds;
 mod follower_reads;
 mod harness;
 mod inspect;
