@@ -67,7 +67,6 @@ use bytes::Bytes;
 pub use self::durable_offset::{Reach, Reached};
 pub use self::error::{Damage, Error, Refusal};
 pub use self::log::Log;
-pub(crate) use self::meter::LogMeter;
 use crate::runtime::WAL_PREFIX;
 
 /// A position in the Raft log.
