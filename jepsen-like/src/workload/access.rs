@@ -52,6 +52,8 @@ pub async fn set_up<W: World>(
         });
     }
     steps.push(Step::Enable);
+    // Without a leader, an attempt fails at once. So the pauses must add up to several elections on slow machines.
+    let pause = Duration::from_millis(100) + session.machine().slack() / 4;
     for step in &steps {
         let mut attempts = 0;
         while !step.done(session, members.at(attempts)).await {
@@ -59,7 +61,7 @@ pub async fn set_up<W: World>(
             if attempts == ATTEMPTS_MAX {
                 return false;
             }
-            session.machine().sleep(Duration::from_millis(100)).await;
+            session.machine().sleep(pause).await;
         }
     }
     true

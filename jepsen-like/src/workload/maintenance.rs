@@ -127,6 +127,7 @@ impl<W: World> Caretaker<W> {
         question: impl FnOnce(Caller<W::Channel>) -> F,
     ) -> Option<T> {
         let client = self.session.caller(self.member, PATIENCE).await?;
+        let patience = patience + self.session.machine().slack();
         let answer = self.session.machine().timeout(patience, question(client)).await;
         match answer {
             Ok(Ok(answer)) => Some(answer),

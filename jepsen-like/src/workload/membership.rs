@@ -77,7 +77,8 @@ impl<W: World> Operator<W> {
         let request = MemberListRequest { linearizable: true };
         let mut cluster = client.cluster();
         let asking = cluster.member_list(request);
-        match self.session.machine().timeout(LIST_PATIENCE, asking).await {
+        let patience = LIST_PATIENCE + self.session.machine().slack();
+        match self.session.machine().timeout(patience, asking).await {
             Ok(Ok(reply)) => Some(reply.into_inner().members),
             Ok(Err(status)) => {
                 self.session.looked_at(&status);

@@ -4,8 +4,11 @@
 //!
 //! A member certainly holds a committed entry if its durable log once ended with an entry of the
 //! same term at the same or a higher index (log matching).
+//!
+//! There is one exception: a member whose disk was lost may start with an empty log, if the cluster no longer depends
+//! on the lost entries. detcd allows this to a founder that never published its name.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::reported_state::Known;
 use super::{Property, Report};
@@ -18,12 +21,23 @@ pub(super) struct CommittedKept {
     ends: BTreeMap<MemberId, LogId>,
     /// The last committed entry that each member certainly holds.
     held: BTreeMap<MemberId, LogId>,
+    /// The members whose disk was damaged or replaced since their last start.
+    damaged: BTreeSet<MemberId>,
 }
 
 impl Property for CommittedKept {
-    fn look(&mut self, seen: &Observation, _known: &Known, report: &mut Report<'_>) {
+    fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>) {
         match &seen.fact {
-            Fact::Started { last_log, .. } => self.ends(seen.member, *last_log, report),
+            Fact::Damaged => {
+                self.damaged.insert(seen.member);
+            }
+            Fact::Started { last_log, .. } => {
+                let is_erased = self.damaged.remove(&seen.member) && *last_log == LogId::default();
+                if is_erased && self.is_dispensable(seen.member, known) {
+                    self.held.remove(&seen.member);
+                }
+                self.ends(seen.member, *last_log, report);
+            }
             Fact::Durable { last } | Fact::Truncated { last } => {
                 self.ends(seen.member, *last, report);
             }
@@ -34,6 +48,15 @@ impl Property for CommittedKept {
 }
 
 impl CommittedKept {
+    /// Whether a quorum of other voters holds a committed entry of a later term than any that `member` held. By log
+    /// matching, that quorum also holds all committed entries of `member`.
+    fn is_dispensable(&self, member: MemberId, known: &Known) -> bool {
+        let term = |voter| self.held.get(&voter).map(|held| held.term);
+        let is_ahead = |voter| term(voter) > term(member);
+        let configuration = known.of(member).configurations.last();
+        configuration.is_some_and(|configuration| configuration.lacks(is_ahead).is_none())
+    }
+
     fn committed(&mut self, last: LogId) {
         let index = self.committed.entry(last.term).or_default();
         if *index >= last.index {
