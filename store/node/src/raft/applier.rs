@@ -33,10 +33,12 @@ pub enum SnapshotData<R: Runtime> {
     Received(Box<SnapshotWriter<R>>),
 }
 
-/// Called with the result of every applied command, in log order. The lease deadlines are updated this way.
+/// A callback that receives the result of every applied command, in log order. The member uses it to update lease
+/// deadlines.
 pub type OnApplied = Arc<dyn Fn(&Answer) + Send + Sync>;
 
-/// Applies the log to the state, informs watchers, and answers proposers. Clones share everything.
+/// Applies log entries to the state machine, publishes their events to watchers, and returns their results to the
+/// proposers. Clones share all state.
 ///
 /// A failed disk or an undecodable entry is returned as an error, after which openraft stops the member.
 pub struct Applier<R: Runtime> {
@@ -51,7 +53,7 @@ pub struct Applier<R: Runtime> {
     patience: Duration,
 }
 
-/// Tells this member that the cluster has removed it.
+/// This member's id, and the signal that the applier raises when the cluster has removed this member.
 #[derive(Debug, Clone)]
 pub struct Removal {
     pub member_id: u64,
@@ -233,7 +235,8 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for Applier<R> {
         let SnapshotData::Received(writer) = snapshot else {
             return Err(io::Error::other("only a received snapshot can be installed"));
         };
-        // The snapshot is written, synced, renamed and in use before openraft may purge the log that it replaces.
+        // openraft may purge the log entries that the snapshot covers once this method returns. So `replace` first
+        // syncs the snapshot, renames it into place and makes it the active database.
         let advanced = self.state.replace(writer.finish()).await.map_err(fatal)?;
         if Some(codec::log_id(advanced.position)) != meta.last_log_id {
             return Err(io::Error::other("the snapshot's last log id differs from its metadata"));
@@ -258,8 +261,8 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for Applier<R> {
         // The metadata comes from the same database transaction as the content.
         let reader = self.state.storage().snapshot().await.map_err(fatal)?;
         let meta = snapshot_meta(reader.mark())?;
-        // The data up to this index is durable, and openraft may purge its log up to there, as after building a
-        // snapshot.
+        // The observer is told that a snapshot was built, because the effect is the same: the database is durable up to
+        // this index, so openraft may purge the log up to this index.
         let (index, term) = (reader.mark().position.index, reader.mark().position.term);
         self.observer.observe(Observation::SnapshotBuilt { index, term });
         Ok(Some(Snapshot::<R> { meta, snapshot: SnapshotData::Local(Box::new(reader)) }))

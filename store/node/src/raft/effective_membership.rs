@@ -6,11 +6,11 @@ use super::{Entry, LogId, StoredMembership};
 use crate::observer::Observation;
 use crate::runtime::Runtime;
 
-/// Number of remembered memberships. A truncated tail contains at most one uncommitted membership, because the next
-/// change is proposed only after the previous one is committed.
+/// Maximum number of memberships to remember, so that an earlier one can be restored when the log is truncated. A few
+/// are enough: a change is proposed only after the previous one is committed, so a truncation removes at most one.
 const REMEMBERED_MAX: usize = 4;
 
-/// The last memberships of a log, in order.
+/// The most recent memberships in the Raft log, oldest first. The last one is effective.
 #[derive(Debug, Default)]
 pub(super) struct EffectiveMembership {
     stored: Vec<StoredMembership>,
@@ -102,7 +102,7 @@ mod tests {
         let mut in_force = EffectiveMembership::default();
         let begun = in_force.begin(stored(3, &[&[1, 2, 3]]), stored(7, &[&[1, 2, 3], &[1, 2]]));
         assert_eq!(told(&begun), (7, vec![vec![1, 2, 3], vec![1, 2]]));
-        let cut = in_force.truncate(Some(log_id(5))).expect("another is in force");
+        let cut = in_force.truncate(Some(log_id(5))).expect("the truncation changes the membership");
         assert_eq!(told(&cut), (3, vec![vec![1, 2, 3]]));
     }
 

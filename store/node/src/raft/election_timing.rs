@@ -18,8 +18,9 @@ pub fn config(member: &MemberConfig) -> Config {
     let heartbeat = member.heartbeat_interval_ms;
     let min = (member.election_timeout_ms * 3 / 10).max(2 * heartbeat + 1);
     let max = (member.election_timeout_ms * 6 / 10).max(min + heartbeat);
-    // `spared` is how long after a follower's response its heartbeat may be skipped; 0 disables skipping. It is capped,
-    // because openraft requires that a follower hears from its leader within `election_timeout_min`.
+    // The leader may skip a heartbeat if the follower has responded within the last `spared` ms; 0 disables skipping.
+    // openraft requires that a follower hears from its leader within `election_timeout_min`, so `spared + heartbeat +
+    // tick` must stay below `min`. `tick` is the period of openraft's timer.
     let tick = (heartbeat * 13 / 64).max(1);
     let spared = heartbeat.min((min - heartbeat).saturating_sub(tick + 1));
     Config {

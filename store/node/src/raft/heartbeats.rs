@@ -112,7 +112,8 @@ mod tests {
 
     const LONG: Duration = Duration::from_secs(3600);
 
-    /// A fake follower. It responds with conflicts, so that the conflict index can identify the heartbeat.
+    /// A fake follower. It answers with log conflicts only because a conflict carries an index, which the tests use to
+    /// tell the responses apart.
     #[derive(Default)]
     struct Follower {
         sent: Option<mpsc::Receiver<peer::AppendRequest>>,
@@ -173,7 +174,8 @@ mod tests {
 
     #[test]
     fn an_answer_that_was_under_way_for_too_long_does_not_count() {
-        // A paused leader finds such old responses when it resumes.
+        // With a maximum age of zero, every response is too old. This models a leader that resumes after a pause and
+        // then reads the responses to its earlier heartbeats.
         let (mut heartbeats, mut follower) = (Heartbeats::new(Duration::ZERO), Follower::default());
         follower.send(&mut heartbeats, 1);
         std::thread::yield_now();

@@ -19,7 +19,7 @@ use crate::storage::SnapshotWriter;
 
 type C<R> = TypeConfig<R>;
 
-/// Limits for waiting append requests that become one request.
+/// Queued append requests are merged into one request. These constants limit how many are merged, and their total size.
 const JOINED_REQUESTS_MAX: usize = 32;
 const JOINED_BYTES_MAX: usize = 256 << 10;
 
@@ -40,7 +40,8 @@ pub fn append<R: Runtime>(
     raft: &Raft<R>,
     requests: impl Stream<Item = Result<peer::AppendRequest, Status>> + Send + 'static,
 ) -> BoxStream<'static, Result<peer::AppendResponse, Status>> {
-    // Has one item for each request that openraft has taken but not answered, which openraft limits.
+    // Queues the `earlier_ends` of each merged request until openraft has answered that request. The channel needs no
+    // bound, because openraft limits the number of its unanswered requests.
     let (unanswered, answered) = std::sync::mpsc::channel();
     let requests = requests
         .map(|message| {
@@ -56,11 +57,12 @@ pub fn append<R: Runtime>(
         .ready_chunks(JOINED_REQUESTS_MAX)
         .flat_map(|waiting| futures_util::stream::iter(join::<R>(waiting)))
         .map(move |Joined { request, earlier_ends }| {
-            // The receiver is gone only after the responses were dropped.
+            // Sending fails only if the response stream was dropped, and then the value is not needed.
             let _ = unanswered.send(earlier_ends);
             request
         });
-    // Leaders of the first release expect one response for each request that they sent.
+    // openraft answers a merged request once, but a leader that runs detcd's first release expects one response for
+    // each request that it sent. So a successful response is expanded into one per original request.
     let answers = raft.stream_append(requests).flat_map(move |answer| {
         let ends = answered.try_recv().unwrap_or_default();
         let earlier = match &answer {
@@ -80,12 +82,13 @@ pub fn append<R: Runtime>(
 
 struct Joined<R: Runtime> {
     request: AppendEntriesRequest<C<R>>,
-    /// The last log id of each original request, except for the final one.
+    /// For each request that was merged into `request`, except the final one, the log id at which that request ended.
     earlier_ends: Vec<Option<super::LogId>>,
 }
 
-/// Joins requests that continue each other; each comes with its size. openraft takes only 64 requests per sync, so a
-/// slow disk would fall ever further behind a leader that sends its entries one by one.
+/// Merges consecutive append requests of the same leader. `waiting` holds each request with its size in bytes. openraft
+/// handles only 64 requests per fsync. Without merging, a follower with a slow disk would lag more and more behind a
+/// leader that sends one entry per request.
 fn join<R: Runtime>(waiting: Vec<(usize, AppendEntriesRequest<C<R>>)>) -> Vec<Joined<R>> {
     let mut joined: Vec<Joined<R>> = Vec::new();
     let mut last_bytes = 0;
@@ -202,7 +205,8 @@ mod tests {
     use crate::raft::Entry;
     use crate::runtime::tokio::TokioRuntime;
 
-    /// Joins requests, given as term, indexes and size. Returns the number of entries in each result.
+    /// Calls `join` on requests given as (term, entry indexes, size in bytes). Returns the number of entries in each
+    /// merged request.
     fn joined<const N: usize>(requests: [(u64, std::ops::Range<u64>, usize); N]) -> Vec<usize> {
         let id = |index| codec::log_id_from_peer(peer::LogId { term: 1, node_id: 1, index });
         let entry = |index| Entry::<TokioRuntime>::new(id(index), EntryPayload::Blank);

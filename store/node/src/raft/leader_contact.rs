@@ -33,8 +33,8 @@ impl<R: Runtime> LeaderContact<R> {
         }
     }
 
-    /// Whether a leader's message arrived within `time`. After a restart, openraft reports the leader of the stored
-    /// vote, even if that leader is down.
+    /// Whether a message from a leader arrived within the last `time`. False until the first message: after a restart,
+    /// openraft reports the leader named in the stored vote, but that leader may be down.
     pub fn is_heard_within(&self, time: Duration) -> bool {
         self.term.load(Ordering::Relaxed) > 0 && self.silence() < time
     }

@@ -103,8 +103,9 @@ impl<R: Runtime> LeaderOps<R> {
         self.write(proposal, None, Some(admitted)).await
     }
 
-    /// Replicates the leader's own proposal, but only in `term`. A decision made in one term must not be executed in a
-    /// later one, even if the same member is re-elected.
+    /// Replicates a proposal that the leader itself made, such as revoking an expired lease. Fails unless this member
+    /// is still the leader of `term`: a decision made in one term must not be executed in a later one, even if the same
+    /// member is re-elected.
     pub async fn propose_in_term(
         &self,
         proposal: Proposal,
@@ -164,8 +165,9 @@ impl<R: Runtime> LeaderOps<R> {
         self.readers.join().await.unwrap_or_else(|unserved| Err(unserved.into()))
     }
 
-    /// Like [`read_log_id`](Self::read_log_id), for reads on the follower `voter`. The follower must have read its
-    /// `vote` after those reads arrived. If this vote completes a quorum, no other voter is asked.
+    /// Like [`read_log_id`](Self::read_log_id), but for client reads that wait on the follower `voter`. `vote` is the
+    /// follower's current vote, which it must have looked up after those reads arrived. If the vote is for this leader,
+    /// and the leader and the follower together form a quorum, no other voter is asked.
     pub async fn read_log_id_for(&self, voter: u64, vote: RaftVote) -> Result<LogId, LeaderError> {
         let leader_state = read_index::leader_state(&self.raft).await?;
         match leader_state.confirmed_by(self.member_id, voter, vote) {

@@ -19,10 +19,11 @@ use crate::observer::{Observation, Observer, Vote};
 use crate::runtime::Runtime;
 use crate::wal;
 
-/// The candidate id in a vote for nobody. No member has this id.
+/// A placeholder candidate id that no member has. Voting for it keeps this member from voting for a real candidate in
+/// the same term.
 const NOBODY: u64 = 0;
-/// Maximum number of decoded entries in memory. The applier and the replication streams usually read these newest
-/// entries.
+/// Maximum number of decoded entries in the cache of the log's tail. The cache serves most reads, because applying and
+/// replicating usually need the newest entries.
 const RECENT_ENTRIES_MAX: usize = 4096;
 /// Maximum total size of the decoded entries in memory, in bytes.
 const RECENT_BYTES_MAX: usize = 16 << 20;
@@ -95,9 +96,10 @@ impl<R: Runtime> LogStore<R> {
         self.observer.observe(observation);
     }
 
-    /// Initializes the log of a founder that starts late, when its peers are already in term `reached`. Writes the
-    /// first entry that all founders share, and a vote for nobody in that term: this member may have voted in it before
-    /// losing its disk, and must not vote twice.
+    /// Initializes the empty log of a founder (a member of the initial cluster) whose peers are already in term
+    /// `reached`. Writes the initial membership entry, which is the same on all founders. Also stores a vote for
+    /// `NOBODY` in term `reached`: this member may have voted in that term and then lost its disk, and must not vote
+    /// twice.
     ///
     /// Must be called before Raft uses the log.
     pub async fn begin_late(
@@ -131,7 +133,8 @@ impl<R: Runtime> LogStore<R> {
         membership: Membership,
     ) -> io::Result<()> {
         let entry = Entry::<R>::new(log_id, EntryPayload::Membership(membership));
-        // The vote is saved first. If the member stopped after saving only the entry, it could vote in that term again.
+        // The vote is saved before the entry. In the opposite order, a crash in between would leave an initialized log
+        // without the vote, and the restarted member could vote a second time in the vote's term.
         self.save_vote(vote).await?;
         let (flushed, is_flushed) = oneshot::channel();
         self.log.append(vec![codec::entry_to_wal::<R>(&entry)], move |result| {
@@ -156,8 +159,8 @@ impl<R: Runtime> LogStore<R> {
     /// Returns the first entries of `start..end`: as many as fit into `bytes_max` bytes, but at least one. Returns
     /// nothing if the entry at `start` was purged.
     ///
-    /// openraft may ask for purged entries on behalf of a follower that needs a snapshot, because it protects only the
-    /// end of the range from purging.
+    /// A request for purged entries is not an error. While openraft replicates a range to a lagging follower, it
+    /// protects only the end of the range from purging. If the start is purged, the follower needs a snapshot.
     async fn read(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<Entry<R>>> {
         if let Some(entries) = self.shared().read_recent(start, end, bytes_max) {
             return Ok(entries);
@@ -281,15 +284,16 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
     }
 
     async fn save_vote(&mut self, vote: &RaftVote) -> io::Result<()> {
-        // Term and vote are one frame, so a restart never finds only one of them (Raft 5.2).
+        // The term and the vote are written in one WAL frame, so a crash cannot persist one without the other (Raft
+        // 5.2).
         let message = codec::vote_to_peer(vote);
         let bytes = message.encode_to_vec().into();
         let (term, node) = (message.term, message.node_id);
         let known = self.shared().vote.map(|vote| vote.leader_id.term);
         if message.committed && known == Some(term) {
-            // A committed vote records the elected leader. The term and this member's own vote are durable already, so
-            // a restarted member cannot vote again. Waiting for a slow disk here would delay the leader's first
-            // heartbeats until the others start the next election.
+            // Do not wait for the fsync. A "committed" vote in openraft only records who won the election. The term and
+            // this member's own vote are already durable, so it cannot vote twice after a crash. Waiting for a slow
+            // disk would delay the new leader's first heartbeats until the followers start another election.
             let observer = self.observer.clone();
             let done = move |result: io::Result<()>| {
                 if result.is_ok() {
@@ -379,8 +383,8 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
                 shared.drop_oldest();
             }
         }
-        // After a snapshot was installed, the log may end before it or conflict with it. The log is then reset to begin
-        // after the snapshot.
+        // If `upto` is the end of a snapshot received from the leader, the local log may end before `upto` or conflict
+        // with it. In that case, discard the whole log and continue it after `upto`.
         let upto_position = codec::position(upto);
         if self.log.last().is_none_or(|last| codec::log_id(last) < upto) {
             self.shared().clear_recent();

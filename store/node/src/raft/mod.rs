@@ -54,8 +54,8 @@ pub use read_index::quorum_silence;
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MemberNode {
     pub peer_urls: Vec<String>,
-    /// Whether the member was added as a voter but has to receive the log before it may vote. Ignored once the member
-    /// is a voter.
+    /// Whether the member was added as a voter but is still a Raft learner, because it must catch up with the log
+    /// first. Ignored once the member is a voter.
     pub awaits_vote: bool,
 }
 

@@ -54,7 +54,7 @@ struct Limits {
     /// Timeout for opening a connection. Responses to heartbeats may take twice as long.
     election_timeout: Duration,
     /// Timeout for responses, except those to heartbeats. It is long, because a healthy member may have to wait for its
-    /// disk. Pings detect a dead member (see [`peers`](super::peers)).
+    /// disk. A dead member is detected sooner by keep-alive pings (see [`peers`](super::peers)).
     answer: Duration,
 }
 
@@ -259,7 +259,7 @@ impl<R: Runtime> Link<R> {
         };
         let (exchange, answer) = self.bounded(self.purpose, asking).await?;
         let result = append_result::<R>(answer)?;
-        // The other member ends the stream after a refusal.
+        // Reuse the stream only after a success: the peer closes it after reporting a log conflict or a higher vote.
         if result.is_ok() {
             self.peers.stream_pool().put_back(self.target, epoch, exchange);
         }
@@ -340,7 +340,7 @@ fn is_purged<R: Runtime>(log: &wal::Log<R>, request: &AppendEntriesRequest<C<R>>
 /// The answers to a stream of appends, in order.
 struct Answers {
     answers: Streaming<peer::AppendResponse>,
-    /// Whether the next entries were purged; see [`is_purged`].
+    /// Set if the request stream ended because the entries that the follower needs were purged; see [`is_purged`].
     purged: Arc<AtomicBool>,
     /// Ends the stream of requests when the responses are dropped; see [`revocable`](super::revocable).
     _lender: Box<dyn Send>,
@@ -364,8 +364,9 @@ impl Answers {
 impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
     type SnapshotData = SnapshotData<R>;
 
-    /// The pause for entries does not grow. openraft keeps it after a member has caught up by a snapshot, so it delays
-    /// the next entry, however much later that comes.
+    /// Log replication retries after a constant delay instead of a growing one. openraft does not reset the backoff
+    /// when a follower catches up through a snapshot. A delay that had grown during the outage would therefore hold
+    /// back the next entry, even if that entry is proposed much later.
     fn backoff(&self) -> Option<Backoff> {
         (self.purpose == Purpose::Append).then(|| Backoff::new(std::iter::repeat(APPEND_PAUSE)))
     }
@@ -396,8 +397,8 @@ impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
         S: Stream<Item = AppendEntriesRequest<C<R>>> + Send + Unpin + 'static,
     {
         Box::pin(async move {
-            // openraft applies its retry backoff while the first request is read from `input`. Connecting before that
-            // would retry an unreachable member without any delay.
+            // Wait for the first request before connecting. openraft implements its retry backoff by delaying that
+            // request, so connecting first would redial an unreachable member without any delay.
             let Some(first) = input.next().await else {
                 return Ok(futures_util::stream::empty().boxed());
             };

@@ -22,7 +22,8 @@ pub(super) struct OutageLog<I> {
     silences: Arc<Mutex<BTreeMap<u64, Silence<I>>>>,
     /// An outage is logged only after it has lasted this long.
     patience: Duration,
-    /// A longer gap between two requests restarts the outage timer.
+    /// If this member sends a peer no request for longer than this, the peer's outage is timed from zero again. Time
+    /// without requests does not show that the peer is down.
     pause_max: Duration,
 }
 
@@ -116,7 +117,7 @@ mod tests {
         assert!(!contacts.asks(1) && !contacts.asks(1) && !contacts.answers(1));
     }
 
-    /// The seconds at which requests to a dead member cause a line.
+    /// Sends a request to a dead member at each of `seconds`, and returns the seconds at which a warning was logged.
     fn logged(seconds: impl Iterator<Item = u64>) -> Vec<u64> {
         let (contacts, begin) = (OutageLog::new(Duration::from_secs(1)), <Now as Instant>::now());
         seconds.filter(|second| contacts.asks_at(1, begin + Duration::from_secs(*second))).collect()

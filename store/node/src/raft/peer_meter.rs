@@ -84,7 +84,8 @@ impl Default for PeerMeters {
 }
 
 impl PeerMeters {
-    /// The metrics for `member`. Members beyond the limit of [`Few`] share the metrics of member 0.
+    /// The metrics for `member`. [`Few`] holds a limited number of member ids; further members are all counted under
+    /// the id 0.
     pub(crate) fn of(&self, member: u64) -> PeerMeter {
         let known = self.members.get(&member, || self.families.of(member));
         known.cloned().unwrap_or_else(|| self.families.of(0))

@@ -124,8 +124,8 @@ impl<R: Runtime> Peers<R> {
 
     /// Returns a client for member `id` and connects if necessary.
     ///
-    /// The connection attempt continues if the caller gives up. A heartbeat's timeout may be shorter than the handshake
-    /// on a slow link, and the next heartbeat must find the connection.
+    /// The connection attempt continues even if the caller is cancelled. On a slow link, the handshake may take longer
+    /// than a heartbeat's timeout. If each timeout aborted the attempt, no heartbeat would ever get a connection.
     pub async fn client(
         &self,
         id: u64,

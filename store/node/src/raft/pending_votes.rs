@@ -1,9 +1,9 @@
 //! Tracks unanswered vote requests.
 //!
-//! A voter responds after its vote is durable. openraft does not wait for that: after a fraction of
-//! `--election-timeout`, it starts another election with a pre-vote, and ignores responses for the earlier term. On a
-//! slow disk, every vote would come too late. Therefore a candidate sends no pre-vote request to a voter that has not
-//! yet answered a vote request.
+//! A voter responds only after it has synced its vote to disk. An openraft candidate waits just a fraction of
+//! `--election-timeout`; then it starts another election with a pre-vote, and ignores responses for the earlier term.
+//! With slow disks, every vote would arrive too late. To hold back the next election, a candidate sends no pre-vote
+//! request to a voter that has not yet answered its vote request.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

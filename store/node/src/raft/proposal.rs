@@ -94,7 +94,7 @@ mod tests {
         let proposed = Proposal::new(&Requester::Anonymous, &Command::Put(put.clone()));
         let received = Proposal::from_bytes(proposed.bytes());
         for proposal in [proposed, received] {
-            let (_, command) = proposal.decoded().expect("as it was encoded");
+            let (_, command) = proposal.decoded().expect("an encoded command can be decoded");
             let Command::Put(decoded) = command else { panic!("not a put: {command:?}") };
             assert_eq!(*decoded, put);
             let own = proposal.bytes().as_ptr_range();

@@ -117,7 +117,7 @@ mod tests {
         assert!(rest.is_some() && in_flight.admit(1).is_none());
         drop((half, rest));
         let huge = in_flight.admit(2 * BYTES_MAX);
-        assert!(huge.is_some(), "one alone is never too large");
+        assert!(huge.is_some(), "a lone proposal is admitted at any size");
         assert!(in_flight.admit(1).is_none());
     }
 }

@@ -43,8 +43,8 @@ pub(super) struct ReadIndexRounds<R: Runtime> {
 pub(super) struct LeaderState {
     pub(super) vote: RaftVote,
     pub(super) membership: Membership,
-    /// The last committed entry; `None` until an entry of the leader's own term is committed. From then on, all entries
-    /// that earlier leaders acknowledged are also committed (Raft 5.4.2).
+    /// The last committed entry; `None` until an entry of the leader's own term is committed. Only then is the commit
+    /// index certain to cover every write that earlier leaders acknowledged (Raft 5.4.2).
     committed: Option<LogId>,
 }
 
@@ -127,8 +127,8 @@ impl<R: Runtime> ReadIndexRounds<R> {
         let Some(node) = leader_state.membership.get_node(&voter).cloned() else { return };
         if self.asked.insert(voter) {
             let (links, vote, round) = (self.links.clone(), leader_state.vote, self.round);
-            // Each request runs in its own task. It may have to wait, for example for a connection, and must make
-            // progress between rounds.
+            // Each request runs in its own task, because `self.asking` is polled only during a round. A slow request,
+            // such as one that still has to connect, must keep making progress after its round has ended.
             let asking = R::spawn(follows::<R>(links, voter, node, vote));
             self.asking.push(Box::pin(async move {
                 let result = asking.await.unwrap_or(Confirmed::Unknown);
@@ -166,7 +166,8 @@ pub(super) async fn leader_state<R: Runtime>(raft: &Raft<R>) -> Result<LeaderSta
             membership: state.membership_state.effective().membership().clone(),
             committed: own.copied(),
         };
-        // The vote alone does not prove that this member is the leader; see `leader_of`.
+        // Check the role and not just the vote: a leader that was removed from the cluster still has a stored vote for
+        // itself.
         (state.server_state == ServerState::Leader).then_some(leader_state)
     });
     read.await.map_err(|_fatal| LeaderError::Stopped)?.ok_or(LeaderError::NotLeader)
@@ -228,7 +229,7 @@ mod tests {
             configs.iter().map(|voters| voters.iter().copied().collect()).collect();
         let nodes = configs.iter().flatten().map(|id| (*id, MemberNode::default()));
         let nodes: std::collections::BTreeMap<u64, MemberNode> = nodes.collect();
-        Membership::new(configs, nodes).expect("it is a membership")
+        Membership::new(configs, nodes).expect("every voter has a node")
     }
 
     #[test]
@@ -254,14 +255,15 @@ mod tests {
         let three = leader_state(&[&[1, 2, 3]]);
         assert_eq!(three.confirmed_by(1, 2, vote), committed);
         assert_eq!(three.confirmed_by(1, 1, vote), None);
-        // A learner has no vote.
+        // Member 4 is not a voter, so it does not count towards the quorum.
         assert_eq!(three.confirmed_by(1, 4, vote), None);
         for other in [RaftVote::new(3, 1), RaftVote::new_committed(4, 2), RaftVote::new(4, 3)] {
             assert_eq!(three.confirmed_by(1, 2, other), None);
         }
         assert_eq!(leader_state(&[&[1, 2, 3, 4]]).confirmed_by(1, 2, vote), None);
         assert_eq!(leader_state(&[&[1, 2], &[1, 3, 4]]).confirmed_by(1, 2, vote), None);
-        // A new leader may not know yet that entries acknowledged by the previous leader are committed.
+        // A new leader grants no read index until it has committed an entry of its own term. Before that, its commit
+        // index may miss writes that the previous leader acknowledged.
         let new = LeaderState { committed: None, ..three };
         assert_eq!(new.confirmed_by(1, 2, vote), None);
     }

@@ -1,8 +1,9 @@
 //! Lets many linearizable reads share one round of leadership confirmation (ReadIndex).
 //!
-//! A round serves all readers that were waiting when it began. It proves nothing for a reader that arrives later (etcd
-//! #20418). A member runs one round at a time, whatever the number of readers. The caller runs the rounds; this module
-//! only batches the readers.
+//! A round serves all readers that were waiting when it began. A reader that arrives later waits for the next round,
+//! because the running round's index may miss a write that finished before the reader arrived (etcd #20418). A member
+//! runs one round at a time, whatever the number of readers. The caller runs the rounds; this module only batches the
+//! readers.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -21,7 +22,7 @@ pub(crate) struct Readers<T> {
 /// When this guard is dropped, all current and future readers get [`Unserved::Closed`].
 pub(crate) struct Closing<T>(Arc<Readers<T>>);
 
-/// The readers of a round.
+/// The readers that share the result of one round of leadership confirmation.
 #[must_use = "they wait for an answer"]
 pub(crate) struct Round<T>(Vec<oneshot::Sender<T>>);
 
@@ -107,13 +108,13 @@ mod tests {
         for reader in &mut before {
             assert_eq!(reader.now_or_never(), None);
         }
-        let round = readers.next_round().now_or_never().expect("somebody waits");
+        let round = readers.next_round().now_or_never().expect("a reader is waiting");
         let mut after = Box::pin(readers.join());
         assert_eq!((&mut after).now_or_never(), None);
         round.answer(&1);
         assert_eq!(before.each_mut().map(FutureExt::now_or_never), [Some(Ok(1)); 2]);
         assert_eq!((&mut after).now_or_never(), None);
-        readers.next_round().now_or_never().expect("somebody waits").answer(&2);
+        readers.next_round().now_or_never().expect("a reader is waiting").answer(&2);
         assert_eq!((&mut after).now_or_never(), Some(Ok(2)));
         assert!(readers.next_round().now_or_never().is_none());
     }

@@ -29,7 +29,7 @@ pub(super) fn snapshot_chunks<R: Runtime>(
         let data = match sending.reader.next_chunk(SNAPSHOT_CHUNK_BYTES_MAX).await {
             Ok(data) => data,
             Err(error) => {
-                // Without the last chunk, the receiver discards the snapshot.
+                // End the stream without a chunk that has `last` set, so that the receiver discards the snapshot.
                 tracing::warn!(%error, "reading a snapshot failed");
                 return None;
             }

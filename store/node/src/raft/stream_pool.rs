@@ -91,7 +91,8 @@ impl<T: Perishable> Pool<T> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes an idle resource for this member, if there is one. Also returns the current epoch.
+    /// Takes an idle resource for `member`, if there is one. Also returns the pool's epoch, which the caller must pass
+    /// to `put_back`.
     pub(super) fn take(&self, member: u64) -> (u64, Option<T>) {
         let mut state = self.lock();
         let mut kept = state.by_member.remove(&member).unwrap_or_default();
@@ -103,7 +104,8 @@ impl<T: Perishable> Pool<T> {
         (state.epoch, one)
     }
 
-    /// Puts back a resource that was taken or opened in `epoch`.
+    /// Returns a resource to the pool. `epoch` comes from `take`. The resource is dropped instead if `give_up` was
+    /// called since then, or if the pool for `member` is full.
     pub(super) fn put_back(&self, member: u64, epoch: u64, one: T) {
         let mut state = self.lock();
         if epoch != state.epoch {
