@@ -48,7 +48,7 @@ impl<R: Runtime> Replica<R> {
         R::timeout(patience, waiting).await.map_err(|_elapsed| Unavailable::NoLeader)
     }
 
-    /// The error for a request that timed out. It depends on whether there is a leader now (E51).
+    /// The error for a request that timed out: `Timeout` if this member has a live leader, else `ConnectionLost` (E51).
     pub(super) fn too_late(&self) -> Unavailable {
         match self.present_leader() {
             Some(_) => Unavailable::Timeout,

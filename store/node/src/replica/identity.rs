@@ -59,7 +59,7 @@ impl<R: Runtime> Replica<R> {
         self.inner.state.with_machine(|machine| machine.check_leases_readable(by))
     }
 
-    /// Checks that `by` may read all these keys, and that `by` was authenticated at the current auth revision (G84).
+    /// Checks that the requester `by` may read all `keys`, and was authenticated at the current auth revision (G84).
     pub fn check_readable<'k>(
         &self,
         by: &Requester,

@@ -16,7 +16,8 @@ const PATIENCE: u32 = 3;
 /// Number of leader checks per election timeout.
 const LOOKS: u32 = 4;
 
-/// Holds the signal that closes the streams. A signal fires only once, so it is replaced when there is a leader again.
+/// Holds the signal that closes the client streams that require a leader. A signal fires only once, so it is replaced
+/// when there is a leader again.
 #[derive(Debug, Default)]
 pub(super) struct Leaderless {
     told: Mutex<Stop>,
@@ -38,7 +39,8 @@ impl<R: Runtime> Replica<R> {
         self.inner.leaderless.signal().stopped().await;
     }
 
-    /// Checks periodically whether there is a leader, and raises the signal if there has been none for too long.
+    /// Checks periodically whether there is a leader. Wakes the callers of `wait_until_leaderless` after `PATIENCE`
+    /// election timeouts without one.
     pub(crate) async fn watch_leadership(&self) {
         let timeout = self.config().election_timeout();
         let mut led_at = <R as AsyncRuntime>::Instant::now();

@@ -27,7 +27,7 @@ pub struct Member {
 pub enum MembershipError {
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The change was not refused by the rules but failed, for example because there is no leader or it timed out.
+    /// The change could not be completed, for example because there is no leader or the request timed out.
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
 }
@@ -61,8 +61,9 @@ impl<R: Runtime> Replica<R> {
 
     /// Whether a quorum of the voters has published their names, according to this member's applied state.
     ///
-    /// No client request may be acknowledged before that, because a founder that lost its disk could still pass for one
-    /// that has never started, and rejoin with an empty log.
+    /// No client request may be acknowledged until this is true. A published name is the evidence that a member of the
+    /// initial cluster has run before. Without it, a member that lost its disk would look new and could rejoin with an
+    /// empty log, which could lose acknowledged writes.
     pub fn is_founded(&self) -> bool {
         self.inner.state.with_mark(|machine, mark| {
             let stored = self.inner.membership.decoded(&mark.membership);
@@ -123,7 +124,8 @@ impl<R: Runtime> Replica<R> {
         let (established, term, replication) = {
             let metrics = self.inner.raft.metrics();
             let metrics = metrics.borrow_watched();
-            // A member that waits for its first snapshot has a leader, but no entries.
+            // The cluster is established if this member knows an elected leader, or has entries beyond the initial
+            // membership. Entries alone are not enough to check: a member that waits for its first snapshot has none.
             let established =
                 metrics.vote.committed || metrics.last_log_index.is_some_and(|last| last > 0);
             let replication = metrics.replication.clone().unwrap_or_default();

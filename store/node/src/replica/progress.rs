@@ -16,7 +16,7 @@ pub(crate) struct MemberProgress {
     pub(crate) member: Member,
     /// `None` if the member did not answer.
     pub(crate) round_trip: Option<Duration>,
-    /// `None` if the member did not answer, or its version lacks the method.
+    /// `None` if the member did not answer, or runs an older detcd without the `Progress` RPC.
     pub(crate) reply: Option<peer::ProgressReply>,
 }
 
@@ -31,7 +31,8 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    /// Waits at most one election timeout, and needs no leader.
+    /// Asks every member for its log indexes and database size. Waits at most one election timeout, and works without a
+    /// leader.
     pub(crate) async fn cluster_progress(&self) -> Vec<MemberProgress> {
         let limit = self.config().election_timeout();
         let asking = self.members().into_iter().map(|member| async move {

@@ -77,8 +77,8 @@ impl<R: Runtime> Replica<R> {
         let read = async { Ok::<_, RangeError>(self.inner.state.read_txn(&txn).await?) };
         match self.checked(by, check, read).await? {
             Some(answer) => Ok(answer),
-            // Concurrent writes invalidated every attempt, so the transaction goes through the log. There it cannot
-            // conflict, because entries are applied one at a time.
+            // Every attempt to read locally conflicted with a concurrent write, so propose the transaction through
+            // Raft. It cannot conflict then, because log entries are applied one at a time.
             None => Ok(self.propose(by.clone(), Command::Txn(txn)).await?),
         }
     }

@@ -1,9 +1,9 @@
 //! Streams the state as an etcd database file (G76, K25).
 //!
-//! The file size must be known before the first byte is sent. It is computed from the database's totals, so the rows
-//! are read only once, and the file has some free pages. No temporary file is needed, only memory for two chunks of
-//! rows and one page per B+tree level. Concurrent streams are limited, because each open view prevents the database
-//! from reusing pages.
+//! The file size must be known before the first byte is sent. To avoid reading the rows twice, an upper bound is
+//! computed from the database's row and byte counts; the surplus becomes free pages in the file. No temporary file is
+//! needed, only memory for two chunks of rows and one page per B+tree level. Concurrent streams are limited, because
+//! each holds a read transaction, which prevents the database from reusing pages.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ pub struct SnapshotFile<R: Runtime> {
     pub storage_version: String,
     pinned: Pinned<R, Encoded>,
     writer: Writer,
-    /// Buckets that follow the rows in the file. They are small enough to be kept in memory.
+    /// The bbolt buckets that are written after the `key` bucket. They are small enough to be kept in memory.
     behind: VecDeque<(&'static str, Entries)>,
     rows: Rows,
     progress: Progress,
@@ -59,7 +59,8 @@ enum Progress {
     Done,
 }
 
-/// The revision of the last row so far, and the store's revision, which may be higher than that of any row.
+/// `last` is the revision of the last row written to the file so far. `revision` is the store's current revision, which
+/// may be higher than that of any row.
 #[derive(Debug, Clone, Copy)]
 struct Rows {
     last: Option<Revision>,
@@ -67,8 +68,8 @@ struct Rows {
 }
 
 impl Rows {
-    /// Returns the key of an empty placeholder row that records the store's revision. It is needed only after
-    /// `--bump-revision`. Otherwise a real row has this revision, and the result is `None`.
+    /// Returns the key of an empty placeholder row that records the store's revision in the file. Returns `None` if a
+    /// real row already has that revision, which is always the case except after a restore with `--bump-revision`.
     fn marker(&self) -> Option<Vec<u8>> {
         let newest = self.last.map_or(1, |last| last.main);
         let place = Revision { main: self.revision, sub: 0 };
@@ -78,10 +79,12 @@ impl Rows {
     }
 }
 
-/// Bounds for stored rows in etcd's encoding, and for the row of [`Rows::marker`].
+/// Upper bounds for the number and size of the stored rows once they are converted to etcd's encoding. Includes the
+/// placeholder row of [`Rows::marker`].
 fn bounds(stored: Extent) -> Bounds {
-    // Besides key and value, a stored row has 61 bytes. etcd's has a revision of 17 bytes, two lengths of up to 6 and
-    // four numbers of up to 11. For tombstones, the sizes are 25 and up to 24.
+    // A row grows by at most 12 bytes when it is converted. Besides key and value, it takes 61 bytes in detcd and up to
+    // 73 in etcd: a 17-byte revision, two lengths of up to 6 bytes, and four numbers of up to 11 bytes. A tombstone
+    // does not grow: its overhead is 25 bytes in detcd and up to 24 in etcd.
     const GROWTH_MAX: u64 = 12;
     const KEY_BYTES: u64 = 18;
     let bytes = stored.bytes + stored.rows * GROWTH_MAX + KEY_BYTES;
@@ -209,7 +212,8 @@ impl<R: Runtime> Replica<R> {
 }
 
 impl<R: Runtime> SnapshotFile<R> {
-    /// The next piece, with at most `bytes_max` bytes. `None` means that the hash was already returned.
+    /// Returns the next piece of the file, with at most `bytes_max` bytes. The final piece is the file's SHA-256 hash;
+    /// after it, the result is `None`.
     pub async fn next(&mut self, bytes_max: usize) -> Result<Option<Piece>, Unavailable> {
         while self.writer.ready_bytes() < bytes_max && self.progress != Progress::Bytes {
             match self.progress {

@@ -62,8 +62,8 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    /// The desired cluster version: the downgrade target, or else the lowest version of all members. An unreachable
-    /// member makes the result `None`, unless the cluster has no version yet; then that member is skipped.
+    /// The desired cluster version: the downgrade target, or else the lowest version of all members. Returns `None` if
+    /// a member is unreachable. While the cluster has no version yet, unreachable members are skipped instead.
     async fn version_that_is_right(&self, dialer: &Dialer) -> Option<Version> {
         if let Some(target) = self.downgrade_target() {
             return Some(target);
