@@ -1,7 +1,8 @@
 //! Limits the number of connections.
 //!
-//! Idle connections cost a client nothing to open. So at the limit, a new connection evicts the oldest one that has not
-//! carried a request yet. If there is none, the new connection is refused.
+//! A client could cheaply use up the limit with connections that it never uses. So at the limit, a new connection
+//! evicts the oldest connection that has not carried a request yet. If all have carried one, the new connection is
+//! refused.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -130,7 +131,7 @@ mod tests {
         assert!(old.evicted().now_or_never().is_some());
         assert!(young.evicted().now_or_never().is_none());
         assert!(used.evicted().now_or_never().is_none());
-        assert!(!old.take_request(), "its request came too late");
+        assert!(!old.take_request(), "an evicted connection accepts no request");
         drop(old);
         assert!(next.await.is_some());
     }

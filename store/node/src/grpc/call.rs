@@ -8,8 +8,8 @@ const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 
 /// Whether a request is a gRPC call, judged by its protocol version, method and content type.
 ///
-/// No other request may reach a service. Any web page can make a browser send an HTTP/1.1 request with the content type
-/// `text/plain` to any address, and a service would interpret the body as a message.
+/// Only gRPC calls may reach a gRPC service, to prevent cross-site request forgery. Any web page can make a browser
+/// send an HTTP/1.1 `text/plain` request to any address, and the service would execute its body as a gRPC message.
 pub fn is_call<B>(request: &Request<B>) -> bool {
     request.version() == Version::HTTP_2
         && request.method() == Method::POST

@@ -95,9 +95,9 @@ const HTTP1_HEADERS_MAX: usize = 1_000;
 const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 /// Flow-control window of a connection in bytes.
 ///
-/// Much larger than the stream window, so that one unread stream cannot block the others. h2 also closes a connection
-/// that buffers more than one frame per 256 bytes of this window. A stream window full of the smallest messages stays
-/// below half of that limit.
+/// It is much larger than the stream window for two reasons. First, one unread stream must not block the other streams.
+/// Second, h2 derives a limit from it: h2 closes a connection that buffers more than `window / 256` frames. With this
+/// size, even a stream window full of the smallest messages needs less than half that many frames.
 const CONNECTION_WINDOW_BYTES: u32 = 128 << 20;
 /// How long the server waits after GOAWAY, so that the client can read the reason; as in grpc-go.
 const PARTING_TIME: Duration = Duration::from_secs(1);
@@ -124,7 +124,7 @@ fn builder<R: Runtime>(options: &ServerOptions) -> auto::Builder<Executor<R>> {
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_local_error_reset_streams(REFUSED_BY_HTTP2_MAX)
-        // h2 needs no limit for cancelled requests, because `Floods` limits them.
+        // Disable h2's limit on streams that the client has reset, because `Floods` already rate-limits RST_STREAM.
         .max_pending_accept_reset_streams(usize::MAX);
     builder
 }
@@ -190,7 +190,8 @@ pub(super) async fn serve<R: Runtime>(
     }
 }
 
-/// Resolves on eviction or after `unused_timeout`, but never once the connection has carried a request.
+/// Resolves when an unused connection should be closed: it was evicted to make room for a new connection, or
+/// `unused_timeout` has passed. Never resolves once the connection has carried a request.
 async fn given_up<R: Runtime>(place: &Place, options: &ServerOptions) {
     R::select2(place.evicted(), R::sleep(options.unused_timeout)).await;
     if place.is_used() {

@@ -56,7 +56,7 @@ struct Goaway {
 
 impl Goaway {
     fn new(latest_stream: u32, reason: &str) -> Self {
-        let length = u32::try_from(8 + reason.len()).expect("it is short").to_be_bytes();
+        let length = u32::try_from(8 + reason.len()).expect("the reason is short").to_be_bytes();
         let mut frame = length[1..].to_vec();
         frame.extend([kind::GOAWAY, 0, 0, 0, 0, 0]);
         frame.extend(latest_stream.to_be_bytes());
@@ -97,8 +97,9 @@ impl<C, N: Fn() -> Duration, S> FloodGuard<C, N, S> {
         if self.protocol != Protocol::Http2 {
             return;
         }
-        // If `bytes` exceeds a rate limit, all of it is dropped. GOAWAY must then carry the last stream id from before
-        // this read, so that the client knows it can retry later streams on another connection.
+        // If a frame in `bytes` exceeds a rate limit, all of `bytes` is dropped, including any new requests. So
+        // remember the last stream id from before this read for GOAWAY. It tells the client that later streams were not
+        // processed and can be retried on another connection.
         let latest = self.floods.latest_stream();
         let (at, floods) = ((self.now)(), &mut self.floods);
         let mut flood = None;
@@ -281,7 +282,7 @@ mod tests {
         client.write_all(&PING).await.unwrap();
         let error = calm.read(&mut taken).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::ConnectionAborted);
-        assert_eq!(calm.write(&DATA).await.unwrap(), DATA.len(), "it is dropped");
+        assert_eq!(calm.write(&DATA).await.unwrap(), DATA.len(), "data after GOAWAY is discarded");
         drop(calm);
         let mut told = Vec::new();
         client.read_to_end(&mut told).await.unwrap();
@@ -299,7 +300,7 @@ mod tests {
         for _ in 0..5 {
             client.write_all(&PING).await.unwrap();
         }
-        assert!(calm.read(&mut taken).now_or_never().is_none(), "a frame is under way");
+        assert!(calm.read(&mut taken).now_or_never().is_none(), "a frame is partly sent");
         let slices = [io::IoSlice::new(&DATA[10..]), io::IoSlice::new(&DATA)];
         assert_eq!(calm.write_vectored(&slices).await.unwrap(), 1);
         assert!(calm.read(&mut taken).await.is_err());

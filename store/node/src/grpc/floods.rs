@@ -21,9 +21,11 @@ impl Floods {
     pub(super) fn new(ping_distance: Option<Duration>) -> Self {
         Self {
             pings: Pings::new(ping_distance),
-            // Clients send SETTINGS as they adapt their windows to the measured bandwidth.
+            // The limit is generous, because normal clients send SETTINGS whenever they adapt their flow-control
+            // windows to the measured bandwidth.
             settings: Allowance::new(1_000, Duration::from_secs(1)),
-            // A client may cancel all its requests, and a busy client may do so often.
+            // The limit is generous, because each cancelled request is one RST_STREAM, and a busy client may often
+            // cancel all its requests at once.
             resets: Allowance::new(20_000, Duration::from_micros(100)),
         }
     }

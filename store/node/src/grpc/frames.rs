@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     fn bytes(frame: Frame, content: usize) -> Vec<u8> {
-        let length = u32::try_from(content).expect("it is short").to_be_bytes();
+        let length = u32::try_from(content).expect("the payload is short").to_be_bytes();
         let mut bytes = length[1..].to_vec();
         bytes.extend([frame.kind, frame.flags]);
         bytes.extend(frame.stream.to_be_bytes());

@@ -159,7 +159,7 @@ mod tests {
             assert!(!pings.received(PING, Duration::from_millis(number)));
             pings.sent(frame(kind::DATA, 0, 1));
         }
-        // The first ping follows a response, and the next two are tolerated.
+        // Three pings are accepted: the first because the server has just sent DATA, and two more as tolerated strikes.
         assert_eq!(taken(&mut pings, 1), 3);
     }
 

@@ -13,7 +13,7 @@ use crate::stop::Stop;
 use crate::tasks::Tasks;
 use crate::tls::Acceptor;
 
-/// Maximum number of unfinished TLS handshakes. Beyond that, a new connection replaces the oldest one.
+/// Maximum number of unfinished TLS handshakes. At the limit, a new connection aborts the oldest handshake.
 const HANDSHAKES_MAX: usize = 512;
 
 #[derive(Debug, Clone, Copy)]
@@ -119,7 +119,7 @@ impl Server {
                     if failures.is_due() {
                         tracing::warn!(%error, "cannot accept connections; trying again");
                     }
-                    // Without free file descriptors, no connection can be accepted until another one ends.
+                    // The process has probably run out of file descriptors, so close an unused connection to free one.
                     self.admission.evict_oldest();
                     R::sleep(pause.next()).await;
                     continue;
@@ -257,7 +257,7 @@ mod tests {
         let listener = Box::new(Exhausted(Arc::clone(&attempts)));
         let accepting = server.accept::<TokioRuntime>(listener, stop);
         let time = Duration::from_millis(200);
-        TokioRuntime::timeout(time, accepting).await.expect_err("it goes on");
+        TokioRuntime::timeout(time, accepting).await.expect_err("the listener keeps running");
         let attempts = attempts.load(Ordering::Relaxed);
         assert!((2..=6).contains(&attempts), "{attempts} attempts within {time:?}");
     }

@@ -7,8 +7,8 @@ use std::task::{Context, Poll};
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// A connection whose writes fail if the client accepts no data for too long. Otherwise a client could open streams,
-/// read nothing, and keep all queued data in memory.
+/// A connection whose writes fail if the client accepts no data for too long. Without this timeout, a client that opens
+/// streams and never reads would make the server hold all queued responses in memory.
 ///
 /// Any progress restarts the timeout, so slow clients are not affected. This covers only a stalled socket; individual
 /// unread streams have their own limits.

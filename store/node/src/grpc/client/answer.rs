@@ -104,7 +104,7 @@ impl http_body::Body for ResponseBody {
         if self.has_data {
             match ready!(self.stream.poll_data(task)) {
                 Some(Ok(data)) => {
-                    // This fails if the stream was reset. The next poll reports the reset.
+                    // The error is ignored: it means that the stream was reset, which the next poll reports.
                     _ = self.stream.flow_control().release_capacity(data.len());
                     return Poll::Ready(Some(Ok(Frame::data(data))));
                 }

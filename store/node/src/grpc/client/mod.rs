@@ -71,8 +71,8 @@ pub struct Channel {
 struct State {
     /// Number of requests without a complete response.
     running: AtomicUsize,
-    /// Wakes the driver when a request starts on an idle connection, so that it starts the keep-alive timer. h2 also
-    /// wakes the driver for a new request, but not while the connection cannot send.
+    /// Wakes the connection's background task when a request starts on an idle connection, so that the task starts the
+    /// keep-alive timer. h2's own wake-up for a new request is not enough: it does not happen while sending is blocked.
     driver: AtomicWaker,
     /// The connection accepts no more requests.
     is_closed: AtomicBool,

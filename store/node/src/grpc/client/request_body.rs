@@ -37,7 +37,8 @@ impl Sending {
         Self { body, stream, chunk: None, next: None, is_first: true, answer_over: None }
     }
 
-    /// Makes the future stop early when the sender of `answer_over` is dropped. For bodies sent from a spawned task.
+    /// Makes the future stop early when the sender of `answer_over` is dropped. This ends a task that is still sending
+    /// the request body after the response has finished or was dropped.
     pub(super) fn until(mut self, answer_over: oneshot::Receiver<()>) -> Self {
         self.answer_over = Some(answer_over);
         self
