@@ -10,7 +10,8 @@ use crate::runtime::Runtime;
 use crate::storage::{Error, Mark};
 use crate::wal::Position;
 
-/// The rows that a command needs.
+/// The stored key versions (rows) that a command reads. They are fetched before the command is applied, because the
+/// state machine does no I/O.
 pub(super) struct Fetched {
     pub(super) rows: BTreeMap<Revision, Row>,
 }
@@ -46,7 +47,8 @@ impl<R: Runtime> State<R> {
         (by, command): (&Requester, &Command),
         publish: impl FnOnce(&Applied),
     ) -> Result<Advanced, Error> {
-        // Only this task applies commands, so the needed rows cannot change before the lock is taken again.
+        // The lock is released while the rows are fetched from storage. That is safe: only this task applies commands,
+        // so the set of rows that `command` needs cannot change in the meantime.
         let needed = self.with_machine(|machine| machine.rows_needed(command));
         let rows = if needed.is_empty() {
             BTreeMap::new()
@@ -99,8 +101,8 @@ impl<R: Runtime> State<R> {
         install: impl Future<Output = Result<Mark, Error>>,
     ) -> Result<Advanced, Error> {
         {
-            // From here on, background tasks stage no changes, and no reader combines the rows of one state with the
-            // index of the other.
+            // `replacing` stops background tasks, such as compaction, from writing to storage. The new `epoch` makes
+            // running reads start over, so that none combines the old key index with the snapshot's rows.
             let mut core = self.write_core();
             core.replacing = true;
             core.epoch += 1;

@@ -29,8 +29,8 @@ impl<R: Runtime> State<R> {
             return false;
         }
         if core.machine.hash_owed().is_some() {
-            // Another compaction was applied since `settle_hashes` ran. Its hash must be computed before rows are
-            // removed.
+            // Another compaction was applied since `settle_hashes` ran. The hash of the key space at its revision needs
+            // the rows that would be removed here, so let the caller run `settle_hashes` again first.
             return true;
         }
         let pinned = self.oldest_pin();

@@ -1,8 +1,8 @@
 //! The hash of the key space at a revision, as etcd defines it (G74).
 //!
-//! Rows are read in bounded chunks at a pinned revision, and entries may be applied between two chunks. Superseded
-//! rows at or before the compacted revision never count, whether they are already removed or not, so all members get
-//! the same hash.
+//! Rows are read in bounded chunks, and log entries may be applied between two chunks. A pin keeps compaction from
+//! removing the rows meanwhile. Members remove compacted rows at different times. So that they all get the same hash,
+//! rows that a compaction has made obsolete are skipped even if they are still stored.
 
 use detcd_machine::{HashSource, HashSpan, Revision, SpanHash};
 use openraft_rt::Instant;
@@ -51,7 +51,8 @@ impl<R: Runtime> State<R> {
         Err(ReadError::Replaced)
     }
 
-    /// Computes all hashes that must be known before compaction may remove rows.
+    /// Computes and stores the hash of the key space for each pending compaction. This must happen before the
+    /// compaction removes rows, because the hash covers them.
     pub(super) async fn settle_hashes(&self) -> Result<(), storage::Error> {
         loop {
             let epoch = self.settled().await;

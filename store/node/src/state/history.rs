@@ -90,7 +90,8 @@ impl<R: Runtime> State<R> {
         let mut rows = self.rows_until(from, end, bytes_max).await?;
         let mut through = last;
         if let Some(cut) = rows.cut {
-            // The scan may have stopped within revision `cut`, so its events may be incomplete.
+            // A size limit stopped the scan, possibly in the middle of revision `cut`. A batch must hold only whole
+            // revisions: leave `cut` out, or read it in full if it is the only one.
             if rows.list.first().is_some_and(|(first, _)| first.main < cut) {
                 rows.list.retain(|(revision, _)| revision.main < cut);
                 through = cut - 1;

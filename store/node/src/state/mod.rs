@@ -1,7 +1,9 @@
-//! The applied state of a member: the machine's index in memory and its rows in storage.
+//! The applied state of a member. The state machine keeps the key index in memory, and the storage holds the rows. A
+//! row is one version of a key, or its tombstone.
 //!
-//! Only the applier adds rows; readers share the state. No lock is held across an await. The applier stages new rows in
-//! storage before it releases the lock on the index. So a reader that finds a revision in the index also finds its row.
+//! Only the task that applies log entries adds rows; any number of tasks may read. No lock is held across an await. New
+//! rows are handed to the storage before the lock on the key index is released. So a reader that finds a revision in
+//! the key index also finds its row.
 //!
 //! Log entries arrive here already decoded, so this module is independent of Raft and gRPC.
 
@@ -57,12 +59,12 @@ pub struct State<R: Runtime> {
     meter: StateMeter,
 }
 
-/// Data that must be consistent and is therefore protected by one lock.
+/// The fields that must change together, and are therefore protected by one lock.
 struct Core {
     machine: Machine,
-    /// The last applied entry and the membership. Stored together with every staged change.
+    /// The last applied entry and the membership. Every database commit stores them together with the changed data.
     mark: Mark,
-    /// Incremented when a snapshot begins to replace the state.
+    /// Incremented when a snapshot begins to replace the state. A read that sees the value change starts over.
     epoch: u64,
     /// `true` while a snapshot is being installed. `machine` and the storage may then contain different states.
     replacing: bool,
@@ -150,9 +152,8 @@ impl<R: Runtime> State<R> {
         self.progress.lock().expect("no panic happens while the lock is held")
     }
 
-    /// Waits until the machine and the storage contain the same state, and returns the epoch of this state. After
-    /// reading from both, the caller must check with [`is_still`](Self::is_still) that no snapshot has replaced the
-    /// state.
+    /// Waits until no snapshot is being installed, and returns the current epoch. After reading, the caller must pass
+    /// the epoch to [`is_still`](Self::is_still) to check that no snapshot has replaced the state in the meantime.
     async fn settled(&self) -> u64 {
         loop {
             {

@@ -82,7 +82,8 @@ impl<R: Runtime> State<R> {
         let chunk_rows = self.sizes().chunk_rows;
         let mut wanted = Vec::new();
         loop {
-            // The revision was pinned, so only a snapshot can have removed it.
+            // An error means that the revision being read is gone. `pin` protects it from compaction, so a snapshot
+            // must have replaced the state. The caller retries.
             let Ok(chunk) = reader.next(&self.read_core().machine, chunk_rows) else {
                 return Ok(None);
             };
@@ -94,8 +95,8 @@ impl<R: Runtime> State<R> {
                 Chunk::Again => (true, false),
                 Chunk::Done => (false, true),
             };
-            // One fetch for all rows reads each page of the database only once. But a keys-only read must not hold all
-            // values in memory.
+            // Normally, fetch all rows together at the end, so that each database page is read only once. A keys-only
+            // read fetches after every chunk instead, so that it never holds all values in memory.
             if is_done || range.keys_only {
                 let rows = self.storage.values(std::mem::take(&mut wanted)).await?;
                 let Some(rows) = rows.filter(|_| self.is_still(epoch)) else { return Ok(None) };
@@ -112,8 +113,9 @@ impl<R: Runtime> State<R> {
         Ok(Some(RangeAnswer { revision, outcome: reader.finish() }))
     }
 
-    /// Executes a read-only transaction and returns the result with its revision. `None` if writes to the transaction's
-    /// keys invalidated every attempt to fetch their rows.
+    /// Executes a read-only transaction and returns the result with its revision. Starts over if a concurrent write
+    /// changes the transaction's keys while their rows are being fetched. Returns `None` if that happens on every
+    /// attempt.
     pub async fn read_txn(&self, txn: &Txn) -> Result<Option<Answer>, ReadError> {
         let command = Command::Txn(txn.clone());
         let mut rows = BTreeMap::new();
@@ -139,7 +141,8 @@ impl<R: Runtime> State<R> {
                     Vec::new()
                 }
             };
-            // Entries that are applied during this fetch may make other rows necessary. The next round fetches those.
+            // Writes that are applied during this fetch may change which rows the transaction needs. The next iteration
+            // checks again and fetches the missing ones.
             rows.extend(self.storage.fetch(missing).await?);
             if !self.is_still(epoch) {
                 rows.clear();
