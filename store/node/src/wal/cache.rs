@@ -61,8 +61,8 @@ impl Cache {
         *self = Self { first: next, ..Self::new(self.bytes_max) };
     }
 
-    /// Evicts the oldest entries until the cache is within its limit. `durable` is the exclusive end of the durable
-    /// entries; only those may be evicted.
+    /// Evicts the oldest entries until the cache is within its limit. Entries from index `durable` on are never
+    /// evicted, because they are not on disk yet.
     pub(super) fn shrink(&mut self, durable: u64) {
         while self.bytes > self.bytes_max && self.first < durable && !self.entries.is_empty() {
             self.pop();

@@ -12,12 +12,12 @@ use super::state::{Ended, State};
 use super::writer::{self, Setting, Writer};
 use crate::runtime::Runtime;
 
-/// Data shared by the handles and the writing task.
+/// Data shared by the `Log` handles and the task that writes the WAL.
 pub(super) struct Shared<R: Runtime> {
     state: Mutex<State<R>>,
     /// Notified when an operation is queued or the log must stop.
     pub wake: Notify,
-    /// Notified after each batch.
+    /// Notified after each written batch, to wake callers that wait for room in the queue.
     pub drained: Notify,
     /// The reason why the log has failed.
     pub failure: SetOnce<String>,
@@ -62,7 +62,7 @@ impl<R: Runtime> Shared<R> {
     fn end(&self, ended: &Ended, batch: Vec<Queued>) {
         let waiting = self.state_to_end().fail(ended.clone());
         if let Ended::Failed { reason, .. } = ended {
-            // Only the first reason counts.
+            // `set` fails if an earlier failure is already recorded. That first reason is kept.
             let _ = self.failure.set(reason.clone());
         }
         for queued in batch.into_iter().chain(waiting) {
@@ -124,8 +124,8 @@ pub(super) async fn run<R: Runtime>(shared: Arc<Shared<R>>, mut writer: Writer, 
     }
 }
 
-/// Removes a segment that no longer contains any entry of the log, and returns whether there was one. Only one is
-/// removed between two batches, because each removal takes a sync, for which writes must wait.
+/// Deletes the oldest segment file if none of its entries is needed any more, and returns whether it did. At most one
+/// file is deleted between two batches, because each deletion syncs the directory and so delays the queued writes.
 async fn remove_empty<R: Runtime>(
     shared: &Shared<R>,
     writer: &Writer,

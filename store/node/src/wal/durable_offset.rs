@@ -3,7 +3,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The durable end of the log. All earlier bytes of this file, and all earlier files, are durable.
+/// The file and offset up to which the WAL is synced. All earlier segment files are synced completely.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Reach {
     pub file: Arc<str>,

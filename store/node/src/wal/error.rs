@@ -49,10 +49,12 @@ pub enum Damage {
     Length,
     #[error("the header does not match the file name")]
     Name,
-    /// The checkpoint is missing or damaged, or contradicts earlier segments.
+    /// The segment's first frame, which summarises the log before it, is missing, damaged, or contradicts earlier
+    /// segments.
     #[error("the checkpoint is damaged or contradicts the segments before")]
     Checkpoint,
-    /// A frame is corrupt. It cannot be a torn write, because later batches prove that it was synced.
+    /// A frame is corrupt. It cannot be a torn write: a later batch exists, and a batch is written only after the
+    /// previous one was synced.
     #[error("a frame is damaged although later ones were written after it was durable")]
     Frame,
     /// The checksum matches, but the content is invalid.

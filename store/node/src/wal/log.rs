@@ -22,7 +22,8 @@ use super::writer::{self, Setting, Writer, Written};
 use super::{Entry, Error, Identity, Options, Position, Recovered, Refusal};
 use crate::runtime::{Disk, Runtime};
 
-/// Maximum segment size in bytes. Offsets have 32 bits, and one batch may exceed the segment size.
+/// Upper limit for `segment_bytes_max`. File offsets have 32 bits, and the limit leaves room for one large batch that
+/// runs past the segment size.
 const SEGMENT_BYTES_LIMIT: u64 = 1 << 30;
 const PAYLOAD_BYTES_MAX: usize = BODY_BYTES_MAX - 64;
 
@@ -100,13 +101,15 @@ impl<R: Runtime> Log<R> {
         Ok((Self { handle: Arc::new(handle) }, recovered))
     }
 
-    /// Waits until the log fails, and returns the reason. Raft does not wait for every write, so it may not notice.
+    /// Waits until a write or sync of the WAL fails, and returns the reason. openraft alone may miss the failure,
+    /// because it does not wait for the result of every write.
     pub async fn failed(&self) -> String {
         self.handle.shared.failure.wait().await.clone()
     }
 
     /// Appends entries, which are readable when this returns. `done` is called, in append order, when they are durable
-    /// or have failed. For backpressure, a caller that does not wait for `done` must wait for [`Log::room`].
+    /// or have failed. This call never blocks, so the caller must provide backpressure by waiting for `done` or for
+    /// [`Log::room`].
     pub fn append(&self, entries: Vec<Entry>, done: impl FnOnce(io::Result<()>) + Send + 'static) {
         let refused = {
             let mut state = self.handle.shared.state();
@@ -203,8 +206,9 @@ impl<R: Runtime> Log<R> {
         }
     }
 
-    /// Continues the log after a snapshot, which must already be durable. If `upto` is in the log, later entries stay.
-    /// Otherwise, all entries are dropped, and the next entry follows `upto`. The change is durable when this returns.
+    /// Adjusts the log to an installed snapshot that ends at `upto` and is already durable. If the log contains `upto`,
+    /// only the entries up to it are dropped. If not, all entries are dropped, and the next entry must follow `upto`.
+    /// The change is durable when this returns.
     pub async fn install(&self, upto: Position) -> Result<(), Error> {
         self.submit(|state| {
             Ok(match state.log_ids.install(upto)? {
@@ -233,7 +237,7 @@ impl<R: Runtime> Log<R> {
         if plan.is_cached() { plan.fetch() } else { R::blocking(move || plan.fetch()).await }
     }
 
-    /// The last entry, or the purged position if no entry follows.
+    /// The position of the last entry. If all entries were purged, the position of the last purged one.
     pub fn last(&self) -> Option<Position> {
         self.handle.shared.state().log_ids.last()
     }
@@ -272,7 +276,7 @@ impl<R: Runtime> Log<R> {
         self.handle.shared.begin_stop();
         let mut task = self.handle.task.lock().await;
         if let Some(task) = task.take() {
-            // A panic of the task was reported when it happened.
+            // Ignore the join error: if the task panicked, it has already marked the log as failed.
             let _ended = task.await;
         }
     }
@@ -286,7 +290,8 @@ impl<R: Runtime> Log<R> {
         self.written(outcome).await
     }
 
-    /// Checks and queues an operation under one lock.
+    /// Lets `decide` validate a request and build its operation, then queues that operation. Both steps happen under
+    /// one lock, so operations are written in the order in which they were validated.
     fn queue(
         &self,
         decide: impl FnOnce(&mut State<R>) -> Result<Op, Refusal>,
@@ -324,7 +329,8 @@ fn check_append<R: Runtime>(state: &State<R>, entries: &[Entry]) -> Result<(), E
     Ok(())
 }
 
-/// Queues entries in parts that fit into a batch. `done` is called for the last part.
+/// Splits `entries` into appends of at most `bytes_max` bytes, so that each fits into one write batch, and queues them.
+/// `done` is called when the last append is durable or has failed.
 fn enqueue_parts<R: Runtime>(
     state: &mut State<R>,
     entries: Vec<Entry>,
@@ -369,7 +375,7 @@ fn open_blocking<R: Runtime>(setting: &Setting) -> Result<(State<R>, Recovered, 
     state.reached.set(writer.reach());
     let segment = writer.segment().clone();
     state.segments.insert(segment.sequence, segment);
-    // The member may have lost power before it removed all segments of a purge.
+    // Delete segment files that hold only purged entries. A crash may have interrupted their deletion.
     while let Some(empty) = state.take_empty_segment(writer.segment().sequence) {
         writer::remove(setting.disk.as_ref(), &empty)?;
     }

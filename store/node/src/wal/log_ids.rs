@@ -11,10 +11,11 @@ pub(super) struct LogIds {
     purged: Option<Position>,
     last: Option<Position>,
     committed: Option<Position>,
-    /// Maps the first index of each run of entries from one leader to that leader's term and node id.
+    /// The leader (term and node id) that created each entry, run-length encoded. Each key is the first index of a run
+    /// of entries from the same leader.
     runs: BTreeMap<u64, (u64, u64)>,
-    /// `runs` is valid from this index on. During the recovery of a log whose older segments were removed, earlier
-    /// entries are unknown.
+    /// The lowest index that `runs` covers. The terms of earlier entries are unknown, for example when recovery starts
+    /// at a segment whose predecessors were deleted.
     known: u64,
 }
 
@@ -57,8 +58,8 @@ impl LogIds {
         self.committed
     }
 
-    /// The commit index, if this log contains or has purged that entry. Any other commit index is ignored, because it
-    /// may have come with a snapshot that was never installed.
+    /// The commit index, if this log contains or has purged the committed entry. Returns `None` if the log lacks the
+    /// entry: the index may then belong to a snapshot whose installation never finished.
     pub(super) fn reliable_committed(&self) -> Option<Position> {
         let known = |mark: &Position| {
             mark.index < next_after(self.purged) || self.at(mark.index) == Some(*mark)

@@ -23,8 +23,9 @@
 //! | 16..20 | kind |
 //! | 20.. | body |
 //!
-//! The seed detects a frame that belongs to another place. The checksum of the previous frame detects stale and
-//! repeated frames. Term and vote are one opaque body, so they are always recovered together.
+//! The seed makes the checksum fail if a frame lands in the wrong segment or at the wrong offset. The checksum of the
+//! previous frame detects stale and repeated frames. Term and vote are one opaque body, so they are always recovered
+//! together.
 //!
 //! # Group commit
 //!
@@ -35,12 +36,13 @@
 //!
 //! # Torn tails and holes
 //!
-//! If power is lost during a write, any subset of the batch's sectors may survive. So an intact frame after a damaged
-//! one proves nothing if both belong to the same batch. However, a batch is written only after the previous one was
-//! synced. This gives the rule: damage at offset `d` of the last segment is a *hole* if any later frame is intact and
-//! its batch begins after `d`. Otherwise it is a *torn tail*, which is overwritten with zeros and synced before
-//! anything else is written. Damage in any earlier segment is always a hole, because a segment is complete and synced
-//! before the next one begins. A hole is an [`Error::Corrupt`], and nothing is changed.
+//! Recovery must tell a *torn tail* (an interrupted write that was never acknowledged) from a *hole* (damage to synced
+//! data). If power is lost during a write, any subset of the batch's sectors may survive. So an intact frame after a
+//! damaged one proves nothing if both belong to the same batch. However, a batch is written only after the previous one
+//! was synced. This gives the rule: damage at offset `d` of the last segment is a hole if an intact frame belongs to a
+//! batch that begins after `d`. Any other damage there is a torn tail, which is overwritten with zeros and synced
+//! before anything else is written. Damage in an earlier segment is always a hole, because a segment is complete and
+//! synced before the next one begins. On a hole, recovery fails with [`Error::Corrupt`] and changes nothing.
 //!
 //! One case is undetectable here: if the last batch is damaged after its sync, it looks like a torn tail. Only the
 //! other members, or checksums below the file system, can help then.
@@ -133,7 +135,7 @@ pub struct Recovered {
     pub committed: Option<Position>,
     /// The last purged position.
     pub purged: Option<Position>,
-    /// The last entry, or the purged position if no entry follows.
+    /// The position of the last entry. If all entries were purged, the position of the last purged one.
     pub last: Option<Position>,
     /// Size in bytes of the torn tail that recovery discarded.
     pub torn_tail_bytes: u64,

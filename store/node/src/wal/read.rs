@@ -12,7 +12,8 @@ use super::state::State;
 use super::{Damage, Entry, Error, Refusal};
 use crate::runtime::Runtime;
 
-/// A planned read. Later truncations and purges do not affect its result.
+/// The sources of one read: cached entries, and byte ranges in segment files. The plan is made under the log's lock and
+/// executed without it. Later truncations and purges do not affect its result.
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     stored: Vec<Stretch>,
@@ -72,7 +73,7 @@ impl Plan {
                 stretch.count += 1;
             }
             _ => {
-                let segment = state.segments.get(&segment).expect("a located segment is kept");
+                let segment = state.segments.get(&segment).expect("a segment with entries is kept");
                 let segment = segment.clone();
                 let (first_index, begin) = (index, offset);
                 self.stored.push(Stretch { segment, first_index, begin, end, count: 1 });
@@ -99,7 +100,7 @@ impl Stretch {
     /// Reads the entries, and verifies the checksum and index of each.
     fn read(&self, entries: &mut Vec<Entry>) -> Result<(), Error> {
         let Segment { name, seed, file, .. } = &self.segment;
-        let length = usize::try_from(self.end - self.begin).expect("32 bits fit");
+        let length = usize::try_from(self.end - self.begin).expect("a u32 fits into a usize");
         let mut bytes = vec![0; length];
         file.read_at(u64::from(self.begin), &mut bytes).map_err(failed("read", name))?;
         let bytes = Bytes::from(bytes);
@@ -110,7 +111,7 @@ impl Stretch {
                 offset: u64::from(self.begin) + at as u64,
                 damage: Damage::Entry,
             };
-            let place = self.begin + u32::try_from(at).expect("within the stretch");
+            let place = self.begin + u32::try_from(at).expect("an offset in a segment fits into a u32");
             let frame = frame::parse_at(&bytes[at..], *seed, place).ok_or_else(corrupt)?;
             match frame.record() {
                 Ok(Record::Entry(position, payload)) if position.index == index => {

@@ -23,17 +23,17 @@ pub(super) struct Recovery {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Tail {
     pub end: End,
-    /// The offset after the checkpoint.
+    /// The offset at which the segment's first frame (its checkpoint) ends.
     pub begin: u32,
     pub allocated: u64,
 }
 
-/// A segment that was read.
+/// A segment file whose valid frames have been replayed, with its raw content.
 struct Scanned {
     segment: Segment,
     bytes: Vec<u8>,
     end: End,
-    /// The offset after the checkpoint.
+    /// The offset at which the segment's first frame (its checkpoint) ends.
     begin: u32,
     /// The offset of the last batch.
     batch: u32,
@@ -90,7 +90,8 @@ pub(super) fn recover(
     Ok(Recovery { replay, segments, tail, torn_tail_bytes })
 }
 
-/// Fails if a segment is missing at the beginning. All entries before the oldest segment must have been purged.
+/// Fails if a segment before `oldest`, the oldest one found, is still needed. Earlier segments may be absent only if
+/// all their entries were purged.
 fn check_beginning(oldest: u64, replay: &Replay) -> Result<(), Error> {
     let purged = next_after(replay.log_ids.purged());
     if oldest == 0 || (oldest > 1 && replay.locations.first() > purged) {
@@ -167,8 +168,9 @@ impl Scanned {
         Misfit::Damage(Damage::Frame).at(&self.segment.name, self.end.offset as usize)
     }
 
-    /// Returns the end of the torn tail, or the end of the valid frames if there is no torn tail. Fails on a hole,
-    /// which is damage to data that had been synced.
+    /// Classifies the bytes after the last valid frame. If they are the remains of an interrupted write (a torn tail),
+    /// returns the offset at which they end. If they are all zero, returns the end of the last valid frame. Fails if
+    /// they contain an intact frame of a later batch, because that proves that synced data was damaged.
     fn judge_tail(&self) -> Result<usize, Error> {
         let damage = self.end.offset as usize;
         let rest = &self.bytes[damage..];

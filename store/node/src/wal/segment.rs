@@ -23,12 +23,12 @@ const UNFINISHED: &str = ".log.tmp";
 pub(super) struct Header {
     pub identity: Identity,
     pub sequence: u64,
-    /// The index of the next entry when the segment was created.
+    /// The index that the next appended entry would get, at the time the segment was created.
     pub first_index: u64,
     /// Checksum of the last frame of the previous segment.
     pub previous: u32,
-    /// A random number that distinguishes the frames of different segments. Clients cannot predict it, so they cannot
-    /// choose payloads that look like frames.
+    /// A random number that enters the checksum of every frame, so that a frame is valid only in its own segment.
+    /// Clients cannot predict it, so they cannot store a value that recovery would mistake for a frame.
     pub salt: u64,
 }
 

@@ -42,22 +42,23 @@ pub(super) struct State<R: Runtime> {
 
 /// Tracks which of the readable entries are durable.
 struct Durable<R: Runtime> {
-    /// The index after the last written entry, reduced by later truncations.
+    /// One past the index of the last entry on disk. Goes down when a truncation becomes durable.
     next: u64,
-    /// The first dropped index of each truncation that is not durable yet. From the lowest of them on, readers may
-    /// already see new entries while the disk still holds the old ones.
+    /// For each truncation that is not durable yet, the first index that it drops. Entries at or above any of these
+    /// indexes do not count as durable: readers may already see new entries there while the disk still holds the old
+    /// ones.
     cuts: VecDeque<u64>,
     sender: <R::Watch as Watch>::Sender<Option<u64>>,
 }
 
 impl<R: Runtime> Durable<R> {
-    /// The index after the last durable entry that no pending truncation removes.
+    /// One past the index of the last durable entry. Entries that a queued truncation will drop do not count.
     fn end(&self) -> u64 {
         self.cuts.iter().copied().fold(self.next, u64::min)
     }
 
-    /// The index of the last durable entry that no pending truncation removes; `None` if there is no such entry. 0 is a
-    /// valid index.
+    /// The index of the last durable entry, or `None` if there is none (0 is a valid index). Entries that a queued
+    /// truncation will drop do not count.
     fn last(&self) -> Option<u64> {
         self.end().checked_sub(1)
     }
@@ -203,9 +204,9 @@ impl<R: Runtime> State<R> {
         self.durable.publish();
     }
 
-    /// Takes the oldest segment if it no longer contains any entry of the log, unless it is `current`, which is being
-    /// written. Takes none while an operation that drops entries is not durable yet: the dropped entries no longer have
-    /// a location, but a crash would bring them back.
+    /// Returns the oldest segment for deletion if none of its entries is still part of the log. Never returns
+    /// `current`, the segment being written. Returns `None` while a truncation, purge or snapshot installation is not
+    /// durable yet: a crash would undo that operation, and recovery would need the segment again.
     pub(super) fn take_empty_segment(&mut self, current: u64) -> Option<Segment> {
         if !self.sweep_due || self.queue.has_drops() {
             return None;

@@ -146,8 +146,8 @@ impl Writer {
                     self.written.purged = Some(*upto);
                     self.written.last = Some(*upto);
                 }
-                // A commit index beyond the end of the log came with a snapshot. It need not be stored, because an
-                // installed snapshot contains only committed entries.
+                // Store a commit index only if it lies within the log. A higher one comes from a snapshot, and
+                // installing the snapshot already implies that its entries are committed.
                 Op::Commit(mark) if mark.index < next_after(self.written.last) => {
                     self.push(&Record::Committed(*mark));
                     self.written.committed = Some(*mark);
@@ -207,7 +207,8 @@ fn create(
     Ok((segment, Tail { end, begin, allocated: u64::from(begin) }))
 }
 
-/// Removes the oldest segment. Each removal is durable before the next, so a crash never leaves a gap.
+/// Deletes a segment file, which must be the oldest one. The directory is synced after each deletion, so a crash never
+/// leaves a gap in the sequence of segments.
 pub(super) fn remove(disk: &dyn Disk, Segment { name, .. }: &Segment) -> Result<(), Error> {
     disk.remove(name).map_err(failed("remove", name))?;
     disk.sync_dir().map_err(failed("sync the directory of", name))
