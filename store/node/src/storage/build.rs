@@ -16,8 +16,8 @@ const UNSYNCED_BYTES_MAX: usize = 32 << 20;
 /// Size of the database cache in bytes.
 const CACHE_BYTES: usize = 64 << 20;
 
-/// A database under construction. It is marked as a received snapshot, so that the member accepts an empty log that
-/// starts after it. [`finish`](Self::finish) gives the file its final name.
+/// A database under construction. It is marked as if it had been installed from a leader's snapshot, because only then
+/// may a member start with a database that is ahead of its log. [`finish`](Self::finish) gives the file its final name.
 pub struct StateBuilder<'a> {
     disk: &'a dyn Disk,
     database: Database,
@@ -53,7 +53,7 @@ impl<'a> StateBuilder<'a> {
         Ok(())
     }
 
-    /// Stores `mark`, makes the database durable, and gives the file its final name.
+    /// Stores `mark` as the last applied entry, makes the database durable, and gives the file its final name.
     pub fn finish(self, mark: &Mark) -> Result<(), Error> {
         self.database.note_received(mark.position.index)?;
         self.database.commit(&self.delta, mark)?;

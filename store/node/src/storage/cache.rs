@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use detcd_machine::{KeyValue, Revision, Row};
 
-/// Estimated bytes of metadata per row, for limits on the size of chunks and of staged changes.
+/// Estimated bytes that a row takes besides its key and value.
 pub(super) const ROW_OVERHEAD: usize = 96;
 
-/// Estimated size of a row, for limits on the size of chunks and of staged changes.
+/// Estimated size of a row in bytes. Used to limit how much one scan returns and how much data waits for a commit.
 pub(super) fn row_size(row: &Row) -> usize {
     ROW_OVERHEAD + content_size(row)
 }

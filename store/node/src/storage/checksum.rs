@@ -33,7 +33,8 @@ impl Checksum {
     }
 }
 
-/// Mixes the CRC of a sealed value with splitmix64, so that errors in several values do not cancel out in the sum.
+/// The contribution of one stored value to the sum. `sealed` begins with the value's CRC, which is mixed with
+/// splitmix64 so that errors in several values do not cancel out.
 fn weight(mut sealed: &[u8]) -> u64 {
     let mut z =
         u64::from(sealed.try_get_u32_le().unwrap_or_default()).wrapping_add(0x9e37_79b9_7f4a_7c15);

@@ -16,7 +16,8 @@ use crate::runtime::Runtime;
 
 /// Maximum size of the copy's page cache in bytes.
 const CACHE_BYTES_MAX: usize = 4 << 20;
-/// redb keeps a record of every page that was written since the last durable commit.
+/// The copy gets a durable redb commit after about this many plain fsyncs. That limits memory use, because redb keeps a
+/// record of every page that was written since the last durable commit.
 const WRITE_BACKS_PER_COMMIT: usize = 32;
 
 /// Whether rows are left after a chunk.
@@ -29,8 +30,8 @@ pub(super) enum Left {
 }
 
 /// The exclusive permit to copy the database, with the name of the copy's file. While the permit exists, the storage
-/// records which rows are removed, so that the copy can remove them as well. The task that works on the copy owns the
-/// permit, so an abandoned copy ends before the next one begins.
+/// records which rows are removed, so that the copy can remove them as well. The blocking task that copies owns the
+/// permit. So if a defragmentation is cancelled, the next one cannot begin until that task has ended.
 pub(super) struct Ticket<R: Runtime> {
     shared: Arc<Shared<R>>,
     number: u64,
@@ -76,7 +77,7 @@ pub(super) struct Copy<R: Runtime> {
     last: Option<Revision>,
     unsynced_bytes: usize,
     uncommitted_bytes: usize,
-    // This must be the last field, so that the copy's database is closed before the next copy can begin.
+    // This must be the last field. Dropping the ticket lets the next copy begin, so `target` must be closed first.
     ticket: Ticket<R>,
 }
 
@@ -96,8 +97,9 @@ impl<R: Runtime> Copy<R> {
 
     /// Copies the next chunk of rows, and replays on the copy the row removals committed since the last call.
     pub(super) fn advance(&mut self) -> Result<Left, Error> {
-        // Take the list of removals before opening the view. They are already committed, so the view cannot contain
-        // those rows. The next call handles any later removals.
+        // Take the list of removed rows before opening the read transaction. In the opposite order, this call could
+        // consume a row's removal and still copy that row from the older transaction. The next call handles later
+        // removals.
         let removed = self.removed()?;
         let sizes = self.ticket.shared.options.sizes;
         let view = self.source.view()?;
@@ -122,7 +124,8 @@ impl<R: Runtime> Copy<R> {
         Ok(left)
     }
 
-    /// Returns an fsync of the copy if one is due. Many small fsyncs delay those of the log less than a large one.
+    /// Returns a closure that fsyncs the copy, once enough unsynced bytes have accumulated. The copy is synced in small
+    /// steps, because one large fsync would stall the WAL's fsyncs on the same disk.
     pub(super) fn due_write_back(&mut self) -> Option<impl FnOnce() -> Result<(), Error> + use<R>> {
         if self.unsynced_bytes < self.ticket.shared.options.sizes.unsynced_bytes {
             return None;

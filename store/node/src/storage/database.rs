@@ -64,7 +64,7 @@ pub(super) struct Database {
 pub(super) struct Delta {
     /// The rows to write. `None` removes the row.
     pub(super) rows: BTreeMap<Revision, Option<Row>>,
-    /// Rows of another database in their stored form, which are appended after `rows`.
+    /// Already encoded rows that a defragmentation copies from the old database. They are appended after `rows`.
     pub(super) copied: Vec<(Revision, Vec<u8>)>,
     /// The metadata values to write. `None` removes the value.
     pub(super) meta: BTreeMap<MetaKey, Option<Bytes>>,
@@ -108,7 +108,7 @@ impl Database {
         &self.name
     }
 
-    /// Creates the tables and stores the owner. Not durable before the next commit.
+    /// Creates the tables and stores the cluster id and member id. They become durable with the next commit.
     pub(super) fn initialize(&self, identity: Identity) -> Result<(), Error> {
         let write = self.begin_write(redb::Durability::None)?;
         self.fill_about(&write, identity).map_err(self.error("initialize"))?;
@@ -142,7 +142,7 @@ impl Database {
         write.commit().map_err(self.error("write"))
     }
 
-    /// Writes `delta` and `mark` durably.
+    /// Writes the changes in `delta` and the last applied entry `mark` in one durable transaction.
     pub(super) fn commit(&self, delta: &Delta, mark: &Mark) -> Result<Size, Error> {
         let mut write = self.begin_write(redb::Durability::Immediate)?;
         write.set_two_phase_commit(true);
@@ -170,7 +170,8 @@ impl Database {
         write.commit().map_err(self.error("commit"))
     }
 
-    /// Returns a call that syncs the pages written so far. It commits nothing, so it can run beside further writes.
+    /// Returns a closure that fsyncs the file. The closure uses no redb transaction, so it can run concurrently with
+    /// further writes.
     pub(super) fn write_back(&self) -> impl FnOnce() -> Result<(), Error> + use<> {
         let (file, name) = (Arc::clone(&self.file), self.name.clone());
         move || file.sync().map_err(io_error(&name, "sync"))
@@ -224,8 +225,8 @@ impl Database {
         delta: &Delta,
         mark: Option<&Mark>,
     ) -> Result<u64, redb::Error> {
-        // Only one table is open at a time. If damage makes `open_table` panic, dropping another table panics again,
-        // which aborts the process.
+        // Keep only one table open at a time. `open_table` can panic on a corrupt file. A second open table would then
+        // panic again while it is dropped, and a double panic aborts the process.
         let (mut content, has_sum) = Content::read(&write.open_table(ABOUT)?)?;
         apply_rows(write, delta, &mut content)?;
         apply_meta(write, &delta.meta, &mut content)?;

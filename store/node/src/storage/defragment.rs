@@ -1,9 +1,10 @@
 //! Returns unused space to the file system while the member keeps serving.
 //!
-//! The state is copied to a new file in bounded chunks. Each chunk is read from the latest commit, so the copy does not
-//! keep old pages alive. New rows are always at the end, so each chunk continues where the previous one ended. Removals
-//! of already copied rows are recorded and applied to the copy. When few rows are missing, commits pause while the
-//! remaining rows are copied and the copy replaces the state's file. Staging changes and reading never wait.
+//! The state is copied to a new file in bounded chunks. Each chunk uses a new read transaction, because a long one
+//! would keep redb from reusing pages. Rows are ordered by revision, so new rows are always at the end, and each chunk
+//! continues where the previous one ended. Removals of already copied rows are recorded and applied to the copy. When
+//! few rows are left, database commits pause while those rows are copied and the copy replaces the old file. Reads
+//! continue throughout, and applied changes are buffered in memory.
 //!
 //! A crash at any step leaves the old or the new file complete. If the disk has no room for both files, the old file
 //! stays in use.
@@ -87,7 +88,8 @@ impl<R: Runtime> Storage<R> {
         self.change_over(copy).await
     }
 
-    /// Copies all committed rows, and returns the number of chunks. The disk writes earlier chunks meanwhile.
+    /// Copies the committed rows that the copy still lacks, and returns the number of chunks that this took. Earlier
+    /// chunks are fsynced while later ones are copied.
     async fn catch_up(&self, mut copy: Copy<R>) -> Result<(Copy<R>, u64), Error> {
         let (mut chunks, mut left) = (0, Left::More);
         let mut write_back = copy.due_write_back();

@@ -1,4 +1,4 @@
-//! The task that commits staged changes.
+//! The background task that commits staged changes (applied, but so far only in memory) to the database.
 
 use std::sync::Arc;
 
@@ -43,8 +43,8 @@ impl<R: Runtime> Flusher<R> {
     async fn run_until_error(&mut self) -> Result<(), Error> {
         let shared = Arc::clone(&self.shared);
         loop {
-            // Changes that are taken from the queue must be committed before another task writes to the database or
-            // replaces it.
+            // Hold this lock from taking changes off the queue until they are committed, so that a snapshot
+            // installation or defragmentation cannot replace the database in between.
             let turn = shared.turn.lock().await;
             let step = self.step();
             if let Step::Commit(flush) = step {

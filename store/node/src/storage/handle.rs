@@ -76,11 +76,12 @@ impl<R: Runtime> Storage<R> {
         &self.shared.meter
     }
 
-    /// Stages the changes of applied entries up to and including the entry of `mark`.
+    /// Buffers the changes of applied log entries in memory until the next database commit. `mark` names the last of
+    /// those entries.
     ///
-    /// The changes are readable at once. They become durable later, all in the same commit. Call this in the order in
-    /// which entries are applied, even for entries without changes, because the mark must advance. Changes between two
-    /// entries, such as those of a compaction step, use the mark of the earlier entry.
+    /// The changes are readable at once. They become durable later, all in the same commit. Call this in log order,
+    /// even for entries without changes, because the stored applied index must advance. For changes that belong to no
+    /// entry, such as those of a compaction step, pass the `mark` of the last applied entry again.
     pub fn stage(&self, mark: Mark, changes: Vec<Change>) {
         let options = &self.shared.options;
         let mut state = self.shared.state();
@@ -104,7 +105,8 @@ impl<R: Runtime> Storage<R> {
     pub async fn room(&self) {
         let mut progress = self.shared.progress();
         loop {
-            // The progress is marked as seen before the size is checked, so that no change in between is missed.
+            // Mark the watch channel as seen before checking the size, so that a commit after the check still wakes
+            // `changed()` below.
             let over = {
                 let progress = progress.borrow_and_update();
                 progress.failed.is_none() && !progress.stopped
@@ -178,8 +180,8 @@ impl<R: Runtime> Storage<R> {
         R::blocking(move || shared.guard(|| scan(&shared, from, to, budget))).await
     }
 
-    /// Makes all staged changes durable, and returns the durable mark. It may also cover changes staged during this
-    /// call.
+    /// Commits all buffered changes now, and returns the last applied entry that is durable. The commit may also
+    /// include changes that were added during this call.
     pub async fn flush(&self) -> Result<Mark, Error> {
         let wanted = self.shared.state().queue.want();
         self.shared.wake.notify_one();
@@ -263,8 +265,9 @@ impl<R: Runtime> Storage<R> {
         }
     }
 
-    /// Looks `revisions` up in memory. Returns the rows that were found, the revisions that only the database can have,
-    /// and the epoch for `Rows::keep`.
+    /// Looks `revisions` up in memory. Returns the rows that were found, the revisions that must be read from the
+    /// database, and the cache's epoch. `Rows::keep` later uses the epoch to avoid caching rows that were removed in
+    /// the meantime.
     fn lookup(&self, revisions: Vec<Revision>) -> (BTreeMap<Revision, Row>, Vec<Revision>, u64) {
         let mut found = BTreeMap::new();
         let mut missing = Vec::new();
@@ -281,8 +284,8 @@ impl<R: Runtime> Storage<R> {
         (found, missing, state.rows.epoch())
     }
 
-    /// Reads rows from the database. Call this after the lookup in memory, so that a row that moves from memory to the
-    /// database in between is found.
+    /// Reads rows from the database. Call this after the lookup in memory. In the opposite order, both lookups could
+    /// miss a row that a commit moves from memory to the database in between.
     fn read_all(
         &self,
         revisions: Vec<Revision>,

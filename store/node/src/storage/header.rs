@@ -26,7 +26,7 @@ impl Header {
         Ok(Self { table, database: Arc::clone(database) })
     }
 
-    /// Refuses a database with a newer format or another owner.
+    /// Refuses a database that has a newer format, or belongs to another cluster or member.
     pub(super) fn verify(&self, identity: Identity) -> Result<(), Error> {
         let file = self.database.name().to_owned();
         let found = u32::from_le_bytes(self.fixed(FORMAT)?);

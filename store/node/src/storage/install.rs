@@ -51,7 +51,8 @@ impl<R: Runtime> SnapshotWriter<R> {
             state.installing.insert(name.clone());
             name
         };
-        // The writer is created before its file. If the file cannot be created, dropping the writer releases the name.
+        // Create the writer before its file, so that the writer's `Drop` removes `name` from `installing` if creating
+        // the file fails.
         let mut writer = Self { shared, name, progress: Progress::Interrupted };
         let target = writer.work(|shared, name| Target::create(shared, name)).await?;
         writer.progress = Progress::Receiving(target);
@@ -94,8 +95,8 @@ impl<R: Runtime> SnapshotWriter<R> {
         else {
             return Err(Error::Interrupted);
         };
-        // The blocking task owns this lock, so that cancelling the caller cannot release it early and let a commit go
-        // to the replaced database.
+        // This lock blocks database commits. It moves into the blocking task, so it stays held even if the caller is
+        // cancelled. If it were released early, a commit could go to the old database while that is being replaced.
         let turn = Arc::clone(&self.shared.turn).lock_owned().await;
         self.shared.check()?;
         self.shared.check_not_behind(&mark)?;

@@ -19,12 +19,12 @@ const NEW_PREFIX: &str = "state.redb.new-";
 pub struct Recovered {
     /// The last applied entry and the membership; `None` if no entry was ever applied.
     pub mark: Option<Mark>,
-    /// If the database was installed from a snapshot, the snapshot's last log index. The database may be ahead of the
-    /// log only if it ends at exactly this index. That happens if power fails after the installation but before the log
-    /// is reset.
+    /// If the database was installed from a snapshot, the snapshot's last log index. A database that is ahead of the
+    /// WAL is valid only if its applied index equals this index. That happens if power fails after the snapshot is
+    /// installed but before the WAL is reset.
     pub received: Option<u64>,
-    /// Whether no database existed, so that an empty one was created. Together with a non-empty log, this means that
-    /// the member has lost its database.
+    /// Whether no database existed, so that an empty one was created. If the WAL has entries nevertheless, the member
+    /// has lost its database.
     pub created: bool,
     /// Names of the temporary files that a crash left behind. Opening the storage has removed them.
     pub removed: Vec<String>,

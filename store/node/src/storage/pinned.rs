@@ -50,7 +50,7 @@ struct Pass {
     sum: Checksum,
 }
 
-/// A number of rows, and the size that they and their revisions have in the database.
+/// A number of rows, and their stored size in bytes, including the revisions that are their database keys.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Extent {
     pub rows: u64,
@@ -94,7 +94,8 @@ impl<R: Runtime, C: Collect> Pinned<R, C> {
         &self.meta
     }
 
-    /// A pass never returns more than this, even if the database is damaged.
+    /// Upper bounds for the number and size of the rows in this view. If a damaged database holds more, `rows` fails
+    /// instead of exceeding the bounds.
     pub fn bounds(&self) -> Extent {
         self.pass.bounds
     }

@@ -119,8 +119,8 @@ impl Replay for Rebuilding {
             }
         };
         let mut header = RowHeader::of(&row);
-        // The index keeps the key in memory. Without this copy, the key would also keep the buffer with the whole value
-        // in memory.
+        // Copy the key, because the in-memory index keeps it. The decoded key shares a buffer with the value, so it
+        // would keep the whole value in memory too.
         header.key = Bytes::copy_from_slice(&header.key);
         restorer.row(revision, &header).map_err(text)
     }

@@ -25,8 +25,8 @@ pub(super) enum Lookup {
 pub(super) struct Rows {
     pending: BTreeMap<Revision, Pending>,
     cache: Cache,
-    /// Incremented when a row is removed or the database is replaced. Rows that were read from the database before that
-    /// must not enter the cache afterwards.
+    /// Incremented when a row is removed or the database is replaced. A database read that overlaps an increment must
+    /// not add its rows to the cache, because they may no longer exist.
     epoch: u64,
 }
 
@@ -83,13 +83,14 @@ impl Rows {
         }
     }
 
-    /// The current epoch, for a later call of [`Self::keep`].
+    /// A counter that changes when rows are removed. Get it before reading from the database, and pass it to
+    /// [`Self::keep`].
     pub(super) fn epoch(&self) -> u64 {
         self.epoch
     }
 
-    /// Caches rows that were read from the database after [`Self::epoch`] returned `epoch`. Does nothing if the epoch
-    /// has changed since.
+    /// Caches rows that were read from the database. `epoch` is the value of [`Self::epoch`] before that read. If it
+    /// has changed since, the rows may have been removed, and nothing is cached.
     pub(super) fn keep(&mut self, epoch: u64, rows: impl IntoIterator<Item = (Revision, Row)>) {
         if epoch != self.epoch {
             return;

@@ -23,8 +23,8 @@ pub(super) fn scan<R: Runtime>(
     if from >= to {
         return Ok(Vec::new());
     }
-    // Memory is read first. A row that moves to the database in between is then found twice, but never missed. If the
-    // pending rows alone exhaust the budget, stored rows after the last of them are not needed.
+    // Read the uncommitted rows in memory before the database. A row that is committed in between is then found twice,
+    // but never missed. If the rows in memory alone exhaust the budget, the database scan can end at the last of them.
     let mut left = budget;
     let pending = shared.state().rows.pending(from, to, |row| left.spend(row));
     let end = match pending.keys().next_back() {

@@ -37,7 +37,8 @@ impl<R: Runtime> Storage<R> {
         let mut values = vec![None; places.len()];
         let mut unfilled = places.iter();
         while let Some(rows) = fetched.try_next().await? {
-            // A missing row shifts the later ones, but then the last place stays empty.
+            // `fetch` omits missing rows, so later rows would land in the wrong slots. That is harmless: one slot of
+            // `values` then stays empty, and the whole result is `None`.
             for (row, (_, place)) in rows.into_values().zip(&mut unfilled) {
                 let Row::Value(value) = row else { return Ok(None) };
                 values[*place] = Some(value);

@@ -84,7 +84,8 @@ impl View {
                         continue;
                     }
                     skipped += 1;
-                    // Even a small gap between revisions can contain many rows, because a transaction can write many.
+                    // One transaction can write many rows, so even nearby revisions may be far apart in the table. In
+                    // that case, stop scanning and look up the remaining revisions one by one.
                     if skipped > GAP_MAX {
                         break;
                     }
