@@ -16,7 +16,8 @@ use crate::meter::counter;
 /// Memory limits of watches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// If the events in a stream's queue exceed this size in bytes, its watchers begin to lag.
+    /// Size limit of a stream's queue in bytes. While the queue is full, the stream's watchers get no new events; they
+    /// catch up from the history later.
     pub queue_bytes_max: usize,
     /// Maximum number of revisions per read of the history.
     pub batch_revisions_max: usize,
@@ -56,8 +57,9 @@ pub struct Watching {
 
 /// Passes each published revision to the watchers of its keys. Clones share the hub.
 ///
-/// One lock orders publishing, synchronization of watchers and progress notifications. It is held only for steps in
-/// memory, never during an await. A task that needs both locks takes the hub's lock before a queue's lock.
+/// One lock serializes three things: publishing a revision, marking a lagging watcher as synced, and queueing a
+/// progress notification. It is held only for steps in memory, never during an await. Each stream's queue also has a
+/// lock; a task that needs both takes the hub's lock first.
 #[derive(Clone)]
 pub struct Hub {
     shared: Arc<Shared>,
@@ -153,8 +155,9 @@ impl Hub {
         }
     }
 
-    /// Continues at `revision` after a snapshot replaced the state. Synced watchers get the skipped revisions from the
-    /// history (etcd #15271). Lagging watchers continue where they are (etcd #9281).
+    /// Jumps to `revision` after a snapshot replaced the state. The revisions in between were never published, so
+    /// synced watchers start to lag and read them from the history (etcd #15271). Watchers that already lag keep their
+    /// next revision (etcd #9281).
     pub fn reset(&self, revision: i64) {
         let mut state = self.state();
         let last = state.revision;
@@ -221,8 +224,8 @@ impl Hub {
         Promise::Given
     }
 
-    /// Queues history events for lagging watchers, and moves those that have caught up back into the index. Both happen
-    /// under one lock, so that no revision is skipped (etcd #17529).
+    /// Queues past events for lagging watchers, and marks the watchers that have caught up as synced. Both happen under
+    /// the hub's lock, so that a watcher cannot miss a revision that is published in between (etcd #17529).
     pub(super) fn hand_over(&self, caught_up: Vec<(Lagging, Option<Delivery>)>) {
         let mut state = self.state();
         for (lagging, delivery) in caught_up {

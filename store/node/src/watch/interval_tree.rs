@@ -7,9 +7,9 @@ use super::range::{End, Span};
 /// A treap ordered by range. Each node also stores the greatest end in its subtree.
 ///
 /// A search skips every subtree whose ranges cannot contain the key. It takes O(log n) steps, plus O(log n) for each
-/// range found. A table of disjoint key segments would need quadratic space for nested ranges, such as one open-ended
-/// watcher per key. The priority of a node is a hash of the number of insertions so far. So the tree has the same shape
-/// in every run, and inserting ranges in sorted order does not unbalance it.
+/// range found. (The simpler alternative, a table of disjoint key segments, would need quadratic space for nested
+/// ranges.) Node priorities are not random but a hash of an insertion counter. So the tree has the same shape in every
+/// run, and inserting ranges in sorted order does not unbalance it.
 #[derive(Debug)]
 pub(super) struct IntervalTree<V> {
     root: Link<V>,
@@ -50,7 +50,7 @@ impl<V: Default> IntervalTree<V> {
             let (left, right) = split(self.root.take(), span);
             self.root = merge(merge(left, Some(Box::new(node))), right);
         }
-        self.get_mut(span).expect("it was there, or has just been inserted")
+        self.get_mut(span).expect("a missing span was just inserted")
     }
 
     /// The value of exactly this range.

@@ -46,7 +46,7 @@ pub(super) fn response(
         Output::Canceled { watch_id, revision } => {
             WatchResponse { canceled: true, ..about(watch_id, revision) }
         }
-        // As in etcd, only this response has no revision in its header.
+        // As in etcd, the header of a compaction response has revision 0.
         Output::Compacted { watch_id, compact_revision } => {
             WatchResponse { canceled: true, compact_revision, ..about(watch_id, 0) }
         }
@@ -72,8 +72,8 @@ fn wire_event(event: &Event, previous: &Previous) -> mvccpb::Event {
     mvccpb::Event { r#type: kind.into(), kv: Some(kv), prev_kv }
 }
 
-/// Returns the revisions that wrote the previous values of the events, or nothing if the watcher does not want previous
-/// values. Events up to `compact_revision` are sent without a previous value (G46).
+/// Returns the revisions to fetch for the events' `prev_kv` fields; empty if the watcher did not ask for `prev_kv`.
+/// Events at or before `compact_revision` are sent without a previous value (G46).
 pub(super) fn previous_needed(delivery: &Delivery, compact_revision: i64) -> Vec<Revision> {
     if !delivery.watcher.interest.prev_kv {
         return Vec::new();

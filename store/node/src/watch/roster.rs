@@ -1,8 +1,8 @@
 //! The watchers of one stream.
 //!
-//! A client may open 100,000 watchers on one stream, and the stream's task queries them after every message. So these
-//! queries must not iterate over all watchers. Only [`Roster::take_silent`] visits every watcher that wants progress
-//! notifications, and it runs only once per notification interval.
+//! A client may open 100,000 watchers on one stream. After every message, the stream's task asks questions such as
+//! whether any watcher wants progress notifications, so answering must not iterate over all watchers. The exception is
+//! [`Roster::take_silent`], which runs only once per notification interval.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;

@@ -14,7 +14,8 @@ use super::watcher::{Interest, Watcher, WatcherId};
 /// The `watch_id` of a response that refuses a watcher, or that applies to all watchers of the stream.
 pub const NO_WATCHER: i64 = -1;
 
-/// Maximum number of ids in [`Subscription::ended`]. Beyond that, the lowest id becomes free.
+/// Maximum number of watch ids that stay reserved after a compaction cancelled their watchers
+/// ([`Subscription::ended`]). Beyond that, the lowest id becomes free.
 const ENDED_COUNT_MAX: usize = 1 << 16;
 
 /// The watchers of one client stream and their queued messages. Dropping the subscription ends the watchers.
@@ -124,7 +125,7 @@ impl Subscription {
         }
     }
 
-    /// Whether [`Subscription::tick`] can have an effect.
+    /// Whether any watcher wants periodic progress notifications, so that [`Subscription::tick`] must be called.
     pub fn wants_ticks(&self) -> bool {
         self.watchers.wants_progress()
     }
@@ -193,8 +194,9 @@ impl Subscription {
         }
     }
 
-    /// Queues events from the history for all lagging watchers that need them, up to the limits. The watcher that
-    /// caused the read comes first, so that each read makes progress.
+    /// Queues the past events in `batch` for the lagging watchers that need them, up to `batch_watchers_max` watchers
+    /// and `queue_bytes_max` bytes. The watcher for which the batch was read comes first, so that at least this watcher
+    /// advances.
     pub fn feed(&mut self, reading: Reading, batch: &Batch) {
         let Reading { watch_id, from, to } = reading;
         let through = batch.through;
