@@ -102,7 +102,8 @@ mod tests {
         let mut in_force = EffectiveMembership::default();
         let begun = in_force.begin(stored(3, &[&[1, 2, 3]]), stored(7, &[&[1, 2, 3], &[1, 2]]));
         assert_eq!(told(&begun), (7, vec![vec![1, 2, 3], vec![1, 2]]));
-        let cut = in_force.truncate(Some(log_id(5))).expect("the truncation changes the membership");
+        let cut =
+            in_force.truncate(Some(log_id(5))).expect("the truncation changes the membership");
         assert_eq!(told(&cut), (3, vec![vec![1, 2, 3]]));
     }
 
