@@ -125,7 +125,8 @@ impl<R: Runtime> Replica<R> {
             let metrics = self.inner.raft.metrics();
             let metrics = metrics.borrow_watched();
             // The cluster is established if this member knows an elected leader, or has entries beyond the initial
-            // membership. Entries alone are not enough to check: a member that waits for its first snapshot has none.
+            // membership. The first condition covers a member that has no entries because it waits for its first
+            // snapshot.
             let established =
                 metrics.vote.committed || metrics.last_log_index.is_some_and(|last| last > 0);
             let replication = metrics.replication.clone().unwrap_or_default();
