@@ -111,7 +111,8 @@ impl Stretch {
                 offset: u64::from(self.begin) + at as u64,
                 damage: Damage::Entry,
             };
-            let place = self.begin + u32::try_from(at).expect("an offset in a segment fits into a u32");
+            let place =
+                self.begin + u32::try_from(at).expect("an offset in a segment fits into a u32");
             let frame = frame::parse_at(&bytes[at..], *seed, place).ok_or_else(corrupt)?;
             match frame.record() {
                 Ok(Record::Entry(position, payload)) if position.index == index => {
