@@ -36,7 +36,7 @@ struct TrackedLease<I> {
 pub(super) enum Renewal {
     /// The lease has its full TTL again.
     Renewed,
-    /// The lease has expired, or a checkpoint is in progress: try again later.
+    /// The lease has expired and is about to be revoked, or its checkpoint is being replicated. Try again later.
     Wait,
     /// The lease has no deadline in the expiry queue.
     Unknown,
@@ -59,7 +59,8 @@ impl<I: Instant> ExpiryQueue<I> {
         }
     }
 
-    /// The term in which this member leads; `None` until a new leader has applied all entries of earlier terms.
+    /// The term in which this member leads. `None` on a follower, and on a new leader until it has applied all entries
+    /// of earlier terms.
     pub(super) fn term(&self) -> Option<u64> {
         self.term
     }
@@ -165,7 +166,7 @@ impl<I: Instant> ExpiryQueue<I> {
         expired
     }
 
-    /// Reschedules a failed revocation for `at`. Does nothing if `term` is over.
+    /// Reschedules a failed revocation for `at`. Does nothing if this member is no longer the leader of `term`.
     pub(super) fn retry(&mut self, term: u64, id: i64, at: I) {
         let kept = self.leases.get_mut(&id).filter(|_| self.term == Some(term));
         if let Some(kept) = kept.filter(|kept| kept.ending && kept.due_at.is_none()) {
@@ -174,8 +175,8 @@ impl<I: Instant> ExpiryQueue<I> {
         }
     }
 
-    /// Returns at most `max` checkpoints to make now. Their leases cannot be renewed until [`settle`](Self::settle) is
-    /// called.
+    /// Returns at most `max` due checkpoints, each with a lease's remaining TTL, for the caller to replicate. These
+    /// leases cannot be renewed until [`settle`](Self::settle) is called.
     pub(super) fn checkpoint(&mut self, now: I, max: usize) -> Vec<LeaseCheckpoint> {
         let mut checkpoints = Vec::new();
         while checkpoints.len() < max {
@@ -192,7 +193,8 @@ impl<I: Instant> ExpiryQueue<I> {
             let left = kept.expires_at - now;
             let whole = left.as_secs() + u64::from(left.subsec_nanos() > 0);
             let remaining_ttl = i64::try_from(whole).unwrap_or(i64::MAX);
-            // A new leader may have extended the lease beyond its TTL. Such a lease does not need a checkpoint yet.
+            // A checkpoint is useful only if less than the full TTL remains. More can remain, because a new leader
+            // extends all deadlines.
             if remaining_ttl < kept.ttl {
                 kept.checkpointing = true;
                 checkpoints.push(LeaseCheckpoint { id, remaining_ttl });
@@ -274,7 +276,7 @@ mod tests {
         assert_eq!(expiry.renew(3, 8, after(start, 10)), Renewal::Wait);
         assert_eq!(expiry.expire(after(start, 10), 9), [8]);
         assert_eq!(expiry.renew(3, 8, start), Renewal::Wait);
-        assert_eq!(expiry.expire(after(start, 11), 9), [0_i64; 0], "it is under way");
+        assert_eq!(expiry.expire(after(start, 11), 9), [0_i64; 0], "already being revoked");
         expiry.retry(3, 8, after(start, 13));
         assert_eq!(expiry.renew(3, 8, start), Renewal::Wait);
         assert_eq!(expiry.expire(after(start, 12), 9), [0_i64; 0]);

@@ -14,7 +14,7 @@ use crate::raft::{Proposal, Raft, Reply, leads};
 use crate::runtime::Runtime;
 use crate::state::{Answer, State};
 
-/// Delay before a new leader retries a failed `promote`.
+/// Delay before a new leader tries again to set up the lease deadlines (`promote`).
 const PROMOTION_RETRY: Duration = Duration::from_millis(50);
 
 /// Manages the leases of a leader. Clones share the deadlines and the state.
@@ -80,7 +80,8 @@ impl<R: Runtime> Lessor<R> {
             };
             R::select2(deposed, self.lead(term)).await;
             self.deadlines.expiry().demote();
-            // After Raft has stopped, its last metrics remain readable but are outdated.
+            // Do not loop again after Raft has stopped: its last metrics stay readable, and would still show this
+            // member as the leader.
             if stopped {
                 return;
             }
@@ -108,7 +109,8 @@ impl<R: Runtime> Lessor<R> {
         let index = self.local.read_index_in_term(term).await?;
         let applied = self.state.wait(|progress| progress.index >= index).await;
         applied.map_err(|_stopped| LeaderError::Stopped)?;
-        // The expiry queue is locked before the leases are read. Otherwise a grant in between could be lost.
+        // Lock the expiry queue before reading the leases. Without the lock, a lease granted between the read and
+        // `expiry.promote` would get no deadline and never expire.
         let mut expiry = self.deadlines.expiry();
         let leases: Vec<(i64, i64, i64)> = self.state.with_machine(|machine| {
             machine.leases().iter().map(|(id, lease)| (id, lease.ttl, lease.time_left())).collect()

@@ -6,8 +6,9 @@
 //! the decisions: it revokes leases, makes checkpoints and renews leases.
 //!
 //! An acknowledged renewal survives a change of the leader. The leader acknowledges a renewal only after a quorum has
-//! confirmed its leadership, and the next leader restarts the TTL of every lease. If a checkpoint has reduced the TTL,
-//! the leader clears the checkpoint before it acknowledges the renewal.
+//! confirmed its leadership, and the next leader restarts the TTL of every lease. For a lease with a checkpoint (a
+//! replicated remaining TTL), the next leader would restart only that shorter time. So the leader clears the checkpoint
+//! before it acknowledges the renewal.
 //!
 //! A revocation is only proposed in the term in which it was decided, so a decision of a former leader is never
 //! executed.

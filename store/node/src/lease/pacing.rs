@@ -20,7 +20,8 @@ pub(super) const CHECKPOINT_LEASES_MAX: usize = 1000;
 /// With at least this many leases, a new leader spreads their deadlines over time.
 const CROWD: usize = 1000;
 
-/// Maximum number of deadlines per second after spreading. This is 75 percent of the maximum revocation rate.
+/// When a new leader spreads out the deadlines, at most this many leases expire per second. This is 75 percent of the
+/// maximum revocation rate.
 const CROWD_PER_SECOND: u32 = 750;
 
 /// Returns the deadlines of a new leader's leases, relative to now: the remaining time of each lease plus `extension`.

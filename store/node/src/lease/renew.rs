@@ -29,8 +29,9 @@ pub struct TimeToLive {
 impl<R: Runtime> Lessor<R> {
     /// Renews a lease and returns its TTL in seconds; `None` if the lease does not exist. Works only on the leader.
     ///
-    /// The new deadline is set before a quorum confirms the leadership. Any later leader starts after this confirmation
-    /// and restarts the TTL of the lease, so the lease never ends before the new deadline.
+    /// The renewal survives a leader change although it is not replicated. This method first sets the new deadline, and
+    /// then has a quorum confirm its leadership. So any later leader takes over after the renewal. That leader restarts
+    /// the lease's TTL, which can only move the deadline later.
     pub async fn renew(&self, id: i64) -> Result<Option<i64>, LeaderError> {
         let term = self.term()?;
         loop {
@@ -75,7 +76,7 @@ impl<R: Runtime> Lessor<R> {
         if expiry.term() != Some(term) {
             return Err(LeaderError::NotLeader);
         }
-        // The expiry queue lacks the lease only if it was just granted or revoked.
+        // A lease that was just granted or revoked may have no deadline in the queue. Its full TTL is reported then.
         if let Some(left) = expiry.remaining(term, id, InstantOf::<R>::now()) {
             lease.ttl = i64::try_from(left.as_secs()).unwrap_or(i64::MAX);
         }
@@ -115,7 +116,8 @@ impl<R: Runtime> Lessor<R> {
 
     /// Ensures that the renewal survives a change of the leader. Returns `None` if the lease was revoked meanwhile.
     async fn make_it_hold(&self, term: u64, id: i64) -> Result<Option<i64>, LeaderError> {
-        // `remaining_ttl` is up to date, because the expiry queue refuses renewals while a checkpoint is in flight.
+        // `remaining_ttl` is the lease's last checkpoint. No newer one can be waiting in the Raft log, because the
+        // expiry queue would have refused this renewal while a checkpoint was in flight.
         let Some((_, remaining_ttl)) = self.known(id) else { return Ok(None) };
         self.take_back_checkpoint(term, id, remaining_ttl).await?;
         // Another member may already have acknowledged a revocation that this leader has not applied yet.
