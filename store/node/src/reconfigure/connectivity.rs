@@ -59,8 +59,8 @@ impl<R: Runtime> Connectivity<R> {
                 now
             }
         };
-        // A new leader has no connection history. A peer that responds right after the election therefore counts as
-        // connected since `self.started`.
+        // A new leader does not know how long its peers have been connected. So that an election does not make them all
+        // look unhealthy, a peer that responds right after the election counts as connected since this member started.
         let is_new = now.saturating_duration_since(begin) < self.patience;
         let counts = |(id, at): &(u64, Moment<R>)| {
             let is_fresh = now.saturating_duration_since(*at) < self.patience;
@@ -75,7 +75,8 @@ impl<R: Runtime> Connectivity<R> {
         }
     }
 
-    /// Whether `id` has responded recently, or this leader is too new to tell.
+    /// Whether member `id` may be connected: it has responded recently, or this leader was elected too recently to
+    /// know.
     pub(super) fn may_be_present(&self, id: u64) -> bool {
         let is_new = self.term.is_none_or(|(_, begin)| begin.elapsed() < self.patience);
         is_new || self.since.contains_key(&id)

@@ -4,9 +4,9 @@
 //! the request with etcd's rules (see `rules`). If a leader fails during a change, the next leader completes the change
 //! (see `reconcile`).
 //!
-//! Unlike etcd, detcd gives an added voter its vote only after the new member has caught up with the log. Until then,
-//! clients see a voter, and the rules count the member as a voter, but quorums do not need it. So a single member can
-//! add a second one and keep serving while the second one is being set up, and a member with an empty log never votes.
+//! Unlike etcd, detcd keeps an added voter as a Raft learner until it has caught up with the log. Meanwhile, the member
+//! list and the checks in `rules` treat it as a voter, but Raft's quorums do not. So a one-member cluster keeps serving
+//! while its second member is being set up, and a member with an empty log never votes.
 
 mod connectivity;
 mod peer;
@@ -43,7 +43,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 pub enum ChangeError {
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The change was not refused by the rules but failed, for example because this member is not the leader.
+    /// The change could not be completed, for example because this member is not the leader.
     #[error(transparent)]
     Local(#[from] LeaderError),
 }
@@ -181,7 +181,7 @@ impl<R: Runtime> Reconfigurer<R> {
             || self.state.with_machine(|machine| machine.removed_members().contains(&id))
     }
 
-    /// Commits the second step of a joint change whose first step is already committed.
+    /// Leaves joint consensus by committing the final membership. The joint membership must already be committed.
     async fn complete_joint(&self) -> Result<(), LeaderError> {
         match self.commit(ChangeMembers::AddVoterIds(BTreeSet::new())).await {
             Ok(_) | Err(ChangeError::Refused(_)) => Ok(()),
@@ -195,7 +195,8 @@ impl<R: Runtime> Reconfigurer<R> {
             Ok(response) => Ok(response.log_id.index),
             Err(RaftError::Fatal(_)) => Err(LeaderError::Stopped.into()),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
-                // The first step of the change may already be committed.
+                // Not `NotLeader`, which would mean that nothing happened: the joint membership may already be
+                // committed.
                 Err(LeaderError::LeadershipLost.into())
             }
             Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error))) => {
@@ -231,7 +232,7 @@ impl<R: Runtime> Reconfigurer<R> {
         }
     }
 
-    /// What the leader knows about all members, as input for the rules.
+    /// Collects what the leader knows about all members, so that a membership change can be checked against it.
     fn view(&self) -> Result<View, LeaderError> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let (leader, last) = (metrics.id, metrics.last_log_index.unwrap_or(0));

@@ -39,7 +39,8 @@ impl<R: Runtime> Reconfigurer<R> {
     }
 
     async fn take_next_step(&self) {
-        // While a requested change is in progress, its own task takes the next step.
+        // If the lock is taken, a client's membership change is running, and that task completes any joint consensus
+        // itself.
         let Ok(_turn) = self.turn.try_lock() else { return };
         let Some(step) = self.next_step() else { return };
         match self.commit(step.clone()).await {

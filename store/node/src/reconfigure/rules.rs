@@ -122,13 +122,14 @@ impl View {
 
     fn check_add(&self, id: u64, peer_urls: &[String], is_learner: bool) -> Result<(), Refusal> {
         let (voters, started) = (self.voters().count(), self.started_voters());
-        // A single member may always add a second one; otherwise a cluster could not grow.
+        // A one-member cluster is exempt from the next check. Its only started member is not a quorum of two, so it
+        // could never add a voter.
         let grows_from_one = voters == 1 && started == 1;
         if self.is_strict && !is_learner && !grows_from_one && started < quorum(voters + 1) {
             return Err(Refusal::NotEnoughStarted);
         }
-        // If a voter is unhealthy, the others must form a quorum of the new membership by themselves, because the new
-        // member may never start.
+        // If any voter is unhealthy, the healthy voters alone must form a quorum of the enlarged cluster, because the
+        // new member may never start.
         let steady = self.steady_voters();
         if self.is_strict && steady < voters && steady < quorum(voters + 1) {
             return Err(Refusal::Unhealthy);
@@ -234,7 +235,8 @@ mod tests {
 
     #[test]
     fn adding_is_refused_while_members_are_down_unless_the_quorum_stays() {
-        // As in etcd 3.6.11, one member down blocks an addition in a cluster of three, but not of five (G63).
+        // With one member down, adding a voter is refused in a cluster of three but allowed in a cluster of five, as in
+        // etcd 3.6.11 (G63).
         for (voters, expected) in [(3, Err(Refusal::Unhealthy)), (5, Ok(()))] {
             let mut view = view(voters);
             view.members[1].contact = Contact::Lost;
