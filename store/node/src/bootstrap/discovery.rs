@@ -1,8 +1,8 @@
 //! Finds the founding members through keys in another cluster, by etcd's v3 discovery protocol (K4).
 //!
-//! The operator stores the size of the new cluster, and each member registers its name and peer URLs. The members that
-//! register first are the founders. A repeated registration keeps its create revision, so a member can start over
-//! after any failure.
+//! The operator stores the size of the new cluster, and each member registers its name and peer URLs under its own key.
+//! The first members to register, by create revision, form the cluster. Registering again does not change a key's
+//! create revision, so a member can retry after any failure without losing its place.
 
 use std::sync::Arc;
 use std::time::Duration;

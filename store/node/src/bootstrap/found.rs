@@ -9,8 +9,9 @@ use crate::config::{Config, InitialCluster};
 use crate::runtime::Runtime;
 use crate::tls::Dialer;
 
-/// Waits until it is certain that this member may vote although its log is empty. Returns the highest term reported by
-/// the other members. This member may have voted in that term or an earlier one before it lost its disk.
+/// Queries the other members until it is certain that this member may vote although its log is empty. Returns the
+/// highest term that they report. This member must not vote in that term or an earlier one, because it may already have
+/// done so and then lost its disk.
 pub async fn confirm_new<R: Runtime>(
     config: &Config,
     flags: &InitialCluster,
@@ -18,7 +19,8 @@ pub async fn confirm_new<R: Runtime>(
 ) -> Result<u64, BootstrapError> {
     let request = peer::DescribeRequest { sender: flags.local, linearizable: true };
     let mut others = others(flags);
-    // The proof that the cluster exists stays valid when its sender becomes unreachable.
+    // A reply from an earlier attempt that showed that the cluster is already running. It is carried over, because it
+    // stays true even if its sender becomes unreachable.
     let mut proof = None;
     let mut logged = None;
     loop {
@@ -69,7 +71,8 @@ fn judge(flags: &InitialCluster, replies: &[peer::DescribeReply]) -> Result<bool
         } else if flags.members.contains_key(&reply.member_id) {
             founding += 1;
         }
-        // Only a confirmed leader knows whether this member has ever acknowledged an entry.
+        // Only the leader knows whether this member has ever acknowledged an entry. `confirmed` means that the reply
+        // comes from a leader that a quorum has just confirmed.
         if reply.established && reply.confirmed {
             let local = reply.members.iter().find(|member| member.id == flags.local);
             return match local {
@@ -79,8 +82,9 @@ fn judge(flags: &InitialCluster, replies: &[peer::DescribeReply]) -> Result<bool
             };
         }
     }
-    // If any member reports an established cluster, a majority of bootstrapping members is not enough. This member may
-    // have been part of the first quorum before it lost its disk, and only the current leader can rule that out.
+    // No leader has replied. Start only if a majority of the initial members is bootstrapping too, and no member
+    // reports a running cluster. If the cluster is running, this member may have been part of its quorum and then lost
+    // its disk, which only the leader can rule out.
     Ok(!has_begun && founding > flags.members.len() / 2)
 }
 
@@ -101,7 +105,8 @@ mod tests {
     fn reply(flags: &InitialCluster, established: bool, confirmed: bool) -> peer::DescribeReply {
         let cluster_id = flags.id;
         let is_other = |id: &u64| *id != flags.local;
-        let member_id = flags.members.keys().copied().find(is_other).expect("there are three");
+        let member_id =
+            flags.members.keys().copied().find(is_other).expect("the cluster has three members");
         peer::DescribeReply { cluster_id, member_id, established, confirmed, ..Default::default() }
     }
 
@@ -148,8 +153,9 @@ mod tests {
 
     #[test]
     fn where_somebody_has_begun_only_a_leader_lets_others_begin() {
-        // This member may have voted for the established member and have lost that vote with its disk. If it voted for
-        // another member now, there could be two leaders in one term.
+        // One peer reports a running cluster, and another is still bootstrapping. This member must wait: it may have
+        // voted for the first peer and then lost its disk. Voting for the second now could elect two leaders in one
+        // term.
         let flags = flags();
         let (begun, founding) = (reply(&flags, true, false), reply(&flags, false, false));
         assert_eq!(judge(&flags, &[begun.clone(), founding.clone()]), Ok(false));
@@ -158,7 +164,8 @@ mod tests {
 
     #[test]
     fn a_late_founder_begins_and_one_that_was_there_does_not() {
-        // etcd also refuses to start an empty member whose client URLs the cluster knows (K1, K2).
+        // A member without data may start only if the leader lists it with no name and no log entries. etcd similarly
+        // refuses an empty member that has already published its client URLs (K1, K2).
         let flags = flags();
         let mut seen = reply(&flags, true, true);
         seen.members = vec![peer::MemberDescription { id: flags.local, ..Default::default() }];

@@ -63,7 +63,8 @@ fn find(flags: &InitialCluster, reply: &peer::DescribeReply) -> Result<u64, Boot
         }
     }
     let local = local.ok_or_else(|| unlike("this member is not in the member list".to_owned()))?;
-    // Any of these shows that this member has started before, so it must have lost its data.
+    // A member gets its vote, log entries and name only after it has started. If the cluster knows any of them, this
+    // member has run before and lost its data.
     if local.votes || local.has_log || !local.name.is_empty() {
         return Err(BootstrapError::AlreadyBootstrapped { member: local.id });
     }
@@ -125,7 +126,7 @@ mod tests {
         assert!(error.ends_with("member count is unequal"), "{error}");
         let mut moved = reply();
         moved.members[0].peer_urls = vec!["http://c:1".to_owned()];
-        let error = find(&flags(), &moved).expect_err("a member is elsewhere").to_string();
+        let error = find(&flags(), &moved).expect_err("a peer URL differs").to_string();
         let text = "PeerURLs: no match found for existing member (1, [http://c:1]), \
                     last resolver error (";
         assert!(error.contains(text), "{error}");

@@ -45,7 +45,7 @@ pub enum BootstrapError {
     Flags(String),
     #[error("discovery: {0}")]
     Discovery(String),
-    /// No other member returned a confirmed member list in time (K3).
+    /// None of the other members answered in time as the leader, so the current member list is unknown (K3).
     #[error("cannot fetch cluster info from peer urls: {0}")]
     NobodyAnswers(String),
     /// The flags do not match the members of the cluster (K3).
