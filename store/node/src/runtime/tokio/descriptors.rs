@@ -5,11 +5,12 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 /// Descriptors reserved for the log, the database, snapshots and peer connections.
 const RESERVED: u64 = 256;
 
-/// The soft limit if there is no hard limit. That is usual on macOS, which may refuse more than its `OPEN_MAX`.
+/// The soft limit to request if the hard limit is unlimited, as it usually is on macOS. macOS may refuse a soft limit
+/// above its `OPEN_MAX` constant, which has this value.
 const OPEN_MAX: u64 = 10_240;
 
-/// Raises the soft limit to the hard limit, as the Go runtime does for etcd. The usual soft limit of 1,024 exists for
-/// programs that use `select`.
+/// Raises the soft limit on open files to the hard limit, as the Go runtime does for etcd. The usual soft limit of
+/// 1,024 only protects programs that use the `select` system call.
 pub fn raise_descriptor_limit() {
     let limit = getrlimit(Resource::Nofile);
     let wanted = limit.maximum.unwrap_or(OPEN_MAX);

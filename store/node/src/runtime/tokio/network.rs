@@ -64,7 +64,7 @@ impl Network for TcpNetwork {
     }
 }
 
-/// Binds the same address as etcd would.
+/// Binds `address`. If its host name has several IP addresses, chooses the one that etcd would.
 ///
 /// A name such as `localhost` can resolve to several addresses. IPv4 is tried first, regardless of the hosts file, so
 /// that IPv4 clients always work. Only `AddrNotAvailable` moves on to the next address. A port in use is an error, so
@@ -106,8 +106,8 @@ fn bind_every_address(address: SocketAddr) -> io::Result<Option<TcpListener>> {
     socket.listen(BACKLOG).map(Some)
 }
 
-/// Configures an accepted connection, so that the kernel detects a dead client within two minutes. Until then, the
-/// client still occupies a file descriptor, its watches and its place in the queue for a lock.
+/// Enables TCP keep-alive on an accepted connection, so that the kernel detects a dead client within two minutes. An
+/// undetected dead client keeps its file descriptor, its watches and its pending Lock requests.
 fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     sockopt::set_socket_keepalive(stream, true)?;

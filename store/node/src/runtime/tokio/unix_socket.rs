@@ -44,7 +44,7 @@ impl Listener for Bound {
 
 impl Drop for Bound {
     fn drop(&mut self) {
-        // If the removal fails, the next process replaces the socket.
+        // The error is ignored, because `listen` replaces a stale socket file at the next start.
         let _ = fs::remove_file(&self.path);
     }
 }
