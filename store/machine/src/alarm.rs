@@ -1,4 +1,4 @@
-//! Alarms: a problem of one member that makes the whole cluster refuse some commands.
+//! Alarms. An alarm reports a problem of one member. While it is active, the whole cluster refuses some commands.
 //!
 //! Alarms are replicated state, so every member starts refusing commands at the same log entry (G71).
 
@@ -61,8 +61,8 @@ impl Alarms {
         self.0.iter().any(|alarm| alarm.kind == kind)
     }
 
-    /// A `NoSpace` alarm refuses commands that may need space. A `Corrupt` alarm refuses all commands that concern keys
-    /// or leases, except lease checkpoints.
+    /// Checks whether the active alarms allow `command`. A `NoSpace` alarm refuses commands that may need space. A
+    /// `Corrupt` alarm refuses all commands that concern keys or leases, except lease checkpoints.
     pub(crate) fn admit(&self, command: &Command) -> Result<(), Rejection> {
         if self.0.is_empty() {
             return Ok(());
@@ -113,8 +113,8 @@ impl FromIterator<Alarm> for Alarms {
     }
 }
 
-/// Whether either branch contains a put, even if that branch is not executed. etcd uses the same rule to decide whether
-/// a transaction needs space.
+/// Whether the success or the failure branch contains a put. As in etcd, such a transaction counts as needing space
+/// even if the branch with the put is not executed.
 fn puts(txn: &Txn) -> bool {
     txn.success.iter().chain(&txn.failure).any(|op| match op {
         TxnOp::Put(_) => true,

@@ -1,8 +1,8 @@
 //! Compaction of old revisions.
 //!
 //! Applying a compaction only raises the oldest readable revision. That revision is replicated state, so all members
-//! refuse older revisions from the same log entry on. Each member removes the compacted rows later, in bounded steps
-//! that no client can observe.
+//! start refusing older revisions at the same log entry. Each member later removes the compacted rows (old versions of
+//! keys) in a pass over its index. A pass runs in small steps, which clients cannot observe.
 
 use crate::encoding::encode_revision;
 use crate::machine::Machine;
@@ -13,12 +13,11 @@ use crate::span::Span;
 pub(crate) struct Compaction {
     /// The oldest readable revision, set by the last compaction command; -1 before the first one.
     promised: i64,
-    /// The target revision of the last finished pass over the index. All rows superseded at or before it are removed.
+    /// The revision up to which removal is complete: every row that was overwritten or deleted by then is gone.
     done: i64,
-    /// The highest target revision of any pass that may have started. Rows superseded at or before it may already be
-    /// removed.
+    /// The revision up to which removal may have started: rows that were overwritten or deleted by then may be gone.
     begun: i64,
-    /// The unfinished pass over all keys, if there is one.
+    /// The scan of the index that is currently removing rows, if there is one.
     pass: Option<Pass>,
 }
 
@@ -35,7 +34,8 @@ impl Compaction {
 
     pub(crate) fn restored(promised: i64, done: i64) -> Self {
         assert!(done <= promised, "compacted to {done}, but only {promised} was asked for");
-        // A pass's progress is not persisted, so rows superseded at or before `promised` may already be gone.
+        // Before the restart, a compaction up to `promised` may have removed some rows without finishing. Such partial
+        // progress is not stored, so assume that this compaction had begun.
         Self { promised, done, begun: promised, pass: None }
     }
 
@@ -44,11 +44,11 @@ impl Compaction {
     }
 
     pub(crate) fn schedule(&mut self, revision: i64) {
-        assert!(revision > self.promised, "compacting to {revision} behind {}", self.promised);
+        assert!(revision > self.promised, "compacting to {revision}, not above {}", self.promised);
         self.promised = revision;
     }
 
-    /// The oldest revision at which a reader still finds all rows.
+    /// The oldest revision for which compaction cannot have removed any visible row yet.
     pub(crate) fn oldest_complete(&self) -> i64 {
         self.begun
     }
@@ -62,7 +62,8 @@ impl Compaction {
         }
     }
 
-    /// Returns the unfinished pass, or starts a new pass up to `oldest_seen`. Returns `None` if compaction is blocked.
+    /// Returns the unfinished pass over the index, or starts a pass that compacts up to revision `oldest_seen`. Returns
+    /// `None` if a reader still needs the rows that the pass would remove.
     fn take_pass(&mut self, oldest_seen: i64) -> Option<Pass> {
         if self.is_blocked(oldest_seen) {
             return None;
@@ -80,8 +81,8 @@ impl Machine {
         self.compaction.done < self.compaction.promised
     }
 
-    /// Whether a reader at revision `pinned` blocks [`compact_step`](Self::compact_step). An unblocked step always
-    /// advances through the index, even if it removes nothing.
+    /// Whether [`compact_step`](Self::compact_step) must wait for a reader at revision `pinned`. An empty result of
+    /// `compact_step` does not show this, because a step can also make progress without finding a row to remove.
     #[must_use]
     pub fn compaction_blocked(&self, pinned: i64) -> bool {
         self.compaction.is_blocked(self.compaction.promised.min(pinned))
@@ -92,7 +93,7 @@ impl Machine {
     /// the oldest revision that a reader still uses. Rows that are visible at that revision stay until the reader has
     /// finished. The digest does not change.
     pub fn compact_step(&mut self, keys_max: usize, pinned: Option<i64>) -> Vec<Change> {
-        assert!(keys_max > 0, "a step over no keys would never end");
+        assert!(keys_max > 0, "keys_max must be positive to make progress");
         let (index, compaction) = self.index_and_compaction();
         let oldest_seen = compaction.promised.min(pinned.unwrap_or(i64::MAX));
         let Some(pass) = compaction.take_pass(oldest_seen) else { return Vec::new() };

@@ -40,8 +40,8 @@ pub enum HashSource {
     Rows(HashSpan),
 }
 
-/// The last `HASHES_MAX` compactions in order, each with the hash of its rows before removal; `None` until that hash is
-/// computed.
+/// The last `HASHES_MAX` compactions, oldest first. Each entry has the hash of the rows as they were before that
+/// compaction, or `None` if the hash is not computed yet.
 #[derive(Debug, Default)]
 pub(crate) struct CompactionHashes(VecDeque<(HashSpan, Option<u32>)>);
 
@@ -107,7 +107,8 @@ impl Machine {
         self.hashes.0.iter().rev().filter_map(known)
     }
 
-    /// The next hash that must be computed before compaction may remove rows. `None` if no hash is missing.
+    /// The span of the oldest compaction whose hash is still missing, if any. The caller must compute that hash before
+    /// it lets compaction remove rows.
     #[must_use]
     pub fn hash_owed(&self) -> Option<HashSpan> {
         self.hashes.0.iter().find(|(_, hash)| hash.is_none()).map(|(span, _)| *span)

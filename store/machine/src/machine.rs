@@ -289,7 +289,9 @@ impl Machine {
             match change {
                 Change::SetMeta { key, value } => self.digest.meta(&key.encode(), Some(value)),
                 Change::RemoveMeta { key } => self.digest.meta(&key.encode(), None),
-                Change::Put { .. } | Change::Remove { .. } => unreachable!("no rows: {change:?}"),
+                Change::Put { .. } | Change::Remove { .. } => {
+                    unreachable!("auth changed a row: {change:?}")
+                }
             }
         }
         self.applied(Outcome::Auth(self.auth.revision()), Vec::new(), changes)

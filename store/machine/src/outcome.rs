@@ -13,7 +13,7 @@ use crate::row::{KeyValue, Revision, Row};
 pub struct Applied {
     /// The store's revision after the command.
     pub revision: i64,
-    /// The response for the proposer; equal on every member.
+    /// The result for the client that sent the command. Every member computes the same result.
     pub outcome: Result<Outcome, Rejection>,
     /// The watch events of `revision` in the order of the changes.
     pub events: Vec<Event>,
@@ -106,8 +106,8 @@ pub struct Event {
     pub kind: EventKind,
     /// The key-value after the change. For a delete, only `key` and `mod_revision` are set.
     pub kv: Arc<KeyValue>,
-    /// The revision of the event's `prev_kv`: the key's row before the whole request. `None` if there was none, or for
-    /// a put to a key that the request has re-created.
+    /// The revision of the row that holds the event's `prev_kv`, which is the key's value before the whole request.
+    /// `None` if the key did not exist then. Also `None` for a put if the same request had deleted the key first.
     pub prev: Option<Revision>,
 }
 
@@ -138,7 +138,7 @@ pub enum Change {
     },
 }
 
-/// Keys of the metadata: all state except rows.
+/// The keys under which metadata is stored. Metadata is all state except the key-value history.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MetaKey {
     Revision,

@@ -79,19 +79,20 @@ impl Machine {
         }
     }
 
-    /// The rows that a read inside a transaction may need. Earlier operations may put or delete up to `touched` keys,
-    /// and each such write can shift at most one other key into the result, whatever the sort order and filters. So the
-    /// limit is raised by `touched`.
+    /// The rows that a read inside a transaction may need. Earlier operations of the transaction may put or delete up
+    /// to `touched` keys. Each such write can push one key out of a limited result and let the next key in, whatever
+    /// the sort order and filters. So this function raises the limit by `touched`.
     fn rows_of_range(&self, range: &Range, touched: i64) -> Vec<Revision> {
         let mut range = range.clone();
-        // The index holds only a key's latest lease, so a `keys_only` read at an explicit revision still needs the
-        // rows. That includes the current revision, which an earlier write in the transaction may supersede.
+        // A `keys_only` response includes each key's lease, but the index knows the lease only for a key's newest
+        // version. A read at an explicit revision may return older versions, so it needs their rows. This holds even
+        // for the current revision, because the transaction may overwrite a key before the read.
         range.keys_only &= range.revision <= 0;
         if range.limit > 0 {
             range.limit = range.limit.saturating_add(touched);
             if is_cut_before_sorting(&range) {
-                // etcd sorts only the first `limit` + 1 keys. Earlier operations may change the sort order of these
-                // keys, so the rows of all of them are needed.
+                // For this request, etcd takes the first `limit` + 1 keys in key order and sorts only those. Earlier
+                // writes of the transaction may change which of them are returned, so load the rows of all of them.
                 range.limit = range.limit.saturating_add(1);
                 range.keys_only &= range.sort_target != SortTarget::Value;
                 range.sort_target = SortTarget::Key;
@@ -111,7 +112,7 @@ impl Machine {
             TxnOp::Put(_) => 1,
             TxnOp::DeleteRange(delete) => {
                 let span = Span::new(&delete.key, &delete.range_end);
-                i64::try_from(self.index().count(&span)).expect("a count fits")
+                i64::try_from(self.index().count(&span)).expect("a count fits in i64")
             }
             TxnOp::Txn(nested) => self.keys_touched(nested),
         };

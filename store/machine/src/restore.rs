@@ -30,7 +30,8 @@ pub enum RestoreError {
     /// Rows are out of order or repeated.
     #[error("row {row:?} follows row {previous:?}")]
     Order { previous: Revision, row: Revision },
-    /// A row is newer than the store's revision. Both are always stored in one transaction, so the data is damaged.
+    /// A row is newer than the store's revision. Rows and the store's revision are always written in the same database
+    /// transaction, so the data is damaged.
     #[error("row {row:?} is newer than revision {revision}")]
     Ahead { row: Revision, revision: i64 },
     #[error("row {row:?} does not continue its key's history: {header:?}")]
@@ -181,8 +182,8 @@ fn take_value(history: &mut History, revision: Revision, value: ValueHeader) -> 
             }
             continues
         }
-        // A generation begins with version 1. Only a key's oldest generation may begin higher, because compaction may
-        // have removed its first puts.
+        // The key does not exist before this row, so the row normally creates it with version 1. Only the key's oldest
+        // stored row may have a higher version, because compaction may have removed the puts before it.
         None => {
             let is_first = version == 1 && create_revision == revision.main;
             let is_rest = (2..i64::MAX / 2).contains(&version)

@@ -1,4 +1,4 @@
-//! Rows, which are the stored changes of keys.
+//! Rows. A row is the stored record of one put or deletion of one key, and is identified by its revision.
 
 use std::sync::Arc;
 

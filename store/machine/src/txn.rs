@@ -85,9 +85,9 @@ fn check_after<'a>(
     Ok(())
 }
 
-/// Checks that the requested revision is readable (G32); the transaction's own new revision counts as future. As in
-/// etcd, even a negative revision fails with `Compacted` if it is below the compact revision, although outside a
-/// transaction it always means the current revision.
+/// Checks that the revision of a read inside a transaction is readable (G32). The revision that the transaction itself
+/// will create counts as a future revision. As in etcd, a negative revision below the compact revision fails with
+/// `Compacted`. Outside a transaction, a negative revision always means the current revision.
 fn check_range(machine: &Machine, range: &Range) -> Result<(), Rejection> {
     if range.revision == 0 {
         Ok(())

@@ -115,8 +115,8 @@ impl<'a> Write<'a> {
         if current.revision.main <= self.before {
             return Some(current.revision);
         }
-        // This request has already changed the key, so its first event has the right `prev`. A linear search is enough,
-        // because few requests change a key twice.
+        // This request has already changed the key. Its first event for the key recorded the revision from before the
+        // request, so reuse that. A linear search is enough, because few requests change a key twice.
         self.effects.events.iter().find(|event| event.kv.key == *key)?.prev
     }
 

@@ -62,7 +62,7 @@ fn counting_walks_neither_now_nor_a_moment_ago() {
         let range = Range { revision, count_only: true, ..all() };
         assert_eq!(chunks(&machine, &store, &range), [Chunk::Done]);
         let outcome = store.read(&machine, &range, 1).expect("a readable range");
-        assert_eq!(outcome.count, i64::try_from(count).expect("a count fits"));
+        assert_eq!(outcome.count, i64::try_from(count).expect("a count fits in i64"));
     }
 }
 
@@ -72,7 +72,7 @@ fn page_costs_its_own_length() {
     let revision = machine.revision() - 1;
     let range = Range { revision, limit: 5, ..all() };
     let chunks = chunks(&machine, &store, &range);
-    // The sixth step finds one more key, which shows that the limit has cut the result.
+    // Five steps return one key each. A sixth step finds the next key, which is needed to set `more`.
     assert_eq!(chunks.len(), 5 + 1);
     let outcome = store.read(&machine, &range, 1).expect("a readable range");
     assert_eq!((outcome.kvs.len(), outcome.more), (5, true));

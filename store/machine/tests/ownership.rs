@@ -111,7 +111,7 @@ fn a_row_keeps_exactly_its_key_and_value_alive() {
     let Some(Change::Put { row, .. }) = stored.0.drain(..).next() else {
         panic!("a put stores a row");
     };
-    let decoded = Row::decode(&row.encode()).expect("as it was encoded");
+    let decoded = Row::decode(&row.encode()).expect("freshly encoded bytes decode");
     for row in [row, decoded] {
         let Row::Value(kv) = row else { panic!("a put stores a value") };
         assert_eq!(held_bytes(kv), 10 + 100);

@@ -12,7 +12,8 @@ use detcd_machine::{
 };
 use proptest::prelude::*;
 
-/// Probe keys: for any two distinct ranges in this test, some key lies in only one of them.
+/// The keys that the model checks one by one, in place of all possible keys. They are chosen so that different ranges
+/// in this test contain different subsets of them.
 const KEYS: [&str; 12] =
     ["\0", "a", "a\0", "a\0\0", "b", "b\0", "c", "c\0", "d", "d\0", "e", "e\0"];
 const STARTS: [&str; 5] = ["a", "b", "c", "d", "e"];
@@ -182,11 +183,11 @@ impl World {
 
     fn restart(&mut self) {
         let kept = self.kept.iter().map(|(key, value)| {
-            let key = detcd_machine::MetaKey::decode(key).expect("as it was encoded");
+            let key = detcd_machine::MetaKey::decode(key).expect("freshly encoded bytes decode");
             (key, value.clone())
         });
-        let restorer = detcd_machine::Restorer::new(kept).expect("kept metadata can be restored");
-        let restored = restorer.finish().expect("what was kept can be restored");
+        let restorer = detcd_machine::Restorer::new(kept).expect("stored metadata is consistent");
+        let restored = restorer.finish().expect("stored data can be restored");
         assert_eq!(restored.auth(), self.machine.auth());
         self.machine = restored;
     }

@@ -59,7 +59,7 @@ fn read_only_txn_shows_what_apply_shows_and_changes_nothing() {
     };
     assert!(txn.is_read_only());
     let (revision, digest) = (machine.revision(), machine.digest());
-    let shown = machine.read_txn(&txn, &rows).expect("nothing to refuse");
+    let shown = machine.read_txn(&txn, &rows).expect("the transaction is valid");
     assert!(shown.succeeded);
     assert_eq!((machine.revision(), machine.digest()), (revision, digest));
     let applied = machine.apply(&Requester::Anonymous, &Command::Txn(txn), &rows);

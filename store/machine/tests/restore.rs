@@ -177,7 +177,7 @@ fn key_with_a_lease_that_was_not_kept_is_refused() {
     }));
     let result = restore(&[(at(4), row.clone())]).map(|machine| machine.revision());
     assert_eq!(result, Err(RestoreError::Lease { key: "k".into(), lease: 7 }));
-    assert!(restore(&[(at(4), row), (at(5), tombstone())]).is_ok(), "a deleted key has none");
+    assert!(restore(&[(at(4), row), (at(5), tombstone())]).is_ok(), "a deleted key needs no lease");
     let cut = Restorer::new([(MetaKey::Lease(7), Bytes::from_static(b"short"))]).map(|_| ());
     assert!(matches!(cut, Err(RestoreError::Meta { key: MetaKey::Lease(7), .. })), "{cut:?}");
 }

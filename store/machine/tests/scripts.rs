@@ -142,7 +142,7 @@ impl Session {
         let pinned = words.maybe().map(number);
         let digest = self.machine.digest();
         let changes = self.machine.compact_step(keys_max, pinned);
-        assert_eq!(self.machine.digest(), digest, "removing rows is no change of the state");
+        assert_eq!(self.machine.digest(), digest, "removing rows must not change the digest");
         self.store.keep(&changes);
         let removed: Vec<_> = changes
             .iter()

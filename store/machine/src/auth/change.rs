@@ -38,8 +38,8 @@ impl Auth {
         }
     }
 
-    /// Enables authentication. Requires the user `root` with the role `root` (G79). Keeps the auth revision, because no
-    /// user's permissions change.
+    /// Enables authentication. Requires the user `root` with the role `root` (G79). Does not increment the auth
+    /// revision, because no user's permissions change.
     fn enable(&mut self) -> Done {
         if self.enabled {
             return Ok(Vec::new());
@@ -103,7 +103,7 @@ impl Auth {
         Ok(self.user_changed(name))
     }
 
-    /// The role `root` can be granted even if it was never added (G88).
+    /// Grants a role to a user. The role must exist, except for `root`, which needs no `RoleAdd` first (G88).
     fn user_grant_role(&mut self, name: &str, role: &str) -> Done {
         let user = self.users.get_mut(name).ok_or(AuthRejection::UserNotFound)?;
         if role != ROOT_ROLE && !self.roles.contains_key(role) {

@@ -1,4 +1,5 @@
-//! The stored format of the auth state, users and roles. The names of users and roles are in the metadata keys.
+//! The stored format of the auth state, users and roles. An encoded user or role does not contain its name, because the
+//! name is part of the `MetaKey` under which it is stored.
 
 use bytes::Bytes;
 

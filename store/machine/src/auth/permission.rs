@@ -36,7 +36,8 @@ impl Permission {
         !key.is_empty() && (range_end.is_empty() || range_end.as_ref() == [0] || key < range_end)
     }
 
-    /// Copies the keys out of the request's buffer, which would otherwise stay in memory as long as the role.
+    /// Returns a deep copy. `clone` would share the request's buffer, and so keep that whole buffer in memory for as
+    /// long as the role has the permission.
     pub(super) fn copied(&self) -> Self {
         Self {
             kind: self.kind,

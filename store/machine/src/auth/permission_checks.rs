@@ -20,8 +20,9 @@ impl Auth {
         self.check_keys(requester, |permits| permits.write(key, range_end))
     }
 
-    /// While authentication is enabled, requires `Requester::Member` or a user with the role `root`. Unlike
-    /// `check_read` and `check_write`, ignores the auth revision (G85).
+    /// Checks that the requester is an administrator: a cluster member, or a user with the role `root`. Everyone passes
+    /// while authentication is disabled. Unlike `check_read` and `check_write`, this check accepts credentials from an
+    /// older auth revision (G85).
     pub fn check_admin(&self, requester: &Requester) -> Checked {
         if !self.enabled {
             return Ok(());
@@ -46,8 +47,8 @@ impl Auth {
         }
     }
 
-    /// Root can see every user, and users can see themselves. An anonymous requester may ask for the user with the
-    /// empty name, which never exists.
+    /// Checks the permission for `UserGet`. Root may get every user, and other users may get only themselves. An
+    /// anonymous requester counts as having the empty name, so it may ask for that name, although no such user exists.
     pub fn check_user_get(&self, requester: &Requester, user: &str) -> Checked {
         match requester {
             Requester::User { name, .. } if name == user => Ok(()),
@@ -56,7 +57,7 @@ impl Auth {
         }
     }
 
-    /// Root can see every role, and users can see their own roles.
+    /// Checks the permission for `RoleGet`. Root may get every role, and other users may get only their own roles.
     pub fn check_role_get(&self, requester: &Requester, role: &str) -> Checked {
         let has_role = match requester {
             Requester::User { name, .. } => self
@@ -117,7 +118,7 @@ impl Machine {
             Command::DeleteRange(delete) => self.check_delete_permitted(requester, delete),
             Command::Txn(txn) => self.check_txn_permitted(requester, txn),
             Command::Compact(_) => self.auth.check_admin(requester),
-            // Only members propose this command.
+            // Needs no check, because clients cannot send this command; only members propose it.
             Command::SetMember(_) => Ok(()),
             // The password was checked before the command was proposed.
             Command::Auth(AuthCommand::Authenticate { .. }) => Ok(()),

@@ -1,4 +1,4 @@
-//! Reasons to refuse a change of users and roles, or a request without permission.
+//! Auth errors: an invalid change of users or roles, a failed login, or a missing permission.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum AuthRejection {

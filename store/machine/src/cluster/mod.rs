@@ -47,8 +47,8 @@ impl Cluster {
         self.downgrade
     }
 
-    /// Stores a member's attributes. Attributes of a removed member are ignored, because they may arrive after the
-    /// removal.
+    /// Stores a member's name and client URLs. Does nothing for a removed member: the command that publishes them may
+    /// be committed after the member's removal.
     pub(crate) fn set_member(
         &mut self,
         member: &MemberAttributes,
@@ -120,8 +120,8 @@ impl Cluster {
         vec![set(MetaKey::Downgrade, target.map_or_else(Bytes::new, Version::encode))]
     }
 
-    /// Restores a member's attributes, unless its removal was restored first. The `restore_` methods may be called in
-    /// any order.
+    /// Restores a member's attributes from storage. Skips a member that `restore_removed` has marked as removed, so
+    /// that the order of the two calls does not matter.
     pub(crate) fn restore_member(&mut self, member: MemberAttributes) {
         if !self.removed.contains(&member.id) {
             self.members.insert(member.id, member);

@@ -66,7 +66,7 @@ impl<'a> Reader<'a> {
     /// Reads a byte string with a 32-bit length prefix.
     pub(crate) fn bytes(&mut self) -> Result<&'a [u8], DecodeError> {
         let length = self.u32()?;
-        self.take(usize::try_from(length).expect("32 bits fit"))
+        self.take(usize::try_from(length).expect("u32 fits in usize"))
     }
 
     pub(crate) fn text(&mut self) -> Result<String, DecodeError> {

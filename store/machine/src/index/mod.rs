@@ -1,7 +1,7 @@
 //! The in-memory index, which maps every key to its revisions.
 //!
-//! The index holds no values; they stay in the stored rows. Commands and range options are implemented on top of it, in
-//! `write` and `reader`.
+//! The index holds no values; values are only in the stored rows. The modules `write` and `reader` use the index to
+//! execute writes and range requests.
 
 mod history;
 mod node;
@@ -57,7 +57,7 @@ impl Index {
     /// that far; the caller must then count by scanning.
     pub(crate) fn count_at(&self, revision: i64, span: &Span) -> Option<i64> {
         let growth = self.recent.growth_since(revision, span)?;
-        Some(i64::try_from(self.count(span)).expect("a count fits") - growth)
+        Some(i64::try_from(self.count(span)).expect("a count fits in i64") - growth)
     }
 
     /// Calls `visit` for the keys in `span`, in order, until `visit` returns `Break`.

@@ -11,7 +11,7 @@ const CHANGES_MAX: usize = 4096;
 #[derive(Debug)]
 pub(crate) struct Recent {
     changes: VecDeque<Change>,
-    /// The revision after which `changes` is complete.
+    /// `changes` contains every creation and deletion after this revision.
     floor: i64,
 }
 

@@ -55,7 +55,7 @@ impl<V: Liveness> Tree<V> {
             Some(end) => self.root.live_before(end),
             None => self.root.live(),
         };
-        // Saturates, because the difference would be negative for an inverted span.
+        // If the span ends before it starts, the difference can be negative. Such a span has 0 keys.
         below_end.saturating_sub(self.root.live_before(span.start()))
     }
 

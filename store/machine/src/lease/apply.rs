@@ -17,10 +17,11 @@ impl Machine {
         }
     }
 
-    /// The proposer has already chosen the id and the TTL, so the only possible error is that the lease exists (G54).
+    /// Creates a lease. Fails only if the id is in use, because the member that proposed the command has already chosen
+    /// a valid id and TTL (G54).
     fn grant_lease(&mut self, grant: LeaseGrant) -> Applied {
         let LeaseGrant { id, ttl } = grant;
-        assert!(id != 0, "0 is no lease");
+        assert!(id != 0, "a lease id must not be 0");
         if self.leases().get(id).is_some() {
             return self.rejected(Rejection::LeaseExists);
         }
@@ -49,7 +50,7 @@ impl Machine {
         self.written(Outcome::Lease(LeaseOutcome::Revoked { id }), effects)
     }
 
-    /// Ignores checkpoints of leases that no longer exist.
+    /// Stores the remaining TTL of each listed lease. Skips leases that no longer exist.
     fn checkpoint_leases(&mut self, checkpoints: &[LeaseCheckpoint]) -> Applied {
         let mut changes = Vec::new();
         for LeaseCheckpoint { id, remaining_ttl } in checkpoints {

@@ -26,7 +26,8 @@ impl Machine {
         requester: &Requester,
         lease: i64,
     ) -> Result<(), AuthRejection> {
-        // Root passes even with a stale auth revision, which `check_write` would reject.
+        // Check for root first: root is allowed even if its credentials are from an older auth revision, but
+        // `check_write` below would reject such credentials.
         if self.auth().check_admin(requester).is_ok() {
             return Ok(());
         }

@@ -66,7 +66,7 @@ impl LeaseTable {
         assert!(replaced.is_none(), "lease {id} was granted twice");
     }
 
-    /// Removes a lease that has no keys left.
+    /// Removes a lease. The caller must have detached all its keys.
     pub(crate) fn remove(&mut self, id: i64) {
         let removed = self.leases.remove(&id);
         let keys = removed.map(|lease| lease.keys.len());

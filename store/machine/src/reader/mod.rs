@@ -1,8 +1,9 @@
 //! Reads a range at a pinned revision in bounded steps.
 //!
-//! A reader holds no reference to the machine, so commands can be applied between its steps. They do not change the
-//! result, because the reader stays at its pinned revision. Counting, filtering and sorting need only the index, so the
-//! reader requests rows only for the key-values that it returns. Sorting by value is the exception.
+//! A reader holds no reference to the machine, so commands can be applied between its steps. Those commands do not
+//! change the result, because the reader keeps reading at one fixed ("pinned") revision. Counting, filtering and most
+//! sorting need only the index, so the reader requests rows only for the key-values that it returns. Only sorting by
+//! value needs the rows of all candidates.
 
 mod request;
 
@@ -22,14 +23,15 @@ use crate::outcome::{RangeOutcome, Rejection};
 use crate::row::{KeyValue, Revision};
 use crate::span::Span;
 
-/// The next step of a read.
+/// What the caller must do after one step of a `RangeReader`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Chunk {
     /// Pass the rows at these revisions to [`RangeReader::accept`] in this order.
     Rows(Vec<Revision>),
     /// Call the reader again; this step needs no rows.
     Again,
-    /// All rows are requested. Supply the missing ones, and call [`RangeReader::finish`].
+    /// The reader needs no further steps. Pass any rows that it requested and has not received to `accept`, then call
+    /// [`RangeReader::finish`].
     Done,
 }
 
@@ -39,9 +41,11 @@ pub struct RangeReader {
     pinned: i64,
     /// The part of the range whose keys are not visited yet; `None` after the last key.
     unwalked: Option<Span>,
-    /// Number of keys in the range at `pinned`; `None` if the walk has to count them.
+    /// Number of keys in the range at revision `pinned`. `None` if the index cannot compute that number directly; the
+    /// reader then counts the keys while it scans them.
     count: Option<i64>,
-    /// Number of keys found at the pinned revision (`met`), and how many of them pass the revision filters (`passed`).
+    /// `met` counts the keys scanned so far that exist at revision `pinned`. `passed` counts those among them that also
+    /// match the request's revision filters.
     met: i64,
     passed: usize,
     /// Selected key-values whose rows are not requested yet.
@@ -100,7 +104,7 @@ impl RangeReader {
     }
 
     pub(crate) fn step(&mut self, index: &Index, keys_max: usize) -> Chunk {
-        assert!(keys_max > 0, "a step over no keys would never end");
+        assert!(keys_max > 0, "keys_max must be positive to make progress");
         if let Some(span) = self.unwalked.take() {
             self.unwalked = self.walk(index, span, keys_max);
             if self.unwalked.is_none() {
@@ -119,7 +123,7 @@ impl RangeReader {
         }
     }
 
-    /// Supplies the rows that all steps since the last call requested.
+    /// Gives the reader the rows that it has requested with `Chunk::Rows` since the last `accept`, in the same order.
     pub fn accept(&mut self, rows: Vec<Arc<KeyValue>>) {
         assert_eq!(rows.len(), self.awaited.len(), "not the rows that were asked for");
         for (slot, row) in std::mem::take(&mut self.awaited).into_iter().zip(rows) {
@@ -158,7 +162,8 @@ impl RangeReader {
 
     /// Visits at most `keys_max` keys of `span`. Returns the part that is left; `None` means that the walk has ended.
     fn walk(&mut self, index: &Index, span: Span, keys_max: usize) -> Option<Span> {
-        // If nothing was written after the pinned revision, the visible keys are exactly the live keys.
+        // Deleted keys can be skipped only if nothing was written after the pinned revision. After a later write, a key
+        // that is deleted now may have existed at the pinned revision.
         let keys = if index.newest() <= self.pinned { Keys::Live } else { Keys::All };
         let bound = Revision { main: self.pinned, sub: i64::MAX };
         let direction = self.request.direction();
@@ -199,7 +204,8 @@ impl RangeReader {
             self.pick(key, seen);
             return false;
         }
-        // The limit is exceeded, so `more` is known. The walk continues only if it still has to count the keys.
+        // This key exceeds the limit, so the response will have `more` set. Stop scanning if the total `count` is
+        // already known; if not, the remaining keys must still be counted.
         self.count.is_some()
     }
 
@@ -209,7 +215,7 @@ impl RangeReader {
         self.picks.push_back(Pick { seen, bare_key });
     }
 
-    /// Sorts and truncates the selection if that is possible without rows.
+    /// Sorts the selected keys and applies the limit, if the sort target is a field that the index stores.
     fn order_picks(&mut self) {
         let Some(sort_key) = self.request.sort_key_in_index() else { return };
         let value = |pick: &Pick| match sort_key {

@@ -1,4 +1,4 @@
-//! Runs random programs on the machine and on a simple model, and compares the results.
+//! Runs random sequences of operations on the state machine and on a simple model, and compares the results.
 
 #[path = "../support/mod.rs"]
 mod support;

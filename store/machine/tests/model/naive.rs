@@ -93,14 +93,14 @@ impl Model {
                 Outcome::Compact
             }
             // Authentication has its own model in `tests/permissions.rs`.
-            Command::Auth(_) => unreachable!("programs are about keys"),
+            Command::Auth(_) => unreachable!("generated programs contain no auth commands"),
             Command::SetMember(member) => {
                 self.members.insert(member.id, member.clone());
                 Outcome::SetMember
             }
             Command::Alarm(_) => unreachable!("no program raises an alarm"),
             Command::Lease(lease) => Outcome::Lease(self.lease(lease, &mut request)?),
-            Command::Cluster(_) => unreachable!("programs have none: they are told in a script"),
+            Command::Cluster(_) => unreachable!("cluster commands are tested only by scripts"),
         };
         if !request.events.is_empty() {
             self.states.push(request.state);
@@ -258,7 +258,7 @@ impl Request {
 }
 
 fn number(count: usize) -> i64 {
-    i64::try_from(count).expect("a count fits")
+    i64::try_from(count).expect("a count fits in i64")
 }
 
 fn position(revision: i64) -> usize {

@@ -1,5 +1,5 @@
-//! Generates random programs. They use few keys, so that operations often hit the same key. They cover all request
-//! options, and revisions near the current and the compacted revision.
+//! Generates programs: random sequences of commands, reads and restarts. Programs use few keys, so that operations
+//! often hit the same key. They cover all request options, and revisions near the current and the compacted revision.
 
 use bytes::Bytes;
 use detcd_machine::{
@@ -12,7 +12,7 @@ use proptest::sample::select;
 
 use crate::naive::Model;
 
-/// A step of a program.
+/// One step of a randomly generated test sequence.
 #[derive(Debug, Clone)]
 pub(crate) enum Action {
     Apply(Command),
@@ -238,7 +238,8 @@ fn txn() -> impl Strategy<Value = Txn> {
     txn_of(op)
 }
 
-/// A transaction with one write and one read. It needs few rows, so the test notices if `rows_needed` omits a row.
+/// A transaction with one write and one read. In a larger transaction, rows loaded for other operations could hide that
+/// `rows_needed` omits a row for the read.
 fn write_then_read() -> impl Strategy<Value = Txn> {
     let write = prop_oneof![
         2 => put().prop_map(TxnOp::Put),

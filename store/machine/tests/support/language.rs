@@ -55,7 +55,7 @@ impl<'a> Words<'a> {
         assert_eq!(self.next(), word);
     }
 
-    /// The next word, unless the operation ends here.
+    /// Consumes the next word. Returns `None` at the end of the operation: at `;`, `}` or the end of the line.
     fn option(&mut self) -> Option<&'a str> {
         self.0.next_if(|word| !matches!(*word, ";" | "}"))
     }
@@ -270,7 +270,7 @@ pub(crate) fn text(bytes: &[u8]) -> String {
         match byte {
             0 => text.push_str("\\0"),
             0x21..0x7f => text.push(char::from(*byte)),
-            _ => write!(text, "\\x{byte:02x}").expect("a string takes everything"),
+            _ => write!(text, "\\x{byte:02x}").expect("writing to a string cannot fail"),
         }
     }
     text
@@ -286,7 +286,7 @@ pub(crate) fn show_kv(kv: &KeyValue) -> String {
         kv.version
     );
     if kv.lease != 0 {
-        write!(line, ", lease {}", kv.lease).expect("a string takes everything");
+        write!(line, ", lease {}", kv.lease).expect("writing to a string cannot fail");
     }
     line + ")"
 }
@@ -350,7 +350,7 @@ pub(crate) fn show_event(event: &Event) -> String {
                 mod_revision: event.kv.mod_revision,
                 ..KeyValue::default()
             };
-            assert_eq!(*event.kv, only, "a deletion shows only the key and where it happened");
+            assert_eq!(*event.kv, only, "a delete event has only the key and the revision");
             format!("event delete {} at {}{prev}", text(&event.kv.key), event.kv.mod_revision)
         }
     }

@@ -65,7 +65,10 @@ impl Store {
 
     pub(crate) fn rows(&self) -> impl Iterator<Item = (Revision, Row)> {
         self.rows.iter().map(|(revision, bytes)| {
-            (Revision::from_bytes(*revision), Row::decode(bytes).expect("as it was encoded"))
+            (
+                Revision::from_bytes(*revision),
+                Row::decode(bytes).expect("freshly encoded bytes decode"),
+            )
         })
     }
 
@@ -91,16 +94,15 @@ impl Store {
     }
 
     pub(crate) fn restore(&self) -> Machine {
-        let meta = self
-            .meta
-            .iter()
-            .map(|(key, value)| (MetaKey::decode(key).expect("as it was encoded"), value.clone()));
-        let mut restorer = Restorer::new(meta).expect("kept metadata can be restored");
+        let meta = self.meta.iter().map(|(key, value)| {
+            (MetaKey::decode(key).expect("freshly encoded bytes decode"), value.clone())
+        });
+        let mut restorer = Restorer::new(meta).expect("stored metadata is consistent");
         for (revision, bytes) in &self.rows {
-            let header = RowHeader::decode(bytes).expect("as it was encoded");
-            restorer.row(Revision::from_bytes(*revision), &header).expect("kept rows continue");
+            let header = RowHeader::decode(bytes).expect("freshly encoded bytes decode");
+            restorer.row(Revision::from_bytes(*revision), &header).expect("stored rows are valid");
         }
-        restorer.finish().expect("what was kept can be restored")
+        restorer.finish().expect("stored data can be restored")
     }
 
     /// Executes one step of a reader. Returns true if the result is complete.

@@ -1,8 +1,8 @@
 //! The revisions of one key, in generations. A generation begins when the key is created, and ends when the key is
 //! deleted.
 //!
-//! The create revision and the version of a put are derived from its generation, not stored for each put. This also
-//! works after compaction has dropped the first revisions of the generation.
+//! A put stores only its revision. Its create revision comes from the generation, and its version from its position in
+//! the generation. Each generation counts the puts that compaction has dropped, so versions stay correct.
 
 mod tombstone_retention;
 
@@ -65,7 +65,7 @@ impl History {
         Some(Seen { lease: Some(open.lease), ..open.generation.seen(newest) })
     }
 
-    /// The key-value after all changes up to and including `bound`. `None` if the key did not exist then.
+    /// The key's metadata as a read at revision `bound` sees it. `None` if the key did not exist at that revision.
     pub(crate) fn seen_at(&self, bound: Revision) -> Option<Seen> {
         if let Some(open) = &self.open
             && let Some(at) = open.generation.newest_at(bound)
@@ -106,16 +106,16 @@ impl History {
         Some(last)
     }
 
-    /// Starts a generation during a restore. Its first put may have a version above 1, because compaction may have
-    /// removed earlier puts.
+    /// Starts a generation (one lifetime of the key) whose first stored put is at revision `put`. During a restore,
+    /// `version` may be above 1, because compaction may have removed earlier puts.
     pub(crate) fn open_at(&mut self, put: Revision, created: i64, version: i64, lease: i64) {
         assert!(self.open.is_none(), "the generation before {put:?} has not ended");
         let generation = Generation { created, dropped: version - 1, puts: Puts::one(put) };
         self.open = Some(Open { generation, lease });
     }
 
-    /// Adds a generation that consists only of a tombstone. A restore needs this if compaction has removed the
-    /// generation's puts.
+    /// Records a deletion that has no put before it. A restore finds such a tombstone if compaction has removed the
+    /// key's puts but kept the tombstone.
     pub(crate) fn close_at(&mut self, deleted: Revision) {
         assert!(self.open.is_none(), "the generation before {deleted:?} has not ended");
         let generation = Generation { created: 0, dropped: 0, puts: Puts::none() };
@@ -143,7 +143,7 @@ impl Closed {
 
 impl Generation {
     fn seen(&self, at: usize) -> Seen {
-        let position = i64::try_from(at).expect("an index fits");
+        let position = i64::try_from(at).expect("an index fits in i64");
         Seen {
             revision: self.puts.as_slice()[at],
             create_revision: self.created,

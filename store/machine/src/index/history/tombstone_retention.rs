@@ -57,17 +57,18 @@ impl History {
 }
 
 impl Generation {
-    /// Number of puts that a newer put at or before `bound` has replaced.
+    /// Number of puts that were already overwritten at revision `bound`.
     fn superseded(&self, bound: i64) -> usize {
         self.puts.as_slice().partition_point(|put| put.main <= bound).saturating_sub(1)
     }
 
-    /// Drops `count` puts, or fewer if `removed` reaches the length `full`. Returns whether it dropped all of them.
+    /// Moves the oldest `count` puts to `removed`, but stops when `removed` has `full` elements. Returns whether all
+    /// `count` puts were moved.
     fn drop_front(&mut self, count: usize, full: usize, removed: &mut Vec<Revision>) -> bool {
         let dropped = count.min(full - removed.len());
         removed.extend_from_slice(&self.puts.as_slice()[..dropped]);
         self.puts.drop_front(dropped);
-        self.dropped += i64::try_from(dropped).expect("a count fits");
+        self.dropped += i64::try_from(dropped).expect("a count fits in i64");
         dropped == count
     }
 }
