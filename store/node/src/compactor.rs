@@ -42,8 +42,8 @@ impl<R: Runtime> Compactor<R> {
         }
     }
 
-    /// Compacts revisions that are older than `period`. Followers sample revisions too, so that a new leader knows
-    /// their age.
+    /// Compacts revisions that are older than `period`. To know their age, the member regularly records the time and
+    /// the current revision. Followers record too, so that they have these records when they become leader.
     async fn keep_period(&self, period: Duration) {
         let interval = period.min(BY_PERIOD_INTERVAL_MAX);
         let mut revisions: VecDeque<(InstantOf<R>, i64)> = VecDeque::new();

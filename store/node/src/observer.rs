@@ -11,7 +11,8 @@ pub struct Vote {
     pub term: u64,
     /// The id of the member that got the vote. 0 means that this member abstains for the whole term.
     pub candidate: u64,
-    /// Whether `candidate` won the election. If so, this member's own vote may have gone to another candidate.
+    /// Whether `candidate` is known to have won the election. If so, this record only names the leader; in the
+    /// election, this member may have voted for another candidate.
     pub committed: bool,
 }
 

@@ -104,7 +104,7 @@ mod tests {
     #[tokio::test]
     async fn the_end_waits_for_tasks_and_for_those_that_they_start() {
         let tasks = Tasks::<TokioRuntime>::default();
-        assert!(tasks.end(LONG).await, "there is none");
+        assert!(tasks.end(LONG).await, "an empty task group ends at once");
         let tasks = Tasks::<TokioRuntime>::default();
         let finished = Arc::new(AtomicUsize::new(0));
         let (of_task, of_child) = (finished.clone(), finished.clone());

@@ -61,7 +61,8 @@ mod tests {
             let given = Permission { kind, key: "k".into(), range_end: "l".into() };
             assert_eq!(permission_from(permission(&given)), Some(given));
         }
-        // An unknown kind must not fall back to the default, `Read`, which would grant access that nobody intended.
+        // An unknown permission type must be refused. Falling back to the default, `Read`, would grant unintended
+        // access.
         let unknown = authpb::Permission { perm_type: 3, ..authpb::Permission::default() };
         assert_eq!(permission_from(unknown), None);
     }

@@ -38,12 +38,12 @@ pub struct Answers<R: Runtime> {
     front: Option<Arc<Front>>,
 }
 
-/// The CORS policy and the JSON gateway. Only the client URLs have them.
+/// The CORS policy and the JSON gateway. They apply on the client URLs, but not on `--listen-metrics-urls`.
 pub(super) struct Front {
     pub(super) access: CorsPolicy,
     /// `None` if `--enable-grpc-gateway` is false.
     pub(super) gateway: Option<Gateway>,
-    /// All HTTP endpoints, if the process has added its own.
+    /// The built-in HTTP endpoints merged with those from `Answers::add_pages`. Unset until that method is called.
     pub(super) extended: OnceLock<Router>,
 }
 
@@ -72,7 +72,8 @@ impl<R: Runtime> Answers<R> {
         Self { services: Arc::new(services), front: Some(Arc::new(front)), ..self }
     }
 
-    /// Serves `pages` on the client URLs too. Their paths must be new, and only the first call has an effect.
+    /// Adds the HTTP routes in `pages` to the client URLs. The paths must differ from those of the built-in routes.
+    /// Only the first call has an effect.
     pub fn add_pages(&self, pages: Router) {
         if let Some(front) = &self.front {
             front.extended.get_or_init(|| self.http.clone().merge(pages));
@@ -133,8 +134,8 @@ impl<R: Runtime> Answers<R> {
         web_socket::accept(request, Box::new(|request| Box::pin(self.answer(request))))
     }
 
-    /// Whether auth is enabled and the client's certificate has a common name. As in etcd, the gateway refuses such
-    /// requests: it ignores certificates, so the client would not act as the user it expects.
+    /// Whether auth is enabled and the client's certificate has a common name. Such a client expects to act as the user
+    /// with that name, but the gateway ignores certificates. So the gateway refuses the request, as in etcd.
     fn names_user(&self, request: &Request<Body>) -> bool {
         let user = request.extensions().get::<grpc::CertificateUser>();
         user.is_some() && self.replica.with_auth(Auth::is_enabled)

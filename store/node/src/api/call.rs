@@ -21,7 +21,7 @@ use crate::runtime::Runtime;
 /// Maximum size of a request that is kept for the log of slow calls.
 const KEPT_BYTES_MAX: usize = 4 << 10;
 
-/// A call in progress. It is counted as handled when this value is dropped.
+/// A gRPC call in progress. Dropping this value records the call as completed in the metrics.
 pub(super) struct Call<R: Runtime> {
     calls: Arc<CallMetrics>,
     place: Place,
@@ -47,7 +47,7 @@ struct Received {
 }
 
 impl<R: Runtime> Call<R> {
-    /// Counts a started call. `None` for unknown methods.
+    /// Starts tracking a call, and counts it as started. Returns `None` if the gRPC method is unknown.
     pub(super) fn begin(
         calls: &Arc<CallMetrics>,
         observer: &dyn Observer,
@@ -107,7 +107,7 @@ impl<R: Runtime> Call<R> {
         response.map(|body| Body::new(body.map_frame(count)))
     }
 
-    /// Reads the status from headers or trailers. Returns whether there is one.
+    /// Records the gRPC status code if these headers or trailers contain one. Returns whether they do.
     fn learn(&mut self, headers: &HeaderMap) -> bool {
         let status = Status::from_header_map(headers);
         if let Some(status) = &status {

@@ -162,8 +162,8 @@ fn names() -> impl Iterator<Item = [&'static str; 3]> {
     SERVICES.iter().flat_map(methods)
 }
 
-/// Finds the method for a request path. Returns `None` for an unknown method, which is not counted because a client
-/// could invent any number of names.
+/// Finds the method for a request path. Returns `None` for an unknown method. Unknown methods get no metrics, because
+/// clients could create any number of time series by inventing names.
 pub(super) fn place(path: &str) -> Option<Place> {
     let (service, method) = path.strip_prefix('/')?.split_once('/')?;
     names().position(|[in_service, name, _]| in_service == service && name == method).map(Place)

@@ -49,8 +49,8 @@ impl<R: Runtime> Cluster for ClusterService<R> {
         Ok(Response::new(MemberListResponse { header, members: members(self.replica.members()) }))
     }
 
-    /// As in etcd, the new member's id depends on the wall clock, so it is computed once, before the change is proposed
-    /// (R13).
+    /// Adds a member. As in etcd, its id is derived from the wall clock. Clocks differ between members, so this member
+    /// computes the id and includes it in the proposal (R13).
     async fn member_add(
         &self,
         request: Request<MemberAddRequest>,
@@ -102,8 +102,8 @@ impl<R: Runtime> ClusterService<R> {
     }
 }
 
-/// Sorts the URLs, because ids and comparisons depend on their order. Like etcd, refuses an empty list and invalid
-/// URLs.
+/// Validates and sorts peer URLs. Sorting makes member ids and comparisons of URL lists independent of the order in the
+/// request. Like etcd, refuses an empty list and invalid URLs.
 fn peer_urls(mut urls: Vec<String>) -> Result<Vec<String>, Error> {
     if urls.is_empty() || urls.iter().any(|url| Url::parse(url).is_err()) {
         return Err(Error::MemberBadURLs);

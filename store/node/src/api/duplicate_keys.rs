@@ -1,7 +1,7 @@
 //! Refuses transactions that change a key twice (G31).
 //!
-//! Both branches are checked, whichever of them will run. The two branches of a nested transaction may change the same
-//! keys, because only one of them runs. Deletions may overlap.
+//! The success and the failure branch are both checked, although only one of them will run. The two branches of a
+//! nested transaction exclude each other, so they may change the same keys. Deletions may overlap.
 //!
 //! As in etcd, an open-ended deletion (`range_end` is a zero byte) is treated as an empty range, so it never conflicts
 //! with a put.

@@ -6,7 +6,8 @@ use http_body_util::BodyExt;
 use tonic::body::Body;
 use tonic::{Code, Status};
 
-/// Client-streaming methods. A decode error after the response has begun is reported in the trailers, not the headers.
+/// The methods that receive a stream of requests. A later request may fail to decode after the response headers are
+/// sent, so the error appears in the trailers.
 const STREAMS: [&str; 2] = ["/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"];
 
 /// Prefix of tonic's error message for a malformed request.

@@ -61,7 +61,7 @@ fn accepted(answer: Answer) -> Result<(i64, Outcome), Error> {
 enum Path {
     /// The transaction is replicated through the Raft log.
     Propose,
-    /// The transaction reads local state after a read barrier.
+    /// The transaction reads this member's state after the member has applied the leader's read index.
     Linearizable,
     /// The transaction reads this member's state immediately, even if it is stale.
     Serializable,
@@ -218,8 +218,8 @@ impl<R: Runtime> Kv for KvService<R> {
     }
 }
 
-/// The error for an outcome that does not match its command. The reason is a bug, or a leader with a newer version.
-/// This member does not know what effect the command has had.
+/// The error for an outcome of the wrong type, such as a `Txn` outcome for a `Put`. Only a bug or a leader with a newer
+/// version can cause this. The command may or may not have taken effect.
 fn mismatch(command: &str, outcome: &Outcome) -> Status {
     Status::internal(format!("unexpected outcome of {command}: {outcome:?}"))
 }

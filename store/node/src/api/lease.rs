@@ -51,8 +51,8 @@ fn not_renewed(reason: Unavailable) -> Error {
     }
 }
 
-/// The error for a failed `LeaseTimeToLive`. etcd's clients retry after `LeaderChanged`, but not after
-/// `NotPrimaryLessor`.
+/// The error for a failed `LeaseTimeToLive`. A leader without a quorum returns `LeaderChanged`, because etcd's clients
+/// retry after that error. They would not retry after `NotPrimaryLessor`, which a failed renewal returns.
 fn not_known(reason: Unavailable) -> Error {
     match reason {
         Unavailable::NoQuorum => Error::LeaderChanged,
@@ -89,7 +89,8 @@ impl<R: Runtime> LeaseService<R> {
     ) -> Result<LeaseKeepAliveResponse, Status> {
         let by = identity::requester(&self.replica, metadata).await?;
         self.replica.check_renewable(&by, id).map_err(status::auth)?;
-        // Take the header before renewing: at a later revision, the lease might already be revoked (G56).
+        // Build the header before renewing. The response implies that the lease existed at the header's revision, and a
+        // revision read after the renewal could already include the lease's revocation (G56).
         let header = header::now(&self.replica);
         let ttl = self.replica.renew_lease(id).await.map_err(not_renewed)?;
         Ok(LeaseKeepAliveResponse { header, id, ttl: ttl.unwrap_or(0) })
@@ -178,8 +179,8 @@ impl<R: Runtime> Lease for LeaseService<R> {
                 replica.wait_until_leaderless().await;
                 Err(Error::NoLeader.into())
             });
-            // The final `None` ends the merged stream when the client closes its request stream. Otherwise `lost` would
-            // keep the response stream open.
+            // `select` ends only when both streams have ended, but `lost` stays pending while there is a leader. So
+            // append `None` to `answers` as an end marker, at which `scan` ends the response stream.
             let answers = answers.map(Some).chain(stream::once(future::ready(None)));
             let either = stream::select(answers, lost.map(Some));
             Either::Left(either.scan((), |(), answer| future::ready(answer)))

@@ -77,8 +77,8 @@ pub(crate) use self::lease::TTL_MAX as LEASE_TTL_MAX;
 pub use self::prefixes::Grouping;
 pub use self::validate::Limits;
 
-/// Returns the HTTP-only handler for `--listen-metrics-urls` (H12). `meters` supplies the WAL and watch metrics, which
-/// are not reachable through `replica`.
+/// Returns the HTTP-only handler for `--listen-metrics-urls` (H12). `meters` supplies the WAL and watch metrics,
+/// because `replica` has no access to them.
 pub(crate) fn pages<R: Runtime>(
     replica: Replica<R>,
     meters: &[&dyn Meter],

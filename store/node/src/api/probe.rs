@@ -1,4 +1,4 @@
-//! Runs the health checks behind `/livez` and `/readyz`.
+//! Runs the health checks of `/livez` and `/readyz`.
 
 use std::fmt::Write;
 

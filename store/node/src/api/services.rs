@@ -13,7 +13,7 @@ use tonic::body::Body;
 use tonic::server::NamedService;
 use tower_service::Service;
 
-/// Infallible, because gRPC errors are returned as responses.
+/// The future of a service's response. It cannot fail, because a gRPC error is also an HTTP response.
 type Answering = BoxFuture<'static, Result<Response<Body>, Infallible>>;
 pub(super) type Answer = dyn Fn(Request<Body>) -> Answering + Send + Sync;
 

@@ -14,8 +14,9 @@ use super::duplicate_keys;
 use crate::config::Config;
 use crate::convert::TXN_DEPTH_MAX;
 
-/// Maximum size that etcd's `InternalRaftRequest` wrapper adds to a request, not counting the length prefix. etcd
-/// applies its size limit to the wrapped request, so detcd adds the same amount to accept the same values.
+/// Maximum number of bytes that etcd's `InternalRaftRequest` wrapper adds to a request, not counting the length prefix.
+/// etcd applies its size limit to the wrapped request. detcd counts these bytes too, so that both refuse requests from
+/// the same size on.
 const ENVELOPE_BYTES: usize = 15;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,7 +54,7 @@ pub(crate) fn range(request: &RangeRequest) -> Result<(), Error> {
     if sort_known { Ok(()) } else { Err(Error::InvalidSortOption) }
 }
 
-/// The stateless checks of a put (G20).
+/// Checks that a put has a key, no value with `ignore_value`, and no lease with `ignore_lease` (G20).
 pub(crate) fn put(request: &PutRequest) -> Result<(), Error> {
     key(&request.key)?;
     if request.ignore_value && !request.value.is_empty() {

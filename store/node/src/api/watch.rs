@@ -1,4 +1,4 @@
-//! Implements `watch::Member` for `Replica`.
+//! Gives the watch service what it needs from the member: response headers, leader status and permission checks.
 
 use bytes::Bytes;
 use detcd_api::Error;

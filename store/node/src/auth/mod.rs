@@ -19,7 +19,7 @@ use crate::runtime::Runtime;
 /// The metadata keys that may contain a token, in order of precedence (G80).
 const TOKEN_KEYS: [&str; 2] = ["token", "authorization"];
 
-/// Optional token prefix. etcd accepts it under both `TOKEN_KEYS`, case-sensitively.
+/// An optional, case-sensitive prefix of a token. As in etcd, it may appear in `token` as well as in `authorization`.
 const SCHEME: &[u8] = b"Bearer ";
 
 /// The metadata key for the user that the client's certificate names. Only [`certify`] may set it.
@@ -88,7 +88,8 @@ pub fn decode_base64(text: &str) -> Option<Vec<u8>> {
 pub enum Owner {
     /// The token is unknown or expired.
     Nobody,
-    /// The token refers to this log index, which is not applied here yet. Wait for it, then look the token up again.
+    /// The token names the log entry that created it, and this member has not applied that index yet. The caller must
+    /// wait until the index is applied, then look the token up again.
     KnownAt(u64),
     /// The user of a simple token.
     User(String),

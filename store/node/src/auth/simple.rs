@@ -15,7 +15,8 @@ use crate::runtime::Runtime;
 const LETTERS: &[u8; 52] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 /// Number of random letters in a token.
 const LENGTH: usize = 16;
-/// Maximum number of tokens per member. On reaching it, the half of the tokens closest to expiry is evicted.
+/// Maximum number of tokens per member. At this limit, the member drops half of its tokens, starting with those that
+/// expire first.
 const TOKENS_MAX: usize = 100_000;
 /// Expired tokens are not removed until the member holds at least this many tokens.
 const TOKENS_SWEPT_MIN: usize = 64;
@@ -134,7 +135,7 @@ impl<R: Runtime> SimpleTokens<R> {
 
 impl<R: Runtime> Held<R> {
     /// Removes expired tokens. If too many tokens remain, also removes the half that would expire first. The next sweep
-    /// comes after the number of tokens has doubled, so the average cost per token is constant.
+    /// runs when the number of tokens has doubled, so the amortized cost per token is constant.
     fn sweep(&mut self, now: R::Instant) {
         self.tokens.retain(|_, token| token.ends > now);
         if self.tokens.len() >= TOKENS_MAX {

@@ -69,7 +69,7 @@ impl InitialCluster {
     }
 }
 
-/// Implements [`Config::others`].
+/// The peer URLs of every member in `--initial-cluster` except this member; empty if the flag is invalid.
 pub(super) fn others(config: &Config) -> Vec<Vec<String>> {
     let mut by_name = peer_urls_by_name(config).unwrap_or_default();
     by_name.remove(&config.name);
@@ -189,7 +189,7 @@ mod tests {
             initial_cluster: "etcd-node1=http://10.126.1.1:2380".to_owned(),
             ..Config::default()
         };
-        let error = config.cluster().expect_err("the name is not there");
+        let error = config.cluster().expect_err("the name is not in --initial-cluster");
         assert!(error.starts_with(
             "couldn't find local name \"yd-ops-etcd-node1\" in the initial cluster configuration"
         ));

@@ -46,7 +46,7 @@ pub struct Config {
     /// `--initial-cluster-token`: the ids of the cluster and its members are derived from this text.
     pub initial_cluster_token: String,
     pub discovery: Discovery,
-    /// `--force-new-cluster`: a member with data removes all other members from its cluster when it starts.
+    /// `--force-new-cluster`: at startup, keep the existing data but remove all other members from the cluster.
     pub force_new_cluster: bool,
     /// `--strict-reconfig-check`: whether the leader refuses membership changes that endanger the quorum.
     pub strict_reconfig_check: bool,
@@ -108,7 +108,7 @@ pub struct Config {
     pub auth_token: AuthToken,
     /// `--auth-token-ttl`: how long a simple token is valid after its last use.
     pub auth_token_ttl: Duration,
-    /// `--bcrypt-cost`: the cost of hashing a password. Each step doubles the work.
+    /// `--bcrypt-cost`: the cost of hashing a password. Raising it by 1 doubles the work.
     pub bcrypt_cost: u32,
     /// The feature gate `InitialCorruptCheck`: compare the data with other members before serving.
     pub initial_corrupt_check: bool,
@@ -203,12 +203,13 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Timeout of a client request: etcd's 5 s plus two election timeouts (G18).
+    /// Timeout of a client request: 5 s plus two election timeouts, as in etcd (G18).
     pub fn request_timeout(&self) -> Duration {
         Duration::from_secs(5) + 2 * self.election_timeout()
     }
 
-    /// Maximum size of a client's gRPC message: the largest allowed request plus etcd's 512 KiB (G24).
+    /// Maximum size of a client's gRPC message: `--max-request-bytes` plus the 512 KiB that etcd allows for overhead
+    /// (G24).
     pub(crate) fn message_bytes_max(&self) -> usize {
         self.max_request_bytes.saturating_add(512 << 10)
     }

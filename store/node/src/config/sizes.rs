@@ -4,8 +4,8 @@ use std::time::Duration;
 
 /// Sizes of batches and caches.
 ///
-/// The defaults suit stores of any size. Tests and simulations set tiny values, so that a dozen keys are enough to
-/// split a read into chunks, to evict rows from memory, and to need several fsyncs for one copy. The member lets other
+/// The defaults suit stores of any size. Tests and simulations set tiny values, so that a dozen keys exercise the code
+/// for large stores: chunked reads, cache eviction, and database copies with several fsyncs. The member lets other
 /// tasks run between two chunks. See also [`Config::wal_segment_bytes`], [`Config::flush_interval`] and
 /// [`Config::lease_checkpoint_interval`].
 ///
@@ -17,15 +17,15 @@ pub struct Sizes {
     /// Maximum number of keys or rows in a chunk; at least 1. Range reads, compactions, hashes of the key space,
     /// defragmentations, restarts and lagging watchers read the database in chunks.
     pub chunk_rows: usize,
-    /// A chunk also ends when its rows reach this size in bytes.
+    /// A chunk ends when its rows reach this size in bytes, even if it has fewer than `chunk_rows` rows.
     pub chunk_bytes: usize,
     /// `--compaction-batch-limit`: maximum number of keys in one step of a compaction. 0 means `chunk_rows`.
     pub compaction_rows: usize,
     /// `--compaction-sleep-interval`: pause between two compaction steps, so that a large compaction does not block
     /// other work.
     pub compaction_pause: Duration,
-    /// How many times a read-only transaction is attempted locally when concurrent writes keep invalidating it. After
-    /// that, it goes through the Raft log like a write.
+    /// Maximum number of attempts to run a read-only transaction locally. Another attempt is needed if concurrent
+    /// writes change its keys while their rows are loaded. After the last attempt, it goes through the Raft log.
     pub txn_attempts: usize,
     /// Number of bytes that a defragmentation or a received snapshot writes between two fsyncs.
     pub unsynced_bytes: usize,

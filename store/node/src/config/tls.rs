@@ -19,8 +19,8 @@ pub struct TlsOptions {
     pub skip_client_san_verification: bool,
     /// `--auto-tls`: use a generated self-signed certificate. Connections are then encrypted but not authenticated.
     pub auto_tls: bool,
-    /// Requires `cert_file` to have no common name. Meant for proxies, whose clients would otherwise all be
-    /// authenticated as that user.
+    /// Requires the certificate in `cert_file` to have no common name. Proxies set this: a member treats the common
+    /// name as a user name, so all clients of the proxy would act as that user.
     pub is_anonymous: bool,
 }
 
@@ -39,7 +39,7 @@ impl TlsOptions {
         self.has_certificate() || self.auto_tls
     }
 
-    /// As in etcd, `trusted_ca_file` implies this even without `client_cert_auth`.
+    /// Whether clients must present a certificate. As in etcd, setting `trusted_ca_file` is enough to require one.
     pub fn requires_client_certificate(&self) -> bool {
         self.client_cert_auth || !self.trusted_ca_file.is_empty()
     }
@@ -142,7 +142,7 @@ impl Config {
         self.serves_peers_over_tls() || self.peer_tls.can_listen()
     }
 
-    /// Those of `peer_tls` and `client_tls` whose files must be loaded.
+    /// Returns `peer_tls` and `client_tls`, each only if the member uses it and so must load its files.
     pub fn used_tls(&self) -> impl Iterator<Item = &TlsOptions> {
         let peer = self.uses_peer_tls().then_some(&self.peer_tls);
         let client = self.serves_clients_over_tls().then_some(&self.client_tls);
@@ -184,7 +184,7 @@ mod tests {
 
     #[test]
     fn secure_urls_need_a_certificate() {
-        // Covers F59, F60, F68, H12.
+        // Client, metrics and peer URLs use `https` without a certificate. Each gets etcd's error (F59, F60, F68, H12).
         let mut config = Config {
             listen_client_urls: urls("https://127.0.0.1:1"),
             listen_metrics_urls: urls("https://127.0.0.1:2"),
@@ -239,10 +239,10 @@ mod tests {
 
     #[test]
     fn versions_and_suites_must_fit_together() {
-        // Covers F80 to F82.
+        // Contradictory TLS versions and cipher suites are refused with etcd's errors (F80 to F82).
         let mut config = Config { tls_min_version: TlsVersion::V1_3, ..Config::default() };
         config.tls_max_version = TlsVersion::V1_2;
-        let problems = config.validate().expect_err("no version is left");
+        let problems = config.validate().expect_err("the minimum exceeds the maximum");
         assert_eq!(problems, ["min version (TLS1.3) is greater than max version (TLS1.2)"]);
         config.tls_max_version = TlsVersion::V1_3;
         config.cipher_suites = vec!["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256".to_owned()];

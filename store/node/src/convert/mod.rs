@@ -22,6 +22,7 @@ pub(crate) use self::response::{
     compact_response, delete_range_response, put_response, range_response, txn_response,
 };
 
-/// Maximum nesting depth of transactions, including the outermost one. Protobuf decoders have a recursion limit of 100,
-/// and each transaction uses two levels. The remaining 20 are for enclosing and leaf messages.
+/// Maximum nesting depth of transactions, including the outermost one. Protobuf decoders accept 100 levels of nested
+/// messages, and each transaction uses two levels. This leaves 20 levels for the messages around the outermost
+/// transaction and inside the innermost one.
 pub(crate) const TXN_DEPTH_MAX: usize = 40;

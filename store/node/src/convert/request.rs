@@ -71,11 +71,12 @@ fn txn_op(op: Op) -> TxnOp {
     }
 }
 
-/// `target` selects the field to compare. If `target_union` holds a different field, the operand is zero or empty.
+/// Converts a comparison. `target` selects the field to compare. If `target_union` holds a value for a different field,
+/// the selected field is compared with zero or an empty value.
 ///
 /// Unknown enum values behave as in etcd. With an unknown `target`, both sides count as equal. With an unknown
-/// `result`, the comparison is true unless it tests the value of a missing key. Such comparisons are rewritten as
-/// version comparisons on the same keys, so that read permission is still checked.
+/// `result`, the comparison is true unless it tests the value of a missing key. Such a comparison is replaced by an
+/// equivalent version comparison. The replacement keeps the key range, so read permission is still checked.
 fn compare(request: rpc::Compare) -> Compare {
     let relation = match compare::CompareResult::try_from(request.result) {
         Ok(compare::CompareResult::Equal) => Some(CompareResult::Equal),
@@ -91,11 +92,11 @@ fn compare(request: rpc::Compare) -> Compare {
         (None, Some(compare::CompareTarget::Value)) => {
             (CompareResult::Greater, CompareTarget::Version(0))
         }
-        // Always holds, because no version is that large.
+        // Must always hold: every version is less than `i64::MAX`.
         (None | Some(CompareResult::Equal), _) => {
             (CompareResult::Less, CompareTarget::Version(i64::MAX))
         }
-        // Never holds, for the same reason.
+        // Must never hold: no version is greater than `i64::MAX`.
         (Some(_), None) => (CompareResult::Greater, CompareTarget::Version(i64::MAX)),
     };
     Compare { key: request.key, range_end: request.range_end, result, target }
@@ -263,7 +264,7 @@ mod tests {
             let always = with(result, target, None);
             assert_eq!(always.result, CompareResult::Less);
             assert_eq!(always.target, CompareTarget::Version(i64::MAX));
-            assert_eq!((always.key, always.range_end), (b("k"), b("z")), "they need permission");
+            assert_eq!((always.key, always.range_end), (b("k"), b("z")), "the range is kept");
         }
         let never = with(3, 9, None);
         assert_eq!(never.result, CompareResult::Greater);

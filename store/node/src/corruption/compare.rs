@@ -18,8 +18,9 @@ pub(super) fn unequal(local: &HashAnswer, peers: &[PeerHash]) -> Vec<u64> {
     peers.iter().filter(differs).map(|peer| peer.member_id).collect()
 }
 
-/// Returns the first corrupt member, if any (K21). The leader hashes twice: `before` querying its followers, and
-/// `after` a subsequent read barrier. No healthy follower can be ahead of `after`.
+/// Returns the first corrupt member, if any (K21). The leader computed `before`, then fetched the hashes of `peers`,
+/// then waited for a read index and computed `after`. So `after` includes everything that a follower had applied, and a
+/// follower with a higher revision is corrupt.
 pub(super) fn damaged(
     leader: u64,
     (before, after): (&HashAnswer, &HashAnswer),
@@ -42,7 +43,7 @@ pub(super) fn damaged(
 pub(super) enum Verdict {
     /// Every member has the same data.
     Equal,
-    /// Some members did not answer or compacted differently; the others are equal.
+    /// No difference was found, but some members did not answer or hashed a different range of revisions.
     Unknown,
     /// The ids of the members that differ from the majority, or just `ANYONE` if there is no majority.
     Damaged(Vec<u64>),

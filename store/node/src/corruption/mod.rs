@@ -1,4 +1,4 @@
-//! Compares key-space hashes across members, to detect corruption that local checksums cannot.
+//! Compares key-space hashes across members, to detect corruption that a member's own checksums miss.
 
 mod compare;
 
@@ -16,7 +16,8 @@ pub(crate) struct Checker<R: Runtime> {
 }
 
 impl<R: Runtime> Checker<R> {
-    /// Compares the data before the member serves clients (K20). Members that do not answer are skipped.
+    /// Compares this member's hash with those of the other members, before it serves clients (K20). Members that do not
+    /// answer are skipped.
     pub(crate) async fn check_at_start(&self) -> Result<(), String> {
         let local = self.replica.hash_at(0).await.map_err(|error| error.to_string())?;
         let peers = self.replica.peer_hashes(local.hash.span.revision).await;
@@ -71,7 +72,8 @@ impl<R: Runtime> Checker<R> {
         }
     }
 
-    /// Checks the compactions after revision `checked`, newest first, until one gives a conclusive verdict.
+    /// Compares the members' hashes for the compactions after revision `checked`, newest first. Stops at the first
+    /// compaction on which all members agree, or for which a member is found corrupt.
     async fn check_new_compactions(&self, checked: &mut i64) {
         let (revision, hashes) = self.replica.state().with_machine(|machine| {
             (machine.revision(), machine.compaction_hashes().collect::<Vec<_>>())

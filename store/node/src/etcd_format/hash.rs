@@ -19,8 +19,8 @@ pub struct RowSeen {
 pub struct RowHasher {
     span: HashSpan,
     crc: u32,
-    /// Reproduces an etcd bug: if no key is live at the hashed revision, etcd also hashes superseded rows. This is the
-    /// CRC for that case; `None` once a live key is found.
+    /// The CRC to return if no key exists at the hashed revision; `None` once such a key is found. In that case a bug
+    /// makes etcd also hash superseded rows, and detcd must return the same hash.
     crc_of_nothing: Option<u32>,
     buffer: Vec<u8>,
 }
@@ -31,7 +31,8 @@ impl RowHasher {
         Self { span, crc, crc_of_nothing: Some(crc), buffer: Vec::new() }
     }
 
-    /// Finds out whether a row is visible. Skips lookups in the index that cannot change the hash.
+    /// Looks up whether a row is visible at the compacted and at the hashed revision. Skips a lookup if its result
+    /// cannot affect the hash.
     pub fn look(&self, machine: &Machine, revision: Revision, row: &Row) -> RowSeen {
         let Row::Value(kv) = row else {
             return RowSeen { before: revision.main > self.span.compact_revision, after: false };

@@ -1,4 +1,4 @@
-//! Reads a state from an etcd database file (K25). The relevant parts are equal in etcd 3.4 to 3.7.
+//! Reads keys and metadata from an etcd database file (K25). Their format is the same in etcd 3.4 to 3.7.
 
 use std::collections::BTreeMap;
 

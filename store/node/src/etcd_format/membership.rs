@@ -1,5 +1,5 @@
-//! Reads the applied index, the members and the cluster version from an etcd database. Only a takeover needs them; a
-//! restore starts with a new membership.
+//! Reads the applied index, the members and the cluster version from an etcd database. They are needed to take over an
+//! etcd data directory. A snapshot restore does not need them, because it creates a new cluster.
 
 use detcd_machine::Version;
 use serde::Deserialize;

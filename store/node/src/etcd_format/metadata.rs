@@ -54,7 +54,7 @@ pub fn before_rows(machine: &Machine) -> Vec<(&'static str, Entries)> {
 /// The buckets whose names sort after `key`.
 pub fn behind_rows(machine: &Machine, state: &FileState) -> Vec<(&'static str, Entries)> {
     let members = state.members.iter().map(|member| {
-        let value = serde_json::to_vec(member).expect("a member has only texts and numbers");
+        let value = serde_json::to_vec(member).expect("a member always serializes");
         (format!("{:x}", member.id).into_bytes(), value)
     });
     let mut members: Entries = members.collect();
@@ -81,7 +81,7 @@ fn meta(machine: &Machine, state: &FileState) -> Entries {
         members.map(|member| member.id).collect()
     };
     let conf_state = ConfState { voters: ids(false), learners: ids(true), auto_leave: false };
-    let conf_state = serde_json::to_vec(&conf_state).expect("it has only numbers");
+    let conf_state = serde_json::to_vec(&conf_state).expect("a ConfState always serializes");
     let mut entries: Entries = vec![
         (b"confState".to_vec(), conf_state),
         (b"consistent_index".to_vec(), state.index.to_be_bytes().to_vec()),
@@ -117,7 +117,7 @@ fn leases(machine: &Machine) -> Entries {
 fn alarms(machine: &Machine) -> Entries {
     let mut alarms: Entries =
         machine.alarms().map(|alarm| (alarm_key(alarm), Vec::new())).collect();
-    // Varints do not sort like the numbers that they encode.
+    // A bucket must be sorted by key bytes. The keys contain varints, whose byte order differs from numeric order.
     alarms.sort();
     alarms
 }

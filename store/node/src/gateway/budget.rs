@@ -5,8 +5,8 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 
-/// Bodies are charged in whole units of this size, rounded down. Smaller bodies are free, so large requests cannot
-/// starve them.
+/// A body's size is rounded down to a multiple of this unit before it counts against the budget. A body smaller than
+/// one unit therefore needs no budget, and is accepted even when large requests have used it all.
 const UNIT_BYTES: usize = 64 << 10;
 /// The memory budget for all request bodies. It exceeds the largest body that `--max-request-bytes` can allow.
 const TOTAL_BYTES: usize = 256 << 20;

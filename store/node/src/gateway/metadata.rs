@@ -7,7 +7,7 @@ use tonic::metadata::MetadataMap;
 use crate::grpc;
 
 const PREFIX: &str = "grpc-metadata-";
-/// gRPC itself uses metadata with this prefix, so clients cannot set it.
+/// gRPC itself uses metadata with this prefix, so the gateway does not let clients set such metadata.
 const RESERVED: &str = "grpc-";
 
 /// Forwards `Authorization`, `Grpc-Timeout`, and each `Grpc-Metadata-*` header with its prefix stripped.

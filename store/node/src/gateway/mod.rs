@@ -47,8 +47,8 @@ impl Default for Gateway {
     }
 }
 
-/// Maximum size of a JSON body: twice the gRPC limit. Base64 adds a third, and the rest allows for field names and
-/// whitespace.
+/// Maximum size of a JSON body: twice the limit for a gRPC message. Base64 makes keys and values a third larger, and
+/// field names and whitespace need space too.
 fn body_bytes_max(config: &Config) -> usize {
     config.message_bytes_max().saturating_mul(2)
 }

@@ -108,7 +108,8 @@ impl Values {
                         let bytes = std::mem::take(&mut self.object).bytes;
                         let value = self.buffer.split_to(bytes).freeze();
                         if self.buffer.len() < bytes {
-                            // Copy the short remainder, so that it does not keep the value's large allocation alive.
+                            // `value` and the remaining bytes share one allocation. Copy the remaining bytes, so that
+                            // the large allocation is freed when `value` is dropped.
                             self.buffer = BytesMut::from(&self.buffer[..]);
                         }
                         return Ok(value);

@@ -30,9 +30,10 @@ use crate::grpc::AfterUpgrade;
 
 /// The fixed GUID that the handshake appends to the client's key (RFC 6455).
 const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-/// Size of each socket's read buffer. The library's default of 128 KiB is too much for thousands of idle watches.
+/// Size of each socket's read buffer. tungstenite's default of 128 KiB is too much for thousands of idle watches.
 const READ_BUFFER_BYTES: usize = 4 << 10;
-/// The library buffers a whole message outside the gateway's memory budget, so messages must be small.
+/// Maximum size of a client's message. It must be small, because tungstenite buffers each whole message, and that
+/// buffer does not count against the gateway's memory budget.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
 
 type Socket = WebSocketStream<TokioIo<Upgraded>>;
@@ -86,7 +87,8 @@ fn switching_protocols(request: &HeaderMap) -> Response<Body> {
         .expect("the headers are valid")
 }
 
-/// A browser cannot set headers for a web socket, so it sends the subprotocols `Bearer, TOKEN` instead.
+/// Extracts the auth token. A browser cannot set the `Authorization` header for a web socket, so it sends the
+/// subprotocols `Bearer, TOKEN` instead.
 fn token(headers: &HeaderMap) -> Option<HeaderValue> {
     let protocols = headers.get(header::SEC_WEBSOCKET_PROTOCOL)?.to_str().ok()?;
     protocols.strip_prefix("Bearer,")?.trim().parse().ok()
@@ -109,7 +111,7 @@ async fn serve(socket: Socket, head: Parts, answer: Answer) {
         code: CloseCode::Size,
         reason: format!("send requests above {REQUEST_BYTES_MAX} bytes with POST").into(),
     });
-    // The client may already be gone.
+    // Ignore errors, because the client may already have disconnected.
     let _ = sink.send(Message::Close(reason)).await;
     let _ = sink.close().await;
 }
@@ -120,7 +122,7 @@ async fn receive(
 ) -> Result<(), Error> {
     while let Some(message) = stream.next().await.transpose()? {
         if message.is_text() || message.is_binary() {
-            // A method that takes one request ignores later messages.
+            // Sending fails if the method takes only one request and has received it. Later messages are then dropped.
             let _ = messages.send(message.into_data()).await;
         }
     }

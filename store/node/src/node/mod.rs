@@ -119,7 +119,8 @@ const REMOVED_GRACE: Duration = Duration::from_secs(1);
 /// How long shutdown waits for in-flight client requests. May be shorter than
 /// [`Config::request_timeout`](crate::config::Config::request_timeout).
 const CLIENTS_LIMIT: Duration = Duration::from_secs(8);
-/// Shutdown waits at most this long for the leadership transfer, and as long again for forwarded requests.
+/// Timeout for each of two shutdown steps: transferring leadership, and answering requests that other members have
+/// forwarded.
 const HAND_OVER_LIMIT: Duration = Duration::from_secs(3);
 /// How long shutdown waits for the member's background tasks to finish.
 const TASKS_LIMIT: Duration = Duration::from_secs(1);
@@ -149,8 +150,9 @@ impl<R: Runtime> Node<R> {
         self.clients.answers.clone()
     }
 
-    /// Waits until the member must end, and returns the reason. The caller must then stop the member. It must not start
-    /// the member again in this process, because the content of a failed disk is unknown.
+    /// Waits until the member fails or is removed, and returns the reason. The caller must then stop the member. The
+    /// caller must not restart it in this process, because after a disk error it is unknown which writes reached the
+    /// disk.
     pub async fn ended(&self) -> Ending {
         let removed = async {
             self.removed.stopped().await;
@@ -228,8 +230,8 @@ pub(crate) async fn failure<R: Runtime>(
     log: &wal::Log<R>,
     storage: &Storage<R>,
 ) -> String {
-    // Waits for `server_metrics` to close and only then reads the error from `metrics`. Watching `metrics` directly
-    // would wake this task on every request.
+    // The `server_metrics` channel closes when Raft stops, and `metrics` then holds the error. Waiting on `metrics`
+    // itself would wake this task on every request.
     let mut told = raft.server_metrics();
     let raft = async {
         while told.changed().await.is_ok() {}

@@ -233,12 +233,14 @@ impl<R: Runtime> Peer for PeerService<R> {
         request: Request<peer::DescribeRequest>,
     ) -> Result<Response<peer::DescribeReply>, Status> {
         if self.member.get().is_none() && self.is_founding.load(Ordering::Relaxed) {
-            // Answer now, so that another founder does not have to wait until this member has started.
+            // A bootstrapping member has no state to recover, so it answers at once. The other initial members need
+            // this answer for their own start.
             let (cluster_id, member_id) = self.local_ids.ids();
             let reply = peer::DescribeReply { cluster_id, member_id, ..Default::default() };
             return Ok(Response::new(reply));
         }
-        // A member with data must recover its state before it knows whether the cluster has started.
+        // Fails until this member has recovered its state, because only that state shows whether the cluster has
+        // started.
         Ok(Response::new(self.member()?.replica.describe(request.into_inner()).await))
     }
 
@@ -292,8 +294,8 @@ mod tests {
 
     #[tokio::test]
     async fn only_who_has_no_data_says_while_it_starts_that_the_cluster_has_not_begun() {
-        // If a member with data answered before its recovery, a peer that has lost its disk would count it as another
-        // founder (K2).
+        // A starting member with data must refuse `Describe` until it has recovered. An empty reply would tell a peer
+        // that has lost its disk that the cluster is new, and the peer would bootstrap it again (K2).
         let service = |is_founding| {
             PeerService::<TokioRuntime>::new(
                 (7, 1),
@@ -302,9 +304,9 @@ mod tests {
             )
         };
         let ask = || Request::new(peer::DescribeRequest { sender: 2, linearizable: true });
-        let reply = service(true).describe(ask()).await.expect("it says so").into_inner();
+        let reply = service(true).describe(ask()).await.expect("a founder answers").into_inner();
         assert_eq!((reply.cluster_id, reply.member_id, reply.established), (7, 1, false));
-        let refused = service(false).describe(ask()).await.expect_err("it does not know yet");
+        let refused = service(false).describe(ask()).await.expect_err("it has not recovered");
         assert_eq!(refused.code(), tonic::Code::Unavailable);
     }
 }

@@ -135,7 +135,7 @@ mod tests {
     }
 
     fn voters(members: &Members) -> Vec<u64> {
-        members.membership().expect("somebody votes").voter_ids().collect()
+        members.membership().expect("there is a voter").voter_ids().collect()
     }
 
     #[test]
@@ -144,7 +144,7 @@ mod tests {
         let stored = vec![member(1, false), member(2, true), member(3, false), member(4, false)];
         let members = Members::new(stored, vec![], Some(&voting));
         assert_eq!(voters(&members), [1, 2]);
-        let nodes = members.membership().expect("somebody votes");
+        let nodes = members.membership().expect("there is a voter");
         assert_eq!(nodes.nodes().map(|(id, _)| *id).collect::<Vec<_>>(), [1, 2, 3]);
     }
 

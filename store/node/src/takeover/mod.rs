@@ -1,8 +1,9 @@
 //! Takes over the data directory of an etcd member.
 //!
-//! The new member continues etcd's Raft log with the same term, vote and commit index. Each entry not yet applied to
-//! etcd's database becomes an equivalent command with the same log id. Members may therefore be taken over at different
-//! applied indexes without losing acknowledged entries. To Raft, a takeover looks like a restart of the whole cluster.
+//! The new member continues etcd's Raft log with the same term, vote and commit index. Each entry that etcd has not
+//! applied yet is converted to an equivalent detcd command with the same log id. So no acknowledged entry is lost, even
+//! if the etcd members stopped at different applied indexes. To Raft, a takeover looks like a restart of the whole
+//! cluster.
 //!
 //! etcd's files are only read.
 
@@ -95,7 +96,7 @@ pub struct TakenOver {
     pub entries: usize,
 }
 
-/// The content of the new log, and a summary of the takeover.
+/// The content of detcd's new write-ahead log, and a summary of the data converted from etcd.
 struct NewLog {
     taken: TakenOver,
     position: wal::Position,
@@ -104,8 +105,8 @@ struct NewLog {
     entries: Vec<wal::Entry>,
 }
 
-/// Converts etcd's data into staged files on `disk`. The caller must then call [`publish`] and [`conclude`]. After a
-/// crash, it must repeat both calls if [`is_staged`] returns true.
+/// Converts etcd's data into detcd files with temporary names on `disk`. The caller must then call [`publish`] and
+/// [`conclude`]. After a crash, it must repeat both calls if [`is_staged`] returns true.
 ///
 /// `lease_ttl_min` is the minimum TTL of a lease in seconds.
 pub async fn stage<R: Runtime>(
@@ -121,7 +122,7 @@ pub async fn stage<R: Runtime>(
             Ok(taken)
         }
         Err(error) => {
-            // If this fails, the next attempt removes the files.
+            // Ignore a failed cleanup, because the next attempt begins by removing leftover files.
             let _ = R::blocking(move || staging::discard(&*disk)).await;
             Err(error)
         }
@@ -172,8 +173,8 @@ fn convert<R: Runtime>(
 
     let (cluster_id, member_id) = (log.owner.cluster_id, log.owner.node_id);
     let mut state = content.state()?;
-    // Members at the same applied index must get the same digest. It cannot depend on the rows, because their files may
-    // differ in old revisions.
+    // Members at the same applied index must get the same digest. So do not derive it from the rows: one etcd member
+    // may still have compacted rows that another has already removed.
     state.digest = cluster_id ^ applied.rotate_left(32);
     state.members = members.attributes();
     state.removed = members.removed();
@@ -201,7 +202,8 @@ fn convert<R: Runtime>(
         entries.push(codec::entry_to_wal::<R>(&entry));
     }
     let last = entries.last().map_or(position, |last| last.position);
-    // etcd does not persist every commit index, so `commit` can be below `applied`. `position` is used in that case.
+    // etcd does not persist every commit index, so `commit` can be below `applied`. No entry matches then, and the last
+    // applied entry (`position`) becomes the commit index.
     let committed = entries.iter().rev().find(|entry| entry.position.index <= log.state.commit);
     let vote = RaftVote {
         leader_id: LeaderId { term: log.state.term.max(last.term), voted_for: log.state.vote },

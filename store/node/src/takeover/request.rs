@@ -57,7 +57,8 @@ pub(super) fn command(
     if let Some(command) = auth_command(&request)? {
         return Ok(Some((by, Command::Auth(command))));
     }
-    // etcd applies the remaining kinds of request without a permission check, so they run as the member itself.
+    // etcd applies the remaining kinds of request without a permission check. `Requester::Member` has the same effect,
+    // because it passes every check.
     let command = upkeep_command(&request, lease_ttl_min)?;
     Ok(command.map(|command| (Requester::Member, command)))
 }

@@ -1,7 +1,7 @@
 //! Adds several files to a directory atomically.
 //!
-//! The files are written under temporary names, and creating a marker file is the commit point. If a start finds the
-//! marker, it finishes renaming the files and then removes the marker.
+//! The files are written under temporary names, and creating a marker file is the commit point. A member that finds the
+//! marker at startup finishes renaming the files and then removes the marker.
 
 use std::io;
 use std::sync::Arc;
@@ -9,7 +9,8 @@ use std::sync::Arc;
 use crate::runtime::{Disk, File};
 use crate::storage;
 
-/// Marks temporary files. Not a prefix, because `SplitDisk` routes files to `--wal-dir` by their name prefix.
+/// The suffix of temporary file names. A prefix would not work, because `SplitDisk` uses the start of a file's name to
+/// decide whether the file belongs in `--wal-dir`.
 const SUFFIX: &str = ".taken-over";
 const MARKER: &str = "takeover";
 
@@ -33,7 +34,7 @@ fn staged(disk: &dyn Disk) -> io::Result<Vec<String>> {
     Ok(names.iter().filter_map(|name| name.strip_suffix(SUFFIX)).map(str::to_owned).collect())
 }
 
-/// Whether the files are complete, but [`conclude`] has not ended the takeover yet.
+/// Whether the marker file exists: all converted files are written, but [`conclude`] has not run yet.
 pub fn is_staged(disk: &dyn Disk) -> io::Result<bool> {
     Ok(disk.list()?.iter().any(|name| name == MARKER))
 }

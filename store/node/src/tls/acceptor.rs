@@ -27,8 +27,8 @@ pub struct Acceptor {
 /// A connection after its handshake.
 pub struct Accepted {
     pub connection: Connection,
-    /// The common name in the client's certificate; empty if it has none or `client_cert_auth` is off. Always `Some`,
-    /// because the server reserves `None` for connections without TLS.
+    /// The common name in the client's certificate. Empty if the certificate has none or `client_cert_auth` is off.
+    /// Never `None` here: the gRPC server uses `None` for connections without TLS.
     pub user: Option<String>,
 }
 

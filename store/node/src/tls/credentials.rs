@@ -38,7 +38,8 @@ impl Credentials {
     /// `options` is either the client or the peer TLS options of `config`. The files are read at the first handshake,
     /// or by [`Credentials::check`].
     pub fn new(disk: Arc<dyn Disk>, config: &Config, options: &TlsOptions) -> Self {
-        // Only peer options are used to dial. If both sets of options are equal, assume these are the peer options.
+        // Only the peer options are used for outgoing connections. If the client and peer options are equal, `options`
+        // could be either, so treat it as the peer options.
         let dials = *options != config.client_tls || *options == config.peer_tls;
         let (config, options) = (config.clone(), options.clone());
         let (latest, source) = (Mutex::default(), Mutex::default());
@@ -69,13 +70,15 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Inner {
     /// Reloads the files. Keeps the previous certificates if a file is missing or invalid, or if certificate and key do
-    /// not match, as in the middle of a rotation. A changed revocation list takes effect even then.
+    /// not match, as in the middle of a rotation. A changed revocation list takes effect even if the previous
+    /// certificates are kept.
     fn refresh<R: Runtime>(&self) -> Result<Arc<RustlsConfigs>, FileError> {
         let previous = lock(&self.latest).clone();
         let mut source = match (self.source.try_lock(), previous) {
             (Ok(source), _) => source,
             (Err(TryLockError::Poisoned(poisoned)), _) => poisoned.into_inner(),
-            // Another handshake is reading the files. If the file system hangs, only that handshake waits.
+            // Another handshake is reading the files. Use the previous certificates instead of waiting, so that a
+            // hanging file system blocks only that one handshake.
             (Err(TryLockError::WouldBlock), Some(previous)) => return Ok(previous),
             (Err(TryLockError::WouldBlock), None) => lock(&self.source),
         };

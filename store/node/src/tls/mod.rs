@@ -1,7 +1,8 @@
 //! TLS on top of the [`Network`](crate::runtime::Network) trait, so that production and simulation run the same code.
 //!
-//! As in etcd, the files are reread for every handshake. If any client TLS file is invalid, the previous versions of
-//! all client TLS files stay in use; likewise for the peer files. A new revocation list takes effect even then.
+//! As in etcd, the files are reread for every handshake. The client files and the peer files are each reloaded as a
+//! set: if one file is invalid, the whole previous set stays in use. The exception is a new revocation list, which
+//! takes effect even if another file is invalid.
 
 mod acceptor;
 mod certificate;

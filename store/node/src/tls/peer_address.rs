@@ -74,7 +74,7 @@ mod tests {
         }
 
         fn names_of(&self, address: IpAddr) -> BoxFuture<'_, io::Result<Vec<String>>> {
-            assert_ne!(address, IpAddr::from([10, 0, 0, 4]), "this lookup would not end");
+            assert_ne!(address, IpAddr::from([10, 0, 0, 4]), "this reverse lookup would hang");
             let is_host = address == IpAddr::from([10, 0, 0, 1]);
             let names = if is_host { vec!["n1.peers.example.".to_owned()] } else { Vec::new() };
             Box::pin(ready(Ok(names)))

@@ -9,8 +9,8 @@ use super::file::{File, FileError};
 
 /// The serial numbers of revoked certificates.
 ///
-/// As in etcd, the CRL's signature and issuer are not checked: the operator vouches for the file. Many CAs, such as
-/// kubeadm's, lack the `cRLSign` key usage.
+/// As in etcd, the CRL's signature and issuer are not checked, because the file comes from the operator. A strict check
+/// would reject the lists of many CAs, such as kubeadm's, which lack the `cRLSign` key usage.
 #[derive(Debug, Default)]
 pub(super) struct Revoked(BTreeSet<Vec<u8>>);
 

@@ -75,8 +75,9 @@ pub fn server_verifier(
 }
 
 impl<V: ?Sized> Verifier<V> {
-    /// Fallback after webpki has rejected `certificate` with `error`. webpki never accepts a CA certificate as a leaf,
-    /// such as one from `openssl req -x509`. Like Go, this accepts any certificate that is itself in the CA file.
+    /// Decides whether to accept a `certificate` that webpki has rejected with `error`. webpki refuses a CA certificate
+    /// as a leaf, although `openssl req -x509` creates such certificates. Like Go, this function accepts a certificate
+    /// that is itself in the CA file, if its validity period and usage fit.
     fn reconsider(
         &self,
         error: Error,

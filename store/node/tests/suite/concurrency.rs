@@ -147,7 +147,7 @@ async fn g91_waiters_that_give_up_leave_nothing() {
         };
         // The calls are dropped while both wait, as if their client had cancelled them.
         tokio::select! {
-            answers = waiters => panic!("they do not wait: {answers:?}"),
+            answers = waiters => panic!("the calls returned instead of waiting: {answers:?}"),
             () = world.eventually(waiting) => {}
         }
         world.eventually((3, 2)).await;
@@ -164,11 +164,11 @@ async fn g91_a_waiter_gets_the_lock_when_those_before_it_have_given_up() {
     {
         let mut hasty = Box::pin(first.lock(lock("l", 0)));
         tokio::select! {
-            answer = &mut hasty => panic!("it does not wait: {answer:?}"),
+            answer = &mut hasty => panic!("lock returned instead of waiting: {answer:?}"),
             () = world.eventually((2, 2)) => {}
         }
         tokio::select! {
-            answer = &mut patient => panic!("it does not wait: {answer:?}"),
+            answer = &mut patient => panic!("lock returned instead of waiting: {answer:?}"),
             () = world.eventually((3, 3)) => {}
         }
     }

@@ -35,11 +35,11 @@ struct State {
     syncs: u64,
     lose_power_at: Option<u64>,
     fail_sync_at: Option<u64>,
-    /// The number of good reads before one that returns only zeros.
+    /// How many reads still return correct data before one read returns only zeros. `None` disables this fault.
     good_reads: Option<u64>,
     hold_syncs: bool,
     syncs_held: usize,
-    /// The maximum size of all files together, in bytes. `None` means no limit.
+    /// The limit on the total size of all files, in bytes. `None` means no limit.
     capacity: Option<usize>,
 }
 
@@ -215,12 +215,12 @@ impl TestDisk {
         state.inodes[&state.names[name]].bytes.clone()
     }
 
-    /// Lets one read return zeros, after `reads` good ones.
+    /// Injects a fault: the next `reads` reads work normally, and then one read returns only zeros.
     pub(crate) fn blank_read_after(&self, reads: u64) {
         self.state().good_reads = Some(reads);
     }
 
-    /// Cancels the blank read, and returns whether it was still to come.
+    /// Cancels the fault from `blank_read_after`. Returns true if that fault had not happened yet.
     pub(crate) fn cancel_blank_read(&self) -> bool {
         self.state().good_reads.take().is_some()
     }

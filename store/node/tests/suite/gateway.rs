@@ -48,7 +48,7 @@ async fn requests_in_any_form_are_answered_as_by_etcd() {
     }
 }
 
-/// Removes the ids and the term, which the recording omits.
+/// Removes `cluster_id`, `member_id` and `raft_term` from the header, because the recorded etcd responses omit them.
 fn without_ids(mut answer: Json) -> Json {
     let headers = ["/header", "/result/header"];
     let path = headers.into_iter().find(|path| answer.pointer(path).is_some());

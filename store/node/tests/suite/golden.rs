@@ -40,9 +40,11 @@ async fn hashes_of_the_key_space_are_those_of_etcd() {
 
 #[tokio::test]
 async fn cluster_and_maintenance_are_answered_as_by_etcd() {
-    // This recording covers R13 to R25, G62, G65, G67, G70, G71, G77 and G78.
+    // Replays etcd's recorded answers to `Cluster` and `Maintenance` calls (R13 to R25, G62, G65, G67, G70, G71, G77
+    // and G78).
     let recording = include_str!("golden/cluster_maintenance.jsonl");
-    // The member will dial the learner that the recording adds, so substitute an address that this test owns.
+    // One recorded request adds a learner, which the member then dials. Replace the learner's address with a port that
+    // this test owns.
     let learner = TcpNetwork.listen("127.0.0.1:0").await.unwrap();
     let address = format!("\"http://{}\"", learner.local_address());
     assert_eq!(replay(&recording.replace("\"http://localhost:9\"", &address)).await, 28);
@@ -101,8 +103,8 @@ async fn replay(lines: &str) -> usize {
             _ => {}
         }
         let (mut status, mut answer) = send(&caller, &path, &request).await;
-        // These responses were recorded just after leases had expired. Retry until the leases and their keys are gone
-        // here too.
+        // Some of etcd's responses were recorded just after leases had expired. For those requests, retry until the
+        // leases and their keys have expired on this member too.
         let lists = path == "/v3/lease/leases";
         let stays = |answer: &Json| {
             waits && has_keys(answer) || lists && answer["leases"] != response["leases"]
@@ -127,8 +129,9 @@ async fn replay(lines: &str) -> usize {
     compared
 }
 
-/// Waits until the cluster has set its version, as the recorded cluster had. Later, the recording adds a member that
-/// never starts, and a cluster with such a member cannot set its version.
+/// Waits until the leader has set the cluster version, which etcd had done before it was recorded. This must happen
+/// before the replay: one request adds a member that never starts, and the leader cannot choose a cluster version
+/// without knowing that member's version.
 async fn knows_its_version(member: &Channel) {
     let caller = Caller { member, token: None };
     let request = json!({ "action": "VALIDATE", "version": "3.9" });
@@ -140,7 +143,7 @@ async fn knows_its_version(member: &Channel) {
         }
         TokioRuntime::sleep(WAIT).await;
     }
-    panic!("the cluster decides on no version");
+    panic!("the cluster version was never set");
 }
 
 const WAIT: std::time::Duration = std::time::Duration::from_millis(100);
@@ -183,7 +186,7 @@ fn mask_file(answer: &mut Json) {
             *size = if bytes > 0 { "(bytes)" } else { "nothing" }.into();
         }
     }
-    // A response with a revision comes from `HashKV`. Its hash is not masked, because it must equal etcd's.
+    // Mask only the result of `Hash`. A `HashKV` response, recognized by its revision fields, must have etcd's hash.
     if answer.get("hash_revision").is_none()
         && answer.get("compact_revision").is_none()
         && let Some(hash) = answer.get_mut("hash")
@@ -217,8 +220,8 @@ async fn watch(caller: &Caller<'_>, request: &Json, response: &Json) {
     let probe = json!({ "create_request": { "key": "YQ==", "watch_id": 77 } });
     let expected = response.as_array();
     if expected.is_none() {
-        // etcd sent no response to this request, so the recording has a note instead of a list. Sends the probe now,
-        // because the gateway sends no response headers until it has a first message.
+        // etcd sent no response to this request, so the recording has a note instead of a list. Send the probe now: the
+        // gateway withholds its response headers until the first message, so `post` would hang without it.
         requests.send(probe.to_string()).await.unwrap();
     }
     let body = http_json::parts(ReceiverStream::new(received));
@@ -253,7 +256,7 @@ fn spell_out(request: &Json) -> Json {
         Some("failure: 129 ranges") => {
             json!({ "failure": vec![json!({ "request_range": { "key": "YQ==" } }); 129] })
         }
-        Some(other) => panic!("what is {other:?}?"),
+        Some(other) => panic!("unknown placeholder {other:?}"),
     }
 }
 
@@ -272,7 +275,7 @@ fn assert_same(answer: &Json, expected: &Json, at: &str) {
         let own = answer.pointer_mut("/header/raft_term").map(std::mem::take);
         assert!(own.is_some_and(|own| own.is_string()), "{at}: no term in {answer}");
     }
-    // These numbers in the response to a status request differ between stores.
+    // These fields of a `Status` response differ between etcd and detcd, so only check that they are present.
     if expected.get("dbSize").is_some() {
         for varies in ["dbSize", "dbSizeInUse", "raftIndex", "raftAppliedIndex", "raftTerm"] {
             assert!(answer[varies].take().is_string(), "{at}: no {varies} in {answer}");

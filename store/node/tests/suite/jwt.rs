@@ -161,7 +161,7 @@ fn what_was_changed_or_signed_otherwise_is_nobodys() {
         assert_eq!(owner(&ours, &bad), Owner::Nobody, "{bad}");
     }
     assert_eq!(ours.owner(&[0xff, b'.', b'.'], 0), Owner::Nobody);
-    assert_eq!(owner(&ours, &token), alice(3), "the token itself is as good as before");
+    assert_eq!(owner(&ours, &token), alice(3), "the original token is still valid");
 }
 
 #[test]

@@ -94,7 +94,7 @@ async fn objects_are_created_updated_and_deleted_by_their_revision() {
         panic!("{deleted:?}")
     };
     assert_eq!(answer.deleted, 1);
-    assert_eq!(revision(answer.header), revision(deleted.header), "U6: a header of its own");
+    assert_eq!(revision(answer.header), revision(deleted.header), "U6: inner header is set");
     assert_eq!(api.kv().range(get).await.unwrap().into_inner().count, 0);
 }
 
@@ -120,7 +120,7 @@ async fn pages_of_a_list_are_all_of_the_first_ones_revision() {
         if !page.more {
             break;
         }
-        assert_eq!(page.count, 25 - (seen.len() as i64 - 10), "U3: what is left, with this page");
+        assert_eq!(page.count, 25 - (seen.len() as i64 - 10), "U3: counts this and later pages");
         // Other clients write between two pages.
         write(&api, &format!("/registry/pods/q{:02}", seen.len()), 0, "new", 0).await;
         let mut next = seen.last().unwrap().to_vec();

@@ -103,7 +103,7 @@ async fn a_physical_compaction_answers_when_the_rows_are_gone() {
         });
         futures_util::future::join_all(puts).await;
     }
-    // This compaction removes nothing, but it makes the earlier revisions durable.
+    // This compaction removes nothing. It flushes the puts to the database, so that `before` includes their size.
     client.kv().compact(CompactionRequest { revision: 1, physical: true }).await.unwrap();
     let before = used().await;
     client.kv().compact(CompactionRequest { revision: 6001, physical: true }).await.unwrap();
@@ -176,7 +176,7 @@ async fn only_what_can_be_read_can_be_hashed() {
         hash(2).await.unwrap_err().message(),
         "etcdserver: mvcc: required revision has been compacted"
     );
-    // The hash at the compacted revision stays the same, whether or not the compaction has already removed rows.
+    // The hash at revision 3 must be the same before and after compacting to 3, even if rows are already removed.
     let nothing = crc32c::crc32c(b"key");
     assert_eq!(hash(-1).await.unwrap().into_inner().hash, nothing, "before the first revision");
     let after = hash(3).await.unwrap().into_inner();
@@ -240,7 +240,8 @@ async fn a_snapshot_is_a_database_file_with_its_hash_behind_it() {
     let one = DeleteRangeRequest { key: "k1".into(), ..Default::default() };
     client.kv().delete_range(one).await.unwrap();
     client.kv().compact(CompactionRequest { revision: 400, physical: true }).await.unwrap();
-    // The snapshot must contain alarms in the order of their encoded member ids, which differs from the numeric order.
+    // Raise alarms for member ids of different encoded lengths. The snapshot must sort alarms by their encoded bytes,
+    // which can differ from the numeric order of the ids.
     for member_id in [1, 300, 2, MEMBER] {
         for kind in [AlarmType::Nospace, AlarmType::Corrupt] {
             let raised = AlarmRequest { member_id, ..alarm(AlarmAction::Activate, kind) };
@@ -295,7 +296,7 @@ async fn only_so_many_snapshots_are_sent_at_once() {
         }
         assert!(streams.len() < 100);
     };
-    // etcd returns this code, too (E26).
+    // etcd also reports "too many requests" with the code `Unknown` (E26).
     assert_eq!(refused.code(), Code::Unknown);
     assert_eq!(refused.message(), "etcdserver: too many requests");
     assert_eq!(streams.len(), 8);

@@ -24,8 +24,8 @@ use crate::disk::TestDisk;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Unblocks the disk's syncs when dropped, even if the test fails. Otherwise the test would hang, because the runtime
-/// waits for the disk.
+/// Unblocks the disk's syncs when dropped, even if the test fails. A failed test would hang without this, because the
+/// runtime's shutdown waits for the blocked sync.
 struct Held<'a>(&'a TestDisk);
 
 impl Drop for Held<'_> {
@@ -61,7 +61,7 @@ async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    assert!(tokio::time::timeout(PATIENCE, looking).await.is_ok(), "in vain: {what}");
+    assert!(tokio::time::timeout(PATIENCE, looking).await.is_ok(), "never became true: {what}");
 }
 
 async fn keys(client: &Client<Channel>) -> Vec<String> {

@@ -1,7 +1,7 @@
 //! The gRPC service `etcdserverpb.Auth`.
 //!
-//! Changes are proposed as commands, which are accepted or refused when they are applied. Reads are served from local
-//! state after a read barrier.
+//! A change of users or roles goes through the Raft log, and is accepted or refused when it is applied. Reads are
+//! linearizable: the member waits until it has applied the leader's read index, then reads its own state.
 
 mod steps;
 

@@ -31,7 +31,8 @@ impl<R: Runtime> AuthService<R> {
         identity::requester(&self.replica, metadata).await
     }
 
-    /// Like `change`, but first checks the request's size and converts it with `command`.
+    /// Checks the request's size, converts the request with `command`, and proposes the result. Returns after the
+    /// command is applied.
     pub(super) async fn change_as<T: Message>(
         &self,
         request: Request<T>,

@@ -98,8 +98,8 @@ async fn proclaim<R: Runtime>(
 ) -> Result<ProclaimResponse, Status> {
     let session = client.session(leader.lease).await?;
     let announced = announce(client, &leader, value, session.lease).await;
-    // After `Unavailable`, the write may still have succeeded. The leader's key is then attached to the new lease, so
-    // the lease must stay.
+    // After `Unavailable`, the write may still have succeeded and attached the leader's key to the session's lease.
+    // Revoking the lease would then delete that key, so revoke it only after a definite refusal.
     let is_refused = announced.as_ref().is_err_and(|status| status.code() != Code::Unavailable);
     client.close_unless(!is_refused, session).await;
     announced.map(|header| ProclaimResponse { header })

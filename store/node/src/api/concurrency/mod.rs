@@ -3,11 +3,11 @@
 //! A caller that wants a lock creates the key `NAME/LEASE`, with the id of its lease in hexadecimal, and attaches the
 //! key to the lease. The oldest key holds the lock. Every other caller waits until all older keys are deleted.
 //!
-//! Each call runs in its own task, which learns when the caller cancels the call, reaches its deadline or loses its
-//! connection. A failed call can therefore clean up: it deletes its key, and revokes the lease if it has granted one
-//! for the caller.
+//! Each call runs in its own task, which is notified when the caller cancels the call, reaches its deadline or loses
+//! its connection. The task can therefore clean up after a failed call. It deletes the caller's key, and revokes any
+//! lease that it granted for the caller.
 //!
-//! As with etcd's client, an error keeps the text of the failed request, but has the code `Unknown`.
+//! As in etcd, if an internal request fails, the caller gets that request's error message with the code `Unknown`.
 
 mod election;
 mod lock;
@@ -44,7 +44,8 @@ pub(super) use self::lock::LockService;
 /// TTL in seconds of the lease that a call grants if the caller names no lease (G91).
 const SESSION_TTL: i64 = 60;
 
-/// The method that grants leases. A caller that names no lease needs the permission to call it.
+/// The gRPC path of `LeaseGrant`. A lock or election request without a lease gets a new lease, so its sender must be
+/// allowed to call this method.
 const GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
 
 /// An in-process client that sends requests with the caller's credentials.
@@ -60,7 +61,7 @@ pub(super) struct Client<R: Runtime> {
 
 struct Session {
     lease: i64,
-    /// Whether this call granted the lease.
+    /// Whether the lease was granted for this call, because the request did not name one.
     is_new: bool,
 }
 
@@ -141,8 +142,8 @@ impl<R: Runtime> Client<R> {
         Ok(Session { lease, is_new: true })
     }
 
-    /// If the call failed and had granted its own lease, revokes that lease. The caller never learns its id, so it
-    /// could not do so itself.
+    /// Revokes the session's lease if it was granted for this call and the call failed. The client cannot revoke the
+    /// lease, because an error response does not contain the lease id.
     async fn close_unless(&self, succeeded: bool, session: Session) {
         if session.is_new && !succeeded {
             let revoke = LeaseRevokeRequest { id: session.lease };
@@ -163,7 +164,7 @@ fn prefix(name: &[u8]) -> Bytes {
 
 /// The key that a caller with this lease creates for the lock or election `name`.
 fn own_key(name: &[u8], lease: i64) -> Bytes {
-    // Go's `%x` writes a sign instead of the two's complement.
+    // etcd formats the id with Go's `%x`, which writes -255 as `-ff`. Rust's `{:x}` would write the two's complement.
     let sign = if lease < 0 { "-" } else { "" };
     [name, format!("/{sign}{:x}", lease.unsigned_abs()).as_bytes()].concat().into()
 }

@@ -1,4 +1,5 @@
-//! Reports the lag and latency of all members, because the browser may be able to reach only this one.
+//! Reports the lag and latency of all members to the web console. This member collects the figures, because the browser
+//! may be unable to reach the other members.
 
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -21,7 +22,8 @@ pub(super) async fn answer<R: Runtime>(replica: &Replica<R>, headers: &HeaderMap
 
 /// Admits every authenticated user, as `MemberList` and `Status` do.
 async fn admit<R: Runtime>(replica: &Replica<R>, headers: &HeaderMap) -> Result<(), Error> {
-    // The other headers have not passed `auth::certify`, so they could name any user.
+    // Use only the `Authorization` header. `auth::certify` has not run on this request, so the client could have forged
+    // the internal header that names the certificate's user.
     let token = headers.get(header::AUTHORIZATION).map(|it| (header::AUTHORIZATION, it.clone()));
     let metadata = MetadataMap::from_headers(token.into_iter().collect());
     let by = identity::requester(replica, &metadata).await?;

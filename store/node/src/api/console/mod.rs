@@ -1,7 +1,7 @@
 //! Serves the web console (S123).
 //!
-//! The page is a client of the JSON gateway, so it has only the permissions of its user. Its files contain no data and
-//! need no token.
+//! The console calls the JSON gateway from the browser, so it has only the permissions of the logged-in user. Its
+//! static files contain no cluster data, so they are served without authentication.
 
 mod assets;
 mod members;
@@ -24,7 +24,7 @@ const HEADERS: [(HeaderName, &str); 3] = [
          require-trusted-types-for 'script'",
     ),
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    // After an upgrade, cached modules would not match the new ones.
+    // With caching, a browser could mix old and new JavaScript modules after detcd is upgraded.
     (header::CACHE_CONTROL, "no-store"),
 ];
 

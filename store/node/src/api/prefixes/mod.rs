@@ -1,6 +1,7 @@
 //! Serves `/debug/prefixes`: this member's reads and watchers by key prefix, for `detcdctl top`.
 //!
-//! Like a profiler, a request counts for the time that it names and then responds. No state outlives the request.
+//! Like a profiler, the endpoint counts reads for the duration given in the `millis` parameter, and then responds.
+//! Nothing is counted or kept between requests.
 
 mod grouping;
 mod reads;
@@ -32,9 +33,10 @@ use crate::replica::Replica;
 use crate::runtime::Runtime;
 use crate::watch::{Hub, KeyRange};
 
-/// A member that stops waits for open requests, so they must be short.
+/// Maximum sampling time in milliseconds. It is short because shutdown waits for open requests.
 const MILLIS_MAX: usize = 2000;
-/// More watchers are not listed, because the applier waits while the hub lists them.
+/// With more watchers than this, the response omits the watcher counts. Listing watchers blocks the applying of log
+/// entries, so it must be quick.
 const WATCHERS_MAX: usize = 50_000;
 
 type Refusal = (StatusCode, String);
@@ -75,7 +77,7 @@ async fn count<R: Runtime>(
     }))
 }
 
-/// Admits only root, because the page shows what other users read.
+/// Admits only root, because the response reveals which prefixes other users read.
 async fn admit<R: Runtime>(replica: &Replica<R>, mut request: Parts) -> Result<(), Refusal> {
     let user = request.extensions.get::<CertificateUser>();
     auth::certify(&mut request.headers, user.map(|CertificateUser(user)| &**user));

@@ -1,4 +1,5 @@
-//! Counts reads while a request for the page is open. At other times, a read costs one atomic load.
+//! Counts reads by prefix while a `/debug/prefixes` request is running. At other times, the overhead per read is one
+//! atomic load.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,7 +10,7 @@ pub(super) const SAMPLES_MAX: usize = 8;
 
 #[derive(Debug, Default)]
 pub(in crate::api) struct Reads {
-    /// Whether a slot is in use. It changes only under the lock.
+    /// Whether any element of `slots` is in use. Written only while `slots` is locked.
     is_sampled: AtomicBool,
     slots: Mutex<[Option<Tally>; SAMPLES_MAX]>,
 }
@@ -22,7 +23,7 @@ impl Reads {
         }
     }
 
-    /// Starts to count in `tally`; `None` if all slots are in use.
+    /// Starts counting reads in `tally`. Returns `None` if `SAMPLES_MAX` samples are already running.
     pub(super) fn sample(&self, tally: Tally) -> Option<Sample<'_>> {
         let mut slots = self.slots();
         let slot = slots.iter().position(Option::is_none)?;
@@ -36,7 +37,8 @@ impl Reads {
     }
 }
 
-/// Frees its slot when it is dropped, because the client may disconnect at any time.
+/// A running count of reads. Dropping it stops the count and frees its slot in `Reads`, so a client that disconnects
+/// early does not leak the slot.
 pub(super) struct Sample<'a> {
     reads: &'a Reads,
     slot: Option<usize>,

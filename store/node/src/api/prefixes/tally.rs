@@ -14,7 +14,7 @@ const PREFIXES_MAX: usize = 1000;
 pub(super) struct Tally {
     grouping: Grouping,
     counts: BTreeMap<Vec<u8>, u64>,
-    /// The sum for all prefixes that did not fit into `counts`.
+    /// The total count of keys whose prefix has no entry, because `counts` already had `PREFIXES_MAX` entries.
     other: u64,
 }
 

@@ -4,7 +4,7 @@
 //! The `jsonwebtoken` library signs tokens and verifies signatures. Its expiry check is disabled because it reads the
 //! system clock; this module checks expiry against `Runtime::wall_clock`.
 //!
-//! `ES512` is missing because the library does not support it.
+//! The signing method `ES512` is not available, because `jsonwebtoken` does not support it.
 
 mod claims;
 mod key;

@@ -1,7 +1,7 @@
 //! Reads etcd's write-ahead log (K24).
 //!
-//! The log is a chain of files, `<sequence>-<first index>.wal`. An entry overwrites any previously written entries with
-//! the same or a higher index. etcd removes old files, so the chain can begin anywhere.
+//! The log is a series of files named `<sequence>-<first index>.wal`. An entry overwrites any previously written
+//! entries with the same or a higher index. etcd removes old files, so the first file can have any sequence number.
 
 mod record;
 
@@ -26,12 +26,12 @@ pub enum LogError {
     TwoOwners,
 }
 
-/// etcd's WAL after index `applied`, the consistent index of its database.
+/// The part of etcd's WAL that its database does not contain yet: the Raft state and the unapplied entries.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct EtcdLog {
     pub owner: walpb::Metadata,
     pub state: HardState,
-    /// The term of the entry `applied`, if the log still contains it.
+    /// The term of the last applied entry, if the log still contains that entry.
     pub applied_term: Option<u64>,
     /// The voters and learners as of the last applied entry. `None` if the log files that would show them were purged.
     pub members: Option<Voting>,
@@ -244,11 +244,11 @@ mod tests {
         let first = File::begin(0).entry(1, 1, "a").entry(1, 2, "b").entry(1, 3, "c").state(1, 1);
         let second = File::begin(first.crc).entry(2, 2, "d").state(2, 2);
         let files = [(FIRST, &first.bytes[..]), (SECOND, &second.bytes)];
-        let log = read(1, &files).expect("it is intact");
+        let log = read(1, &files).expect("the log is intact");
         assert_eq!(ids(&log), [(2, 2)]);
         assert_eq!((log.applied_term, log.state.commit), (Some(1), 2));
-        // Overwritten entries must be dropped even if the entries that replace them are already applied.
-        assert_eq!(ids(&read(2, &files).expect("it is intact")), []);
+        // With applied index 2, nothing is left to apply: entry 2 of term 2 has also overwritten the old entry 3.
+        assert_eq!(ids(&read(2, &files).expect("the log is intact")), []);
     }
 
     #[test]
@@ -257,16 +257,17 @@ mod tests {
         let intact = begin.bytes.len();
         let file = begin.entry(1, 2, "b");
         for length in intact..file.bytes.len() {
-            let log = read(0, &[(FIRST, &file.bytes[..length])]).expect("its end is torn");
+            let log = read(0, &[(FIRST, &file.bytes[..length])]).expect("a torn tail is accepted");
             assert_eq!(ids(&log), [(1, 1)], "{length}");
         }
         let next = File::begin(file.crc);
         let torn = &file.bytes[..file.bytes.len() - 1];
-        let error = read(0, &[(FIRST, torn), (SECOND, &next.bytes)]).expect_err("it is damaged");
+        let error =
+            read(0, &[(FIRST, torn), (SECOND, &next.bytes)]).expect_err("the log is damaged");
         assert!(matches!(error, LogError::Damaged { .. }), "{error}");
         let mut flipped = file.bytes.clone();
         flipped[intact + 12] ^= 1;
-        let error = read(0, &[(FIRST, &flipped)]).expect_err("it is damaged");
+        let error = read(0, &[(FIRST, &flipped)]).expect_err("the log is damaged");
         assert!(matches!(error, LogError::Damaged { .. }), "{error}");
     }
 
@@ -302,7 +303,7 @@ mod tests {
             .with(record::ENTRY, change(4, ConfChangeType::ConfChangeRemoveNode, 5))
             .with(record::ENTRY, change(5, ConfChangeType::ConfChangeAddNode, 6));
         let members = |applied| {
-            let log = read(applied, &[(FIRST, &file.bytes)]).expect("it is intact");
+            let log = read(applied, &[(FIRST, &file.bytes)]).expect("the log is intact");
             let members = log.members.expect("the log begins at the first entry");
             (Vec::from_iter(members.voters), Vec::from_iter(members.learners))
         };

@@ -55,7 +55,8 @@ impl<'a> Records<'a> {
             return self.torn_or("a record does not decode", self.has_unwritten_sector(data));
         };
         if record.r#type == CRC {
-            // A running checksum of 0 means that this is the first file, so there is nothing to compare.
+            // A CRC record repeats the checksum at the end of the previous file. `self.crc` is 0 in the first file that
+            // is read, where this cannot be checked.
             if self.crc != 0 && self.crc != record.crc {
                 return Err(self.damaged("a file does not continue the previous one"));
             }
@@ -72,8 +73,8 @@ impl<'a> Records<'a> {
         Ok(Some(record))
     }
 
-    /// Treats a torn record in the last file as the end of the log, as etcd does: it was never acknowledged. Any other
-    /// `problem` is an error.
+    /// Treats a torn (partly written) record in the last file as the end of the log, as etcd does. This is safe because
+    /// such a record was never acknowledged. Any other `problem` is an error.
     fn torn_or(
         &mut self,
         problem: &'static str,

@@ -38,7 +38,7 @@ pub(super) fn read(kind: &Kind, token: &str) -> Result<Option<Value>, Invalid> {
             },
             None => integer(token).map(Value::EnumNumber),
         },
-        // No field of the API has another type.
+        // The etcd API has no fields of the remaining protobuf types.
         _ => None,
     };
     value.map(Some).ok_or(Invalid)

@@ -21,7 +21,7 @@ pub(super) fn like_go(text: &str, error: &serde_json::Error) -> String {
     let own = error.to_string();
     let lines = text.split_inclusive('\n').take(error.line().saturating_sub(1));
     let line_begin: usize = lines.map(str::len).sum();
-    // For a control character, `serde_json` reports the column before it.
+    // For a control character, `serde_json` reports a column that is one too low.
     let is_before = own.starts_with("control character");
     let column = error.column() + usize::from(is_before);
     let character = text.as_bytes().get(line_begin + column.saturating_sub(1));

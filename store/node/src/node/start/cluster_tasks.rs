@@ -86,8 +86,8 @@ async fn follow_members<R: Runtime>(raft: Raft<R>, peers: Peers<R>) {
     }
 }
 
-/// Polls the other members while out of contact, to learn whether this member was removed (K2). Also asks those in
-/// `--initial-cluster`, because every member in the local membership may have been replaced since.
+/// Finds out whether this member was removed (K2). While it hears from no leader, it asks the other members that it
+/// knows. They may all have been replaced meanwhile, so it also asks the members in `--initial-cluster`.
 async fn notice_removal<R: Runtime>(replica: Replica<R>, dialer: Dialer, removed: Stop) {
     let patience = replica.config().election_timeout();
     loop {
@@ -117,7 +117,8 @@ async fn follow_role<R: Runtime>(raft: Raft<R>, replica: Replica<R>, observer: A
     loop {
         let now = {
             let now = metrics.borrow_and_update();
-            // `state` alone is not enough: a candidate that failed to persist its self-vote still reports its old vote.
+            // Check the vote as well as `state`. If a candidate fails to store its vote for itself, openraft reports
+            // `Candidate` together with the previous vote.
             let is_candidate = now.state == ServerState::Candidate
                 && now.vote.leader_id.voted_for == now.id
                 && !now.vote.committed;

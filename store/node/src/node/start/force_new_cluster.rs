@@ -1,4 +1,5 @@
-//! Implements `--force-new-cluster`, which makes this member the only one after all others were lost (K9).
+//! Implements `--force-new-cluster`, which turns this member into a one-member cluster after the other members were
+//! lost (K9).
 
 use std::collections::BTreeMap;
 use std::io;

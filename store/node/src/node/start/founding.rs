@@ -19,7 +19,8 @@ pub(super) struct Founding<'a> {
     dialer: &'a Dialer,
     origin: Origin,
     flag: Arc<AtomicBool>,
-    /// The highest term of the other founders. This member may have voted in that term and then lost its disk.
+    /// The highest term that the other initial members have reported. This member must not vote in that term: it may
+    /// already have voted in it, and then lost the vote with its disk.
     reached: u64,
 }
 
@@ -38,7 +39,8 @@ impl<'a> Founding<'a> {
         self.origin.founders.is_some()
     }
 
-    /// Shares [`Self::is_founder`] with the peer service, which reports it to the other founders.
+    /// A shared flag that is true if this member is bootstrapping a new cluster. The peer service uses it to answer the
+    /// other initial members before this member has started.
     pub(super) fn flag(&self) -> Arc<AtomicBool> {
         self.flag.clone()
     }
@@ -51,7 +53,8 @@ impl<'a> Founding<'a> {
         Ok(())
     }
 
-    /// Stores a vote that prevents a second vote in the term of the other founders.
+    /// If the other initial members have already begun a term, writes the first log entry and an abstention for that
+    /// term. This member may have voted in the term before it lost its disk, so it must not vote again.
     pub(super) async fn prepare_log<R: Runtime>(
         &mut self,
         Recovered { log, log_store, .. }: &mut Recovered<R>,
@@ -68,7 +71,7 @@ impl<'a> Founding<'a> {
         Ok(())
     }
 
-    /// Continues a first start that ended after it had created the log.
+    /// Restarts bootstrapping after the member's first start was interrupted and left only an empty log.
     async fn resume<R: Runtime>(&mut self) -> Result<(), StartError> {
         let Environment { network, disk, .. } = self.environment;
         let config = bootstrap::discover::<R>(self.config, network, disk).await?;
@@ -87,7 +90,8 @@ impl<'a> Founding<'a> {
         self.confirm::<R>().await
     }
 
-    /// Writes the first log entry, which is the same on all founders, unless [`Self::prepare_log`] has written it.
+    /// Writes the first log entry: the initial membership, which is the same on all initial members. Does nothing if
+    /// [`Self::prepare_log`] has already written that entry.
     pub(super) async fn initialize<R: Runtime>(&self, raft: &Raft<R>) -> Result<(), StartError> {
         let (Some(founders), 0) = (&self.origin.founders, self.reached) else { return Ok(()) };
         raft.initialize(nodes(founders)).await.map_err(|error| StartError::Raft(error.to_string()))

@@ -65,7 +65,7 @@ pub(super) async fn to_peers<R: Runtime>(
     let handler = Handler::of_calls(service);
     let options = ServerOptions {
         connections_max: PEER_CONNECTIONS_MAX,
-        // Detects a dead peer, so that the member does not keep the data of an incomplete snapshot.
+        // Keep-alive pings detect a peer that died while it sent a snapshot, so that the partial snapshot is freed.
         keep_alive_interval: 2 * config.election_timeout(),
         keep_alive_timeout: 2 * config.election_timeout(),
         ..ServerOptions::default()
@@ -90,7 +90,7 @@ pub(super) async fn to_monitors<R: Runtime>(
     Ok(pages)
 }
 
-/// `tasks` must be the separate set for client tasks, which shutdown stops before all others.
+/// Serves the client URLs. `tasks` must be the task group for clients, because shutdown stops that group first.
 pub(super) async fn to_clients<R: Runtime>(
     config: &Config,
     environment: &Environment,

@@ -115,7 +115,8 @@ async fn bring_up<R: Runtime>(
     let mut founding = Founding::new(&config, &environment, dialer, origin);
     let (is_founding, serving) = (founding.flag(), (secured.peers.as_ref(), &tasks));
     listen::to_peers::<R>(&config, &environment, ids, is_founding, served.clone(), serving).await?;
-    // This check comes before the first write, so a refused member leaves an empty directory.
+    // A member without data first asks its peers whether it may start. Nothing is written before this check, so the
+    // data directory stays empty if they refuse.
     founding.confirm::<R>().await?;
     let mut recovered = recover::recover::<R>(&config, ids, &environment, begun).await?;
     founding.prepare_log(&mut recovered).await?;
@@ -136,7 +137,8 @@ async fn bring_up<R: Runtime>(
     trim(&raft, config.snapshot_catchup_entries).await?;
     let is_initialized = is_initialized(&raft).await?;
     let is_new = !is_initialized || founding.is_founder();
-    // This must happen before other members can request a vote, which is possible as soon as `served` is set.
+    // Write the initial membership before setting `served` below. From then on, peers can request votes, and openraft
+    // refuses to initialize a member that has voted.
     founding.initialize(&raft).await?;
     maintenance::check_data(&replica, is_initialized).await?;
     let member =
@@ -148,12 +150,12 @@ async fn bring_up<R: Runtime>(
     let known = async {
         let reaching = (peers, dialer.clone());
         cluster_tasks::spawn(&tasks, &replica, &raft, &environment, reaching, removed.clone());
-        // Serve clients only once this member's name is published. Without a name, a member that later loses its disk
-        // would look as if it had never started.
+        // A new member serves clients only after it has published its name through Raft. The name proves to its peers
+        // that it has run before, so they can refuse it if it later starts with an empty disk.
         let is_known = || replica.is_founded() && (!is_new || replica.is_published());
         cluster_tasks::until::<R>(is_known, &removed).await.map_err(StartError::from)
     };
-    // `known` would never resolve after a WAL, storage or Raft failure.
+    // Also wait for a WAL, storage or Raft failure, because `known` would never complete after one.
     match R::select2(Box::pin(known), Box::pin(node::failure(&raft, &log, state.storage()))).await {
         Select2::First(known) => known?,
         Select2::Second(reason) => return Err(StartError::Failed(reason)),
@@ -207,9 +209,9 @@ async fn begin_memberships<R: Runtime>(
     noting.await.map_err(|fatal| StartError::Raft(fatal.to_string()))
 }
 
-/// Purges log entries that the database covers, except the last `catchup_entries`, which slow followers may need.
-/// openraft purges only after a snapshot. A member that restarts before each snapshot would otherwise keep its whole
-/// log.
+/// Purges log entries that are already in the database, except the last `catchup_entries`, which slow followers may
+/// need. openraft itself purges only after a snapshot. Without this purge at startup, the log of a member that always
+/// restarts before its next snapshot would grow forever.
 async fn trim<R: Runtime>(raft: &Raft<R>, catchup_entries: u64) -> Result<(), StartError> {
     let fatal = |fatal: openraft::errors::Fatal<_>| StartError::Raft(fatal.to_string());
     let covered = raft.with_raft_state(|state| state.snapshot_meta.last_log_id).await;

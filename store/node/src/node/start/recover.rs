@@ -44,8 +44,9 @@ pub(super) async fn recover<R: Runtime>(
     if let Some(mark) =
         state.mark.filter(|mark| log.last().is_none_or(|last| last.index < mark.position.index))
     {
-        // The database is ahead of the log. Ordinary commits never cause this, because they wait for the log. But a
-        // received snapshot replaces the database before the log is reset, and power may be lost between these steps.
+        // The database is ahead of the log. Ordinary database commits never cause this, because they wait until the log
+        // is synced. The only valid cause is a crash while a received snapshot was installed: the snapshot replaces the
+        // database first, and the log is reset afterwards.
         if state.received != Some(mark.position.index) || found.vote.is_none() {
             let last = log.last().map_or(0, |last| last.index);
             return Err(StartError::LogLost { last, applied });

@@ -51,7 +51,7 @@ async fn errors_name_the_file_and_the_problem() {
         let problem = problem(certificate, key).await.expect(expected);
         assert!(problem.starts_with(expected), "{problem}");
     }
-    let problem = problem(der(certificate), key).await.expect("it is DER");
+    let problem = problem(der(certificate), key).await.expect("DER is refused");
     assert!(problem.starts_with("a.crt: the file is DER, not PEM"), "{problem}");
 
     let files = Arc::<Files>::default();
@@ -96,7 +96,7 @@ async fn keys_of_all_formats_work() {
         "genpkey -algorithm ED25519",
     ] {
         let key = openssl(generation, "");
-        // openssl reads the key for the certificate from its standard input too.
+        // `-key /dev/stdin` passes the key to openssl without a temporary file.
         let certificate = openssl("req -x509 -new -key /dev/stdin -subj /CN=a -days 30", &key);
         assert_eq!(problem(certificate.clone(), key.clone()).await, None, "{generation}");
         if !generation.contains("ED25519") {

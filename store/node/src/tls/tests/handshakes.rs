@@ -39,7 +39,8 @@ impl World {
 
 #[tokio::test]
 async fn only_certificates_of_the_ca_are_accepted_and_name_the_user() {
-    // Covers F63, F66, K30.
+    // A valid certificate identifies its user. A missing, expired or server-only certificate is refused, and so is one
+    // from another CA (F63, F66, K30).
     let world = World::new();
     let alice = world.ca.issue("alice", &[]);
     assert_eq!(world.connect(&alice).await, Ok(Some("alice".to_owned())));
@@ -71,7 +72,7 @@ async fn a_certificate_names_no_user_without_client_cert_auth() {
 
 #[tokio::test]
 async fn revoked_certificates_are_refused_as_soon_as_the_list_says_so() {
-    // Covers F64, K33.
+    // A changed revocation list applies to the next handshake, even while the server's key file is invalid (F64, K33).
     let mut world = World::new();
     world.server.crl_file = "crl.der".to_owned();
     world.files.write("crl.der", world.ca.revoke(7));
@@ -89,7 +90,7 @@ async fn revoked_certificates_are_refused_as_soon_as_the_list_says_so() {
     world.files.write("server.key", "");
     assert!(handshake(&acceptor, &client).await.is_ok(), "the previous key stays in use");
     world.files.write("crl.der", world.ca.revoke(8));
-    assert!(handshake(&acceptor, &client).await.is_err(), "another file is broken");
+    assert!(handshake(&acceptor, &client).await.is_err(), "revoked despite a bad key file");
     world.files.write("server.key", key);
     assert!(handshake(&acceptor, &client).await.is_err());
     world.files.write("crl.der", world.ca.revoke(7));
@@ -98,7 +99,8 @@ async fn revoked_certificates_are_refused_as_soon_as_the_list_says_so() {
 
 #[tokio::test]
 async fn names_can_be_restricted() {
-    // Covers F65, F74, F75.
+    // With `allowed_cn` or `allowed_hostname` set, the server accepts only certificates with a listed name (F65, F74,
+    // F75).
     let mut world = World::new();
     world.server.allowed_cn = vec!["alice".to_owned(), "bob".to_owned()];
     assert!(world.connect(&world.ca.issue("bob", &[])).await.is_ok());
@@ -117,7 +119,8 @@ async fn names_can_be_restricted() {
 
 #[tokio::test]
 async fn clients_refuse_a_server_with_another_name() {
-    // Covers F73, K31.
+    // The client dials 10.0.0.1. It must refuse a certificate that has this address only as its common name, and not as
+    // a subject alternative name (F73, K31).
     let world = World::new();
     let client = world.ca.issue("client", &[]);
     for hosts in [&["10.0.0.9"][..], &["a.example"], &[]] {
@@ -129,7 +132,8 @@ async fn clients_refuse_a_server_with_another_name() {
 
 #[tokio::test]
 async fn the_address_of_a_peer_must_be_in_its_certificate() {
-    // Covers F78, K31. The client has the address 10.0.0.2.
+    // The peer connects from 10.0.0.2. A certificate that lists only another address is refused, unless the check is
+    // switched off (F78, K31).
     let mut world = World::new();
     for (hosts, skips, is_accepted) in [
         (&[][..], false, true),
@@ -179,7 +183,7 @@ async fn an_unusable_ca_of_the_operating_system_is_skipped() {
 
 #[tokio::test]
 async fn versions_and_cipher_suites_are_limited() {
-    // Covers F80 to F82.
+    // A handshake succeeds only if both sides allow a common TLS version and cipher suite (F80 to F82).
     let mut world = World::new();
     world.config.tls_min_version = TlsVersion::V1_3;
     let client = world.ca.issue("client", &[]);
@@ -198,7 +202,8 @@ async fn versions_and_cipher_suites_are_limited() {
 
 #[tokio::test]
 async fn files_are_replaced_together_or_not_at_all() {
-    // Covers K34.
+    // The server keeps its old certificates while a rotation is incomplete. It switches when certificate, key and CA
+    // file are all valid (K34).
     let world = World::new();
     let acceptor = world.acceptor();
     let client = world.ca.issue("client", &[]);

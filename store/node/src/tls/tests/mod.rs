@@ -95,7 +95,8 @@ async fn handshake(server: &Acceptor, client: &Credentials) -> Result<Accepted, 
     let dialer = Dialer::new(Arc::new(Wire(Mutex::new(Some(Box::new(near))))), client.clone());
     let url = Url::parse("https://10.0.0.1:1").unwrap();
     let connecting = async {
-        // In TLS 1.3, a client learns only after its handshake that the server refuses it.
+        // In TLS 1.3, the client's handshake completes before the server checks the client's certificate. So read a
+        // byte to find out whether the server has accepted it.
         let mut connection = dialer.connect::<TokioRuntime>(&url).await?;
         connection.read_u8().await
     };

@@ -1,4 +1,5 @@
-//! Tests pages that become damaged during a commit. redb panics on them, and a second panic would abort the process.
+//! Tests a commit during which one disk read returns only zeros. redb panics on such a page. The storage must return an
+//! error and avoid a second panic during unwinding, which would abort the process.
 
 use super::model::{history, stage};
 use super::world::{OPTIONS, open_beside};

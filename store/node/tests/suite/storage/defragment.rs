@@ -30,7 +30,8 @@ async fn remove_most(storage: &Storage<TokioRuntime>, model: &mut Model) {
     old.iter().for_each(|revision| drop(model.rows.remove(revision)));
 }
 
-/// Defragments while staging and flushing `steps` one by one. Returns the result and the number of steps staged.
+/// Defragments, and meanwhile writes and flushes `steps` one by one. Returns the result of the defragmentation and the
+/// number of steps written.
 async fn defragment_beside(
     storage: &Storage<TokioRuntime>,
     steps: &[Step],
@@ -100,7 +101,7 @@ fn what_is_written_and_removed_meanwhile_is_in_the_copy() {
             let member = member_with(&disk, &history[..begun]).await;
             let (result, staged) = defragment_beside(&member.storage, &history[begun..]).await;
             result.unwrap();
-            assert!(staged > 3, "only {staged} steps went in meanwhile");
+            assert!(staged > 3, "only {staged} steps were written during the defragmentation");
             stage(&member.storage, &history[begun + staged..]);
             member.storage.flush().await.unwrap();
             let last = history.last().unwrap();

@@ -69,7 +69,7 @@ fn set_format(about: &mut Table<'_, &str, &[u8]>, format: u32) {
 fn as_first(file: &[u8]) -> Vec<u8> {
     changed(file, |about| {
         set_format(about, 1);
-        about.remove(SUM).unwrap().expect("what is written has a sum");
+        about.remove(SUM).unwrap().expect("a new file has a checksum");
     })
 }
 

@@ -76,7 +76,7 @@ fn a_snapshot_does_not_change_while_staging_goes_on() {
     run(async {
         let history = history(&mut Rng(31), 60);
         let source = member_with(&TestDisk::new(), &history[..30]).await;
-        // A snapshot includes staged changes that are not durable yet.
+        // These changes are only in memory, not flushed yet. The snapshot must include them.
         stage(&source.storage, &history[30..32]);
         let mut reader = source.storage.snapshot().await.unwrap();
         assert_eq!(reader.mark(), &history[31].mark);
@@ -101,7 +101,7 @@ fn readers_of_the_old_state_finish_after_it_was_replaced() {
         let history = history(&mut Rng(32), 40);
         let member = member_with(&TestDisk::new(), &history[..20]).await;
         let mut old = member.storage.snapshot().await.unwrap();
-        // The snapshot replaces staged changes that never became durable.
+        // These changes are never flushed. Installing the snapshot must discard them.
         stage(&member.storage, &history[20..22]);
         let new = snapshot_of(&history, 5_000).await;
         install(&member.storage, new).await.unwrap();

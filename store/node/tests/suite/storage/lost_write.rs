@@ -1,7 +1,7 @@
 //! Tests lost writes: the disk reports success, but keeps the old data.
 //!
-//! Stale data still passes its own checksum, and redb does not verify its page checksums. Only a checksum of the whole
-//! state detects the loss.
+//! A stale value still matches its per-value checksum, and redb does not verify its page checksums. Only the checksum
+//! of the whole database detects the lost write.
 
 use detcd_node::storage::ChunkSize;
 
@@ -46,8 +46,8 @@ fn without_a_page<'a>(before: &'a [u8], after: &'a [u8]) -> impl Iterator<Item =
     })
 }
 
-/// Whether the storage detects the damage in this file. If not, asserts that the file holds the exact state after some
-/// step of the history.
+/// Whether the storage detects the damage in this file. If it does not, asserts that the damage is harmless: the file
+/// holds exactly the state after some step of `history`.
 async fn is_noticed(file: &[u8], history: &[Step]) -> bool {
     let disk = TestDisk::new();
     disk.put(FILE, file);
@@ -56,7 +56,7 @@ async fn is_noticed(file: &[u8], history: &[Step]) -> bool {
     assert_eq!(
         reads_through(&member).await,
         found.is_ok(),
-        "a backup holds what a start would refuse"
+        "a backup and a restart must detect the same damage"
     );
     // Closing the database would write to the damaged file, and redb may then abort.
     std::mem::forget(member.storage);

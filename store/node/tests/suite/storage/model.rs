@@ -44,7 +44,7 @@ impl Model {
 
 impl Replay for Model {
     fn meta(&mut self, key: MetaKey, value: Bytes) -> Result<(), String> {
-        assert_eq!(self.rows.len(), 0, "named values come first");
+        assert_eq!(self.rows.len(), 0, "metadata is replayed before rows");
         assert_eq!(self.meta.insert(key, value), None);
         Ok(())
     }
@@ -64,8 +64,8 @@ pub(crate) struct Step {
     pub(crate) after: Model,
 }
 
-/// Generates a history of `steps` steps: puts, deletions, removals of old rows, metadata, and steps without changes.
-/// There are gaps between the Raft indexes of the steps.
+/// Generates `steps` random batches of changes: puts, deletions, removals of old rows and metadata updates. Some
+/// batches are empty. Their Raft indexes increase, but are not consecutive.
 pub(crate) fn history(rng: &mut Rng, steps: usize) -> Vec<Step> {
     let mut model = Model::default();
     let mut index = 0;
@@ -129,7 +129,7 @@ pub(crate) fn history_with_compaction(rng: &mut Rng, steps: usize) -> Vec<Step> 
         let before = &history[number];
         let removed = before.after.rows.keys().find(|_| rng.below(3) == 0).copied();
         let Some(revision) = removed else { continue };
-        // Later steps must neither remove the row again nor still contain it.
+        // Update the later steps: drop their own removals of this row, and drop the row from their expected states.
         for later in &mut history[number + 1..] {
             later.changes.retain(|change| *change != Change::Remove { revision });
             later.after.rows.remove(&revision);
@@ -142,7 +142,8 @@ pub(crate) fn history_with_compaction(rng: &mut Rng, steps: usize) -> Vec<Step> 
     history
 }
 
-/// Generates a history that adds a row of several kilobytes in each step, so that a copy takes several chunks.
+/// Generates a history that adds a row of several kilobytes in each step, so that a defragmentation needs several
+/// chunks to copy the database.
 pub(crate) fn large_history(rng: &mut Rng, steps: usize) -> Vec<Step> {
     let mut model = Model::default();
     let mut history = Vec::new();
@@ -185,8 +186,8 @@ pub(crate) fn stage(storage: &Storage<TokioRuntime>, steps: &[Step]) {
     }
 }
 
-/// Returns how many steps of `history` produce the state `found` at the applied position `mark`. Panics if no prefix of
-/// the history does.
+/// Returns the number of steps of `history` after which the state is `found` and the applied position is `mark`. Panics
+/// if there is no such step.
 pub(crate) fn steps_to(history: &[Step], mark: Option<&Mark>, found: &Model) -> usize {
     let Some(mark) = mark else {
         assert_eq!(*found, Model::default());

@@ -17,14 +17,15 @@ struct Reached {
     log_index: u64,
 }
 
-/// Stages the steps, with flushes in between, until the end or the first error.
+/// Writes `steps` to a storage on `disk`, and flushes after every five steps. Stops at the first error.
 async fn live(disk: &TestDisk, steps: &[Step], rng: &mut Rng) -> Reached {
     let mut reached = Reached::default();
     let Ok(member) = open_beside(disk, OPTIONS, None).await else { return reached };
     for chunk in steps.chunks(5) {
         stage(&member.storage, chunk);
         reached.log_index = chunk.last().unwrap().mark.position.index;
-        // Sometimes the log becomes durable in two steps. The storage then commits a part of the staged changes first.
+        // Sometimes report only a part of the log as durable at first. The storage may then commit only the changes up
+        // to that index, and must commit the rest later.
         if rng.below(2) == 0 {
             member.log.reach(reached.log_index - 3);
         }

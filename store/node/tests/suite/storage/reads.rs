@@ -1,4 +1,4 @@
-//! Tests reads of rows that are staged, being written or durable.
+//! Tests reads of rows in each phase: staged in memory, being written to the database, and durable.
 
 use std::collections::BTreeMap;
 

@@ -46,7 +46,7 @@ pub(crate) struct Log(Sender);
 impl Log {
     /// Reports that the log is durable up to and including `index`.
     pub(crate) fn reach(&self, index: u64) {
-        // Sending fails after the storage has failed, because it no longer listens.
+        // Ignore the error that occurs if the storage has failed and dropped its receiver.
         let _ = self.0.send(Some(index));
     }
 }
@@ -63,7 +63,7 @@ pub(crate) async fn open_beside(
     Ok(Member { storage, recovered, log: Log(log) })
 }
 
-/// Opens the storage on `disk` with a log that is already durable up to every index.
+/// Opens the storage on `disk`. Its fake log reports every index as durable, so commits never wait for the log.
 pub(crate) async fn open(disk: &TestDisk) -> Result<Member, Error> {
     open_beside(disk, OPTIONS, Some(u64::MAX)).await
 }

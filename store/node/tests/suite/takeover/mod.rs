@@ -1,4 +1,4 @@
-//! A member that takes over an etcd member's files has the same state (K25).
+//! Tests that a member started from etcd's converted data directory has the same state as etcd (K25).
 //!
 //! The files come from a killed etcd, so most WAL entries are not in its database yet. They include writes,
 //! transactions, leases, a new learner, and a write that is subject to a permission check.

@@ -126,7 +126,7 @@ fn a_snapshot_that_contradicts_the_log_replaces_it() {
         append(&log, vec![entry(2, 5, 1)]).await.unwrap();
         assert_eq!(read_all(&log).await, [entry(2, 5, 1)]);
         log.install(at(1, 3)).await.unwrap();
-        assert_eq!(log.purged(), Some(at(2, 4)), "an old snapshot took the log back");
+        assert_eq!(log.purged(), Some(at(2, 4)), "an old snapshot lowered the purged index");
         log.stop().await;
         let (log, _) = open(&disk).await.unwrap();
         assert_eq!(read_all(&log).await, [entry(2, 5, 1)]);

@@ -41,7 +41,8 @@ async fn sample() -> (Files, Vec<Model>) {
     (files, states)
 }
 
-/// The number of frames before segment `which`, without checkpoints.
+/// The number of frames (log records) in the segments before `which`, not counting each segment's first frame, the
+/// checkpoint.
 fn frames_before(files: &Files, which: usize) -> usize {
     files[..which].iter().map(|(_, bytes)| frames(bytes).len() - 1).sum()
 }
@@ -121,7 +122,7 @@ fn judge(
         return assert_corrupt(outcome, name, 0);
     }
     let Some(hit) = all.iter().position(|frame| byte < frame.end) else {
-        // Damage after the last frame loses nothing.
+        // The flipped bit is in the unused space after the last frame, so recovery must find all data.
         return assert_eq!(&outcome.unwrap(), complete, "{name} flipped at {byte}");
     };
     let in_tail = which + 1 == files.len() && all[hit].batch == last_batch && hit > 0;
@@ -139,7 +140,8 @@ fn a_frame_in_the_place_of_another_is_refused() {
         let (files, _) = sample().await;
         let (name, bytes) = &files[0];
         let all = frames(bytes);
-        // Every second frame is the same vote, with the same length and content.
+        // Frames 1 and 3 store the same vote and have the same length. Copying one over the other must still be
+        // detected.
         let (from, to) = (all[1], all[3]);
         assert_eq!(from.end - from.offset, to.end - to.offset);
         let mut misdirected = files.clone();
@@ -228,7 +230,7 @@ fn a_log_of_another_member_is_left_alone() {
             let other = Identity { cluster_id, member_id };
             let opened =
                 Log::<TokioRuntime>::open(Arc::new(disk.clone()), other, Options::default()).await;
-            let error = opened.expect_err("the log of another").to_string();
+            let error = opened.expect_err("another member's log is refused").to_string();
             let name = &files[0].0;
             assert_eq!(
                 error,

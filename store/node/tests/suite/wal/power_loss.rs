@@ -44,7 +44,9 @@ async fn ask(log: TestLog, request: Request, answer: impl FnOnce(io::Result<()>)
     answer(outcome.map_err(io::Error::other));
 }
 
-/// `states` lists every state that the requests passed through. Recovery must yield one of `states[acknowledged..]`.
+/// The log states that are acceptable after a crash. `states` lists all states that the requests produced, in order.
+/// `acknowledged` is the position of the last state that was reported durable. Recovery must yield that state or a
+/// later one.
 struct Promise {
     states: Vec<Model>,
     acknowledged: usize,
@@ -90,11 +92,11 @@ impl Promise {
             self.states[self.acknowledged]
         );
         let marks = self.states.iter().map(|state| state.committed);
-        assert!(marks.into_iter().any(|mark| mark == found.committed), "{story}: invented mark");
+        assert!(marks.into_iter().any(|mark| mark == found.committed), "{story}: unknown commit");
         let next = found.last().map_or(0, |last| last.index + 1);
         assert!(
             found.committed.is_none_or(|mark| mark.index < next),
-            "{story}: mark beyond the end"
+            "{story}: commit index beyond the end of the log"
         );
     }
 }
@@ -196,8 +198,8 @@ fn an_unfinished_batch_is_cut_and_never_comes_back() {
                 Options { segment_bytes_max: 1 << 16, batch_bytes_max: 1 << 16, ..OPTIONS };
             let (log, _) = open_with(&disk, options).await.unwrap();
             append(&log, vec![entry(1, 0, 10)]).await.unwrap();
-            // The write succeeds and the sync fails. Three entries cover at least two sectors, so only a part of them
-            // may survive.
+            // The write succeeds, and the power fails before the sync. The three entries span at least two sectors, so
+            // the batch may survive only in part.
             disk.lose_power_at(disk.operations() + 1);
             append(&log, vec![entry(1, 1, 200), entry(1, 2, 200), entry(1, 3, 200)])
                 .await

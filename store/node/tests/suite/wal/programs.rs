@@ -29,7 +29,7 @@ async fn live(lives: &[Vec<Action>], options: Options) {
         assert_eq!(Model::of(&log, &recovered).await, model);
         for action in actions {
             let Some(request) = model.request(action) else { continue };
-            model = model.steps(&request).pop().expect("every request leads somewhere");
+            model = model.steps(&request).pop().expect("every request yields a state");
             ask(&log, request).await;
             assert_eq!((log.last(), log.purged()), (model.last(), model.purged));
             assert_eq!(log.durable(), model.last().map(|last| last.index));

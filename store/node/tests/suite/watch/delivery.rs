@@ -32,7 +32,7 @@ async fn g45_events_of_a_revision_share_a_response_in_the_order_of_the_request()
 
 #[tokio::test]
 async fn g45_replayed_revision_is_never_divided() {
-    // Each batch ends after one revision, because the limits are smaller than any revision.
+    // The limits are smaller than one revision's events. Each response must still contain whole revisions.
     let world = World::with(Limits { batch_bytes_max: 1, queue_bytes_max: 1, ..Limits::default() });
     for _ in 0..5 {
         world.apply(&[("a", Some("1")), ("b", Some("2")), ("c", Some("3"))]);
@@ -70,7 +70,7 @@ async fn g46_delete_has_key_and_revision_only_and_put_has_all() {
     let delete = events[2].kv.as_ref().unwrap();
     assert_eq!((delete.create_revision, delete.mod_revision, delete.version), (0, 4, 0));
     assert!(delete.value.is_empty());
-    assert!(events.iter().all(|event| event.prev_kv.is_none()), "nobody asked for them");
+    assert!(events.iter().all(|event| event.prev_kv.is_none()), "prev_kv was not requested");
 }
 
 #[tokio::test]

@@ -6,8 +6,8 @@ use detcd_api::etcdserverpb::{WatchCreateRequest, WatchResponse};
 
 use super::world::{World, from, key, range, revision, word};
 
-/// Builds the history of the recording: four puts of `a`, a transaction that puts `a` and `b`, a deletion of `a`, and
-/// another put of `a`.
+/// Repeats the writes that etcd received before its responses were recorded: four puts of `a`, a transaction that puts
+/// `a` and `b`, a deletion of `a`, and another put of `a`.
 fn world() -> World {
     let world = World::new();
     for value in ["0", "1", "2", "3"] {
@@ -39,7 +39,8 @@ async fn assert_answers(world: &World, cases: Vec<(WatchCreateRequest, Vec<&str>
     for (request, expected) in cases {
         let mut client = world.connect();
         client.create(request.clone());
-        // etcd's JSON gateway also closes the request stream after its only request.
+        // etcd's responses were recorded through its JSON gateway, which closes the request stream after one request.
+        // Do the same here.
         client.close_requests();
         let lines: Vec<_> = client.rest().await.iter().map(line).collect();
         assert_eq!(lines, expected, "{request:?}");

@@ -96,7 +96,7 @@ async fn compaction_ends_a_lagging_watcher_instead_of_skipping_for_it() {
     assert_eq!((last.canceled, last.compact_revision), (true, 90));
     let events: Vec<_> = before.iter().flat_map(|response| response.events.clone()).collect();
     let through = i64::try_from(events.len()).unwrap() + 1;
-    assert!(through < 89, "it was behind, at {through}");
+    assert!(through < 89, "the watcher should lag, but reached {through}");
     assert_eq!(words(&events), numbers(2..=through));
 }
 
@@ -110,7 +110,7 @@ async fn compaction_while_the_history_is_read_is_noticed_by_the_next_reading() {
     world.history.compact(8);
     world.history.release_reads();
     let told = client.rest().await;
-    assert_eq!(words(&told[0].events), numbers(2..=3), "this was read before");
+    assert_eq!(words(&told[0].events), numbers(2..=3), "read before the compaction");
     assert_eq!((told.len(), told[1].compact_revision), (2, 8));
 }
 

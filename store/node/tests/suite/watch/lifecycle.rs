@@ -161,7 +161,7 @@ async fn g42_start_before_the_compacted_revision_is_created_then_cancelled() {
     assert_eq!(canceled.cancel_reason, "");
     assert_eq!(revision(&canceled), 0);
     world.put("a", "2");
-    assert!(client.rest().await.is_empty(), "a cancelled watcher hears nothing");
+    assert!(client.rest().await.is_empty(), "a cancelled watcher gets no events");
     assert_eq!(world.hub.counts(), Counts { streams: 1, synced: 0, unsynced: 0 });
 }
 

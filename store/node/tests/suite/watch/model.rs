@@ -87,7 +87,8 @@ struct Heard {
     /// Why the watcher ended: 0 if the client cancelled it, otherwise the compacted revision that ended it. `None`
     /// while the watcher is active.
     ended: Option<i64>,
-    /// Whether the client has cancelled the watcher after a compaction had ended it, which frees the id.
+    /// Whether the client has sent a cancel request after a compaction ended the watcher. Only that request makes the
+    /// watch id reusable.
     freed: bool,
 }
 
@@ -228,7 +229,7 @@ impl Run {
                 heard.assert_complete(&self.world);
             }
         }
-        assert_eq!(self.world.hub.counts().unsynced, 0, "everybody caught up");
+        assert_eq!(self.world.hub.counts().unsynced, 0, "all watchers caught up");
     }
 }
 
@@ -282,11 +283,11 @@ impl Listener {
 
     fn told(&mut self, response: &WatchResponse) {
         let heard = self.watchers.get_mut(&response.watch_id).expect("it was created");
-        assert_eq!(heard.ended, None, "events behind the end");
+        assert_eq!(heard.ended, None, "events after the watcher ended");
         assert!(!response.events.is_empty());
         let last_heard = heard.events.last().map_or(0, mod_revision);
         let revisions: Vec<_> = response.events.iter().map(mod_revision).collect();
-        assert!(revisions[0] > last_heard, "revision {} was told before", revisions[0]);
+        assert!(revisions[0] > last_heard, "revision {} was already delivered", revisions[0]);
         assert!(*revisions.last().unwrap() <= revision(response));
         heard.events.extend(response.events.iter().cloned());
     }
@@ -331,7 +332,7 @@ impl Heard {
         assert_eq!(heard, self.expected(world, to), "{:?} from {}", self.request, self.from);
         if let Some(compact_revision @ 1..) = self.ended {
             assert!(compact_revision <= world.history.compact_revision());
-            assert!(self.from < compact_revision, "{} needs nothing compacted", self.from);
+            assert!(self.from < compact_revision, "start {} was not compacted", self.from);
         }
         for event in &self.events {
             self.assert_previous(event, world);
@@ -347,7 +348,7 @@ impl Heard {
         let before = before.filter(|before| before.kind == EventKind::Put && self.request.prev_kv);
         match &event.prev_kv {
             Some(previous) => {
-                let before = before.expect("there was a value, and it is wanted");
+                let before = before.expect("prev_kv exists and was requested");
                 assert_eq!(previous.mod_revision, before.kv.mod_revision);
             }
             None => assert!(

@@ -140,7 +140,7 @@ async fn g50_answer_waits_until_no_watcher_lags() {
     let shape: Vec<_> = told.iter().map(|one| (one.watch_id, words(&one.events))).collect();
     assert_eq!(shape[0], (1, vec!["3 b=2".to_owned()]));
     assert_eq!(shape[1], (0, vec!["2 a=1".to_owned()]));
-    assert_eq!(shape[2..], [(-1, vec![])], "the two questions have one answer");
+    assert_eq!(shape[2..], [(-1, vec![])], "two progress requests get one response");
     assert_eq!(revision(&told[2]), 3);
 }
 

@@ -59,7 +59,7 @@ impl World {
     }
 
     pub(crate) fn connect(&self) -> Client {
-        self.try_connect(MetadataMap::new()).expect("nothing is required")
+        self.try_connect(MetadataMap::new()).expect("a stream without metadata is accepted")
     }
 
     pub(crate) fn try_connect(&self, metadata: MetadataMap) -> Result<Client, Status> {
@@ -166,8 +166,8 @@ impl Client {
     }
 
     fn send_request(&self, request: WatchRequest) {
-        let requests = self.requests.as_ref().expect("the direction is open");
-        // Sending fails if the stream has ended, which is no error here.
+        let requests = self.requests.as_ref().expect("the request stream is open");
+        // Sending fails if the server has ended the stream. Ignore that; tests check the stream's final status instead.
         let _ = requests.send(Ok(request));
     }
 
@@ -193,7 +193,7 @@ impl Client {
     }
 
     pub(crate) async fn next(&mut self) -> WatchResponse {
-        self.responses.next().await.expect("the stream goes on").expect("the stream is whole")
+        self.responses.next().await.expect("the stream is open").expect("no stream error")
     }
 
     /// Waits for the next response, or the final status.
@@ -211,7 +211,7 @@ impl Client {
     /// The next response, if it has arrived.
     pub(crate) fn read_one(&mut self) -> Option<WatchResponse> {
         let response = self.responses.next().now_or_never()?;
-        Some(response.expect("the stream goes on").expect("the stream is whole"))
+        Some(response.expect("the stream is open").expect("no stream error"))
     }
 
     /// Reads responses until no more arrive.
@@ -220,7 +220,7 @@ impl Client {
         loop {
             settle().await;
             match self.responses.next().now_or_never() {
-                Some(Some(response)) => rest.push(response.expect("the stream is whole")),
+                Some(Some(response)) => rest.push(response.expect("no stream error")),
                 Some(None) | None => return rest,
             }
         }
@@ -234,7 +234,8 @@ impl Client {
 
 /// Yields until all other tasks are blocked.
 pub(crate) async fn settle() {
-    // 20 yields far exceed the longest chain of task wake-ups.
+    // A task may wake another task, which runs only after a further yield. 20 yields are far more than any such chain
+    // in these tests needs.
     for _ in 0..20 {
         tokio::task::yield_now().await;
     }
