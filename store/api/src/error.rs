@@ -1,7 +1,7 @@
 //! All errors of the API, with their codes and exact texts.
 //!
-//! Clients recognise errors by code and by text, so neither may change. `reports/contracts/grpc.md` describes them as
-//! E1 to E77.
+//! Clients recognise errors by code and by text, so neither may change. `reports/contracts/grpc.md` lists the errors
+//! under the ids E1 to E77.
 
 use std::fmt;
 

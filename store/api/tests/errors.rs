@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use detcd_api::Error;
 use tonic::{Code, Status};
 
-/// The expected errors. Each line contains the id, the gRPC code and the text. E66 is missing, because it only
-/// describes how other errors are written in a cancel reason. E78 is missing, because its text contains a limit that
-/// only the transport knows.
+/// The expected errors. Each line contains the error's id in `reports/contracts/grpc.md`, its gRPC code and its text.
+/// Two ids are left out. E66 only describes how other errors are written in the cancel reason of a watch. The text of
+/// E78 varies, because it contains the transport's message size limit.
 const TABLE: &str = include_str!("errors.txt");
 
 #[test]

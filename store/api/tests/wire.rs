@@ -43,7 +43,7 @@ authpb.Permission.Type READ=0 WRITE=1 READWRITE=2
 grpc.health.v1.HealthCheckResponse.ServingStatus UNKNOWN=0 SERVING=1 NOT_SERVING=2 SERVICE_UNKNOWN=3
 ";
 
-/// One service per line, followed by the number of its methods (R1 to R52).
+/// One service per line, followed by the number of its methods (contracts R1 to R52).
 const SERVICES: &str = "
 etcdserverpb.KV 6
 etcdserverpb.Watch 1
