@@ -12,7 +12,7 @@ const LABEL_BYTES_MAX: usize = 200;
 /// Displays as its file name, and sorts by time.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Backup {
-    /// A whole second. The snapshot contains no later change.
+    /// The time at which the snapshot was received, rounded up to a second. The snapshot contains no later change.
     pub(crate) time: DateTime<Utc>,
     pub(crate) label: String,
 }
@@ -27,7 +27,7 @@ impl Backup {
         Self { time, label: label.to_owned() }
     }
 
-    /// Returns `None` for any other file, which retention must never remove.
+    /// Returns `None` unless `name` is exactly a backup's file name, so that retention never removes unrelated files.
     pub(crate) fn parse(name: &str) -> Option<Self> {
         let (label, suffix) = name.split_at_checked(name.len().checked_sub(SUFFIX_BYTES)?)?;
         let time = NaiveDateTime::parse_from_str(suffix, SUFFIX_FORMAT).ok()?.and_utc();

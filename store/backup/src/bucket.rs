@@ -14,7 +14,7 @@ use crate::flags::variables;
 use crate::s3_settings::S3Flags;
 
 const PART_BYTES_MIN: u64 = 8 << 20;
-/// S3's limit for one upload.
+/// The maximum number of parts that S3 accepts in one multipart upload.
 const PARTS_MAX: u64 = 10_000;
 /// S3's limit for an object's name.
 const NAME_BYTES_MAX: usize = 1024;
@@ -51,7 +51,8 @@ impl Bucket {
             .collect())
     }
 
-    /// Keeps one part in memory at a time. The object appears only when it is complete.
+    /// Uploads a large file in parts, with only one part in memory at a time. The object becomes visible in the bucket
+    /// only when the upload is complete.
     pub(crate) async fn upload(&self, from: &Path, name: &str) -> io::Result<()> {
         let (file, object) = (File::open(from)?, self.object(name));
         if file.metadata()?.len() <= PART_BYTES_MIN {
@@ -102,6 +103,6 @@ fn explained(error: object_store::Error) -> io::Error {
     while let Some(source) = cause.source() {
         cause = source;
     }
-    // The server's response is part of the message.
+    // The message includes the server's response, which may contain line breaks or other control characters.
     io::Error::other(cause.to_string().replace(char::is_control, " "))
 }

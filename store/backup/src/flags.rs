@@ -16,7 +16,7 @@ use crate::s3_settings::S3Flags;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const DAYS_MAX: u32 = 36_500;
-/// Flags that come with those of `detcdctl` and `detcdutl`, but have no effect on backups.
+/// Flags that are inherited from `detcdctl` and `detcdutl` but have no effect on backups. The help text hides them.
 const UNUSED: [&str; 7] = [
     "debug",
     "hex",
@@ -102,7 +102,7 @@ pub(crate) struct Restore {
 }
 
 impl Command {
-    /// Reads the arguments after `backup` and the `ETCDCTL_*` variables. A request for help is also an error.
+    /// Parses the arguments after `backup` and the `ETCDCTL_*` variables. As usual in clap, `--help` returns an `Err`.
     pub fn read(mut arguments: Vec<OsString>) -> Result<Self, clap::Error> {
         if arguments.first().is_some_and(|action| action == "save") {
             let conflict =

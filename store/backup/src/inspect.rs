@@ -33,7 +33,7 @@ pub(crate) async fn verify(flags: &Verify) -> Result<(), String> {
     if good < checked {
         return Err(format!("damaged or unreadable backups: {} of {checked}", checked - good));
     }
-    // A backup that is dated in the future has no age, so it cannot hide a stopped schedule.
+    // Skip backups that are dated in the future. They would satisfy `--max-age` even after backups have stopped.
     let age = backups.iter().find_map(|backup| backup.age(Utc::now()));
     if flags.max_age.is_some_and(|limit| age.is_none_or(|age| age > limit)) {
         return Err("no backup was saved within --max-age".to_owned());

@@ -1,6 +1,7 @@
 //! The folder or bucket that holds the backups.
 //!
-//! Folders do not use `object_store`, because a backup contains password hashes and must get the mode 0600.
+//! Local folders are written without the `object_store` crate, because backups need the file mode 0600: they contain
+//! password hashes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirBuilder, File};
@@ -62,7 +63,8 @@ impl Location {
             .collect())
     }
 
-    /// The backups of one cluster, newest first. There is at least one.
+    /// The backups, newest first. Fails if there are none, or if their labels show that they belong to several
+    /// clusters.
     pub(crate) async fn series(&self) -> Result<Vec<Backup>, String> {
         let backups: Vec<Backup> = self.list().await?.into_keys().rev().collect();
         let labels: BTreeSet<&str> = backups.iter().map(|backup| backup.label.as_str()).collect();
@@ -88,7 +90,8 @@ impl Location {
         scratch.map_err(|error| format!("cannot write in {}: {error}", parent.display()))
     }
 
-    /// Stores the synced file in `scratch`, verifies the stored bytes, and returns their revision.
+    /// Moves or uploads the snapshot file from `scratch` to this location, and verifies the stored copy. The file must
+    /// already be synced. Returns the snapshot's revision.
     pub(crate) async fn store(&self, scratch: &Scratch, backup: &Backup) -> Result<i64, String> {
         let (file, name) = (scratch.file(), backup.to_string());
         let stored = match &self.medium {
@@ -98,7 +101,7 @@ impl Location {
         stored.map_err(|error| format!("cannot store {backup} in {}: {error}", self.name))
     }
 
-    /// Reads and verifies a backup. An error does not mean that the backup is damaged.
+    /// Reads and verifies a backup. Damage is reported in the `verdict`; `Err` means that the backup could not be read.
     pub(crate) async fn fetch(&self, backup: &Backup) -> Result<Fetched, String> {
         let name = backup.to_string();
         let failed = |error| format!("cannot read {backup} from {}: {error}", self.name);
@@ -128,7 +131,7 @@ fn backups_in(folder: &Path) -> io::Result<Vec<(String, u64)>> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        // An unrelated entry that cannot be read must not prevent backups.
+        // Skip unrelated files before reading their metadata, so that an unreadable one cannot fail the listing.
         if Backup::parse(&name).is_none() {
             continue;
         }
@@ -154,7 +157,7 @@ async fn store_in_bucket(file: &Path, bucket: &Bucket, name: &str) -> io::Result
         Ok(()) => verified_revision(file).await,
         Err(error) => Err(error),
     };
-    // Retention would count an unverified object as a backup.
+    // Remove an upload that failed verification. Retention would count it as a backup and delete a good one instead.
     if verified.is_err()
         && let Err(error) = bucket.remove(name).await
     {

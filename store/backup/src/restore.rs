@@ -7,8 +7,8 @@ use crate::flags::Restore;
 use crate::location::Location;
 use crate::output::{message, say, warn};
 
-/// Skips only damaged backups. If a failed read also led to an older backup, the members of one cluster could
-/// restore different data.
+/// Restores the newest undamaged backup that the flags allow. A read error aborts the restore instead of falling back
+/// to an older backup: the error may hit only one member, which would then restore different data than its peers.
 pub(crate) async fn run(flags: &Restore) -> Result<(), String> {
     let location = Location::new(&flags.place)?;
     for backup in candidates(flags, &location).await? {

@@ -21,7 +21,8 @@ pub(crate) struct Retention {
 impl Retention {
     /// Returns the backups that `saved` makes obsolete. `backups` is sorted by time.
     ///
-    /// Backups that are dated after `saved` do not count, so a wrong clock in the past cannot displace new backups.
+    /// Backups dated after `saved` come from a clock that was once set ahead. They are ignored, so that they cannot
+    /// take the places that `--keep` reserves for the newest backups.
     pub(crate) fn expired(&self, mut backups: Vec<Backup>, saved: &Backup) -> Vec<Backup> {
         if self.keep.is_none() && self.keep_for.is_none() {
             return Vec::new();
@@ -46,7 +47,8 @@ mod tests {
 
     use super::*;
 
-    /// There are backups of the days 1 to 7, and that of day 5 was just saved.
+    /// Returns the days whose backups expire. There is a backup for each of the days 1 to 7, and day 5's was just
+    /// saved.
     fn expired_days(keep: usize, keep_for: Option<&str>) -> Vec<u32> {
         let of_day = |day| Backup::parse(&format!("a_2026-01-0{day}_00-00-00.bak")).unwrap();
         let keep_for = keep_for.map(|text| parse_duration(text).unwrap());

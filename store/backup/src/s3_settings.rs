@@ -1,7 +1,7 @@
 //! Configures the S3 client from flags and `AWS_*` variables.
 //!
 //! By default, `object_store` sends data to AWS if it has no endpoint, and asks the cloud's metadata service if it has
-//! no keys. A forgotten variable must cause neither, so both are errors here.
+//! no keys. Here, a missing endpoint or key is an error, so that a forgotten variable cannot trigger these defaults.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use object_store::{Certificate, ClientOptions, RetryConfig};
 
 use crate::backup::is_plain;
 
-/// Longest wait for the next bytes of a response. A whole download has no limit, because its size has none.
+/// Timeout for the next bytes of a response. A whole download has no timeout, because a backup can be of any size.
 const READ_LIMIT: Duration = Duration::from_secs(300);
 const RETRIES_MAX: usize = 5;
 
@@ -64,7 +64,7 @@ impl S3Flags {
         let is_http = endpoint.starts_with("http://");
         let mut options = ClientOptions::new()
             .with_allow_http(is_http)
-            // Loading them fails in a container image that has none.
+            // Skip the system's CA certificates unless TLS may be used: loading fails in an image that has none.
             .with_no_system_certificates(is_http && has_keys)
             .with_timeout_disabled()
             .with_read_timeout(READ_LIMIT);
@@ -77,7 +77,7 @@ impl S3Flags {
             .with_region(region)
             .with_client_options(options)
             .with_retry(RetryConfig { max_retries: RETRIES_MAX, ..RetryConfig::default() })
-            // Some S3-compatible servers lack this call.
+            // Some S3-compatible servers do not implement bulk deletion.
             .with_disable_bulk_delete(true))
     }
 }
@@ -101,7 +101,7 @@ fn from_variables(
     Ok(builder)
 }
 
-/// `object_store` uses both URL parsers, and panics if either fails.
+/// Checks the URL with both `http::Uri` and `reqwest::Url`, because `object_store` panics if either rejects it.
 fn is_endpoint(text: &str) -> bool {
     (text.starts_with("http://") || text.starts_with("https://"))
         && !text.contains(['@', '?', '#'])

@@ -13,7 +13,8 @@ use crate::snapshot;
 
 const DEFAULT_LABEL: &str = "etcd";
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
-/// The schedule polls the clock, because a long sleep would miss a suspension or a corrected time.
+/// How often the schedule reads the wall clock. One long sleep would end at the wrong time if the machine is suspended
+/// or its clock is adjusted.
 const CLOCK_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(flags: &Save) -> Result<(), String> {
@@ -46,7 +47,8 @@ async fn save_if_due(flags: &Save, location: &Location) -> Result<(), String> {
     let label = flags.place.label.as_deref().unwrap_or(DEFAULT_LABEL);
     let scratch = location.scratch()?;
     let existing: Vec<Backup> = location.list().await?.into_keys().collect();
-    // Without this check, a process that keeps restarting would displace all older backups.
+    // Save at most one backup per period. If every start saved one, a crash-looping process would soon make retention
+    // delete all older backups.
     if let Some(period) = flags.every {
         let end = period_end(Utc::now(), period);
         if existing.iter().any(|old| old.label == label && period_end(old.time, period) == end) {
@@ -57,7 +59,7 @@ async fn save_if_due(flags: &Save, location: &Location) -> Result<(), String> {
     let backup = Backup::next(label).await;
     let revision = location.store(&scratch, &backup).await?;
     say(&format!("saved and verified {backup}, revision {revision}"));
-    // One protected file must not keep all later ones from being removed.
+    // If an expired backup cannot be removed, still remove the remaining ones, and then return the first error.
     let mut outcome = Ok(());
     for old in flags.retention.expired(existing, &backup) {
         let removed = location.remove(&old).await.inspect(|()| say(&format!("removed {old}")));

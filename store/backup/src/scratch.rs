@@ -24,7 +24,7 @@ impl Scratch {
         let folder =
             tempfile::Builder::new().prefix(PREFIX).permissions(private).tempdir_in(parent)?;
         let lock = File::create(folder.path().join(LOCK))?;
-        // Neither a file system without locks nor a failed cleanup may prevent a backup.
+        // Cleaning up is best effort: the backup continues if the file system has no locks or a removal fails.
         if lock.lock().is_ok() {
             let owner = lock.metadata()?.uid();
             for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
@@ -43,7 +43,7 @@ fn remove_if_abandoned(entry: &fs::DirEntry, owner: u32) -> io::Result<()> {
     let path = entry.path();
     if entry.file_name().to_string_lossy().starts_with(PREFIX)
         && entry.metadata()?.uid() == owner
-        // A folder without a snapshot may be so new that it is not locked yet.
+        // Skip a folder that holds only its lock file: its creator may be just about to take the lock.
         && fs::read_dir(&path)?.count() > 1
         && File::options().write(true).open(path.join(LOCK))?.try_lock().is_ok()
     {

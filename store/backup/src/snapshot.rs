@@ -27,7 +27,8 @@ pub(crate) async fn receive(cluster: &Global, to: &Path) -> Result<(), String> {
 }
 
 async fn receive_from(member: Global, to: &Path) -> Result<(), Failure> {
-    // A member that is cut off still serves snapshots of its old state. A linearizable read rules this out.
+    // A partitioned member still serves snapshots of its stale state. So first make a linearizable read, which succeeds
+    // only if the member is up to date.
     let session = Session::open(&member).await?;
     let read = session.repeat(|| {
         let mut kv = session.client.kv();
@@ -37,11 +38,11 @@ async fn receive_from(member: Global, to: &Path) -> Result<(), Failure> {
     });
     read.await.map_err(|failure| failure.because("cannot confirm that the member has a quorum"))?;
     let save = Snapshot::Save(Save { arguments: vec![to.display().to_string()] });
-    // `--timeout` limits the download, which takes much longer than a response.
+    // Disable the per-request timeout, which is too short for a download. The caller enforces `--timeout` instead.
     command::snapshot::run(&save, &Global { command_timeout: None, ..member }, &mut |_| {}).await
 }
 
-/// Reads from the disk instead of the page cache, where the system allows this.
+/// Checks a snapshot file. On Linux, the file is first evicted from the page cache, so that the check reads the disk.
 pub(crate) async fn verify(path: &Path) -> io::Result<Verdict> {
     #[cfg(target_os = "linux")]
     let _ = rustix::fs::fadvise(std::fs::File::open(path)?, 0, None, rustix::fs::Advice::DontNeed);
