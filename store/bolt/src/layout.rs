@@ -1,4 +1,4 @@
-//! Computes the size and the root page of a file, which its first bytes must state.
+//! Computes a file's size and root page before it is written, because the meta pages at its start contain both.
 
 use crate::tree::{self, PageBuilder, Sink, Tree};
 
@@ -65,15 +65,15 @@ impl Layout {
     pub fn bucket(&mut self, name: &[u8]) {
         self.end_bucket();
         let last = self.roots.last().map(|(name, _)| name.as_slice());
-        assert!(last.is_none_or(|last| last < name), "the bucket {name:?} comes too late");
+        assert!(last.is_none_or(|last| last < name), "the bucket {name:?} is out of order");
         self.bucket = Some((name.to_vec(), Tree::new()));
     }
 
-    /// Adds the next bucket without reading its content. Pages that the content does not need become free pages.
+    /// Adds the next bucket and reserves enough pages for any content within `bounds`. Unused ones become free pages.
     pub fn reserve(&mut self, name: &[u8], bounds: Bounds) {
         self.bucket(name);
         self.end_bucket();
-        // The empty bucket has taken one page.
+        // Subtract the one page that `end_bucket` has already counted for the empty bucket.
         self.pages.0 += tree::pages_max(bounds) - 1;
     }
 

@@ -139,7 +139,7 @@ impl<'a> Database<'a> {
         let broken = |reason| Error::Page { page: id, reason };
         let header = Header::decode(&header).ok_or(broken("no header"))?;
         if header.id != id {
-            return Err(broken("it says that it is another page"));
+            return Err(broken("its header has the wrong page number"));
         }
         if header.flags & (BRANCH | LEAF) == 0 {
             return Err(broken("neither a branch nor a leaf"));

@@ -10,10 +10,11 @@ use crate::page::{
     BRANCH, BUCKET, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, Header, LEAF, WRITTEN_BYTES,
 };
 
-/// The most unused bytes per page, except at the end of a level. A page with more continues in an overflow page.
+/// The allowed average of unused bytes per page. A node that would waste more is extended with an overflow page and
+/// takes further elements. Only the last node of each tree level may exceed this limit.
 const UNUSED_BYTES_MAX: usize = 128;
 
-/// The most pages that a tree with such content can have.
+/// An upper bound on the number of pages of a tree whose content is within `bounds`.
 pub(crate) fn pages_max(bounds: Bounds) -> u64 {
     let level = |elements: u64, bytes: u64| {
         let filled = (WRITTEN_BYTES - UNUSED_BYTES_MAX - HEADER_BYTES) as u64;
@@ -63,7 +64,7 @@ impl PageBuilder {
 
     fn has_room(&self, key: &[u8], value: &[u8]) -> bool {
         let more = ELEMENT_BYTES + key.len() + value.len();
-        // With one child per branch page, each level would need as many pages as the level below, without end.
+        // A branch page needs two children. With one, the levels would never narrow down to a single root.
         let elements_min = if self.is_leaf { 1 } else { 2 };
         let pages = self.bytes().div_ceil(WRITTEN_BYTES);
         let unused = pages * WRITTEN_BYTES - self.bytes();

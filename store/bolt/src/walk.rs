@@ -60,7 +60,7 @@ impl<'a> Entries<'a> {
             Root::Inline(bytes) => {
                 let node = Node::new(0, bytes.clone())?;
                 if !node.is_leaf {
-                    return Err(node.broken("an inline page is no leaf"));
+                    return Err(node.broken("an inline page is not a leaf"));
                 }
                 entries.path.push(node);
             }
@@ -107,7 +107,7 @@ impl<'a> Entries<'a> {
         let broken = |reason| Error::Page { page: id, reason };
         self.pages_left = self.pages_left.checked_sub(1).ok_or(broken("it is its own ancestor"))?;
         if self.path.len() == DEPTH_MAX {
-            return Err(broken("it lies too deep"));
+            return Err(broken("the tree is too deep"));
         }
         self.path.push(Node::new(id, self.database.page(id)?)?);
         Ok(())
@@ -148,12 +148,12 @@ impl Node {
             let found = Found { key: key_at..value_at, value: value_at..end };
             (end <= self.bytes.len()).then_some((field(0)?, found))
         };
-        found().ok_or(self.broken("an element lies behind its end"))
+        found().ok_or(self.broken("an element exceeds the page"))
     }
 
     /// The page number of a child.
     fn branch_element(&self, at: usize) -> Result<u64, Error> {
         let element = HEADER_BYTES + at * ELEMENT_BYTES;
-        u64_at(&self.bytes, element + 8).ok_or(self.broken("an element lies behind its end"))
+        u64_at(&self.bytes, element + 8).ok_or(self.broken("an element exceeds the page"))
     }
 }

@@ -6,7 +6,8 @@ use crate::layout::{Layout, PAGES_FIRST, Plan};
 use crate::page::{HEADER_BYTES, Header, META, META_BYTES, Meta, WRITTEN_BYTES};
 use crate::tree::{PageBuilder, Sink, Tree};
 
-/// bbolt finds the free pages of a file with this free list by itself. etcd's own files have it too.
+/// As the freelist's page number, this value means that no freelist is stored. bbolt then finds the free pages by
+/// scanning the file. etcd writes its files in the same way.
 const NO_FREE_LIST: u64 = u64::MAX;
 
 /// Produces the bytes of a file. The caller must pass the same buckets and keys as to the [`Layout`], in the same

@@ -128,7 +128,7 @@ fn trees_of_several_levels_are_read_back() {
 
 #[test]
 fn a_reserved_bucket_wastes_little_for_any_size_of_values() {
-    // With 3,932 bytes, each page has the most unused bytes that are allowed.
+    // A value of 3,932 bytes is the worst case: it leaves 128 bytes of each page unused, the most that is allowed.
     for size in [0, 256, 2_100, 3_931, 3_932, 4_076, 4_100, 200_000] {
         let content = numbered(2_000_000 / (20 + size), &vec![7; size as usize]);
         let file = write_reserved(&content, 0);
