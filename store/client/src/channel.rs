@@ -127,7 +127,7 @@ impl Channel {
         let mut failures = Vec::new();
         for _ in 0..self.endpoints.len() {
             let endpoint = &self.endpoints[state.next_endpoint];
-            // The index advances first, because the caller may give up during the attempt.
+            // Advance the index before connecting: if this call is cancelled, the next call tries another member.
             state.next_endpoint = (state.next_endpoint + 1) % self.endpoints.len();
             match timeout(CONNECT_TIMEOUT, self.connect(endpoint)).await {
                 Ok(Ok(connection)) => return Ok(state.connection.insert(connection).clone()),
@@ -147,7 +147,7 @@ impl Channel {
             .handshake(TokioIo::new(stream))
             .await
             .map_err(io::Error::other)?;
-        // The task's error also reaches every call on the connection.
+        // The task's result can be ignored, because hyper also reports a connection error to every pending call.
         tokio::spawn(connection);
         Ok(Connection { endpoint: endpoint.clone(), sender, health: Health::default() })
     }
@@ -179,7 +179,7 @@ mod tests {
 
     use super::Channel;
 
-    /// S11
+    /// Clients with the same list of endpoints spread their connections over all members (S11).
     #[test]
     fn channels_start_at_different_members() {
         let first = |_| Channel::tcp(["a:1", "b:1", "c:1"]).unwrap().endpoints[0].to_string();

@@ -1,4 +1,4 @@
-//! Decides from the outcome of calls when to leave a member.
+//! Decides from the outcomes of calls when the channel should switch to another member.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,10 +9,10 @@ use http::HeaderMap;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-/// A caller that gives up sooner than this says nothing about the member.
+/// If a caller cancels a call after waiting at least this long for a response, the member counts as unresponsive.
 const SILENCE_MIN: Duration = Duration::from_millis(250);
 
-/// Whether a connection deserves further calls. Clones share the answer.
+/// Records that a connection has failed and must not be used for new calls. Clones share the flag.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Health {
     has_failed: Arc<AtomicBool>,
@@ -32,7 +32,8 @@ impl Health {
     }
 }
 
-/// Fails the connection if the member is unavailable or a learner, or if the caller gives up before the first message.
+/// Tracks one call. Marks the connection as failed if the member is unavailable or a learner, or if the call is dropped
+/// after at least `SILENCE_MIN` without a response.
 #[derive(Debug)]
 pub(crate) struct Call {
     health: Health,
