@@ -13,7 +13,7 @@ export function ask({ title, content, action, required = false, submit }) {
   const failure = block();
   const confirm = element("button", { type: "submit" }, action);
   confirm.onclick = (event) => {
-    // The second half of a double click would overrule a warning that the user has not read.
+    // Ignore the second click of a double click. It would submit again before the user has read a conflict warning.
     if (event.detail > 1) event.preventDefault();
   };
   const buttons = toolbar(!required && button("Cancel", () => dialog.close()), confirm);
@@ -35,7 +35,7 @@ export function ask({ title, content, action, required = false, submit }) {
   dialog.showModal();
   return new Promise((resolve) => {
     dialog.onclose = () => {
-      // A request that was sent cannot be cancelled, so the user must see its outcome.
+      // Reopen the dialog if it is required, or if a request is in flight and the user has yet to see its outcome.
       if (dialog.returnValue !== "done" && (required || confirm.disabled)) return dialog.showModal();
       dialog.remove();
       resolve();

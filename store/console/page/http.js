@@ -1,4 +1,4 @@
-// Sends requests to the member and explains its refusals.
+// Sends requests to the member, and translates its errors into advice for the user.
 
 const TIMEOUT_MS = 60_000;
 const RESPONSE_BYTES_MAX = 128 << 20;
@@ -40,7 +40,7 @@ function unreachable(cause) {
  * @param {Options} options
  */
 export async function* stream(url, { body, token, signal = AbortSignal.timeout(TIMEOUT_MS) }) {
-  // Without `hasleader`, a watch on an isolated member would look like a store in which nothing changes.
+  // `hasleader` makes a member without a leader return an error. Its watches would otherwise just fall silent.
   const headers = { "grpc-metadata-hasleader": "true", ...(token && { authorization: token }) };
   const response = await fetch(url, { method: body ? "POST" : "GET", headers, body, signal }).catch(unreachable);
   if (!response.body || response.headers.get("content-type") !== "application/json") {

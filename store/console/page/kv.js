@@ -7,7 +7,7 @@ import { call } from "./session.js";
 import { intersect, prefixSpan, startingAt, toWire } from "./spans.js";
 
 const FOLDER_PAGE_ENTRIES = 100;
-/** Each large subfolder costs two round trips, so a page of them ends early. */
+/** The most range scans for one page of a folder. Each large subfolder costs two round trips: a scan and a count. */
 const FOLDER_PAGE_SCANS = 20;
 const SCAN_KEYS = 200;
 

@@ -4,7 +4,7 @@
 /** @typedef {{ start: Bytes, end: Bytes }} Span The end is exclusive. */
 
 export const FIRST_KEY = "\0";
-/** Sorts after all keys, because it is not a byte. */
+/** The end of an unbounded span. It sorts after all keys, because its character code is above 255. */
 export const NO_END = "\u0100";
 
 /** @type {(prefix: Bytes) => Span} */

@@ -19,7 +19,7 @@ const RECONNECT_MS = 1000;
 /** @typedef {{ span: Span, next: bigint }} Cursor */
 
 /**
- * Runs until the signal fires. Fails only if another attempt would fail too.
+ * Watches the spans until `signal` aborts. Reconnects after temporary errors, and throws permanent ones.
  * @type {(spans: Span[], start: bigint, listener: Listener, signal: AbortSignal) => Promise<void>}
  */
 export async function watch(spans, start, listener, signal) {

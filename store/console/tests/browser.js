@@ -54,7 +54,7 @@ export const see = (text, within = page.locator("body")) =>
 /** @param {string} name */
 export const buttons = (name) => page.getByRole("button", { name, exact: true });
 
-/** @param {string} name The last match is in the topmost dialog. */
+/** @param {string} name If several buttons have this name, clicks the last, which is in the topmost dialog. */
 export const click = (name) => buttons(name).last().click();
 
 /** @type {(label: string, text: string) => Promise<void>} */

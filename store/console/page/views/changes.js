@@ -80,7 +80,7 @@ function changeLog() {
     total += changes.length;
     for (const change of changes.slice(-ROWS_MAX))
       newest.push({ revision: BigInt(change.kv.mod_revision), node: changeRow(change) });
-    // The store orders changes only within each watched span.
+    // Sort by revision: each span has its own watch, and events of different watches may arrive out of order.
     newest = newest.sort((a, b) => Number(a.revision - b.revision)).slice(-ROWS_MAX);
     if (!isScheduled) setTimeout(draw, REDRAW_MS);
     isScheduled = true;

@@ -14,7 +14,7 @@ import { href, keyLink, queryForm } from "../routes.js";
 import { keyDetails } from "./key-details.js";
 import { createKey } from "./key-editor.js";
 
-/** Each folder that opens by itself costs a request, and a key can have any number of slashes. */
+/** Limits how deep the tree expands automatically. Each level costs a request, and keys can be nested to any depth. */
 const AUTO_OPEN_DEPTH_MAX = 16;
 
 /** @typedef {{ readable: Span[], selected: Bytes, select: (key: Bytes, anchor: HTMLElement) => void }} Tree */

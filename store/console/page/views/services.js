@@ -52,7 +52,7 @@ async function findPrefix({ read }) {
 /** @type {(kv: KeyValue, prefix: Bytes) => HTMLElement} */
 function instanceRow(kv, prefix) {
   const key = atob(kv.key);
-  // The instance's name may be a URL.
+  // The instance's name may be a URL, whose slashes do not separate folders.
   const folders = key.split("://")[0].split("/").slice(0, -1);
   const service = folders.slice(prefix.split("/").length - 1).join("/") || (folders.at(-1) ?? "");
   const instance = folders.length > 0 ? key.slice(folders.join("/").length + 1) : key;
