@@ -78,7 +78,7 @@ pub enum Command {
     /// Delete a key or a range: del <key> [range_end]
     Del(Del),
     /// Run a transaction from stdin
-    // The alias keeps etcdctl's abbreviation, which `top` would make ambiguous.
+    // In etcdctl, `t` abbreviates `txn`. Here it needs an alias, because `top` also starts with `t`.
     #[command(alias = "t")]
     Txn(Txn),
     /// Compact the history before a revision: compaction <revision>
@@ -106,7 +106,7 @@ pub enum Command {
     /// Transfer leadership to another member: move-leader <id>
     MoveLeader(MoveLeader),
     /// Prepare the cluster for an older version
-    // The alias keeps etcdctl's abbreviation, which `doctor` would make ambiguous.
+    // In etcdctl, `do` abbreviates `downgrade`. Here it needs an alias, because `doctor` also starts with `do`.
     #[command(subcommand, alias = "do")]
     Downgrade(Downgrade),
     /// Enable or disable authentication

@@ -84,7 +84,7 @@ impl Failure {
     pub fn tell(&self) -> u8 {
         if let Some(text) = &self.text {
             match text.split_once(": ") {
-                // Scripts compare the last line with etcdctl's, which names no cause.
+                // Print the cause on its own line, so that the last line matches etcdctl's. Scripts compare it.
                 Some((TIME_IS_UP, cause)) => notice!("Cause: {cause}\nError: {TIME_IS_UP}"),
                 _ => notice!("Error: {text}"),
             }

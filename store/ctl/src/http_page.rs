@@ -13,7 +13,7 @@ use openraft_rt::AsyncRuntime as _;
 use crate::endpoint::Endpoint;
 use crate::transport::{Protocol, Transport};
 
-/// etcd's largest page is much smaller.
+/// The size limit for a response body. It is far above the size of any page that etcd serves.
 const BYTES_MAX: usize = 64 << 20;
 
 pub(crate) struct Site<'a> {

@@ -18,7 +18,7 @@ use crate::cli::Global;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Inspection {
-    /// Zero or less means no limit, also for responses.
+    /// For both size limits, zero or less means no limit.
     request_bytes_max: i64,
     response_bytes_max: i64,
     debug: bool,
@@ -38,7 +38,8 @@ impl Inspection {
     }
 }
 
-/// tonic's own limit would report a large request as a lost connection, which commands retry.
+/// A channel that enforces the message size limits and writes the `--debug` log. tonic's own limit is not used: it
+/// reports an oversized request as a lost connection, so commands would retry the request.
 #[derive(Debug, Clone)]
 pub struct InspectedChannel {
     channel: Channel,
@@ -82,7 +83,7 @@ enum Direction {
 struct Call {
     inspection: Inspection,
     uri: Uri,
-    /// The error for a message over the limit. The channel resets the stream, and reports only the reset.
+    /// The error for an oversized message. It is kept here because the underlying channel reports only a stream reset.
     refusal: OnceLock<Status>,
 }
 

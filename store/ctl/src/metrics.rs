@@ -58,7 +58,7 @@ impl Metrics {
     }
 }
 
-/// The value of a label. It must not contain a comma.
+/// Extracts the value of the label `name` from `a="x",b="y"`. Values that contain a comma are not supported.
 pub(crate) fn label<'a>(labels: &'a str, name: &str) -> Option<&'a str> {
     labels
         .split(',')

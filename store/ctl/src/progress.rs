@@ -39,7 +39,7 @@ impl Progress {
         let _ = write!(stderr(), "\r{line}\x1b[K");
     }
 
-    /// Makes room for output on stdout, if that is the terminal too. A later update redraws the line.
+    /// Erases the progress line before output to stdout, if stdout is a terminal too. A later update redraws the line.
     pub(crate) fn clear(&self) {
         if self.shown.is_some() && std::io::stdout().is_terminal() {
             let _ = write!(stderr(), "\r\x1b[K");

@@ -71,7 +71,7 @@ impl Scan {
         let mut read = self.read_page().await;
         if read.as_ref().is_err_and(|unanswered| unanswered.is_lost) {
             self.session.reconnect().await?;
-            // The page may have timed out because its values are much larger than the earlier ones.
+            // Retry with a small page, in case the request timed out because of unexpectedly large values.
             self.request.limit = self.request.limit.min(FIRST_PAGE_KEYS);
             read = self.read_page().await;
         }
@@ -103,8 +103,8 @@ impl Scan {
     }
 }
 
-/// The number of keys to request after a page of this size. It at most doubles, because a few small values say little
-/// about the next thousand.
+/// The key limit for the next page, given the key count and size of the previous page. The limit at most doubles,
+/// because later values may be much larger than the few seen so far.
 fn next_limit(keys: usize, bytes: usize) -> usize {
     (PAGE_BYTES * keys / bytes.max(1)).min(2 * keys).clamp(1, PAGE_KEYS_MAX)
 }

@@ -1,4 +1,5 @@
-//! Finds all members of a cluster and reads their state, for `top` and `doctor`. Only the login needs a quorum.
+//! Finds all members of a cluster and reads their state, for `top` and `doctor`. This works without a quorum, unless
+//! the user logs in with a password.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,7 +24,7 @@ use crate::transport::Transport;
 pub(crate) struct Survey {
     global: Global,
     pub(crate) transport: Transport,
-    /// Whether the user has a password or token, and gave only endpoints with TLS.
+    /// Whether members may be contacted only over TLS. True if the user has credentials and all `--endpoints` use TLS.
     needs_tls: bool,
     cluster_id: u64,
     members: Vec<Member>,
@@ -31,7 +32,7 @@ pub(crate) struct Survey {
     given: BTreeMap<u64, String>,
     /// The connections to the members that answered last time, by member id.
     pub(crate) links: BTreeMap<u64, Link>,
-    /// Why endpoints from the flags did not answer.
+    /// One error message for each endpoint in `--endpoints` that could not be reached.
     pub(crate) unreachable: Vec<String>,
     /// The endpoints from the flags that belong to another cluster.
     pub(crate) foreign: Vec<String>,
@@ -90,7 +91,7 @@ impl Survey {
         })
     }
 
-    /// Gets the member list. The first endpoint that answers selects the cluster.
+    /// Fetches the member list. If the endpoints belong to several clusters, uses that of the first reachable endpoint.
     pub(crate) async fn discover(&mut self) -> Result<(), String> {
         let opening =
             self.global.endpoints.iter().map(|endpoint| Link::open(endpoint, &self.global));
@@ -158,7 +159,8 @@ impl Survey {
         voters.filter_map(|member| self.links.get(&member.id))
     }
 
-    /// The URLs at which to try a member. An advertised URL must not expose credentials that the flags protect.
+    /// The URLs at which to try to reach a member. With `needs_tls`, advertised URLs without TLS are rejected, so that
+    /// the user's credentials are never sent in plain text.
     fn urls<'a>(&'a self, member: &'a Member) -> Result<Vec<&'a String>, String> {
         if let Some(given) = self.given.get(&member.id) {
             return Ok(vec![given]);
@@ -245,7 +247,7 @@ impl Link {
         let (mut kv, begin) = (self.session.client.kv(), Moment::now());
         let read = async move {
             match kv.range(request).await {
-                // The server checks permissions only after a quorum has confirmed the read.
+                // "Permission denied" counts as success: permissions are checked after a quorum has confirmed the read.
                 Err(status) if status.code() != Code::PermissionDenied => Err(status),
                 _ => Ok(Response::new(begin.elapsed())),
             }

@@ -110,7 +110,8 @@ impl Transport {
     ) -> Result<Vec<CertificateDer<'static>>, String> {
         let mut dialer = self.dialer(endpoint, Protocol::Http2)?;
         let Some(mut tls) = dialer.tls.take() else { return Ok(Vec::new()) };
-        // A resumed session would report the certificates of another port on the same host.
+        // Force a full handshake. TLS sessions are cached by host name, so a resumed session could report the
+        // certificates of another port on the same host.
         Arc::make_mut(&mut tls).resumption = Resumption::disabled();
         Arc::make_mut(&mut tls).alpn_protocols.clear();
         match TokioRuntime::timeout(self.dial_timeout, dialer.secured(&tls)).await {

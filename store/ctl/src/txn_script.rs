@@ -57,7 +57,7 @@ fn comparison(bytes: &[u8]) -> Result<Compare, Failure> {
         "!=" => CompareResult::NotEqual,
         ">" => CompareResult::Greater,
         "<" => CompareResult::Less,
-        _ => return Err(Failure::input(format!("{relation} is no relation"))),
+        _ => return Err(Failure::input(format!("{relation} is not a comparison operator"))),
     };
     let (target, union) = match target {
         "ver" | "version" => {

@@ -44,7 +44,7 @@ pub fn request(del: &Del) -> Result<DeleteRangeRequest, Failure> {
 pub async fn warn_of_range(del: &Del) {
     if let ([key, end], false) = (del.arguments.as_slice(), del.range) {
         let (key, end) = (key.display(), end.display());
-        notice!("Warning: deletes all keys from {key} to {end}; --range says that this is meant");
+        notice!("Warning: deletes all keys from {key} to {end}; --range skips this warning");
         TokioRuntime::sleep(DELAY).await;
     }
 }

@@ -80,7 +80,8 @@ fn check_sides(diff: &Diff) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Uses only the credentials in `--to-*`, so that the other cluster never gets those of the first.
+/// Starts a scan of the cluster at `--to-endpoints`. Uses only the credentials in the `--to-*` flags, so that the first
+/// cluster's credentials are never sent to the second.
 async fn scan_other_cluster(diff: &Diff, prefix: &[u8], global: &Global) -> Result<Scan, Failure> {
     let other = Global {
         endpoints: diff.to_endpoints.clone(),

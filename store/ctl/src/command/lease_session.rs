@@ -52,7 +52,7 @@ impl Tenure {
             let replacing = Self::begin_again(&mut session, self.ttl);
             let Some(next) = self.during(replacing).await else { return Ok(None) };
             let request = LeaseRevokeRequest { id: std::mem::replace(self, next?).lease() };
-            // If this fails, the old key stays ahead in the queue until its lease expires.
+            // If the revocation fails, the old lease's lock key blocks the new attempt until that lease expires.
             self.during(repeated!(session, lease.lease_revoke(request))).await;
         }
     }

@@ -58,7 +58,8 @@ pub async fn run(
     }
 }
 
-/// Takes credentials and TLS settings from `--dest-*`, so that the destination never gets those of the source.
+/// Builds the connection flags for the destination cluster. Credentials and TLS settings come only from `--dest-*`, so
+/// that the source cluster's credentials are never sent to the destination.
 fn destination_flags(mirror: &MakeMirror, destination: &str, global: &Global) -> Global {
     Global {
         endpoints: vec![destination.to_owned()],

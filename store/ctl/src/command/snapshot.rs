@@ -41,7 +41,7 @@ pub async fn run(
     Ok(())
 }
 
-/// Writes to a temporary file first, so that a file with the final name is complete.
+/// Downloads to `<path>.part` and then renames the file, so that `<path>` never holds a partial snapshot.
 async fn save(save: &Save, global: &Global, say: &mut impl FnMut(&[u8])) -> Result<(), Failure> {
     let path = ids::one(&save.arguments, "snapshot save expects one argument <filename>")?;
     if global.endpoints.len() != 1 {

@@ -16,7 +16,8 @@ use crate::failure::Failure;
 use crate::print::readable;
 
 const KEYS_MAX: usize = 5_000_000;
-/// The last line of a failed export. It is invalid in both formats, so `import --prune` cannot delete the missing keys.
+/// The line that a failed export appends to its output. It is invalid in both formats, so the truncated file cannot be
+/// imported. With `--prune`, such an import would delete all keys that were not exported.
 pub(crate) const INCOMPLETE: &str = "@ the export failed here";
 
 pub(crate) type Entries = BTreeMap<Bytes, Bytes>;
@@ -36,7 +37,8 @@ impl Format {
         }
     }
 
-    /// Skips comments and `---`, because YAML would read a JSON record after them as two keys named `key` and `value`.
+    /// Detects the format from the first character after any comments and `---` lines. If those lines selected YAML, a
+    /// JSON record after them would be imported as two keys named `key` and `value`.
     fn detect(text: &str) -> Self {
         let lines = text.lines().map(str::trim).filter(|line| !is_comment(line) && *line != "---");
         match lines.flat_map(str::chars).next() {

@@ -35,7 +35,7 @@ fn decode(bytes: Vec<u8>) -> Option<String> {
         [0xef, 0xbb, 0xbf, rest @ ..] => String::from_utf8(rest.to_vec()).ok(),
         _ => String::from_utf8(bytes).ok(),
     };
-    // The YAML parser would take a zero byte for the end of the file.
+    // Reject NUL bytes, because the YAML parser would treat one as the end of the file.
     text.filter(|text| !text.contains('\0'))
 }
 

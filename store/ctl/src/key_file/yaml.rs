@@ -1,4 +1,4 @@
-//! YAML: one flat mapping from keys to values. Scalars are text as written, so `1.10` and `no` stay what they are.
+//! The YAML format: one flat mapping from keys to values. Scalars are read as strings, even `1.10` and `no`.
 
 use bytes::Bytes;
 use saphyr_parser::{Event, Parser, ScalarStyle, Tag};
@@ -8,7 +8,7 @@ use crate::print::{encode_base64, readable};
 
 /// YAML allows about 1024 characters for a key without the `?` indicator.
 const IMPLICIT_KEY_BYTES_MAX: usize = 1000;
-/// Words that other YAML readers do not take for strings.
+/// Words that must be quoted, because other YAML parsers read them as booleans or null.
 const RESERVED: [&str; 9] = ["null", "true", "false", "yes", "no", "on", "off", "y", "n"];
 
 pub(super) fn entry(key: &[u8], value: &[u8]) -> String {
@@ -38,8 +38,8 @@ fn is_plain(text: &str) -> bool {
         && !RESERVED.iter().any(|word| text.eq_ignore_ascii_case(word))
 }
 
-/// Writes several lines as a literal block, so that git compares them one by one. Returns `None` for text whose
-/// whitespace an editor could trim.
+/// Formats a multi-line value as a YAML literal block, so that `git diff` can compare it line by line. Returns `None`
+/// if the value is unsuitable, for example because it has trailing whitespace that an editor could trim.
 fn block(bytes: &[u8]) -> Option<String> {
     let text = str::from_utf8(bytes).ok().filter(|text| text.contains('\n'))?;
     let (header, body) = text.strip_suffix('\n').map_or(("|-", text), |body| ("|", body));

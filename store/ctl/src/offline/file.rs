@@ -72,7 +72,7 @@ impl SnapshotPath {
         *self.pass.lock().unwrap_or_else(PoisonError::into_inner) = None;
     }
 
-    /// The first error of the file system. Unlike other errors, it says nothing about the file's content.
+    /// The first I/O error, if any. Callers use it to distinguish an unreadable file from a damaged one.
     pub(super) fn read_error(&self) -> Option<&String> {
         self.read_error.get()
     }

@@ -10,9 +10,9 @@ use crate::failure::Failure;
 use crate::key_file::json_field;
 
 const CONTEXT_LINES: usize = 2;
-/// After this time, the comparison of two values gives a correct but longer result.
+/// The time limit for diffing two values. If it is exceeded, the diff is still correct, but may not be minimal.
 const SEARCH_TIME: Duration = Duration::from_secs(1);
-/// The exit code of `--exit-code`. No error has it.
+/// The exit code for `--exit-code` when there are differences. It is distinct from the exit codes of all errors.
 const DIFFERENT: u8 = 10;
 
 #[derive(Debug, Clone, Copy)]
@@ -26,7 +26,7 @@ pub(crate) enum Kind {
 #[derive(Debug)]
 pub(crate) struct Changes {
     is_json: bool,
-    /// The index is a `Kind`.
+    /// The number of changes of each kind, indexed by `Kind as usize`.
     counts: [u64; 3],
 }
 
@@ -77,7 +77,7 @@ fn comparison(values: Values<'_>) -> String {
         });
         return sizes.collect();
     };
-    // A final line break is shown as an empty line only if the other value lacks it.
+    // Strip the final newline if all present values end with one. If only one does, the diff shows an empty line.
     let cut = usize::from([old, new].iter().flatten().all(|text| text.ends_with('\n')));
     let [old, new]: [Vec<&str>; 2] = [old, new].map(|text| {
         text.into_iter().flat_map(|text| text[..text.len() - cut].split('\n')).collect()

@@ -1,4 +1,4 @@
-//! Shows stored bytes to people without letting them control the terminal.
+//! Formats keys and values for display. Control characters are escaped, so that the terminal does not interpret them.
 
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 

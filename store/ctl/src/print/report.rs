@@ -1,4 +1,4 @@
-//! Output that each command renders itself, for responses that share too little to have a common printer.
+//! Output that a command formats itself, for response types that the shared printers do not handle.
 
 use prost::Message;
 use serde::Serialize;

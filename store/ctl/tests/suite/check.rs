@@ -15,7 +15,9 @@ async fn writes_are_measured_and_removed() {
     let endpoint = node.client_addresses()[0].clone();
     let line = ["--endpoints", &endpoint, "check", "perf", "--auto-compact", "--auto-defrag"];
     let cli = Cli::from_arguments(line).unwrap();
-    let Command::Check(Check::Perf(perf)) = &cli.command else { panic!("another command") };
+    let Command::Check(Check::Perf(perf)) = &cli.command else {
+        panic!("parsed as the wrong command")
+    };
     let mut printed = String::new();
     let mut say = |text: &[u8]| printed += str::from_utf8(text).unwrap();
     // Ignore the result: the check can fail on a slow machine, but it still prints all its lines.

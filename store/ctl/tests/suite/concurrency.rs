@@ -99,7 +99,7 @@ impl World {
             }
             TokioRuntime::sleep(Duration::from_millis(50)).await;
         }
-        panic!("there is no key but {known:?}")
+        panic!("no new key appeared besides {known:?}")
     }
 
     /// Restarts the member at the same address.

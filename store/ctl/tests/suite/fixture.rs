@@ -25,7 +25,7 @@ impl Fixture {
         let any_port = vec!["http://127.0.0.1:0".to_owned()];
         let mut config = Config {
             listen_client_urls: any_port.clone(),
-            // The default URL could lead a tool to a server that is not part of the test.
+            // Do not advertise the default `localhost:2379`: a tool could follow it to an unrelated server.
             advertise_client_urls: any_port.clone(),
             listen_peer_urls: any_port,
             initial_cluster_token: name.to_owned(),
@@ -69,7 +69,7 @@ impl Fixture {
         assert!(code == expected_code && text.contains(part), "{line}: code {code}: {text}");
     }
 
-    /// Adds `root:p`, and `app:p` who may use only `/app/`.
+    /// Enables authentication with two users, `root` and `app`. Both have the password `p`; `app` may use only `/app/`.
     pub(crate) async fn enable_auth(&self) {
         self.run_all(&[
             "user add root:p",

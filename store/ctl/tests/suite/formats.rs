@@ -12,7 +12,7 @@ async fn formats_are_as_irregular_as_etcdctls() {
     let node = member::start(&data_dir).await;
     let endpoint = node.client_addresses()[0].clone();
     let run = async |line: &[&str]| member::output(&endpoint, line).await;
-    // Further arguments are ignored.
+    // `put` ignores arguments after the value.
     assert_eq!(run(&["put", "foo", "bar", "more"]).await.unwrap(), "OK\n");
     // `--hex` affects keys and values only in the simple format.
     let fields = run(&["get", "foo", "--hex", "-w", "fields"]).await.unwrap();

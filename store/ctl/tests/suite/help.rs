@@ -70,7 +70,7 @@ fn options_are_the_global_flags_of_etcdctl() {
 fn completion_scripts_name_every_command() {
     for shell in ["bash", "zsh", "fish", "powershell"] {
         let script = stdout(&["completion", shell]);
-        // fish writes flags without dashes.
+        // Search for `write-out` without its leading dashes, because fish scripts omit them.
         assert!(["make-mirror", "write-out", "datascale"].iter().all(|it| script.contains(it)));
     }
 }

@@ -79,7 +79,7 @@ async fn the_first_copy_continues_after_the_source_was_lost() {
         run(&endpoint, &["put", &format!("a/{number:02}"), "v"]).await;
     }
     let source = Relay::to(&endpoint).await;
-    // This key is on the second page.
+    // Drop the response with the second page of keys, which contains `a/11`.
     source.lose_answer_with("a/11");
     let (line, mut say) =
         (["make-mirror", &endpoint, "--prefix=a/", "--dest-prefix=b/"], |_: &[u8]| ());

@@ -141,7 +141,7 @@ fn answers_are_printed_as_etcdctl_prints_them() {
     }
 }
 
-/// Exit codes (C3). None of these commands sends a request.
+/// Invalid arguments give etcdctl's error messages and exit codes (C3). None of these commands sends a request.
 #[tokio::test]
 async fn misuse_is_refused_as_etcdctl_refuses_it() {
     let transcript = transcript();
@@ -166,13 +166,13 @@ async fn misuse_is_refused_as_etcdctl_refuses_it() {
 fn permissions_are_taken_back_in_etcdctls_words() {
     let Command::Role(Role::RevokePermission(given)) = cli("role revoke-permission r a c").command
     else {
-        panic!("another command")
+        panic!("parsed as the wrong command")
     };
     let (name, range) = role::revoke_request(&given).unwrap();
     assert_eq!(role::revoked(&name, &range), transcript()["role revoke-permission r a c"]);
     let told = |arguments: &str| {
         let Command::Role(Role::RevokePermission(given)) = cli(arguments).command else {
-            panic!("another command")
+            panic!("parsed as the wrong command")
         };
         let (name, range) = role::revoke_request(&given).unwrap();
         role::revoked(&name, &range)
@@ -207,17 +207,17 @@ fn commands_may_be_shortened() {
     let Command::Member(Member::Add(add)) =
         cli("member add n --peer-urls=a,b --learner=true").command
     else {
-        panic!("another command")
+        panic!("parsed as the wrong command")
     };
     assert_eq!((add.peer_urls.len(), add.learner), (2, true));
     let Command::Lease(Lease::KeepAlive(keep)) = cli("lease keep-alive --once=false 1").command
     else {
-        panic!("another command")
+        panic!("parsed as the wrong command")
     };
     assert!(!keep.once);
     // Here, `f` is a key prefix, not the short form of `false`.
     let Command::MakeMirror(mirror) = cli("make-mirror --prefix=f a:1").command else {
-        panic!("another command")
+        panic!("parsed as the wrong command")
     };
     assert_eq!(mirror.prefix, "f");
     assert_eq!(cli("check perf --prefix=f"), cli("check perf --prefix f"));

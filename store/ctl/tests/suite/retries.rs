@@ -18,7 +18,7 @@ async fn serve(listener: TcpListener, calls: &mut Vec<Uri>) {
     loop {
         let (socket, _) = listener.accept().await.unwrap();
         let mut connection = h2::server::handshake(socket).await.unwrap();
-        // Dropping an unread request would reset its stream.
+        // Keep the requests alive, because h2 resets a stream when its unread request is dropped.
         let mut requests = Vec::new();
         while let Some(Ok((request, mut respond))) = connection.accept().await {
             if calls.contains(request.uri()) {

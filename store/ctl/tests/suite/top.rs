@@ -143,13 +143,14 @@ async fn limits_are_enforced() {
     for query in ["depth=0", "depth=33", "millis=2001", "prefix=*", "other=1"] {
         assert!(page(&store, query, "").await.starts_with("HTTP/1.0 400"), "{query}");
     }
-    // These are 1024 bytes with and without padding, and 1025 bytes.
+    // The base64 prefix may decode to at most 1024 bytes. The cases are 1024 bytes padded, 1024 unpadded, and 1025.
     for (end, status) in [("==", 200), ("", 200), ("A", 400)] {
         let query = format!("millis=1&prefix={}{end}", "A".repeat(1366));
         assert!(page(&store, &query, "").await.starts_with(&format!("HTTP/1.0 {status}")), "{end}");
     }
     store.fails(&format!("top {}", "k".repeat(1025)), 128, "at most 1024 bytes").await;
-    // More requests than slots show that each frees its slot.
+    // The server limits concurrent sampling requests. Send more than that limit one after another, to check that each
+    // request releases its slot.
     for _ in 0..9 {
         assert!(page(&store, "millis=1", "").await.starts_with("HTTP/1.0 200"));
     }

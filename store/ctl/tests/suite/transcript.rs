@@ -136,7 +136,7 @@ fn answers_are_printed_as_etcdctl_prints_them() {
     }
 }
 
-/// Exit codes (C3).
+/// Invalid arguments give etcdctl's error messages and exit codes (C3).
 #[test]
 fn misuse_is_refused_as_etcdctl_refuses_it() {
     let transcript = transcript();
@@ -159,7 +159,7 @@ fn misuse_is_refused_as_etcdctl_refuses_it() {
     }
 }
 
-/// Global flags (C1).
+/// Flags may come before or after the command, and boolean flags accept `=true` and `=false` (C1).
 #[test]
 fn flags_stand_anywhere_and_switches_may_be_spelled_out() {
     let one = cli("--endpoints=a:1,b:2 get /var/ --keys-only=true --prefix=false").unwrap();

@@ -21,7 +21,7 @@ const FAIL_DAYS: f64 = 7.0;
 pub(super) struct Expiry {
     /// A URL or a file.
     pub(super) source: String,
-    /// Seconds since the Unix epoch.
+    /// When the certificate expires, in seconds since the Unix epoch, or why it could not be read.
     pub(super) end: Result<f64, String>,
 }
 
@@ -39,7 +39,8 @@ pub(super) async fn collect(
         }
     }
     urls.retain(|url| survey.transport.uses_tls(url));
-    // Verification would hide expired certificates and those of the peers' CA. No request follows the handshake.
+    // Skip verification, so that expired certificates and those signed by the peer CA can be read too. This is safe,
+    // because no request is sent after the handshake.
     let transport = &Transport::new(&Global { insecure_skip_tls_verify: true, ..global.clone() })?;
     let served = urls.into_iter().map(|url| async move {
         let end = transport.certificates(url).await.and_then(|chain| end(&chain, f64::min));
@@ -49,7 +50,7 @@ pub(super) async fn collect(
     if let Some(file) = &global.cert {
         all.push(Expiry { source: file.clone(), end: end(&tls::certificates(file)?, f64::min) });
     }
-    // After a rotation, the file may still contain the old CA.
+    // Use the latest expiry in the CA file, because after a rotation the file may still contain the old CA.
     if let Some(file) = &global.cacert {
         all.push(Expiry { source: file.clone(), end: end(&tls::certificates(file)?, f64::max) });
     }

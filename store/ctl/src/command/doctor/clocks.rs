@@ -11,8 +11,8 @@ use crate::survey::Link;
 
 const SKEW_SECONDS_MAX: f64 = 1.0;
 
-/// Bounds for the seconds by which a clock is ahead of this machine's. A slow response widens them, so it cannot cause
-/// a warning.
+/// Lower and upper bound, in seconds, on how far a member's clock is ahead of the local clock. A slow response only
+/// widens the interval, so it cannot cause a false warning about skew.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Offset {
     pub(super) least: f64,

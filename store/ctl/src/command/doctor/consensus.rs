@@ -6,7 +6,7 @@ use super::facts::Facts;
 use super::report::Check;
 use crate::print::readable::counted;
 
-/// etcd refuses writes at 5000 unapplied entries.
+/// A member with more unapplied entries than this gets a warning. etcd starts to refuse writes at 5000.
 const LAG_MAX: u64 = 1000;
 const LEADERS_PER_HOUR_MAX: f64 = 4.0;
 const VOTERS_MAX: usize = 7;
@@ -68,7 +68,7 @@ pub(super) fn quorum(facts: &Facts) -> Check {
 
 pub(super) fn leader(facts: &Facts) -> Check {
     let mut check = facts.check("leader");
-    // A learner never starts an election, so it remembers a leader that is long gone.
+    // Ignore learners: they never start an election, so they keep reporting a leader that has failed.
     let voters = facts.readings().filter(|(_, it)| !it.status.is_learner);
     let ids: BTreeSet<u64> = voters.map(|(_, it)| it.status.leader).filter(|id| *id != 0).collect();
     let names = ids.iter().map(|id| facts.name(*id)).collect::<Vec<_>>().join(", ");

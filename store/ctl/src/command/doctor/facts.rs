@@ -16,7 +16,7 @@ pub(super) struct Facts {
     /// Seconds since the Unix epoch.
     pub(super) now: f64,
     pub(super) members: Vec<Seen>,
-    /// By member name.
+    /// Each member's name and clock offset, or why the offset could not be measured.
     pub(super) clocks: Vec<(String, Result<Offset, String>)>,
     pub(super) certificates: Vec<Expiry>,
 }
@@ -38,7 +38,7 @@ impl Facts {
         self.members.iter().filter_map(|seen| Some((seen.name(), seen.reading.as_ref().ok()?)))
     }
 
-    /// Begins a check of the members that answered. Without any, it cannot pass.
+    /// Creates a check that needs data from members. If no member responded, the check is marked as skipped.
     pub(super) fn check(&self, name: &'static str) -> Check {
         let mut check = Check::new(name);
         if self.readings().next().is_none() {

@@ -47,7 +47,7 @@ pub(super) async fn run(
         Ok(()) => {
             [endpoints(&survey)].into_iter().chain(CHECKS.map(|check| check(&facts))).collect()
         }
-        // An expired certificate may be the cause.
+        // The cluster is unreachable. Still check the certificates, because an expired one may be the cause.
         Err(reason) => vec![no_cluster(&reason), certificates::check(&facts)],
     };
     let findings: Vec<_> = checks.into_iter().flat_map(|check| check.findings).collect();

@@ -12,7 +12,7 @@ const TEXT_COLUMNS: usize = 60;
 #[serde(rename_all = "lowercase")]
 pub(super) enum Level {
     Ok,
-    /// The facts for a verdict are missing.
+    /// The check could not be made, because data is missing.
     Skip,
     Warn,
     Fail,
@@ -48,7 +48,7 @@ impl Check {
         self.add(Level::Fail, text.into(), Some(advice));
     }
 
-    /// Reports `text` if the check has found nothing else.
+    /// Adds an `Ok` finding with `text` if the check has no findings yet.
     pub(super) fn or_ok(mut self, text: impl Into<String>) -> Self {
         if self.findings.is_empty() {
             self.add(Level::Ok, text.into(), None);

@@ -10,13 +10,13 @@ use crate::print::size;
 
 const WARN_PERCENT: f64 = 80.0;
 const FAIL_PERCENT: f64 = 95.0;
-/// Less unused space is not worth a defragmentation.
+/// Defragmentation is recommended only if it would free more than this.
 const UNUSED_BYTES_MIN: i64 = 100_000_000;
-/// With fewer measurements, one outlier would decide the 99th percentile.
+/// The minimum number of samples in a latency histogram. With fewer, a single outlier would decide the p99.
 const MEASUREMENTS_MIN: f64 = 100.0;
 const FSYNC_SECONDS_MAX: f64 = 0.01;
 const COMMIT_SECONDS_MAX: f64 = 0.25;
-/// The default heartbeat interval.
+/// The highest acceptable p99 of the round trip between peers. It equals the default heartbeat interval.
 const ROUND_TRIP_SECONDS_MAX: f64 = 0.1;
 const FASTER_DISK: &str = "Give the member an SSD that no other busy program uses.";
 
@@ -67,7 +67,7 @@ pub(super) fn quota(facts: &Facts) -> Check {
         let unused = status.db_size.saturating_sub(status.db_size_in_use);
         let text =
             format!("{name} uses {} of {} ({percent:.0} %)", size(status.db_size), size(quota));
-        // A large file alone is no failure, because detcd counts only the space in use.
+        // Fail on the bytes in use, not on the file size, because only those count against detcd's quota.
         if 100.0 * status.db_size_in_use as f64 / quota as f64 >= FAIL_PERCENT {
             check.fail(text, &advice);
         } else if percent >= WARN_PERCENT {
@@ -95,7 +95,8 @@ pub(super) fn network(facts: &Facts) -> Check {
     if facts.members.len() == 1 {
         return check.or_ok("a single member has no peers");
     }
-    // Followers need no connection to each other. Members that are down have their own finding.
+    // Check only the leader's connections, because followers do not need to reach each other. Skip peers that are down,
+    // which the `members` check already reports.
     let is_up = |id: &u64| facts.members.iter().any(|it| it.member.id == *id && it.reading.is_ok());
     for (name, reading) in
         facts.readings().filter(|(name, it)| facts.name(it.status.leader) == *name)
@@ -119,7 +120,7 @@ fn percentile(facts: &Facts, mut check: Check, metric: &str, max: f64, advice: &
     let all = facts.measured(&mut check, |metrics| Some(metrics.histogram(metric)));
     let all = all.into_iter().filter(|(_, histogram)| histogram.count() >= MEASUREMENTS_MIN);
     let all: Vec<_> = all.filter_map(|(name, histogram)| Some((name, histogram.p99()?))).collect();
-    // One member is enough, because only the leader of detcd measures round trips.
+    // Skip the check only if no member has enough samples. In detcd, only the leader measures round trips.
     if all.is_empty() && check.findings.is_empty() {
         check.skip(format!("no member has {MEASUREMENTS_MIN} measurements yet"));
     }

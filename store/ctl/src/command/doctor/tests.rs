@@ -1,4 +1,4 @@
-//! Damages the facts of a healthy cluster in one way at a time.
+//! Tests `doctor`'s checks. Each case starts from the data of a healthy cluster and introduces one problem.
 
 use std::time::Duration;
 
@@ -40,7 +40,8 @@ fn first(facts: &mut Facts) -> &mut Reading {
     facts.members[0].reading.as_mut().unwrap()
 }
 
-/// Each finding that is not `Ok` must begin with its text in `expected`.
+/// Applies `damage` to a healthy cluster's facts and runs all checks. Asserts that the findings other than `Ok` start
+/// with the texts in `expected`, in order.
 #[track_caller]
 fn finds(expected: &[&str], damage: impl FnOnce(&mut Facts)) {
     let mut facts = Facts {

@@ -11,14 +11,14 @@ use crate::failure::Failure;
 use crate::progress::Progress;
 use crate::session::{Session, repeated};
 
-/// Passes the steps of each committed transaction to `written`.
+/// Writes `steps` in batches of at most `ops_max`. Calls `written` with each batch after its transaction commits.
 pub(super) async fn all(
     session: &Session,
     steps: &[Step],
     ops_max: usize,
     written: &mut impl FnMut(&[Step]),
 ) -> Result<(), Failure> {
-    // A key occurs in its comparison and in its operation.
+    // Count the key twice, because the transaction has it in both the comparison and the operation.
     let size = |step: &Step| 2 * step.key.len() + step.new.as_ref().map_or(0, Bytes::len);
     let batches = batches(steps, ops_max, size);
     rehearse(session, &batches).await?;
@@ -26,7 +26,8 @@ pub(super) async fn all(
     for batch in batches {
         progress.at(done as u64, steps.len() as u64);
         let stopped = format!("stopped after {done} of {} changes", steps.len());
-        // There is no retry, because it would mistake the first attempt for a concurrent change.
+        // Do not retry. If the first attempt was committed, the retry's comparisons would fail, and the import would
+        // report its own write as a concurrent change.
         let txn = transaction(batch, |step| step.mod_revision);
         let answer = session.answer(session.client.kv().txn(txn)).await.map_err(|failure| {
             let unknown = format!("the next {} may have been written", batch.len());
@@ -45,8 +46,8 @@ pub(super) async fn all(
     Ok(())
 }
 
-/// Sends each transaction with comparisons that cannot hold. The server checks its limits and the user's permissions,
-/// but writes no key.
+/// A dry run on the server: sends each transaction with comparisons that are always false. The server still checks its
+/// request limits and the user's permissions, but writes no key.
 async fn rehearse(session: &Session, batches: &[&[Step]]) -> Result<(), Failure> {
     let mut progress = Progress::new("checking");
     for (done, batch) in batches.iter().enumerate() {

@@ -58,7 +58,7 @@ fn input<'a>(import: &'a Import, global: &Global) -> Result<(Entries, &'a [u8]),
         return Err(Failure::arguments("import needs a file, or - for stdin"));
     };
     let prefix = arguments::prefix("import", rest)?;
-    // An unset shell variable gives an empty prefix, which matches all keys.
+    // An empty prefix would prune the whole key space, and probably comes from an unset shell variable.
     if import.prune && prefix.is_empty() {
         return Err(Failure::arguments(
             "--prune needs a prefix that is not empty: import FILE PREFIX --prune",
@@ -77,7 +77,7 @@ fn input<'a>(import: &'a Import, global: &Global) -> Result<(Entries, &'a [u8]),
         let (key, prefix) = (readable::text(key), readable::text(prefix));
         return Err(Failure::input(format!("the file's key {key} is outside the prefix {prefix}")));
     }
-    // A failed command in a pipeline leaves an empty input.
+    // Empty input would prune every key under the prefix, and probably comes from a failed command in a pipeline.
     if import.prune && entries.is_empty() {
         let text =
             "the file has no keys, so --prune would delete everything; use del --prefix for that";
@@ -86,7 +86,8 @@ fn input<'a>(import: &'a Import, global: &Global) -> Result<(Entries, &'a [u8]),
     Ok((entries, prefix))
 }
 
-/// Explains a transaction that failed before the first write. `first` is the first of its `count` keys.
+/// Adds context to the error of a transaction that failed before the import wrote anything. The transaction has `count`
+/// keys, starting with `first`.
 fn refused(failure: Failure, verb: &str, first: &[u8], count: usize) -> Failure {
     let cause = match failure.text == Some(Error::TooManyOps.to_string()) {
         true => "lower --max-txn-ops to the server's setting".to_owned(),

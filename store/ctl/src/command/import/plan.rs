@@ -15,7 +15,7 @@ use crate::session::{Session, repeated};
 const PLAN_BYTES_MAX: usize = 2 << 30;
 
 pub(super) struct Options<'a> {
-    /// The prefix under which keys that the file lacks are deleted.
+    /// If set, keys under this prefix are deleted unless they are in the file or have a lease.
     pub(super) prune: Option<&'a [u8]>,
     pub(super) ops_max: usize,
     pub(super) keeps_old_values: bool,
@@ -42,7 +42,8 @@ impl Step {
     }
 }
 
-/// Returns the writes in key order, and then the deletions. An interrupted import thus never loses a renamed key.
+/// Returns the puts in key order, followed by the deletions. If the file renames a key, the new key is thus written
+/// before the old one is deleted, and an interrupted import cannot lose the value.
 pub(super) async fn steps(
     session: &Session,
     entries: Entries,
@@ -84,7 +85,7 @@ impl Plan {
         entries.into_iter().try_for_each(|(key, value)| self.add(&key, None, Some(value)))
     }
 
-    /// Reads only the file's keys, because the user may lack the permission for those between them.
+    /// Reads each of the file's keys individually. A range read could include keys that the user may not read.
     async fn compare_keys(
         &mut self,
         session: &Session,

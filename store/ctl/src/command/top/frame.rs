@@ -1,4 +1,4 @@
-//! The numbers on one screen. `None` is a number that is unknown.
+//! The data that `top` shows in one refresh of the screen. `None` stands for an unknown value.
 
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
@@ -106,7 +106,8 @@ impl Frame {
         usage: Result<Usage, String>,
         samples: Result<Vec<Sample>, String>,
     ) {
-        // The watch reconnects silently, so its numbers would look current during an outage.
+        // Hide the key counts during an outage. The watch that updates them keeps reconnecting without reporting an
+        // error, so stale counts would look current.
         let is_served =
             self.members.iter().any(|row| row.role != "learner" && row.read_seconds.is_some());
         let usage = if is_served {
@@ -164,7 +165,7 @@ fn member_row(seen: &Seen, now: &Reading, then: Option<&Reading>) -> MemberRow {
     let both = metrics.zip(then.and_then(|then| then.metrics.as_ref().ok()));
     let rate = |methods: &[&str]| {
         let calls = both.map(|(now, then)| now.calls(methods) - then.calls(methods))?;
-        // A restart resets the counters.
+        // A negative difference means that the member restarted and reset its counters, so the rate is unknown.
         (calls >= 0.0).then_some(calls / (now.at - then?.at).as_secs_f64())
     };
     MemberRow {
@@ -187,7 +188,7 @@ fn member_row(seen: &Seen, now: &Reading, then: Option<&Reading>) -> MemberRow {
 }
 
 struct Rows {
-    /// Zero in each column whose source has answered.
+    /// The template for new rows: zero in the columns for which data is available, and `None` in the rest.
     blank: PrefixRow,
     by_group: BTreeMap<Group, PrefixRow>,
 }

@@ -7,7 +7,8 @@ use super::screen::Size;
 use crate::print::readable::{clipped, escaped, latency};
 use crate::print::size;
 
-/// The heads and widths of the columns after the name. Fixed widths keep the screen still.
+/// The headings and widths of the columns after the name. The widths are fixed, so that columns do not shift between
+/// refreshes.
 const MEMBER: [(&str, usize); 8] = [
     ("ROLE", 8),
     ("LAG", 6),
@@ -39,7 +40,7 @@ pub(super) fn plain(frame: &Frame) -> String {
     lines(frame, usize::MAX).into_iter().map(|line| line.text + "\n").collect::<String>() + "\n"
 }
 
-/// One line for each row of the terminal.
+/// Renders the frame as exactly `size.rows` lines, clipped to the terminal's width. The last line is the footer.
 pub(super) fn fitted(frame: &Frame, order: Order, size: Size) -> Vec<String> {
     let (mut lines, room) = (lines(frame, size.columns), size.rows - 1);
     let mut footer = "q quit".to_owned();

@@ -92,7 +92,7 @@ struct Source {
 impl Source {
     async fn run(mut self, tracker: Option<&Tracker>, global: &Global) {
         let Some(tracker) = tracker else { return self.produce(None).await };
-        // This connects to all members, so that the watch can move to any of them.
+        // Connect to all members first, so that the tracker's watch can fail over to any voter's endpoint.
         self.survey.look().await;
         let known = self.survey.voters().map(|link| &link.endpoint).chain(&global.endpoints);
         let known = known.filter(|endpoint| !self.survey.foreign.contains(endpoint));
@@ -105,7 +105,7 @@ impl Source {
     }
 
     async fn produce(mut self, tracker: Option<&Tracker>) {
-        // A script needs complete numbers in the first frame.
+        // In non-interactive mode, wait for the initial key count, so that scripts get a complete first frame.
         if let Some(tracker) = tracker.filter(|_| !self.is_live) {
             tracker.first_attempt().await;
         }

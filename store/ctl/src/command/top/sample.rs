@@ -14,7 +14,7 @@ use super::usage::Group;
 use crate::print::readable;
 use crate::survey::{Link, Survey};
 
-/// The server's limit.
+/// The longest sampling period that the server accepts.
 const TIME_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Deserialize)]

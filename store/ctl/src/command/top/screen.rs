@@ -32,7 +32,7 @@ impl Screen {
     pub(super) fn open() -> Result<Self, Failure> {
         let screen = Self { original: termios::tcgetattr(stdin()).map_err(unusable)? };
         let mut raw = screen.original.clone();
-        // With ISIG, Ctrl-Z would leave the shell on the alternate screen.
+        // Disable ISIG too: Ctrl-Z would suspend `top` without restoring the terminal.
         raw.local_modes.remove(LocalModes::ICANON | LocalModes::ECHO | LocalModes::ISIG);
         raw.special_codes[SpecialCodeIndex::VMIN] = 0;
         raw.special_codes[SpecialCodeIndex::VTIME] = 0;
@@ -62,7 +62,7 @@ impl Screen {
     /// Replaces the lines one by one, because clearing the screen would flicker.
     pub(super) fn draw(&self, lines: &[String]) -> Result<(), Failure> {
         let rows = (1..).zip(lines).map(|(row, line)| format!("\x1b[{row};1H\x1b[2K{line}"));
-        // The cursor rests on the empty second line, where a warning on stderr hides nothing.
+        // Leave the cursor on the empty second line, so that a warning on stderr does not overwrite any data.
         output::write(&mut stdout(), (rows.collect::<String>() + "\x1b[2;1H").as_bytes())
     }
 }

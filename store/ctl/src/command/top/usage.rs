@@ -22,10 +22,10 @@ use crate::session::Session;
 use crate::watching::Watching;
 
 const PREFIXES_MAX: usize = 10_000;
-/// Long, because each attempt may read all keys.
+/// The pause before counting again after an error. It is long, because each attempt may read all keys.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
-/// A prefix, or `None` for all prefixes beyond a limit.
+/// A key prefix. `None` is the overflow group, which collects the remaining keys when there are too many prefixes.
 pub(super) type Group = Option<Vec<u8>>;
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -53,7 +53,8 @@ impl Usage {
         self.groups.entry(group.filter(|_| fits)).or_default()
     }
 
-    /// Returns `None` if a compaction has removed the previous value, whose size is needed.
+    /// Updates the totals for a watch event. Returns `None` if the size of the key's previous value is unknown, because
+    /// that value has been compacted.
     fn apply(&mut self, grouping: &Grouping, event: &Event) -> Option<()> {
         let (kv, is_put) = (event.kv.as_ref()?, event.r#type() == EventType::Put);
         let totals = self.totals(grouping, &kv.key);
@@ -71,7 +72,8 @@ impl Usage {
         let taken = self.clone();
         self.since = Moment::now();
         self.groups.values_mut().for_each(|totals| totals.writes = 0);
-        // No place is freed while keys are beyond the limit. Their deletion must reach the group that counted them.
+        // Drop empty groups only if the overflow group (`None`) has no keys. Otherwise, a prefix counted there could
+        // get a freed slot, and deleting its keys would then decrement the wrong group.
         if self.groups.get(&None).is_none_or(|other| other.keys == 0) {
             self.groups.retain(|_, totals| totals.keys > 0);
         }
@@ -88,7 +90,7 @@ impl Totals {
 
 pub(super) struct Tracker {
     pub(super) grouping: Grouping,
-    /// The numbers, or why there are none.
+    /// The current counts, or a message that explains why they are unavailable.
     state: Mutex<Result<Usage, String>>,
     attempted: Notify,
 }

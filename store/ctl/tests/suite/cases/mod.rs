@@ -76,13 +76,13 @@ impl Tools {
         let program = match words.next().as_deref() {
             Some("etcdctl") => &self.etcdctl,
             Some("etcdutl") => &self.etcdutl,
-            other => panic!("{other:?} is no tool"),
+            other => panic!("unknown tool {other:?}"),
         };
         let mut child = Command::new(program);
         child.args(words).current_dir(&self.folder);
         if *program == self.etcdctl && !command.contains("--endpoints") {
             child.env("ETCDCTL_ENDPOINTS", &self.endpoint);
-            // The defaults are too short for a login on a busy machine.
+            // The default timeouts are too short for a login on a busy machine.
             child.env("ETCDCTL_DIAL_TIMEOUT", "1m").env("ETCDCTL_COMMAND_TIMEOUT", "1m");
         }
         child.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
