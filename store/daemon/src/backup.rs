@@ -8,7 +8,7 @@ use detcd_backup::Command;
 use crate::complain;
 use crate::signals::{self, EndSignal};
 
-/// Runs the backup command on the command line; `None` if there is none.
+/// Runs `detcd backup` and returns its exit code. Returns `None` if the first argument is not `backup`.
 pub(crate) fn run() -> Option<ExitCode> {
     let mut arguments = std::env::args_os().skip(1);
     arguments.next().filter(|first| first == "backup")?;

@@ -203,7 +203,8 @@ async fn start(settings: Settings) -> Result<Option<(daemon::Member, Option<Audi
         config.cluster()?;
     }
     let disk = place.lock().await?;
-    // Check TLS before `prepare`: if the start failed after a takeover, etcd could no longer use its data either.
+    // Check the TLS files before `prepare` converts etcd's data directory. After the conversion, etcd cannot start here
+    // anymore, so a TLS error would leave the operator with neither etcd nor detcd.
     check_tls(&config, &disk).await?;
     if let Some(audit) = &audit {
         audit.check_file()?;

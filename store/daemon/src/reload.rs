@@ -54,7 +54,7 @@ impl Reloads {
                 "the settings describe another member: name or data-dir differs".to_owned(),
             ]);
         }
-        // A refused reload must not leave new certificates behind.
+        // Validate the settings before generating self-signed certificates, so that a rejected reload creates no files.
         member.reloader().check(&new.config).await?;
         let new = TokioRuntime::blocking(move || with_certificates(new)).await?;
         member.reloader().reload(&new.config).await?;

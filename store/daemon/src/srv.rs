@@ -1,4 +1,4 @@
-//! Takes the founding members from DNS SRV records (K5).
+//! Looks up the initial cluster in DNS SRV records (K5).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,8 +20,8 @@ pub(crate) struct Srv {
 }
 
 impl Srv {
-    /// Sets `config.initial_cluster` from DNS. If the member already has data, a failed lookup is only a warning: it
-    /// then needs the initial cluster only if its first start was interrupted.
+    /// Sets `config.initial_cluster` from DNS. If the member already has data, a failed lookup is only a warning. Such
+    /// a member needs the initial cluster only if its first start was interrupted.
     pub(crate) async fn discover(
         &self,
         config: &mut Config,

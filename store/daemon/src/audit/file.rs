@@ -24,7 +24,7 @@ impl AuditFile {
         Ok(Self { path, rotation: rotation.zip(cleaner), has_warned: Cell::new(false) })
     }
 
-    /// Opens the path for each call, so that a tool such as logrotate can move the file without a signal.
+    /// Appends and syncs `lines`. Reopens the file each time, so that logrotate can move it without sending a signal.
     pub(super) fn append(&self, lines: &str) -> io::Result<()> {
         self.rotate_if_full();
         let mut file = open(&self.path)?;
@@ -36,7 +36,8 @@ impl AuditFile {
         }
         let written = file.write_all(lines.as_bytes()).and_then(|()| file.sync_data());
         if written.is_err() {
-            // A full disk may have taken half a line. If it cannot be removed, the next call ends it.
+            // Undo a partial write, as caused by a full disk. If this fails too, the next call terminates the torn
+            // line.
             let _ = file.set_len(length);
         }
         written
@@ -69,7 +70,7 @@ pub(super) fn open(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// A crash can leave half a line, which must not spoil the next one.
+/// Appends a newline if a crash left the last line incomplete, so that the next record starts on its own line.
 fn end_torn_line(file: &mut File, length: u64) -> io::Result<()> {
     let mut last = [0];
     file.read_exact_at(&mut last, length - 1)?;

@@ -1,7 +1,8 @@
 //! The audit log, which records who changed which keys.
 //!
-//! The member's applier puts records into a bounded [`Queue`], and a thread writes them, so the member never waits for
-//! the log's disk. Revisions are consecutive, so every loss is detected and written as a gap.
+//! While the member applies entries, it puts records into a bounded [`Queue`]. A separate thread writes them to the
+//! file, so a slow audit disk never blocks the member. Lost records are always detected, because revisions are
+//! consecutive. The missing range of revisions is then logged as a "gap" record.
 
 mod file;
 mod filter;
@@ -26,7 +27,7 @@ use self::writer::Position;
 use crate::log_rotation::Rotation;
 
 const QUEUE_BYTES_MAX: usize = 64 << 20;
-/// Longest time that a stopping process waits for the log's disk.
+/// How long the shutdown waits for the remaining audit records to be written.
 const CLOSE_LIMIT: Duration = Duration::from_secs(10);
 
 /// The settings of the audit log.
@@ -43,7 +44,8 @@ impl Audit {
         value: impl Fn(&'static str) -> &'a str,
     ) -> Result<Option<Self>, String> {
         let path = value("audit-log-path").to_owned();
-        // `--log-outputs` and Kubernetes' `--audit-log-path` read these names as streams.
+        // Users may expect these names to select stdout or stderr, as in `--log-outputs` or in Kubernetes' audit flag.
+        // Reject them instead of creating a file with such a name.
         if ["-", "stdout", "stderr"].contains(&path.as_str()) {
             return Err(format!("--audit-log-path must name a file, not the stream {path:?}"));
         }

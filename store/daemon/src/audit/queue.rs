@@ -1,4 +1,4 @@
-//! The records that wait for the writer. A full queue replaces new records with a gap.
+//! Buffers audit records for the writer thread. A full queue drops new records and notes their revisions as a gap.
 
 use std::mem;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -8,7 +8,8 @@ use super::record::{Changes, Gap, GapReason, Record};
 pub(super) struct Queue {
     state: Mutex<State>,
     wake: Condvar,
-    /// The last record may exceed this limit. Otherwise, no member could log a very large deletion.
+    /// The queue is full at this size. Below it, a record of any size is accepted, so that even a deletion whose record
+    /// exceeds the limit can be logged.
     bytes_max: usize,
 }
 
@@ -45,10 +46,11 @@ impl Queue {
         self.advance(&mut state, revision);
     }
 
-    /// Notes that the member has reached `revision` without applying commands.
+    /// Records that the member's state jumped to `revision`, at startup or through a snapshot. Skipped revisions become
+    /// a gap.
     ///
-    /// After a jump backwards, the replayed commands are logged again. Skipping them could hide changes, because
-    /// `--force-new-cluster` can give their revisions to other commands.
+    /// After a jump backwards, the member replays commands, and their revisions are logged a second time. These records
+    /// are not always duplicates: after `--force-new-cluster`, the same revisions can belong to other commands.
     pub(super) fn jump(&self, revision: i64, reason: GapReason) {
         let mut state = self.lock();
         if revision > state.revision {

@@ -26,7 +26,7 @@ pub(super) struct Changes {
 #[derive(Debug, PartialEq, Eq)]
 struct ChangedKey {
     kind: EventKind,
-    /// A copy, because the event's key shares its allocation with the value.
+    /// A copy of the key. The event's key shares an allocation with the value, and would keep the value in memory.
     key: Vec<u8>,
     lease: i64,
 }
@@ -119,9 +119,9 @@ pub(super) struct Gap {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum GapReason {
-    /// The database was ahead of the log when the member started.
+    /// At startup, the database contained revisions that the audit log had not recorded.
     Start,
-    /// The member received the leader's state instead of the commands.
+    /// The member installed a snapshot from the leader, so it never applied the commands of these revisions.
     Snapshot,
     /// The queue was full.
     Overflow,

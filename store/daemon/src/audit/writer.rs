@@ -1,4 +1,4 @@
-//! Moves records from the queue to the file, and remembers how far the file reaches.
+//! Writes queued records to the audit file, and stores the last revision that the file covers.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -65,7 +65,8 @@ fn retry(write: impl Fn() -> io::Result<()>) {
     }
 }
 
-/// Stores the revision up to which the log is synced. The log's last line cannot tell, because of filters and rotation.
+/// A small file with the revision up to which the audit log is synced. The audit log's last line does not show this
+/// revision, because later changes may have been filtered out, or the log may have been rotated.
 ///
 /// This file needs no fsync: an old or lost position only makes the reported gap larger than the real one.
 pub(super) struct Position(File);

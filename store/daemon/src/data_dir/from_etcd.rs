@@ -147,7 +147,7 @@ fn set_aside(member: &Path, own_log: Option<&Path>) -> io::Result<()> {
             continue;
         }
         match fs::rename(&folder, old.join(name)) {
-            // A mount point cannot be moved.
+            // Leave `wal` in place if it is a mount point, which cannot be renamed.
             Err(error) if name == WAL && error.kind() == io::ErrorKind::ResourceBusy => {}
             moved => moved?,
         }

@@ -1,8 +1,8 @@
 //! Samples the stacks of the threads that use the CPU.
 //!
 //! `pprof` unwinds each stack with libgcc in a SIGPROF handler. This deadlocks if the unwinder needs a lock that the
-//! interrupted code holds. So a dynamically linked program drops the samples that hit a system library. A static
-//! program cannot recognise these samples. It relies on GCC 12 and glibc 2.35, which unwind without a lock.
+//! interrupted code holds. To avoid this, a dynamically linked build discards samples that interrupt a system library.
+//! A static build cannot recognise such samples, so it relies on the lock-free unwinding of GCC 12 and glibc 2.35.
 //!
 //! The crate's other unwinders are less safe: `framehop-unwinder` allocates in its first signal, and `frame-pointer`
 //! needs a rebuilt standard library.
@@ -22,7 +22,7 @@ const SAMPLES_PER_SECOND: i32 = 100;
 const SYSTEM_LIBRARIES: [&str; 8] =
     ["libc.so", "libc-2", "libgcc", "libpthread", "ld-linux", "vdso", "libsystem_", "libunwind"];
 
-/// A process has only one profiling timer.
+/// Allows one profile at a time, because a process has only one profiling timer.
 static TIMER: Semaphore = Semaphore::const_new(1);
 
 pub(super) enum Error {
@@ -52,8 +52,8 @@ fn sample(duration: Duration, caller: &Receiver<Infallible>) -> pprof::Result<Re
     profiler.report().frames_post_processor(remove_unwinder).build()
 }
 
-/// `pprof` removes its signal handler from a stack, but not the functions that the handler calls. They would appear to
-/// use all the time.
+/// Removes the unwinder's own frames from the top of a stack. `pprof` removes only its signal handler, so these frames
+/// would be in every sample and appear to use all the CPU time.
 fn remove_unwinder(stack: &mut Frames) {
     let unwinds = |symbol: &Symbol| {
         let name = symbol.name();

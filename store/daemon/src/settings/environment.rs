@@ -8,8 +8,8 @@ use super::{Source, Values, value};
 
 const PREFIX: &str = "ETCD_";
 
-/// Reads the `ETCD_*` variables. As in etcd, it is an error to set a variable whose flag is also in `flags`, the
-/// command line values.
+/// Reads the `ETCD_*` variables. `flags` contains the values from the command line. As in etcd, it is an error to set
+/// both a flag and its variable.
 pub(super) fn read(
     variables: impl IntoIterator<Item = (OsString, OsString)>,
     flags: &Values,
@@ -20,7 +20,7 @@ pub(super) fn read(
         if !variable.starts_with(PREFIX) || text.as_encoded_bytes().trim_ascii().is_empty() {
             continue;
         }
-        // A shell that reads an environment file keeps the CR of a CRLF line ending.
+        // Trim trailing whitespace: if a shell sources a file with CRLF line endings, each value ends with a CR.
         let Some(text) = text.to_str().map(str::trim_ascii_end) else {
             source.problems.push(format!("{variable} is not valid text"));
             continue;

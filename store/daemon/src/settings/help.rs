@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::flag::Effect;
 use super::table::FLAGS;
 
-/// Describes all flags with an effect and lists the others.
+/// Builds the help text. Supported flags get a description; ignored, unsupported and renamed flags are only listed.
 pub(super) fn text() -> String {
     let mut text = "A strongly consistent key-value store with etcd's v3 API.\n\n\
                     Usage: detcd [flags]\n       \

@@ -1,6 +1,6 @@
 //! The messages of the OpenTelemetry protocol for traces, with only the fields that detcd sends.
 //!
-//! The official crate for these messages depends on the whole OpenTelemetry SDK.
+//! They are defined here, because the official crate for them would pull in the whole OpenTelemetry SDK.
 
 use prost::Message;
 

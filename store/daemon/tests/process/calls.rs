@@ -60,7 +60,7 @@ async fn a_call_ends_at_its_deadline_and_leaves_the_queue_of_its_lock() {
     );
     client.lock().unlock(UnlockRequest { key: owner.key }).await.unwrap();
     let next = tokio::time::timeout(PATIENCE, client.lock().lock(lock(0))).await;
-    next.expect("nobody is before it").unwrap();
+    next.expect("the timed-out call has left the lock's queue").unwrap();
 
     let mut request = Request::new(tokio_stream::pending());
     request.set_timeout(Duration::from_millis(100));

@@ -101,7 +101,7 @@ async fn clients_cannot_use_up_the_file_descriptors() {
     // Defragmentation opens files, so it needs free file descriptors.
     client.maintenance().defragment(DefragmentRequest {}).await.unwrap();
     drop(users);
-    eventually("there is room again", async || user(&member.address())).await;
+    eventually("a connection is accepted again", async || user(&member.address())).await;
 }
 
 #[tokio::test]

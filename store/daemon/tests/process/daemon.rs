@@ -29,7 +29,7 @@ pub async fn eventually<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>)
         }
     };
     let found = tokio::time::timeout(PATIENCE, looking).await;
-    found.unwrap_or_else(|_| panic!("waited for {PATIENCE:?}, in vain: {what}"))
+    found.unwrap_or_else(|_| panic!("timed out after {PATIENCE:?} waiting for: {what}"))
 }
 
 pub async fn pause() {
@@ -171,7 +171,7 @@ impl Member {
             .stdout(Stdio::null())
             .spawn()
             .unwrap_or_else(|error| panic!("starting {}: {error}", self.binary.display()));
-        let before = self.process.lock().expect("nobody panics here").replace(child);
+        let before = self.process.lock().expect("no poisoned lock").replace(child);
         assert!(before.is_none(), "{} runs already", self.name);
     }
 
@@ -184,14 +184,14 @@ impl Member {
 
     /// Kills the process (SIGKILL) and waits for its end.
     pub fn kill(&self) {
-        let child = self.process.lock().expect("nobody panics here").take();
+        let child = self.process.lock().expect("no poisoned lock").take();
         let mut child = child.expect("the member runs");
         child.kill().expect("a child can be killed");
         child.wait().expect("a child can be waited for");
     }
 
     pub fn pid(&self) -> u32 {
-        self.process.lock().expect("nobody panics here").as_ref().expect("the member runs").id()
+        self.process.lock().expect("no poisoned lock").as_ref().expect("the member runs").id()
     }
 
     /// Sends SIGTERM.
@@ -209,12 +209,12 @@ impl Member {
     pub async fn ended(&self) -> ExitStatus {
         let what = format!("the end of {}", self.name);
         let status = eventually(&what, async || {
-            let mut process = self.process.lock().expect("nobody panics here");
+            let mut process = self.process.lock().expect("no poisoned lock");
             let child = process.as_mut().expect("the member was started");
-            child.try_wait().expect("a child can be asked")
+            child.try_wait().expect("the child's status can be read")
         });
         let status = status.await;
-        self.process.lock().expect("nobody panics here").take();
+        self.process.lock().expect("no poisoned lock").take();
         status
     }
 

@@ -18,7 +18,7 @@ async fn a_starting_member_defragments_above_its_threshold() {
     for _ in 0..20 {
         put(&client, "k", &"v".repeat(500_000)).await.unwrap();
     }
-    // The first compaction only moves the values from memory to the file.
+    // Compacting at revision 1 only flushes the values to the database file. Compacting at 21 then frees their space.
     for revision in [1, 21] {
         client.kv().compact(CompactionRequest { revision, physical: true }).await.unwrap();
     }

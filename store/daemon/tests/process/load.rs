@@ -17,8 +17,8 @@ const WRITES: usize = 100;
 /// The number of writes per writer during a rolling restart. It is higher than `WRITES`, because
 /// graceful restarts interrupt clients only briefly.
 const WRITES_IN_TURN: usize = 300;
-/// Acknowledged writes after which `leader_is_killed` kills the leader; it restarts it at `RESTART_AFTER`.
-/// `all_are_killed` kills and restarts every member at both counts.
+/// The numbers of acknowledged writes at which `leader_is_killed` kills the leader (`KILL_AFTER`) and restarts it
+/// (`RESTART_AFTER`). `all_are_killed` kills and restarts every member at both counts.
 const KILL_AFTER: usize = 150;
 const RESTART_AFTER: usize = 350;
 
@@ -121,17 +121,17 @@ struct Progress {
 
 impl Progress {
     fn acknowledged(&self) {
-        self.times.lock().expect("nobody panics here").push(Instant::now());
+        self.times.lock().expect("no poisoned lock").push(Instant::now());
     }
 
     fn count(&self) -> usize {
-        self.times.lock().expect("nobody panics here").len()
+        self.times.lock().expect("no poisoned lock").len()
     }
 
     /// Prints the longest gap between acknowledged writes, for information only. Use `--nocapture`
     /// to see it.
     fn tell(&self) {
-        let times = self.times.lock().expect("nobody panics here");
+        let times = self.times.lock().expect("no poisoned lock");
         let longest = times.windows(2).map(|pair| pair[1] - pair[0]).max();
         let all = times.first().zip(times.last()).map(|(first, last)| *last - *first);
         eprintln!(
@@ -180,7 +180,8 @@ impl Load {
     async fn ends_well<C: Client>(self, cluster: &Cluster) {
         let mut acknowledged = Vec::new();
         for writer in self.writers {
-            acknowledged.extend(patiently("the end of a writer", writer).await.expect("it writes"));
+            acknowledged
+                .extend(patiently("the end of a writer", writer).await.expect("no writer panics"));
         }
         self.acknowledged.tell();
         put::<C>(&cluster.addresses(), LAST).await;
@@ -198,7 +199,7 @@ impl Load {
 
 async fn patiently<T>(what: &str, doing: impl Future<Output = T>) -> T {
     let done = tokio::time::timeout(PATIENCE, doing).await;
-    done.unwrap_or_else(|_| panic!("waited for {PATIENCE:?}, in vain: {what}"))
+    done.unwrap_or_else(|_| panic!("timed out after {PATIENCE:?} waiting for: {what}"))
 }
 
 /// Writes a key through any member that accepts the write, and returns the revision.
@@ -251,12 +252,12 @@ async fn write<C: Client>(
 async fn watch<C: Client>(addresses: Vec<String>, from: i64) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
     for address in addresses.iter().cycle() {
-        let next = from + i64::try_from(rows.len()).expect("few");
+        let next = from + i64::try_from(rows.len()).expect("the count fits in i64");
         let opened = async { C::connect(address).await?.watch(PREFIX, next).await };
         if let Ok(mut stream) = opened.await {
             while let Ok(changes) = C::changes(&mut stream).await {
                 for row in changes {
-                    let next = from + i64::try_from(rows.len()).expect("few");
+                    let next = from + i64::try_from(rows.len()).expect("the count fits in i64");
                     assert_eq!(row.revision, next, "every revision once and in order: {row:?}");
                     rows.push(row);
                 }
@@ -278,7 +279,7 @@ async fn reads_back<C: Client>(member: &Member, acknowledged: &[Row]) {
     })
     .await;
     for row in acknowledged {
-        let found = client.get(&row.key, row.revision).await.expect("a read of the past");
+        let found = client.get(&row.key, row.revision).await.expect("the old revision is readable");
         assert_eq!(found.as_ref(), Some(row), "read back from {}", member.name);
     }
 }

@@ -22,7 +22,7 @@ async fn exceeds(member: &Member, series: &str, bound: f64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_measures_the_traffic_with_each_member_and_counts_failures_when_one_dies() {
-    // Covers the contracts M61, M63 to M65.
+    // Checks the per-peer metrics for bytes, round trips and send failures (M61, M63 to M65).
     let cluster = Cluster::start(BINARY.as_ref(), 3);
     let leader = load::leader::<Typed>(&cluster).await;
     let other = cluster.members.iter().find(|member| member.name != leader.name).unwrap();
@@ -77,7 +77,7 @@ async fn the_log_contains_the_lines_that_scripts_wait_for() {
 
 #[tokio::test]
 async fn a_process_reports_its_resources() {
-    // Covers the contracts M105, M106, M112 to M116, H9.
+    // Checks the metrics for CPU, memory and file descriptors (M105, M106, M112 to M116), and `/debug/vars` (H9).
     let scratch = Scratch::new();
     let member = member(&scratch);
     member.start();

@@ -1,4 +1,4 @@
-//! Tests the pages below `/debug/pprof/` (H10). The session `profiles.t` reads a profile with Go's tool.
+//! Tests the pages below `/debug/pprof/` (H10). A separate test, `profiles.t`, reads a profile with `go tool pprof`.
 
 use super::connections::{logged, started};
 use super::daemon::{Scratch, eventually, free_port};

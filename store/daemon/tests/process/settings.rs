@@ -33,7 +33,7 @@ fn start_service(command: &mut Command, folder: &Path) -> Running {
 
 #[test]
 fn a_service_with_an_environment_file_is_ready_and_has_its_data_there() {
-    // Covers the contracts S62, S63.
+    // A systemd service that is configured only through `ETCD_*` variables starts and reports readiness (S62, S63).
     let scratch = Scratch::new();
     let url = |port: u16| format!("http://127.0.0.1:{port}");
     let (client, peer, pages) = (url(free_port()), url(free_port()), free_port());
@@ -49,7 +49,7 @@ fn a_service_with_an_environment_file_is_ready_and_has_its_data_there() {
     let _running = start_service(Command::new(BINARY).envs(variables), scratch.path());
     assert!(scratch.path().join("data/member").is_dir());
 
-    // Covers the contracts F90, H12.
+    // The metrics URL also serves health checks (F90, H12).
     let response = http::get(pages, "/readyz");
     assert!(
         response.starts_with("HTTP/1.1 200 OK\r\n") && response.ends_with("ok\n"),
@@ -59,7 +59,8 @@ fn a_service_with_an_environment_file_is_ready_and_has_its_data_there() {
 
 #[test]
 fn a_configuration_file_replaces_flags_and_variables() {
-    // Covers the contracts S95, S98.
+    // The flag, the variable and the file each name a different data directory. Only the file's is used.
+    // The file also contains obsolete keys (S95), and its path is relative (S98).
     let scratch = Scratch::new();
     fs::create_dir(scratch.path().join("conf.d")).unwrap();
     let file = format!(

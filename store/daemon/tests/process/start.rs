@@ -108,7 +108,7 @@ async fn an_unknown_flag_is_refused_with_status_2() {
     member.flags.push("--no-such-flag".to_owned());
     let said = refused(&member, 2).await;
     assert!(said.contains("--no-such-flag"), "{said}");
-    assert!(!member.data_dir.exists(), "it has left a directory behind");
+    assert!(!member.data_dir.exists(), "the failed start created a data directory");
 }
 
 #[tokio::test]
@@ -123,7 +123,7 @@ async fn a_name_that_is_not_in_the_initial_cluster_is_refused_with_etcds_text() 
         "couldn't find local name \"yd-ops-etcd-node1\" in the initial cluster configuration";
     assert!(said.contains(text), "{said}");
     assert!(said.contains("etcd-node1; set --name"), "{said}");
-    assert!(!member.data_dir.exists(), "it has left a directory behind");
+    assert!(!member.data_dir.exists(), "the failed start created a data directory");
 }
 
 #[tokio::test]
@@ -161,7 +161,7 @@ async fn a_founder_that_has_lost_its_disk_does_not_begin_anew() {
     fs::remove_dir_all(&lost.data_dir).unwrap();
     let said = refused(lost, 1).await;
     assert!(said.contains("has already been bootstrapped"), "{said}");
-    assert!(segments(lost).is_empty(), "it has begun a log");
+    assert!(segments(lost).is_empty(), "the failed start created a log segment");
 }
 
 #[tokio::test]

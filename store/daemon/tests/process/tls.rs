@@ -123,7 +123,7 @@ fn member(scratch: &Scratch) -> Member {
 
 #[tokio::test]
 async fn the_name_in_a_certificate_is_the_user() {
-    // Covers the contracts S5, F59, F60, G82.
+    // With `--client-cert-auth`, a client acts as the user in its certificate's common name (S5, F59, F60, G82).
     let (pki, scratch) = (Pki::new(), Scratch::new());
     let mut member = member(&scratch);
     member.flags.extend(pki.flags("--"));
@@ -156,7 +156,7 @@ async fn the_name_in_a_certificate_is_the_user() {
 
 #[tokio::test]
 async fn members_form_a_cluster_over_tls() {
-    // Covers the contracts F68, F69, F72, F73, K31, U21.
+    // Three members use mutual TLS for both peer and client connections (F68, F69, F72, F73, K31, U21).
     let pki = Pki::new();
     let mut cluster = Cluster::plan(BINARY.as_ref(), 3);
     for member in &mut cluster.members {
@@ -173,7 +173,7 @@ async fn members_form_a_cluster_over_tls() {
         let client = pki.connected(member, &issued).await;
         eventually("a write", async || put(&client).await.ok()).await;
     }
-    // A restarted member finds the others again, also after all certificates were replaced.
+    // After the certificate that all members share is replaced, a restarted member must still reconnect to its peers.
     pki.write("server", &pki.ca.issue("renewed", &["127.0.0.1"]));
     cluster.members[0].kill();
     cluster.members[0].start();
@@ -183,7 +183,7 @@ async fn members_form_a_cluster_over_tls() {
 
 #[tokio::test]
 async fn members_create_their_certificates() {
-    // Covers the contracts F67, F76, F79, K32.
+    // `--auto-tls` and `--peer-auto-tls` generate certificates once, and a restart reuses them (F67, F76, F79, K32).
     let (pki, scratch) = (Pki::new(), Scratch::new());
     let mut member = member(&scratch);
     member.flags.extend(

@@ -52,7 +52,7 @@ async fn a_call_continues_the_trace_of_its_client() {
     assert!(span.attributes.contains(&KeyValue::number("rpc.grpc.status_code", 3)), "{span:?}");
 }
 
-/// The Python package `opentelemetry-proto` encoded the expected bytes.
+/// The expected bytes were generated with the official Python package `opentelemetry-proto`.
 #[test]
 fn messages_have_the_official_encoding() {
     let span = otlp::Span {

@@ -89,7 +89,7 @@ impl Client for Typed {
     }
 
     async fn changes(watch: &mut Watch) -> Result<Vec<Row>, String> {
-        let response = watch.responses.message().await.map_err(words)?.ok_or("it ended")?;
+        let response = watch.responses.message().await.map_err(words)?.ok_or("stream ended")?;
         if response.canceled {
             return Err(response.cancel_reason);
         }

@@ -57,7 +57,7 @@ async fn an_allowed_page_writes_and_watches_with_its_token() {
     assert!(watch.read().unwrap().to_string().contains(r#""value":"dg==""#));
     assert!(ask(&mut watch, r#"{"cancel_request":{}}"#).contains(r#""canceled":true"#));
 
-    // The header of a text frame of 1 MiB.
+    // Send only the header of a 1 MiB text frame. The member must reject that size and advise the client to use POST.
     watch.get_mut().write_all(&[0x81, 0xff, 0, 0, 0, 0, 0, 0x10, 0, 0, 0, 0, 0, 0]).unwrap();
     assert!(watch.read().unwrap().to_string().ends_with("with POST"));
 
