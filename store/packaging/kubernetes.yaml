@@ -43,7 +43,7 @@ metadata:
 spec:
   serviceName: etcd-members
   replicas: 3
-  # The first member cannot become ready alone.
+  # Start all pods at once. The default waits until the first pod is ready, which needs a quorum.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -54,7 +54,7 @@ spec:
         app.kubernetes.io/name: detcd
     spec:
       automountServiceAccountToken: false
-      # The server would take variables such as ETCD_PORT for settings.
+      # Service links would inject variables such as ETCD_PORT, which the server would try to read as settings.
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
@@ -108,7 +108,8 @@ spec:
               containerPort: 2380
             - name: metrics
               containerPort: 2381
-          # Before it answers, a new member waits for the others, and a crashed one reads its whole database.
+          # Allow ten minutes for startup. Before it serves /livez, a new member waits for its peers, and a member that
+          # crashed scans its whole database.
           startupProbe:
             httpGet:
               path: /livez
