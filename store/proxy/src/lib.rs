@@ -1,6 +1,6 @@
 //! The TCP gateway (K29) and the gRPC proxy (K28).
 //!
-//! Must not know: how a member works. Both proxies are clients of a detcd or etcd cluster.
+//! Both proxies are ordinary clients of a detcd or etcd cluster, and must not depend on a member's internals.
 
 #![expect(clippy::disallowed_methods, reason = "the proxies never run in the simulator")]
 

@@ -36,7 +36,7 @@ struct Entries {
     bytes: usize,
 }
 
-/// Inserted without a response when its read starts, so that a concurrent write can invalidate it.
+/// A cached read. It is inserted without a response when the read starts, so that a concurrent write can invalidate it.
 struct Entry {
     key: Key,
     range: Option<KeyRange>,

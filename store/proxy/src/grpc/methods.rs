@@ -36,7 +36,8 @@ pub(super) struct Method {
     pub(super) descriptor: &'static MethodDescriptor,
 }
 
-/// Unknown methods are not forwarded, because they could reach keys outside the namespace.
+/// Looks up a method by its gRPC path. Unknown methods are not forwarded: the proxy could not add the `--namespace`
+/// prefix to their keys.
 pub(super) fn find(path: &str) -> Option<Method> {
     BY_PATH.get_key_value(path).map(|(path, descriptor)| Method { path, descriptor })
 }

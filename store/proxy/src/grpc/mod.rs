@@ -1,7 +1,7 @@
 //! The gRPC proxy.
 //!
-//! Messages stay encoded unless the proxy needs their content. Cached reads, watches and lease renewals are keyed by
-//! `Caller`, so responses are never shared between auth tokens.
+//! Messages stay encoded unless the proxy needs their content. Cached reads, watches and lease renewals are shared only
+//! between clients with the same auth token (see `Caller`).
 
 mod cache;
 mod caller;

@@ -107,7 +107,7 @@ impl Namespace {
         *key = [&self.0[..], key].concat().into();
     }
 
-    /// An empty key stays empty, so that the member refuses it.
+    /// Adds the prefix to a key. An empty key stays empty, so that the member still rejects the request.
     fn add_to_key(&self, key: &mut Bytes) {
         if !key.is_empty() {
             self.add(key);

@@ -68,7 +68,7 @@ impl Registry {
             () = self.refresh_forever(prefix, &mut lease) => {}
         }
         if let Some(id) = lease {
-            // If this fails, the lease expires.
+            // Ignore a failed revocation, because the lease then expires by itself.
             let _: Result<(), _> = self
                 .upstream
                 .ask(methods::LEASE_REVOKE, &Caller::default(), &pb::LeaseRevokeRequest { id })

@@ -1,4 +1,4 @@
-//! Command lines.
+//! Tests the validation of the proxies' flags.
 
 use std::net::TcpListener;
 

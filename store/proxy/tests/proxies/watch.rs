@@ -1,4 +1,4 @@
-//! Shared watches.
+//! Tests how the gRPC proxy shares upstream watches between clients.
 
 use std::time::Duration;
 

@@ -50,7 +50,8 @@ impl Source {
             filters,
             prev_kv,
             start_revision,
-            // Progress notifications advance `next` for idle watchers, so they can still resume after a compaction.
+            // Ask for progress notifications, which advance the revision from which an idle watcher would resume.
+            // Without them, a compaction could remove that revision.
             progress_notify: true,
             ..WatchCreateRequest::default()
         }));
@@ -83,8 +84,8 @@ impl Source {
         let watchers = [(watcher, subscriber)].into();
         watches.in_group(interest, |group| {
             group.add(id, Feed { next, is_current, reports_progress, progress, watchers });
-            // Do not merge a new watcher with a past start revision yet: its own feed must first show whether that
-            // revision is compacted.
+            // A new watcher that starts in the past keeps its own upstream watch for now. Only that watch can report
+            // that the start revision is compacted.
             if is_current || is_resumed {
                 group.merge(id);
             }
@@ -119,7 +120,7 @@ impl Source {
             }
         };
         let note = |next| match &end {
-            // The feed was compacted, but this watcher's next revision still exists, so it can resume.
+            // A compaction canceled the upstream watch, but spared this watcher's next revision, so it can resume.
             Ok(canceled) if (1..=next).contains(&canceled.compact_revision) => Note::Detached(next),
             Ok(canceled) => Note::Canceled(canceled.clone()),
             Err(Failure::Refused(status)) => Note::Failed(status.clone()),

@@ -1,4 +1,5 @@
-//! The feeds and watchers that have the same `Interest`. This code runs under a lock and never blocks.
+//! A group of watchers that can share upstream watches ("feeds"), because they have the same key range, options and
+//! auth token. This code runs under a lock and never blocks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ const CANDIDATES_MAX: usize = 16;
 #[derive(Default)]
 pub(super) struct Group {
     feeds: BTreeMap<u64, Feed>,
-    /// Maps each watcher's serial to the id of its feed.
+    /// Maps each watcher's proxy-wide id (its "serial") to the id of the feed that serves it.
     places: BTreeMap<u64, u64>,
 }
 
@@ -136,8 +137,9 @@ impl Group {
         saved
     }
 
-    /// Merges feed `id` into another feed, if there is one at the same revision, or one that is caught up and not ahead
-    /// of it. Either way, the moved watchers neither miss events nor wait for a history replay.
+    /// Moves the watchers of feed `id` to another feed, if one is suitable. The target must be at the same revision, or
+    /// be caught up with the member at an earlier revision. In both cases, the moved watchers miss no event and do not
+    /// wait for a history replay.
     pub(super) fn merge(&mut self, id: u64) {
         let Some(mut feed) = self.feeds.remove(&id) else { return };
         let fits = |other: &Feed| {

@@ -1,4 +1,4 @@
-//! The queue from the feeds to one client stream.
+//! The queue that carries responses from upstream watches ("feeds") to one client's watch stream.
 
 use std::sync::Arc;
 
@@ -15,13 +15,13 @@ pub(super) enum Note {
     Response(Arc<WatchResponse>, i64),
     /// The member canceled the watch, for example after a compaction.
     Canceled(Arc<WatchResponse>),
-    /// The watcher lost its feed and must resume from this revision.
+    /// The watcher no longer has an upstream watch, and must open a new one at this revision.
     Detached(i64),
     Failed(Status),
 }
 
 pub(super) struct Letter {
-    /// The serial of the watcher.
+    /// The recipient's proxy-wide id, from `Watches::serial`.
     pub(super) watcher: u64,
     pub(super) note: Note,
     _room: Option<OwnedSemaphorePermit>,
@@ -53,7 +53,7 @@ impl Inbox {
         self.letters.send(Letter { watcher, note, _room: Some(room) }).is_ok()
     }
 
-    /// Tells a watcher why it has lost its feed, even if the queue is full.
+    /// Queues a note that tells a watcher why its upstream watch has ended. This ignores the queue's size limit.
     pub(super) fn part(&self, watcher: u64, note: Note) {
         // The client may be gone.
         let _ = self.letters.send(Letter { watcher, note, _room: None });

@@ -1,8 +1,8 @@
-//! Lets watchers with the same interest share one watch on a member.
+//! Lets watchers with the same key range, options and auth token share one watch on a member.
 //!
 //! A *feed* is an upstream watch on a member. Every watcher starts with its own feed, so that the member checks its
-//! permissions and determines its start revision. It then moves to another feed if that one will deliver all the events
-//! it needs.
+//! permissions and determines its start revision. The watcher then moves to a shared feed, if there is one that will
+//! deliver all the events it needs.
 //!
 //! A watcher always knows the next revision that it needs. If its client is too slow or its feed breaks, the watcher is
 //! *detached*, and later opens a new feed at this revision. So no event is lost or repeated, and a feed never waits.
@@ -28,7 +28,7 @@ use super::namespace::Namespace;
 use super::upstream::Upstream;
 use crate::lock;
 
-/// What watchers must have in common to share a feed.
+/// What watchers must have in common to share an upstream watch.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Interest {
     key: Bytes,

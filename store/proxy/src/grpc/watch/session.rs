@@ -35,11 +35,12 @@ pub(super) struct Session {
     requests: Messages,
     inbox: Inbox,
     letters: mpsc::UnboundedReceiver<Letter>,
-    /// The watchers by their serials. As on a member, a compacted watcher keeps its id until the client cancels it.
+    /// The watchers by proxy-wide id ("serial"). As on a member, a watcher that a compaction has canceled keeps its
+    /// watch id until the client cancels it too.
     watchers: BTreeMap<u64, Watcher>,
     serials: BTreeMap<i64, u64>,
     next_id: i64,
-    /// Serials of watchers without a feed, each with its next revision.
+    /// The watchers that need a new upstream watch, as pairs of the key in `watchers` and the revision to resume at.
     detached: VecDeque<(u64, i64)>,
     /// Responses waiting to be sent: a single one, or the fragments of one.
     ready: VecDeque<WatchResponse>,
@@ -166,7 +167,7 @@ impl Session {
         source.feed(&self.watches, interest, (serial, subscriber), is_resumed);
     }
 
-    /// An unknown id gets no response (G51).
+    /// Cancels the watcher with this watch id. As in etcd, an unknown id gets no response (G51).
     fn cancel(&mut self, id: i64) {
         if let Some(serial) = self.serials.remove(&id)
             && let Some(watcher) = self.watchers.remove(&serial)
@@ -193,8 +194,8 @@ impl Session {
                     .retain(|event| event.kv.as_ref().is_some_and(|kv| kv.mod_revision >= from));
                 let is_requested_progress = response.watch_id == NO_WATCHER;
                 watcher.awaits_progress &= !is_requested_progress;
-                // Progress with `NO_WATCHER` applies to the whole stream. Feeds advance independently, so keep that id
-                // only if this is the stream's sole watcher.
+                // A progress notification with the id `NO_WATCHER` vouches for all watchers of the stream. Other
+                // watchers may use upstream watches that lag behind, so keep that id only if there is just one watcher.
                 if !(is_requested_progress && is_alone) {
                     response.watch_id = watcher.id;
                 }
