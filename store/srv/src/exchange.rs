@@ -59,7 +59,7 @@ fn records(answer: &[u8], name: &Name<'_>) -> io::Result<Vec<SRV<'static>>> {
         return Err(io::Error::other("the answer belongs to another question"));
     }
     let records = answer.answers.into_iter().filter_map(|record| match record.rdata {
-        // The target "." says that the domain does not offer the service.
+        // `is_host` also drops the target ".", which means that the domain does not offer the service.
         RData::SRV(srv) if is_host(&srv.target.to_string()) => Some(srv.into_owned()),
         _ => None,
     });

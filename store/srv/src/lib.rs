@@ -1,6 +1,6 @@
 //! Finds the members of a cluster in DNS SRV records, under the names that etcd uses (K5).
 //!
-//! Must not know: what its callers do with the addresses.
+//! This package only returns addresses, and must not depend on how its callers use them.
 
 #![expect(
     clippy::disallowed_methods,

@@ -24,7 +24,7 @@ pub(crate) fn sort(targets: &mut [Target]) {
     targets.sort_by_cached_key(|target| {
         // Weighted shuffle: with sort keys drawn from Exp(weight), the chance to come first is proportional to weight.
         let delay = rand::random::<f64>().ln().abs() / f64::from(target.weight.max(1));
-        // Positive floats have the same order as their bits.
+        // `f64` is not `Ord`, but the bit patterns of positive floats sort in the same order as their values.
         (target.priority, target.weight == 0, delay.to_bits())
     });
 }
