@@ -68,7 +68,7 @@ def transactions():
 def watches():
     c = client()
     events, cancel = c.watch_prefix("w/")
-    # The stream is a thread of its own: what is put before it is served is not seen.
+    # The library runs the watch stream in its own thread. The watch sees only writes made after the server created it.
     for number in range(3):
         c.put(f"w/{number}", str(number))
     c.delete("w/1")
@@ -93,7 +93,7 @@ def watches():
 
     watch = c.add_watch_callback("callback", hear)
     c.put("callback", "1")
-    assert done.wait(10), "no call came"
+    assert done.wait(10), "the watch callback was not called"
     c.cancel_watch(watch)
     assert heard[0].value == b"1"
 
@@ -101,7 +101,7 @@ def watches():
     try:
         events, _ = c.watch("w/0", start_revision=1)
         next(events)
-        raise AssertionError("history that is gone was served")
+        raise AssertionError("a watch from a compacted revision was accepted")
     except etcd3.exceptions.RevisionCompactedError as error:
         assert error.compacted_revision > 1
     return "watches"
@@ -137,8 +137,8 @@ def upkeep():
     alarm = c.create_alarm()[0]
     try:
         c.put("full", "1")
-        raise AssertionError("a write was taken although there is no space")
-    except Exception as error:  # The library has no name for it.
+        raise AssertionError("a write succeeded despite the NOSPACE alarm")
+    except Exception as error:  # The library has no exception class for this error.
         assert "database space exceeded" in str(error), error
     assert [a.alarm_type for a in c.list_alarms()] == [alarm.alarm_type]
     c.disarm_alarm()
@@ -159,15 +159,15 @@ def users():
     auth.AuthEnable(rpc.AuthEnableRequest())
     try:
         c.get("a")
-        raise AssertionError("a read was answered to nobody")
+        raise AssertionError("a read without a token succeeded")
     except Exception as error:
         assert "user name is empty" in str(error), error
     try:
         client(user="root", password="wrong")
-        raise AssertionError("a wrong password was taken")
+        raise AssertionError("a wrong password was accepted")
     except Exception as error:
         assert "authentication failed" in str(error), error
-    # The library wants to send a token only over TLS; its stubs send what they are told to.
+    # The library sends tokens only over TLS, so call the gRPC stubs directly and pass the token as metadata.
     credentials = rpc.AuthenticateRequest(name="root", password="secret")
     metadata = [("token", auth.Authenticate(credentials).token)]
     kv = rpc.KVStub(c.channel)

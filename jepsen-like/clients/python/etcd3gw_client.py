@@ -73,7 +73,7 @@ def users():
     call("/auth/enable")
     try:
         c.get("a")
-        raise AssertionError("a read was answered to nobody")
+        raise AssertionError("a read without a token succeeded")
     except etcd3gw.exceptions.Etcd3Exception as error:
         assert "user name is empty" in str(error.detail_text), error.detail_text
     c.session.headers["Authorization"] = call("/auth/authenticate", name="root", password="secret")["token"]

@@ -98,7 +98,7 @@ impl Running {
     }
 
     pub fn runs(&mut self) -> bool {
-        self.child.try_wait().expect("a child can be asked").is_none()
+        self.child.try_wait().expect("the child's status can be read").is_none()
     }
 }
 

@@ -8,8 +8,8 @@ use super::daemon::{Cluster, eventually};
 use super::load::{self, Client, Row, Status};
 use crate::daemon_binary;
 
-/// The crate's channel reconnects without reporting an error. The load generator notices a dead
-/// member only because requests time out, and then moves to another member.
+/// Timeout for connections and requests. `etcd-client` reconnects without reporting an error, so only a timeout tells
+/// the load generator that a member is dead and that it should try another.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub struct Foreign {

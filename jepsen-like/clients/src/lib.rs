@@ -22,7 +22,7 @@ use std::time::SystemTime;
 ///
 /// # Panics
 ///
-/// If there is no daemon, because a skipped test must not look like a pass.
+/// If the binary does not exist. Skipping the tests instead would look like a pass.
 pub fn daemon_binary() -> PathBuf {
     if let Some(binary) = std::env::var_os("DETCD_BIN") {
         let binary = PathBuf::from(binary);

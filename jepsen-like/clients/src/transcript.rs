@@ -66,7 +66,7 @@ fn parse(text: &str) -> Vec<(usize, Step)> {
             }
             ("!", expected) => {
                 let Some((_, Step::Run { stderr, .. })) = steps.last_mut() else {
-                    panic!("line {number}: stderr of what?");
+                    panic!("line {number}: `!` must follow a command");
                 };
                 stderr.push(expected.to_owned());
                 continue;
@@ -165,7 +165,7 @@ impl<'a> Stage<'a> {
         Self { members, words, newcomer, addresses: cluster.addresses() }
     }
 
-    /// Resolves the newcomer's id placeholder, such as `{id4}`, the first time that a line uses it.
+    /// Looks up the id of the added member when a transcript line first uses its placeholder, such as `{id4}`.
     async fn meet(&mut self, line: &str) {
         let word = format!("{{id{}}}", self.members.len() + 1);
         if !line.contains(&word) || self.words.contains_key(&word) {
@@ -189,7 +189,7 @@ impl<'a> Stage<'a> {
 
 /// Prepares an additional member. It must have been added to the cluster before it starts.
 fn newcomer(cluster: &Cluster) -> Member {
-    let directory = cluster.members[0].data_dir.parent().expect("a directory in a directory");
+    let directory = cluster.members[0].data_dir.parent().expect("the data directory has a parent");
     let mut newcomer = Member::new(&daemon_binary(), directory, "newcomer");
     let everybody = cluster.members.iter().chain([&newcomer]);
     let pairs: Vec<String> =
@@ -200,7 +200,8 @@ fn newcomer(cluster: &Cluster) -> Member {
     newcomer
 }
 
-/// Waits until the member has a leader, serves reads, and lists exactly `names` started (named) members.
+/// Waits until the member has a leader, serves reads, and lists exactly `names` members with a name. A member's name
+/// appears in the list once that member has started.
 async fn serves(member: &Member, names: usize) {
     let what = format!("{} serves", member.name);
     eventually(&what, async || {

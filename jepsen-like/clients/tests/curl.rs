@@ -30,7 +30,7 @@ async fn the_documented_requests_have_the_documented_responses() {
 
     let mut watching = curl(member, "/v3/watch", r#"{"create_request": {"key":"Zm9v"} }"#);
     let mut watching = watching.stdout(Stdio::piped()).spawn().expect("curl is installed");
-    let mut lines = BufReader::new(watching.stdout.take().expect("it is piped")).lines();
+    let mut lines = BufReader::new(watching.stdout.take().expect("stdout is piped")).lines();
     let mut line = || lines.next().expect("the watch goes on").expect("curl prints text");
     assert!(line().ends_with(r#""created":true}}"#));
 

@@ -59,7 +59,7 @@ async fn a_lock_has_one_owner_at_a_time() {
     let mut other = client.clone();
     let waiting = tokio::spawn(async move { other.lock("lock", by(leases[1])).await });
     tokio::time::sleep(Duration::from_millis(300)).await;
-    assert!(!waiting.is_finished(), "two own the lock");
+    assert!(!waiting.is_finished(), "two clients own the lock");
     client.unlock(first.key()).await.unwrap();
     let second = waiting.await.unwrap().unwrap();
     assert_ne!(first.key(), second.key());
@@ -89,7 +89,7 @@ async fn an_election_has_one_winner_whom_others_see() {
     client.proclaim("still one", Some(options)).await.unwrap();
     let leader = client.leader("office").await.unwrap();
     assert_eq!(leader.kv().unwrap().value(), b"still one");
-    assert!(!waiting.is_finished(), "two are elected");
+    assert!(!waiting.is_finished(), "two candidates were elected");
     client.resign(Some(ResignOptions::new().with_leader(key.clone()))).await.unwrap();
     waiting.await.unwrap().unwrap();
     loop {
@@ -180,7 +180,7 @@ async fn upkeep_is_answered() {
         bytes += piece.blob().len();
         left = piece.remaining_bytes();
     }
-    assert_eq!((left, bytes % 512), (0, 32), "pages, and the hash behind them");
+    assert_eq!((left, bytes % 512), (0, 32), "a snapshot is whole pages plus a 32-byte hash");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -203,7 +203,7 @@ async fn members_are_added_changed_and_removed_and_leadership_moves() {
 
     let learner = Some(MemberAddOptions::new().with_is_learner());
     let url = ["http://127.0.0.1:9"];
-    // The cluster adds a member only after the existing members have been connected for some seconds (G63).
+    // The cluster adds a member only after the existing members have been connected for some seconds (contract G63).
     let added = eventually("members that know each other", async || {
         client.member_add(url, learner.clone()).await.ok()
     })

@@ -28,7 +28,7 @@ async fn a_cluster_changes_its_members_and_its_leader_as_etcd_does() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_that_names_no_revision_tells_what_comes_after_it() {
     // `etcdctl` does not show when the watch is ready, so the test writes the key until the watch reports an event
-    // (S31).
+    // (contract S31).
     let Some(etcdctl) = Etcdctl::find() else { return };
     let cluster = Cluster::start(&daemon_binary(), 1);
     let [member] = cluster.members.as_slice() else { panic!("one member was asked for") };
@@ -45,5 +45,5 @@ async fn a_watch_that_names_no_revision_tells_what_comes_after_it() {
     })
     .await;
     assert_eq!(printed, line.repeat(printed.len() / line.len()));
-    assert!(watch.runs(), "it has ended");
+    assert!(watch.runs(), "the watch process has exited");
 }

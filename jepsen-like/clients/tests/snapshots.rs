@@ -1,5 +1,6 @@
-//! Tests that etcd restores snapshot files of detcd, and that detcd restores snapshot files of etcd (K25, C52, G76).
-//! The restored store has the same keys with their revisions, compacted revision, leases, users, passwords and roles.
+//! Tests that etcd restores snapshot files of detcd, and that detcd restores snapshot files of etcd
+//! (contracts K25, C52, G76). The restored store has the same keys with their revisions, compacted revision, leases,
+//! users, passwords and roles.
 
 use std::path::Path;
 use std::process::Command;
@@ -30,13 +31,13 @@ impl Store<'_> {
     fn run(&self, line: &str) -> String {
         let output = self.etcdctl.run(line, &self.endpoint);
         assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
-        String::from_utf8(output.stdout).expect("it prints text")
+        String::from_utf8(output.stdout).expect("the output is UTF-8")
     }
 
     fn complaint(&self, line: &str) -> String {
         let output = self.etcdctl.run(line, &self.endpoint);
         assert!(!output.status.success(), "{line} is refused");
-        String::from_utf8(output.stderr).expect("it prints text")
+        String::from_utf8(output.stderr).expect("the output is UTF-8")
     }
 
     /// Writes sample data of every kind, and returns the id of the granted lease.
@@ -70,7 +71,7 @@ impl Store<'_> {
     fn tell(&self, lease: &str) -> Vec<(String, String)> {
         let root = "etcdctl --user root:top";
         let lines = [
-            // The restored store is a new cluster, so cluster ids, member ids and terms differ.
+            // Filter out cluster ids, member ids and terms, which differ because a restore creates a new cluster.
             format!(
                 "{root} get '' --prefix -w fields | grep -v -e ClusterID -e MemberID -e RaftTerm -e zzz"
             ),
@@ -100,7 +101,7 @@ impl Store<'_> {
             assert!(complaint.contains(text), "{line}: {complaint}");
             told.push((line, text.to_owned()));
         }
-        // etcdctl 3.4 does not send the user with `endpoint hashkv`.
+        // Disable authentication for the hash, because etcdctl 3.4 sends no credentials with `endpoint hashkv`.
         self.run(&format!("{root} auth disable"));
         let line = "etcdctl endpoint hashkv | cut -d, -f2";
         let hash = self.run(line);
@@ -122,9 +123,9 @@ impl Store<'_> {
 }
 
 fn tool(binary: &Path, arguments: &[&str]) -> String {
-    let output = Command::new(binary).args(arguments).output().expect("it can be started");
+    let output = Command::new(binary).args(arguments).output().expect("the tool can be started");
     assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).expect("it prints text")
+    String::from_utf8(output.stdout).expect("the output is UTF-8")
 }
 
 fn text(path: &Path) -> &str {
@@ -142,7 +143,7 @@ async fn etcd_serves_what_a_snapshot_of_detcd_holds() {
     let lease = ours.fill();
     let (file, restored) = (scratch.path().join("file.db"), scratch.path().join("restored"));
     ours.save(&file);
-    let etcdutl = release.etcdutl.as_ref().expect("3.5 and later have it");
+    let etcdutl = release.etcdutl.as_ref().expect("etcd 3.5 and later include etcdutl");
     let status = tool(etcdutl, &["snapshot", "status", text(&file), "-w", "fields"]);
     let revision = ours.run("etcdctl --user root:top get any -w fields | grep Revision");
     assert!(status.contains(&revision), "{status}, and not {revision}");

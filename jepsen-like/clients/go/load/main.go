@@ -44,7 +44,7 @@ func main() {
 	}
 }
 
-// A failed write may have taken effect, so each attempt has a new key.
+// write puts keys forever. A failed put may have taken effect, so each attempt uses a new key.
 func write(client *clientv3.Client) {
 	for range time.Tick(pause) {
 		key, value := prefix+rand.Text(), rand.Text()
@@ -56,7 +56,7 @@ func write(client *clientv3.Client) {
 	}
 }
 
-// The client resumes the watch by itself when a member goes away.
+// watch prints every event. The etcd client resumes the watch by itself if its member fails.
 func watch(client *clientv3.Client) {
 	for response := range client.Watch(context.Background(), prefix, clientv3.WithPrefix(), clientv3.WithRev(1)) {
 		if err := response.Err(); err != nil {

@@ -1,4 +1,5 @@
-// Tests the recipes of etcd's Go client. The session go-client.t provides the member and the certificates.
+// Tests the recipes of etcd's Go client, such as locks and elections. The shell test go-client.t starts the member and
+// creates the certificates.
 package recipes
 
 import (
@@ -31,7 +32,7 @@ func equal[T comparable](t *testing.T, got, want T) {
 	}
 }
 
-// The settings are those of Kubernetes's API server (U18).
+// connect creates a client with the same settings as Kubernetes's API server (contract U18).
 func connect(t *testing.T) *clientv3.Client {
 	files := transport.TLSInfo{CertFile: "client.crt", KeyFile: "client.key", TrustedCAFile: "ca.crt"}
 	client := must(clientv3.New(clientv3.Config{
@@ -65,7 +66,8 @@ func TestServiceIsRegisteredUntilItsHeartbeatsEnd(t *testing.T) {
 	check(registry.AddEndpoint(t.Context(), "web/1", endpoint, clientv3.WithLease(service.Lease())))
 	equal(t, (<-updates)[0].Endpoint.Addr, endpoint.Addr)
 
-	// A longer lease without heartbeats shows that the time of the service's lease has passed.
+	// Register a second endpoint with a 17 s lease that is never renewed. When it expires, the first endpoint has
+	// outlived its TTL of 15 s, which proves that its heartbeats work.
 	client := service.Client()
 	silent := must(client.Grant(t.Context(), 17)).ID
 	check(registry.AddEndpoint(t.Context(), "web/2", endpoint, clientv3.WithLease(silent)))

@@ -12,10 +12,12 @@ import (
 
 type events map[model.Event]bool
 
-// persisted returns the requests that took effect, in order. etcd's own tests read them from its write-ahead log.
+// persisted reconstructs the requests that took effect, in order, from the clients' reports. etcd's own tests read
+// these requests from etcd's write-ahead log.
 //
-// A response names the revision of its write. But a failed request has no response, and the response to a revocation
-// does not say whether it deleted keys. Only for these, the watch events select among the requests that clients sent.
+// Most writes are ordered by the revision in their response. But a failed request has no response, and the response to
+// a lease revocation does not say whether it deleted keys. These two kinds of requests are matched to revisions by
+// comparing their effects with the watch events.
 func persisted(reports []report.ClientReport) ([]model.EtcdRequest, error) {
 	var grants, failed, failedCompactions []model.EtcdRequest
 	writes, revocations := map[int64]model.EtcdRequest{}, map[int64][]model.EtcdRequest{}
@@ -59,7 +61,8 @@ func persisted(reports []report.ClientReport) ([]model.EtcdRequest, error) {
 		ordered = append(ordered, request)
 		state, _ = state.Step(request)
 	}
-	// The checker assumes that a failed compaction had no effect unless it is listed. Then it tries both outcomes.
+	// Include the failed compactions, so that etcd's checker tries both outcomes for them. It would assume that an
+	// unlisted compaction had no effect.
 	return slices.Concat(grants, ordered, failedCompactions), nil
 }
 

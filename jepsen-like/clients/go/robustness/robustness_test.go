@@ -1,5 +1,5 @@
-// Runs the traffic and the checkers of etcd's robustness tests. The session robustness.t provides an empty cluster
-// and the faults.
+// Runs the traffic and the checkers of etcd's robustness tests. The shell test robustness.t starts an empty cluster and
+// injects the faults.
 package robustness
 
 import (
@@ -35,7 +35,7 @@ func run(t *testing.T, kind traffic.Traffic) {
 	}
 	result := check()
 	require.NoError(t, result.Error())
-	// A skipped checker reports no error.
+	// Check each status too, because a checker that was skipped also reports no error.
 	for _, checker := range []validate.Result{result.Linearization.Result, result.Watch, result.Serializable} {
 		require.Equal(t, validate.Success, checker.Status)
 	}
@@ -49,7 +49,7 @@ func run(t *testing.T, kind traffic.Traffic) {
 	require.Equal(t, validate.Failure, check().Linearization.Status)
 }
 
-// dropEvent removes a response between two others from a watch.
+// dropEvent plants a gap in one watch by removing its second response with events.
 func dropEvent(t *testing.T, reports []report.ClientReport) {
 	isEmpty := func(response model.WatchResponse) bool { return len(response.Events) == 0 }
 	for _, client := range reports {
@@ -63,7 +63,7 @@ func dropEvent(t *testing.T, reports []report.ClientReport) {
 	t.Fatal("no watch has three responses with events")
 }
 
-// miscount falsifies the first read whose revisions match.
+// miscount plants a wrong count in the first range response whose requested and current revisions satisfy matches.
 func miscount(t *testing.T, reports []report.ClientReport, matches func(asked, current int64) bool) {
 	for _, client := range reports {
 		for _, operation := range client.KeyValue {

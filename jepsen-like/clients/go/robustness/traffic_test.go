@@ -18,7 +18,7 @@ import (
 
 // record sends traffic and watches each member until the file `finish` exists.
 func record(t *testing.T, endpoints []string, kind traffic.Traffic) []report.ClientReport {
-	// With etcd's 200 ms, most outcomes on a slow machine would be unknown.
+	// With etcd's default timeout of 200 ms, most requests on a slow machine would end with an unknown outcome.
 	traffic.RequestTimeout = 10 * time.Second
 	ids, start := identity.NewIDProvider(), time.Now()
 	clients, watchers := client.NewSet(ids, start), client.NewSet(ids, start)

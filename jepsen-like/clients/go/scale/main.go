@@ -90,7 +90,8 @@ func expect(got *mvccpb.KeyValue, key string, version int) error {
 	return nil
 }
 
-// A slow machine can cause timeouts and elections. The comparison makes it safe to repeat a write.
+// write creates and updates the pods of a node. It retries failed writes, because a slow machine can cause timeouts and
+// elections. Each write compares the key's version, so a retry cannot take effect twice.
 func write(ctx context.Context, member *clientv3.Client, node int) error {
 	for done := 0; done < versions*podsPerNode; {
 		pod, version := key(node, done%podsPerNode), done/podsPerNode

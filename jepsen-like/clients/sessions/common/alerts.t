@@ -1,4 +1,4 @@
-The conditions of etcd's official alerts in a real Prometheus (A1 to A15).
+The conditions of etcd's official alerts in a real Prometheus (contracts A1 to A15).
 
   $ cp "$CLIENTS/sessions/files/alerts.yaml" .
   $ promtool check rules alerts.yaml | grep -o 'SUCCESS.*'
@@ -18,7 +18,7 @@ The conditions of etcd's official alerts in a real Prometheus (A1 to A15).
   $ eventually query 'sum(etcd_server_has_leader) == 3'
   $ eventually query 'sum(up) == 3 unless on() ALERTS{alertname=~"etcd(MembersDown|InsufficientMembers|NoLeader)"}'
 
-One member is killed. The others notice it too, and are still enough.
+One member is killed. The other two report failed sends to it, and still form a quorum.
 
   $ crash m3
   $ eventually fires etcdMembersDown

@@ -2,7 +2,7 @@ Details of the command line that scripts rely on.
 
   $ start etcd etcd && ready etcd
 
-The last value of a flag counts, flags may precede their command, and values may begin with a dash (C1).
+The last value of a flag counts, flags may precede their command, and values may begin with a dash (contract C1).
 A user is ignored while authentication is off.
 
   $ etcdctl put a 1 -w json -w simple
@@ -11,7 +11,8 @@ A user is ignored while authentication is off.
   a
   1
 
-Without events, `watch` and `elect -l` print nothing. Ctrl-C kills the first and ends the second normally (C18, C39).
+Without events, `watch` and `elect -l` print nothing. After Ctrl-C, `watch` exits with 130 and `elect -l` with 0
+(contracts C18, C39).
 
   $ calls() { curl -s localhost:2379/metrics | awk '/^grpc_server_started.*"(Watch|Observe)"/ { n += $2 } END { print n + 0 }'; }
   $ interrupted() {
@@ -25,7 +26,7 @@ Without events, `watch` and `elect -l` print nothing. Ctrl-C kills the first and
   $ interrupted etcdctl elect -l e
   exit 0
 
-The client limits the size of messages. A request over the limit changes nothing (C1).
+The client limits the size of messages. A request over the limit changes nothing (contract C1).
 
   $ etcdctl put a 1 --max-request-bytes 6
   OK
@@ -42,7 +43,8 @@ The client limits the size of messages. A request over the limit changes nothing
   $ ! etcdctl watch a --max-request-bytes 1 2>errors && grep -o 'send message larger than max' errors
   send message larger than max
 
-Unknown variables cause a warning (C2). Help goes to stdout and uses the name of the link (C5).
+Unknown variables cause a warning (contract C2). Help goes to stdout and shows the name by which the tool was called
+(contract C5).
 
   $ ETCDCTL_API=3 etcdctl get none 2>&1 >/dev/null
   *unrecognized environment variable*ETCDCTL_API* (glob)
@@ -50,7 +52,7 @@ Unknown variables cause a warning (C2). Help goes to stdout and uses the name of
     etcdctl snapshot
     etcdutl snapshot
 
-A transaction has Go's escapes, and does not run if its input ends early (C16).
+`txn` accepts Go's string escapes, and sends nothing if its input ends early (contract C16).
 
   $ printf '%s\n' '' 'put a "\x23"' '' '' | etcdctl txn --interactive=false
   SUCCESS
@@ -71,7 +73,7 @@ A transaction has Go's escapes, and does not run if its input ends early (C16).
   failure requests (get, put, del):
   SUCCESS
 
-Keys and values may have any bytes (C14, C16, C38, C39, C44).
+Keys and values may have any bytes (contracts C14, C16, C38, C39, C44).
 
   $ etcdctl put $'\xff' $'\xfe' && printf '\nget \xff\n\n\n' | etcdctl txn --hex
   OK
@@ -90,13 +92,13 @@ Keys and values may have any bytes (C14, C16, C38, C39, C44).
   $ etcdctl role get r -w json | jq -r '.perm[].key'
   /w==
 
-Negative lease ids have a sign (C20, C22).
+Negative lease ids have a sign (contracts C20, C22).
 
   $ curl -so /dev/null localhost:2379/v3/lease/grant -d '{"ID": -255, "TTL": 3600}'
   $ etcdctl lease revoke -- "$(etcdctl lease list | grep ff$ | grep -e -)"
   lease -0000000000000ff revoked
 
-A watch takes its range from variables or from stdin. A restart neither loses nor repeats events (C2, C18).
+A watch takes its range from variables or from stdin. A restart neither loses nor repeats events (contracts C2, C18).
 
   $ start variables env ETCDCTL_WATCH_KEY=w ETCDCTL_WATCH_RANGE_END=x etcdctl watch --rev 1
   $ mkfifo typed && exec 3<>typed && start prompt sh -c 'exec etcdctl watch -i <typed'

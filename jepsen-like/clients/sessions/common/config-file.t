@@ -1,4 +1,4 @@
-Three hosts with a configuration file that has keys of old releases, and an empty data directory (S94 to S98).
+Three hosts with a configuration file that has keys of old releases, and an empty data directory (contracts S94 to S98).
 
   $ hosts=([1]=10.126.1.1 [2]=10.136.1.1 [3]=10.136.1.2)
   $ for n in 1 2 3; do
@@ -7,7 +7,7 @@ Three hosts with a configuration file that has keys of old releases, and an empt
   >   sed "/-urls:/ s/10.126.1.1/${hosts[n]}/" "$FILES/etcd.yaml" >host$n/conf.d/etcd.yaml
   > done
 
-The name in the file is not in its list of members.
+The member refuses to start, because the file's `name` is not in its `initial-cluster`.
 
   $ env -C host1 etcd --config-file conf.d/etcd.yaml 2>refusal
   [1]

@@ -1,4 +1,4 @@
-The versions (S20, S59, S60, S61, S65, S107).
+The versions (contracts S20, S59, S60, S61, S65, S107).
 
   $ etcd --version
   etcd Version: 3.7.* (glob)
@@ -11,7 +11,7 @@ The versions (S20, S59, S60, S61, S65, S107).
   $ ETCDCTL_API=2 etcdctl version | tail -1
   API version: 3.7
 
-A member without flags (S15, S16, S35, S47 to S58).
+A member without flags (contracts S15, S16, S35, S47 to S58).
 
   $ start etcd etcd
   $ ready etcd
@@ -33,7 +33,7 @@ A member without flags (S15, S16, S35, S47 to S58).
   content-type: text/plain; charset=utf-8
   x-content-type-options: nosniff
 
-Keys (S23 to S29, S68 to S70).
+Keys (contracts S23 to S29, S68 to S70).
 
   $ ETCDCTL_API=3 etcdctl get /var/ --keys-only 2>/dev/null
   $ ETCDCTL_API=3 etcdctl put /testkey 'hello world' 2>/dev/null
@@ -51,7 +51,7 @@ Keys (S23 to S29, S68 to S70).
   $ etcdctl del /testkey
   0
 
-History (S145, S147, S148).
+History (contracts S145, S147, S148).
 
   $ etcdctl get /testkey --rev 2
   /testkey
@@ -62,7 +62,7 @@ History (S145, S147, S148).
   Error: etcdserver: mvcc: required revision has been compacted
   [1]
 
-Leases, and a watch that sees one expire (S110 to S115).
+Leases, and a watch that sees one expire (contracts S110 to S115).
 
   $ start watch etcdctl watch /aaa/a --rev 4
   $ etcdctl lease grant 60
@@ -89,7 +89,7 @@ Leases, and a watch that sees one expire (S110 to S115).
   $ etcdctl lease keep-alive $lease
   lease [0-9a-f]{16} expired or revoked\. (re)
 
-Keys are flat and sorted by bytes (S67, S101, S126, S129, S130, S135).
+Keys are flat and sorted by bytes (contracts S67, S101, S126, S129, S130, S135).
 
   $ for key in /registry/namespaces/{kube-system,default} /kube-centos/network /Z /registry- foo; do
   >   etcdctl put $key 1
@@ -106,7 +106,7 @@ Keys are flat and sorted by bytes (S67, S101, S126, S129, S130, S135).
   /registry/namespaces/default
   /registry/namespaces/kube-system
 
-The data survives a kill, and the ports of old releases can be added (S18, S136).
+The data survives a kill, and the ports of old releases can be added (contracts S18, S136).
 
   $ stop watch && crash etcd
   $ start etcd etcd -listen-client-urls http://localhost:2379,http://localhost:4001 \

@@ -1,4 +1,4 @@
-Clients of the JSON gateway on a cluster with TLS, client certificates and users (J18, U30).
+Clients of the JSON gateway on a cluster with TLS, client certificates and users (contracts J18, U30).
 The long election timeout keeps the leader in place on a busy machine.
 
   $ authority ca && certificate ca root
@@ -22,7 +22,7 @@ The long election timeout keeps the leader in place on a busy machine.
   {*"etcdserver: authentication failed, invalid user ID or password"*} (glob)
   [1]
 
-A certificate with a common name is refused (J23).
+A certificate with a common name is refused (contract J23).
 
   $ etcd3gw root alice secret /app/key
   CommonName of client sending a request against gateway will be ignored and not used as expected

@@ -1,5 +1,5 @@
-A control plane with kubeadm's flags and certificate names (U21, S17, S127). All nodes share one network here, so
-each has its own address in the place of 127.0.0.1.
+A control plane with kubeadm's flags and certificate names (contracts U21, S17, S127). All nodes share one network here,
+so each has its own address in the place of 127.0.0.1.
 
   $ names=IP:127.0.0.1,IP:10.0.0.1,IP:10.0.0.2
   $ authority ca && certificate ca server $names && certificate ca peer $names && certificate ca healthcheck-client
@@ -17,7 +17,7 @@ each has its own address in the place of 127.0.0.1.
   $ first=cp1=https://10.0.0.1:2380
   $ mkdir -m 700 cp1.etcd && node 1 --initial-cluster=$first
 
-The probes of new and old releases need no certificate, and their port serves no keys (U23).
+The probes of new and old releases need no certificate, and their port serves no keys (contract U23).
 
   $ eventually curl -sf 127.0.0.1:2381/readyz
   ok
@@ -31,7 +31,7 @@ The probes of new and old releases need no certificate, and their port serves no
   $ curl -sf 127.0.0.1:2381/v3/kv/range -d '{"key":"YQ=="}'
   [22]
 
-An idle watch is told the revision long before the default interval of ten minutes has passed (U12, K44).
+An idle watch gets a progress notification after the configured 5 s, not the default ten minutes (contracts U12, K44).
 
   $ etcdctl put /registry/namespaces/default x
   OK
@@ -39,7 +39,7 @@ An idle watch is told the revision long before the default interval of ten minut
   $ eventually grep -m1 progress watch.log
   progress notify: 2
 
-A second node joins as a learner, which is alive but not ready (U24, C27).
+A second node joins as a learner, which is alive but not ready (contracts U24, C27).
 
   $ eventually etcdctl member add cp2 --learner --peer-urls=https://10.0.0.2:2380 | sed -n 1p
   Member * added as learner to cluster * (glob)
@@ -58,7 +58,8 @@ A second node joins as a learner, which is alive but not ready (U24, C27).
   $ eventually curl -sf 127.0.0.2:2381/readyz
   ok
 
-An upgrade compares the versions, copies the data directory and restarts the member. The copy can replace it (U25).
+A kubeadm upgrade compares the versions, copies the data directory and restarts the member. The member must also start
+from the copy (contract U25).
 
   $ eventually etcdctl endpoint status --cluster -w json | jq -r '.[] | "\(.Endpoint) \(.Status.version)"' | sort
   https://10.0.0.1:2379 3.7.* (glob)
@@ -67,7 +68,7 @@ An upgrade compares the versions, copies the data directory and restarts the mem
   $ eventually etcdctl --endpoints=https://10.0.0.2:2379 get /registry/namespaces/default --print-value-only
   x
 
-Operators list alarms, defragment, and move the leadership before they remove a member (U28, C25, C34).
+Operators list alarms, defragment, and move the leadership before they remove a member (contracts U28, C25, C34).
 
   $ eventually etcdctl alarm list
   $ eventually etcdctl defrag --cluster | sort
@@ -85,7 +86,7 @@ Operators list alarms, defragment, and move the leadership before they remove a 
   $ eventually etcdctl member list
   *, started, cp1, https://10.0.0.1:2380, https://10.0.0.1:2379, false (glob)
 
-Backup and restore (U26).
+Backup and restore (contract U26).
 
   $ etcdctl --endpoints=https://127.0.0.1:2379 snapshot save backup.db 2>/dev/null
   Snapshot saved at backup.db

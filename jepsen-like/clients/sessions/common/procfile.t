@@ -1,4 +1,4 @@
-The command lines of the Procfile, with the server under the name `etcd` (S72 to S82, S133).
+The command lines of the Procfile, with the server under the name `etcd` (contracts S72 to S82, S133).
 
   $ process etcd1 etcd2 etcd3
   $ ready etcd1 etcd2 etcd3
@@ -14,7 +14,8 @@ The command lines of the Procfile, with the server under the name `etcd` (S72 to
   http://127.0.0.1:22379 is healthy:
   http://127.0.0.1:32379 is healthy:
 
-Two members serve, and the third stays in the list. etcdctl 3.7 draws tables with characters beyond ASCII.
+One member stops but stays in the member list, and the other two keep serving. `sed` converts the table borders of
+etcdctl 3.7 to ASCII.
 
   $ stop etcd2
   $ eventually etcdctl --write-out=table --endpoints=localhost:12379 member list | sed -E 's/─/-/g; s/│/|/g; s/[^ -~]{3}/+/g'
@@ -32,14 +33,14 @@ Two members serve, and the third stays in the list. etcdctl 3.7 draws tables wit
   hello
   $ ! impatient --endpoints=localhost:22379 get key 2>/dev/null
 
-The restarted member has what it missed.
+The restarted member catches up on the write that it missed.
 
   $ process etcd2
   $ eventually etcdctl --endpoints=localhost:22379 get key
   key
   hello
 
-The last member serves only local reads. It is alive, but not ready (S2, U27).
+The last member serves only local reads. It is alive, but not ready (contracts S2, U27).
 
   $ crash etcd1 etcd3
   $ ! impatient --endpoints=localhost:22379 put key lost 2>/dev/null

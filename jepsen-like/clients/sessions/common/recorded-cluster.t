@@ -1,4 +1,4 @@
-Commands and output that were recorded with etcd 3.6.14 on the cluster of the Procfile (C24 to C30, C34).
+Commands and output that were recorded with etcd 3.6.14 on the cluster of the Procfile (contracts C24 to C30, C34).
 Patterns stand for times, sizes, versions and Raft's counters. Lines without a fixed order are sorted.
 `shown` prints stdout, and for a failure the last line of stderr. It also converts the tables of etcdctl 3.7 to ASCII.
 
@@ -67,7 +67,7 @@ The leader is killed.
   Error: etcdserver: unhealthy cluster
   [1]
 
-It starts again.
+The killed member restarts and catches up.
 
   $ process etcd2
   $ shown eventually etcdctl --endpoints=localhost:22379 get key

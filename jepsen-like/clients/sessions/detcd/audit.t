@@ -27,7 +27,7 @@ The audit log names the user of each change, through gRPC and the JSON gateway.
   6 alice put put leased 00000000000000ff
   7 bob lease-revoke delete leased 00000000000000ff
 
-A clean restart repeats nothing. Any key fits on one line. An expiry has no user.
+A clean restart logs no change twice. Keys are escaped to fit on one line. A lease expiry is logged without a user.
 
   $ audited && ctl put $'a"\n' secret && ctl put $'\xff' secret
   $ put_briefly() { ctl put brief secret --lease "$(etcdctl lease grant 2 | cut -d' ' -f2)"; }
@@ -38,7 +38,7 @@ A clean restart repeats nothing. Any key fits on one line. An expiry has no user
   "revision":10,"user":"alice","request":"put","event":"put","key":"brief","lease":"*"} (glob)
   "revision":11,"user":null,"request":"lease-expiry","event":"delete","key":"brief","lease":"*"} (glob)
 
-A change must pass all filters.
+A change is logged only if it passes all filters.
 
   $ audited --audit-log-users alice,bob --audit-log-exclude-users bob \
   >   --audit-log-prefixes /a,/b --audit-log-exclude-prefixes /a/x
@@ -50,7 +50,7 @@ A change must pass all filters.
   16 alice delete delete /a
   16 alice delete delete /b1
 
-Changes while the log was off are a gap, but filtered ones are not.
+Changes made while the audit log was off are reported by a `gap` line. Filtered changes cause no such line.
 
   $ serve && ctl put a 1 && ctl put a 2 && stop etcd
   $ audited && eventually grep -q gap logs/audit && take
@@ -66,8 +66,9 @@ A full disk stops no request and loses no line, even if half a line fits.
   22 alice put put 000000
   23 alice put put during
 
-A crash turns waiting lines into a gap, once the database has their changes. Saving a snapshot commits the database.
-A torn line does not spoil the next one.
+A crash loses the audit lines that are not written yet. If the database already has their changes, the restart logs a
+`gap` line. The test saves a snapshot to force a database commit.
+After a partly written line, the next entry starts on a new line.
 
   $ audited && fill && ctl put lost 1 && ctl snapshot save saved.db 2>/dev/null && crash etcd
   $ rm logs/filler && printf '{"ts' >>logs/audit

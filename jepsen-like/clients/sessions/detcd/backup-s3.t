@@ -39,7 +39,8 @@ A restore skips a damaged object.
   $ etcdctl get 7 --print-value-only | tr -d '\n' | cmp - value
   $ stop etcd && start etcd etcd --data-dir empty && ready etcd
 
-A backup that cannot be read back is discarded and displaces no other. A failed download does not count as damage.
+A backup that cannot be read back is discarded, and no older backup is removed for it. If a download fails, `restore`
+stops instead of skipping the backup as damaged.
 
   $ backup list s3://bucket/prod >listed
   $ s3 'bucket?policy' -X PUT -d '{"Version": "2012-10-17", "Statement":

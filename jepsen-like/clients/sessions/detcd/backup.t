@@ -1,4 +1,4 @@
-Backups in a folder (S32).
+Backups in a folder (contract S32).
 
   $ start etcd etcd && ready etcd
   $ etcdctl put a 1 && etcd backup save backups
@@ -19,7 +19,8 @@ Backups in a folder (S32).
   detcd: no backup was saved within --max-age
   [1]
 
-A read error may be temporary, so it does not lead to an older backup. `verify` continues with the other backups.
+A read error may be temporary, so `restore` fails instead of using an older backup. `verify` reports the error and
+continues with the other backups.
 
   $ unreadable() {
   >   strace -f -o trace -P "$(realpath backups/etcd_2020-01-03_12-00-00.bak)" -e inject=pread64:error=EIO etcd backup "$@"

@@ -1,4 +1,4 @@
-Each mistake is named in one line, has etcd's exit status, and leaves the member's data as it was.
+Each invalid setting causes a one-line error with etcd's exit status, and leaves the member's data unchanged.
 
   $ start etcd etcd && ready etcd && etcdctl put key value && stop etcd
   OK
@@ -83,7 +83,7 @@ Certificates.
 
   $ data | diff before -
 
-Configuration files work as people save them.
+Configuration files may contain a byte order mark, CRLF, uppercase keys, and names that look like YAML booleans.
 
   $ name_from() {
   >   printf "$1" >saved.yaml && start etcd etcd --config-file saved.yaml && ready etcd
@@ -98,7 +98,7 @@ Configuration files work as people save them.
   $ name_from 'name: on\n'
   on,
 
-The tool names the address that refuses its connection (S81).
+The tool names the address that refuses its connection (contract S81).
 
   $ impatient --endpoints=localhost:22379 get key 2>&1 | grep -i refused | grep -o localhost:22379 | uniq
   localhost:22379

@@ -1,4 +1,4 @@
-Handshakes of OpenSSL with a member that requires certificates (K30, K33, K34).
+Handshakes of OpenSSL with a member that requires certificates (contracts K30, K33, K34).
 
   $ authority ca && authority other
   $ for name in server good revoked; do certificate ca $name; done
@@ -32,7 +32,8 @@ The tool refuses a server whose certificate is for another address.
   not valid for name
   [1]
 
-No request fails while the server's files are replaced, not even while one is empty or they do not match.
+No request fails while the server's certificate and key are replaced, even while the certificate file is empty or does
+not match the key.
 Each request has its own handshake.
 
   $ load() { while true; do put good; sleep 0.05; done; }
@@ -50,7 +51,7 @@ Each request has its own handshake.
   $ stop load && uniq load.log
   200
 
-The peer port has its own revocation list (F77).
+The peer port has its own revocation list (contract F77).
 
   $ stop etcd
   $ start etcd etcd --listen-peer-urls https://127.0.0.1:2380 --peer-cert-file server.crt --peer-key-file server.key \

@@ -1,4 +1,4 @@
-The web console in Chromium, against three members with TLS and users (S123, S125).
+The web console in Chromium, against three members with TLS and users (contracts S123, S125).
 A browser test prints only failures.
 
   $ browse() { node "$CLIENTS/../../store/console/tests/$1.js" "$(url 1)" "$CLIENTS/target/console"; }
@@ -30,7 +30,7 @@ Only the first member serves the console. The election timeout keeps the leader 
   > EOF
   $ export ETCDCTL_USER=root:secret
 
-The state of the members needs a valid token.
+`/console/members` requires a valid token.
 
   $ members() { curl -s -w ' %{http_code}\n' --cacert ca.crt "$@" "$(url 1)/console/members"; }
   $ members
@@ -43,7 +43,7 @@ The state of the members needs a valid token.
   $ browse access
 
 A learner misses twenty writes, and cannot catch up because the cluster has lost its quorum.
-m1 must be a follower, because a restarted leader could send it the writes.
+m1 must be a follower, because a restarted leader could send the missing writes to the learner.
 
   $ etcdctl auth disable >/dev/null && unset ETCDCTL_USER
   $ eventually etcdctl member add m4 --learner --peer-urls "$(url 3 2480)" | grep ^ETCD_ | tr -d '"' >m4.env

@@ -9,7 +9,7 @@ SIGTERM ends a member whose fsyncs hang, and the member keeps all acknowledged w
   $ eventually grep -q 'sync(' strace.log
   $ kill "${pids[etcd]}"
 
-strace holds the hanging thread even after its end, so this looks at the main thread.
+strace keeps the thread in the delayed fsync from exiting, so check only that the main thread has exited.
 
   $ has_ended() { ! grep -q '^State:.[^Z]' "/proc/${pids[etcd]}/status"; }
   $ eventually has_ended

@@ -1,4 +1,4 @@
-The manifest follows the schemas of Kubernetes, and all its selectors match its pods (S134).
+The manifest follows the schemas of Kubernetes, and all its selectors match its pods (contract S134).
 
   $ file=$CLIENTS/../../store/packaging/kubernetes.yaml
   $ kubernetes-validate --strict "$file" | grep -c '^INFO'
@@ -39,6 +39,7 @@ The cluster serves while the disruption budget is used up.
   $ etcdctl --endpoints=127.0.0.10:2379 get key --print-value-only
   value
 
-A member without a quorum is not restarted, and gets no clients.
+Without a quorum, the readiness probe fails and the liveness probe passes. So Kubernetes sends the member no clients,
+but does not restart it.
 
   $ crash etcd-1 etcd-2 && ! probe readiness 0 && probe liveness 0

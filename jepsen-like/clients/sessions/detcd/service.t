@@ -1,4 +1,4 @@
-A service with a unit file and an environment file (S62 to S64, S71).
+A service with a unit file and an environment file (contracts S62 to S64, S71).
 
   $ mkdir -p opt/etcd/{etcd,config} var/lib
   $ cp "$(command -v etcd)" "$(command -v etcdctl)" opt/etcd/etcd/
@@ -37,7 +37,7 @@ A service with a unit file and an environment file (S62 to S64, S71).
   $ keys() { etcdctl get '' --prefix -w json | jq -c .kvs; }
   $ keys >saved
 
-The backup script runs as from cron, without a terminal and with few variables (S41).
+The backup script runs as from cron, without a terminal and with few variables (contract S41).
 
   $ cat >backup_etcd.sh <<'END'
   > DATE=$(date +%F_%H-%M-%S)
@@ -48,7 +48,7 @@ The backup script runs as from cron, without a terminal and with few variables (
   Snapshot saved at etcd-1_????-??-??_??-??-??.bak (glob)
   Server version 3.7.0
 
-Save, stop, move the data away, restore and start (S33 to S38, S40).
+Save, stop, move the data away, restore and start (contracts S33 to S38, S40).
 
   $ etcdctl snapshot save etcd-1.bak 2>/dev/null
   Snapshot saved at etcd-1.bak
@@ -66,7 +66,7 @@ Save, stop, move the data away, restore and start (S33 to S38, S40).
   active
   $ keys | diff saved -
 
-A member of a cluster is not ready before it has a quorum (K42).
+A member of a cluster is not ready before it has a quorum (contract K42).
 
   $ stop etcd
   $ sed -i "s|^ExecStart=.*|$(as_member 1 echo '&')|" etcd.service && : >opt/etcd/config/etcd.conf
@@ -75,7 +75,7 @@ A member of a cluster is not ready before it has a quorum (K42).
   $ member 2 && eventually grep -x active etcd.log
   active
 
-The same holds after a restart.
+After a restart, the member also reports readiness only once it has a quorum.
 
   $ crash m2 && stop etcd
   $ start_unit && eventually grep -q 'starting an etcd server' etcd.log

@@ -1,5 +1,5 @@
-The Debian package, in a copy-on-write view of this machine's files (S19).
-Changes to these files go through `inside`, because a symbolic link could lead out of the view.
+The Debian package, in a copy-on-write view of this machine's files (contract S19).
+All changes to these files run in a chroot (`inside`), because a symbolic link could point to the real files.
 
   $ mkdir layers root && mount -t tmpfs none layers && mkdir layers/{upper,work} &&
   >   mount -t overlay -o lowerdir=/,upperdir=layers/upper,workdir=layers/work none root &&
@@ -60,7 +60,8 @@ The service runs as its own user, with the settings in the environment file.
   $ inside etcdctl put a saved
   OK
 
-Save, stop, move the data away, restore and start (S33 to S40). Without `chown`, the error names the directory.
+Save, stop, move the data away, restore and start (contracts S33 to S40). Without `chown`, the error names the
+directory.
 
   $ inside etcdctl snapshot save etcd-1.bak
   Snapshot saved at etcd-1.bak
@@ -76,7 +77,8 @@ Save, stop, move the data away, restore and start (S33 to S40). Without `chown`,
   $ start_service && inside etcdctl get a --print-value-only
   saved
 
-The service finds data in the directory of Debian's etcd-server package (S138). It does not choose between two.
+The service finds data in the directory of Debian's etcd-server package (contract S138). It refuses to start if both
+that directory and its own may hold data.
 
   $ stop etcd && inside install -d -m 700 -o etcd /var/lib/etcd/default
   $ inside timeout 1m /usr/libexec/detcd/start

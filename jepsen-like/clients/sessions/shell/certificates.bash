@@ -1,4 +1,4 @@
-# Certificates, as NAME.crt and NAME.key in the current directory.
+# Helpers that create certificates, as NAME.crt and NAME.key in the current directory.
 
 new_key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes)
 
@@ -11,7 +11,7 @@ authority() {
 # Usage: as_authority NAME ARGUMENT_OF_OPENSSL_CA...
 as_authority() { CA=$1 openssl ca -batch -config "$FILES/openssl.cnf" "${@:2}" 2>>openssl.log; }
 
-# NAME is also the common name, unless SUBJECT is set.
+# Issues NAME.crt and NAME.key. The certificate's common name is NAME, unless the variable SUBJECT is set.
 # Usage: certificate AUTHORITY NAME [ALTERNATIVE_NAMES [ARGUMENT_OF_OPENSSL_CA...]]
 certificate() {
     openssl req "${new_key[@]}" -subj "${SUBJECT:-/CN=$2}" -keyout "$2.key" -out "$2.csr" \

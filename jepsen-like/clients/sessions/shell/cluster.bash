@@ -1,4 +1,5 @@
-# A cluster of the members m1, m2 and m3 on 127.0.0.1 to 127.0.0.3. SCHEME and SERVER replace `http` and `etcd`.
+# Helpers for a cluster of the members m1, m2 and m3 on 127.0.0.1 to 127.0.0.3. The variable SCHEME sets the URL scheme
+# (default `http`), and SERVER sets the server program (default `etcd`).
 
 url() { echo "${SCHEME:-http}://127.0.0.$1:${2:-2379}"; }
 endpoints() { echo "$(url 1),$(url 2),$(url 3)"; }

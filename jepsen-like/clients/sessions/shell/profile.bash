@@ -1,9 +1,9 @@
-# Prepares the shell of a session.
+# Sets up the environment and loads the helper functions for a shell test.
 
 unset BASH_ENV
 set -o pipefail
 ip link set lo up
-# The defaults are too short for a busy machine.
+# etcdctl's default timeouts are too short for a busy machine.
 export ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s
 export FILES=$CLIENTS/sessions/files RELEASES=$CLIENTS/target/releases
 

@@ -1,4 +1,4 @@
-# Repeats a command until it succeeds, and prints its last output. Ends the session after PATIENCE seconds.
+# Repeats a command until it succeeds, and prints its last output. Fails the whole test after PATIENCE seconds.
 eventually() {
     local deadline=$((SECONDS + ${PATIENCE:-90})) output
     until output=$("$@" 2>.stderr); do
@@ -12,6 +12,7 @@ eventually() {
     [ -z "$output" ] || echo "$output"
 }
 
+# Succeeds if the command prints exactly TEXT.
 # Usage: prints TEXT COMMAND...
 prints() {
     local output
@@ -23,5 +24,5 @@ prints() {
 # Usage: has_lines COUNT FILE
 has_lines() { (($(wc -l <"$2") >= $1)); }
 
-# Runs etcdctl for a request that is expected to get no answer.
+# Runs etcdctl with short timeouts, for a request that is expected to get no answer.
 impatient() { ETCDCTL_DIAL_TIMEOUT=1s ETCDCTL_COMMAND_TIMEOUT=1s etcdctl "$@"; }

@@ -1,4 +1,4 @@
-After five minutes, only the given number of revisions before the current one is left (K17).
+After five minutes, only the given number of revisions before the current one is left (contract K17).
 
   $ start etcd etcd --auto-compaction-mode=revision --auto-compaction-retention=3 && ready etcd
   $ for revision in {2..10}; do etcdctl put key $revision; done | uniq

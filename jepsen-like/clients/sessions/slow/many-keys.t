@@ -1,4 +1,4 @@
-All keys of a large Kubernetes cluster are listed (S130).
+All keys of a large Kubernetes cluster are listed (contract S130).
 
   $ start etcd etcd --max-txn-ops=5000 && ready etcd
   $ for namespace in {1..20}; do
@@ -9,7 +9,7 @@ All keys of a large Kubernetes cluster are listed (S130).
   $ etcdctl get /registry --prefix --keys-only | grep -c ^/registry/pods/
   100000
 
-`check datascale` reports the memory for its keys and removes them (C48).
+`check datascale` reports the memory for its keys and removes them (contract C48).
 
   $ etcdctl check datascale --load=s 2>/dev/null | tail -1
   PASS: Approximate system memory used : * MB. (glob)

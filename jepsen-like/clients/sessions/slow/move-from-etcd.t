@@ -22,7 +22,7 @@ All members stop, and detcd starts with the same flags.
   Roles: app
   keys([leased])
 
-The way back is a snapshot, so the writes must end first.
+Moving back to etcd needs a snapshot, so the writer must stop first.
 
   $ stop writer && nothing_is_lost
   $ etcdctl snapshot save backup.db >save.log 2>&1
@@ -37,7 +37,7 @@ The way back is a snapshot, so the writes must end first.
   Roles: app
   keys([leased])
 
-The members move to detcd again, now one at a time. Two members of the same kind serve at each step.
+The members move to detcd again, now one at a time. At each step, two etcd or two detcd members form a quorum.
 
   $ start_writer
   $ for n in 1 2 3; do stop m$n && member $n && load_continues; done

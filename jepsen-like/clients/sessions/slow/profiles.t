@@ -1,4 +1,5 @@
-`go tool pprof` reads the CPU profile of a busy member (S75, H10). The profile does not show the unwinder itself.
+`go tool pprof` reads the CPU profile of a busy member (contracts S75, H10). The profile does not show the unwinder
+itself.
 
   $ export PPROF_TMPDIR=$PWD HOME=$PWD
   $ pprof() { "$CLIENTS/target/go/pprof" "$@" 2>&1; }

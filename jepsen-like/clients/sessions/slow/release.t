@@ -1,4 +1,4 @@
-The archive that store/packaging/build writes has the layout of etcd's archive (S46).
+The archive that store/packaging/build writes has the layout of etcd's archive (contract S46).
 
   $ repository=$CLIENTS/../.. && dist=$repository/target/dist
   $ (cd "$dist" && sha256sum --check SHA256SUMS)
@@ -6,12 +6,12 @@ The archive that store/packaging/build writes has the layout of etcd's archive (
   detcd_*.deb: OK (glob)
   $ mkdir empty && tar -xzf "$dist"/*.tar.gz --strip-components=1 && mv etcd etcdctl etcdutl README.md empty/
 
-The programs need no library (S93).
+The programs need no library (contract S93).
 
   $ chroot empty /etcd --version | head -1
   etcd Version: 3.7.* (glob)
 
-The image has the programs in /usr/local/bin, and keeps its data in /var/lib/etcd (U22).
+The image has the programs in /usr/local/bin, and keeps its data in /var/lib/etcd (contract U22).
 A container runtime would provide /etc/hosts and the devices.
 
   $ buildah --root "$PWD/images" --runroot "$PWD/run" --storage-driver vfs build --quiet --isolation chroot \

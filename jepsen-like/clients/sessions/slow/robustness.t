@@ -1,4 +1,4 @@
-The traffic and the checkers of etcd's robustness tests run against three members (K49).
+The traffic and the checkers of etcd's robustness tests run against three members (contract K49).
 ../../README.md lists the checks.
 
   $ status() { etcdctl --endpoints "$(url $1)" endpoint status -w json | jq -e ".[0].Status | $2"; }
@@ -12,7 +12,8 @@ The traffic and the checkers of etcd's robustness tests run against three member
   > }
 
 The leader is killed. It restarts after the others have taken more writes.
-It must not be m1, because etcd's compaction traffic panics if the first endpoint reports an older revision than before.
+The killed leader must not be m1, because etcd's compaction traffic panics if the first endpoint reports an older
+revision than before.
 
   $ kill_leader() {
   >   eventually etcdctl --endpoints "$(endpoints)" move-leader $(member_id m2) >/dev/null

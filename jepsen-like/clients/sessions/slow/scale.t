@@ -1,5 +1,5 @@
-Three members hold the pods of Kubernetes's largest supported cluster (U31): 150,000 pods in two versions, which
-make 1.2 GB, with 10,000 watchers. The session needs 15 GB of disk. It does not check speed.
+Three members hold the pods of Kubernetes's largest supported cluster (contract U31): 150,000 pods in two versions,
+which make 1.2 GB, with 10,000 watchers. The session needs 15 GB of disk. It does not check speed.
 
   $ nodes=5000
   $ SERVER=$CLIENTS/../../target/dist/bin/etcd PATIENCE=600 ETCDCTL_COMMAND_TIMEOUT=5m
@@ -18,7 +18,7 @@ A killed member recovers the same history as the others have.
   >   jq -c "map(.HashKV) | [length, (map(.hash) | unique | length), all(.header.revision == 1 + 60 * $nodes)]"
   [3,1,true]
 
-No member has ever needed 1 GiB of memory, which is less than its data.
+Each member's peak memory stays below 1 GiB, although it stores 1.2 GB.
 
   $ for name in m1 m2 m3; do peak_mib $name; done >>peaks
   $ awk '{ print ($1 < 1024 ? "ok" : $1 " MiB") }' peaks | xargs

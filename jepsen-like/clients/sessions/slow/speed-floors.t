@@ -1,5 +1,5 @@
-One member with fsyncs reaches the rates that etcd's introductions promise (S6, S7).
-This is a benchmark with a floor, so it needs an idle machine.
+One member with fsyncs reaches the rates that etcd's introductions promise (contracts S6, S7).
+The test demands minimum request rates, so it needs an idle machine.
 
   $ target=$CLIENTS/../../target
   $ start etcd "$target/dist/bin/etcd" && ready etcd
