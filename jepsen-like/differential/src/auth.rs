@@ -11,7 +11,7 @@ use crate::fields::{self, Fields};
 use crate::server_state::ServerState;
 
 pub const ROOT: &str = "root";
-/// Passwords that generated programs set for root. `tidy` tries both.
+/// The passwords that generated requests may set for root. `tidy` tries both when it logs in to reset the server.
 pub const ROOT_PASSWORDS: [&str; 2] = ["toor", "root"];
 
 #[derive(Debug, Clone, PartialEq)]

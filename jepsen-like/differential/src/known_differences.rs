@@ -1,8 +1,8 @@
-//! Lists known differences between etcd 3.5.1, which detcd is compared with, and etcd 3.7, which
-//! detcd imitates.
+//! Lists the expected differences between the two servers. Most arise because detcd implements etcd 3.7, but the test
+//! compares it with etcd 3.5.1.
 //!
-//! A rule explains differences in certain fields of an answer, never in a whole answer. The store's
-//! tests cover requests that only one of the versions accepts.
+//! A rule excuses differences in specific fields, never a whole response. Requests that only one of the two etcd
+//! versions accepts are covered by detcd's own tests instead.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::auth::{Call, ROOT};
 use crate::fields::{Difference, Fields};
 use crate::request::Request;
 
-/// A request with both answers.
+/// A request with the responses of etcd and detcd.
 #[derive(Debug, Clone, Copy)]
 pub struct Exchange<'a> {
     pub request: &'a Request,

@@ -13,8 +13,7 @@ pub struct Setup {
     pub folder: PathBuf,
 }
 
-/// An etcd server and a detcd server. Before each program, both are emptied and brought to the same
-/// revision.
+/// An etcd server and a detcd server. Before each list of requests, both are emptied and brought to the same revision.
 #[derive(Debug)]
 pub struct Pair {
     setup: Setup,
@@ -26,14 +25,14 @@ pub struct Pair {
 
 #[derive(Debug, Clone)]
 pub struct Finding {
-    /// The index of the request in the program.
+    /// The index of the first request that the servers answered differently.
     pub index: usize,
     pub differences: Vec<Difference>,
 }
 
 impl Pair {
     pub async fn start(setup: &Setup) -> io::Result<Self> {
-        // The lowest cost makes password hashing fast.
+        // Use the lowest bcrypt cost, so that password hashing is fast.
         let cheap = ["--bcrypt-cost=4".to_owned()];
         let no_sync = ["--unsafe-no-fsync".to_owned(), cheap[0].clone()];
         let (etcd, detcd) = tokio::join!(
@@ -43,14 +42,15 @@ impl Pair {
         Ok(Self { setup: setup.clone(), etcd: etcd?, detcd: detcd?, differed: false })
     }
 
-    /// Runs a program until the first request whose answers differ.
+    /// Sends each request to both servers, and stops at the first unexpected difference between their responses.
     pub async fn run(
         &mut self,
         program: &[Request],
         hits: &mut Hits,
     ) -> io::Result<Option<Finding>> {
         if self.align().await.is_err() {
-            // The previous program probably crashed a server.
+            // The servers could not be reset, probably because an earlier request crashed one of them. Start new
+            // servers.
             *self = Self::start(&self.setup.clone()).await?;
             self.align().await?;
         }
@@ -90,7 +90,8 @@ impl Pair {
         Ok(Some(Finding { index: end - 1, differences: vec![difference] }))
     }
 
-    /// Empties both servers. If they have diverged, also advances them to the same revision and compacts there.
+    /// Empties both servers. If they have diverged, also advances them to the same revision and compacts at that
+    /// revision.
     async fn align(&mut self) -> io::Result<()> {
         for session in [&mut self.etcd, &mut self.detcd] {
             session.clear().await.map_err(io::Error::other)?;

@@ -1,4 +1,4 @@
-//! Defines the requests of a program, and prints and simplifies them.
+//! The requests that are sent to both servers, with functions to print and to simplify them.
 
 use std::fmt;
 
@@ -80,7 +80,7 @@ fn ranges(txn: &TxnRequest) -> Vec<&RangeRequest> {
 /// Longer values are cut off when a request is printed.
 const VALUE_SHOWN_MAX: usize = 60;
 
-/// Omits fields with default values, and prints symbols by name.
+/// Omits fields with default values. Prints placeholders for revisions and leases by name, such as `Current(-3)`.
 impl fmt::Display for Request {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Self::As(who, request) = self {

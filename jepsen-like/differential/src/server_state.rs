@@ -1,4 +1,4 @@
-//! Tracks a server's revisions, leases and tokens from its responses. They replace the placeholders
+//! Tracks a server's revisions, leases and tokens from its responses. The tracked values replace the placeholders
 //! (`Symbol`) in generated requests.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ pub struct ServerState {
     pub revision: i64,
     /// The revision of the last successful compaction.
     pub compacted: i64,
-    /// The revisions of all successful compactions, including those between programs.
+    /// The revisions of all successful compactions, including those that reset the server between test cases.
     pub compactions: BTreeSet<i64>,
     pub compacted_when: Option<Instant>,
     /// The granted leases, the newest last.
@@ -29,8 +29,8 @@ pub struct ServerState {
     /// The token for the current request.
     pub current_token: Option<String>,
     pub has_users: bool,
-    /// Whether authentication is enabled. If not, no token is sent, because old etcd versions
-    /// refuse unknown tokens even then.
+    /// Whether authentication is enabled. Tokens are sent only while it is, because old etcd versions refuse unknown
+    /// tokens even with authentication disabled.
     pub auth_enabled: bool,
 }
 
@@ -43,8 +43,8 @@ impl ServerState {
                 self.number(&mut create.start_revision);
                 let start = &mut create.start_revision;
                 match symbol {
-                    // Starts after the compacted revision, because etcd keeps a deletion at exactly
-                    // that revision only since 3.6.
+                    // Start after the compacted revision. etcd before 3.6 loses the deletion events of exactly that
+                    // revision, so the servers would differ.
                     Some(Symbol::Current(_)) => *start = (*start).max(self.compacted + 1),
                     // Avoids revisions below 1, because etcd versions differ in how they refuse
                     // them.
@@ -95,8 +95,8 @@ impl ServerState {
             Request::LeaseKeepAlive(renewal) => self.number(&mut renewal.id),
             Request::HashKv(hash) => {
                 self.number(&mut hash.revision);
-                // Avoids the revisions of compactions, because only newer etcd versions remember
-                // their hashes.
+                // Avoid hashing at the revision of a compaction. Only newer etcd versions keep the hash of such a
+                // revision, so the servers would differ.
                 while self.compactions.contains(&hash.revision) {
                     hash.revision -= 1;
                 }
@@ -110,8 +110,8 @@ impl ServerState {
             | Request::MemberList(_)
             | Request::MoveLeader(_)
             | Request::Status
-            // A watch stream is resolved step by step, because its writes advance the revisions
-            // that the placeholders refer to.
+            // The placeholders of a watch stream are replaced later, in `resolve_step`, because each write between the
+            // steps changes the current revision.
             | Request::Watch(_) => {}
         }
     }

@@ -1,4 +1,4 @@
-//! Runs one server, sends requests to it, and removes the data of earlier programs.
+//! Runs one server, sends requests to it, and resets it between test cases.
 
 use std::io;
 use std::path::Path;
@@ -100,7 +100,7 @@ impl Session {
         Ok(())
     }
 
-    /// Removes all data that a program left.
+    /// Removes all users, roles, alarms, leases and keys.
     pub async fn clear(&mut self) -> Result<(), Status> {
         if self.known.has_users {
             auth::tidy(&self.client, &mut self.known).await?;

@@ -1,4 +1,4 @@
-//! Shortens a program while the servers still answer it differently.
+//! Minimizes a list of requests that etcd and detcd answer differently.
 
 use std::io;
 
@@ -19,8 +19,8 @@ pub struct Shrunk {
 /// Removes requests from `program` while the servers still answer it differently: first halves,
 /// then smaller pieces, then parts of the remaining requests.
 ///
-/// Returns `None` if the program alone shows no difference. In this case, earlier programs
-/// contributed to the difference.
+/// Returns `None` if the difference does not recur on emptied servers. It then depended on requests that ran before
+/// `program`.
 pub async fn shrink(
     pair: &mut Pair,
     program: &[Request],

@@ -1,6 +1,5 @@
-//! Placeholders for revisions and lease ids, encoded as special numbers. They are replaced with
-//! real values when a request is sent, so a program does not depend on the programs that ran before
-//! it.
+//! Placeholders for revisions and lease ids, encoded as special numbers. They are replaced with real values when a
+//! request is sent. So generated requests keep their meaning, whatever revision the server has reached before.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Symbol {
@@ -12,7 +11,7 @@ pub enum Symbol {
     Lease(i64),
 }
 
-/// The first number that encodes a placeholder. It is far from all literal numbers in programs.
+/// The first number that encodes a placeholder. It is far from all literal numbers in generated requests.
 const BASE: i64 = 0x5ca1_ab1e_0000_0000;
 /// How many numbers are reserved for each kind of placeholder.
 const STEP: i64 = 1 << 20;

@@ -1,4 +1,4 @@
-//! Runs a watch stream, including its interleaved writes, as a single request of a program.
+//! Runs a watch stream and the writes between its steps, and collects all responses into one result for comparison.
 //!
 //! Servers may batch events differently and sync lagging watchers at different times. So the comparison is per watcher,
 //! not per response: its creation, its events in order, and its cancellation.
@@ -45,13 +45,17 @@ pub async fn run(
     known: &mut ServerState,
 ) -> Result<Fields, Status> {
     let (requests, receiver) = mpsc::channel(16);
-    // etcd withholds the response headers until its first message, so create and cancel a dummy watcher to force one.
+    // etcd sends the stream's response headers only with its first message, so opening the stream would block. Create
+    // and cancel a dummy watcher to trigger that message.
     let cancel = WatchCancelRequest { watch_id: PROBE_WATCH_ID };
     let first =
         WatchCreateRequest { key: "first".into(), watch_id: PROBE_WATCH_ID, ..Default::default() };
     for request in [RequestUnion::CreateRequest(first), RequestUnion::CancelRequest(cancel)] {
         let request = WatchRequest { request_union: Some(request) };
-        requests.send(request).await.map_err(|_| Status::unavailable("the channel is new"))?;
+        requests
+            .send(request)
+            .await
+            .map_err(|_| Status::unavailable("the request channel is closed"))?;
     }
     let asked = auth::with_token(ReceiverStream::new(receiver), known);
     let responses = client.watch().watch(asked).await?.into_inner();
@@ -93,8 +97,8 @@ struct Stream {
     responses: Streaming<WatchResponse>,
     received: Received,
     expects_more: bool,
-    /// The highest start revision of any watcher. No progress is requested while it is in the
-    /// future, because only old etcd versions would respond.
+    /// The highest start revision of any watcher. While this revision is in the future, no progress notification is
+    /// requested, because only old etcd versions would send one.
     latest_start: i64,
 }
 
@@ -119,7 +123,8 @@ impl Stream {
         if lives {
             return self.until(|received| !received.live.contains(&watch_id)).await;
         }
-        // The server still acknowledges the cancel of a compacted watcher. Drain that response before the next write.
+        // The watcher is not active. But if a compaction ended it, the server still acknowledges the cancellation. Read
+        // that response before the next write.
         self.expects_more = true;
         self.drain().await
     }
@@ -178,7 +183,8 @@ impl Received {
     fn take(&mut self, mut response: WatchResponse) {
         let id = response.watch_id;
         self.created += usize::from(response.created);
-        // A refusal neither starts nor ends a watcher, whatever id it contains.
+        // A refused create request has both flags set. It must not change `live`, because its id may belong to an
+        // existing watcher.
         let is_refusal = response.created && response.canceled;
         if is_refusal {
             let path = format!("refused[{}]", self.refusals);

@@ -15,11 +15,10 @@ const PASSWORDS: [&str; 2] = ["one", "two"];
 /// Creates users and roles, and nearly always enables authentication. Then mixes requests by users
 /// with changes to users and roles.
 pub(super) fn program(draw: &mut Draw, length: usize) -> Vec<Request> {
-    // Generates no inverted ranges, because etcd's permission check for them depends on the shape
-    // of an internal tree.
+    // Avoid ranges that end before they start, because etcd's permission check for them depends on the shape of an
+    // internal tree.
     draw.forward = true;
-    // Generates no nested transactions, because etcd checks their permissions only since 3.6.11
-    // (G84).
+    // Generates no nested transactions, because etcd checks their permissions only since 3.6.11 (contract G84).
     draw.depth_max = 0;
     let leases = [1, 2, 3].map(|id| Request::LeaseGrant(LeaseGrantRequest { ttl: 1000, id }));
     let setup = setup(draw).into_iter().map(Request::Auth);
@@ -83,8 +82,8 @@ fn request(draw: &mut Draw) -> Request {
     }
 }
 
-/// Generates a key-value request other than a compaction. Compactions and lease requests are left to the store's own
-/// tests, because etcd 3.5.1 allows them for every user and newer versions do not.
+/// Generates a key-value request other than a compaction. Permissions for compactions and lease requests cannot be
+/// compared: etcd 3.5.1 allows these requests for every user, and newer versions do not. detcd's own tests cover them.
 fn of_user(draw: &mut Draw) -> Request {
     loop {
         let request = about_keys(draw);
@@ -94,8 +93,8 @@ fn of_user(draw: &mut Draw) -> Request {
     }
 }
 
-/// Adds credentials to `request`: root's with a chance of `percent`%, otherwise usually an ordinary user's, and rarely
-/// an invalid token or none.
+/// Adds credentials to `request`. They are root's in `percent` of 100 cases. The remaining requests mostly get an
+/// ordinary user's token, and rarely an invalid token or none.
 fn by(draw: &mut Draw, percent: usize, request: Request) -> Request {
     let who = match draw.below(40) {
         _ if draw.chance(percent) => Credentials::User(ROOT.to_owned()),
@@ -157,7 +156,8 @@ fn grant(draw: &mut Draw, role: &str) -> Call {
     Call::RoleGrantPermission(AuthRoleGrantPermissionRequest { name: role.to_owned(), perm })
 }
 
-/// Picks one of the passwords that programs set for this user. It may not be the current password.
+/// Picks one of the two passwords that generated requests may set for this user. The user's current password may be the
+/// other one.
 fn password(draw: &mut Draw, name: &str) -> String {
     draw.one(if name == ROOT { &ROOT_PASSWORDS } else { &PASSWORDS }).to_owned()
 }

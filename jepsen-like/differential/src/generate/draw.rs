@@ -1,4 +1,4 @@
-//! Makes the random choices of a program, and chooses the keys that the program reuses.
+//! Makes the random choices for one program (a generated list of requests), including the keys that its requests share.
 
 use bytes::Bytes;
 use rand::RngExt;
@@ -10,8 +10,8 @@ use crate::symbol::Symbol;
 pub(super) struct Draw {
     random: StdRng,
     keys: Vec<Bytes>,
-    /// The only kind of alarm that the program raises. If two kinds are raised, old etcd versions
-    /// enforce only the last one.
+    /// The only alarm type that the generated requests raise. With two active types, old etcd versions enforce only the
+    /// one raised last.
     pub(super) alarm: i32,
     /// The maximum nesting depth of transactions.
     pub(super) depth_max: usize,
@@ -43,7 +43,8 @@ impl Draw {
         from[self.below(from.len())].clone()
     }
 
-    /// Picks a key: usually one from the program's shared pool, sometimes an unusual one.
+    /// Picks a key: usually one of the few that the requests share, sometimes an edge case such as an empty or very
+    /// long key.
     pub(super) fn key(&mut self) -> Bytes {
         if self.chance(4) {
             return key::strange(self);
@@ -58,8 +59,8 @@ impl Draw {
         if self.forward && ends_early { Bytes::new() } else { end }
     }
 
-    /// Picks a revision: often 0, which means the latest revision, and otherwise mostly one near
-    /// the latest or the compacted revision.
+    /// Picks a revision. A third of the results are 0, which means the latest revision. Most of the rest are near the
+    /// latest or the compacted revision.
     pub(super) fn revision(&mut self) -> i64 {
         match self.below(12) {
             0..4 => 0,

@@ -2,7 +2,7 @@ use bytes::Bytes;
 
 use super::draw::Draw;
 
-/// The keys that a program reuses.
+/// Chooses a small set of keys for the generated requests to share, so that the requests affect each other.
 pub(super) fn pool(draw: &mut Draw) -> Vec<Bytes> {
     let mut keys: Vec<Bytes> = ["a", "ab", "abc", "b", "b/1", "b/2", "b/2/3"]
         .into_iter()
@@ -17,7 +17,7 @@ pub(super) fn pool(draw: &mut Draw) -> Vec<Bytes> {
     keys
 }
 
-/// A key that other requests rarely use.
+/// An edge-case key: empty, very long, or made of arbitrary bytes.
 pub(super) fn strange(draw: &mut Draw) -> Bytes {
     match draw.below(6) {
         0 | 1 => Bytes::new(),
@@ -41,7 +41,7 @@ pub(super) fn range_end(draw: &mut Draw, key: &Bytes) -> Bytes {
     }
 }
 
-/// The first key after all keys with this prefix (G9).
+/// The first key after all keys with this prefix (contract G9).
 fn prefix_end(prefix: &[u8]) -> Bytes {
     let mut end = prefix.to_vec();
     while let Some(last) = end.pop() {

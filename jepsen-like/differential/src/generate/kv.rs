@@ -5,9 +5,9 @@ use detcd_api::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest,
 use super::draw::Draw;
 use crate::symbol::Symbol;
 
-/// Uses only valid sort orders and targets. Older etcd versions accept any order, and an unknown
-/// target crashes etcd 3.5.1. The store's tests cover how newer versions refuse invalid values
-/// (G7).
+/// Generates a range request with a valid sort order and target. Invalid values cannot be compared: older etcd versions
+/// accept any order, and an unknown target crashes etcd 3.5.1. detcd's own tests check that it refuses them like newer
+/// versions (contract G7).
 pub(super) fn range(draw: &mut Draw) -> RangeRequest {
     let (key, range_end) = keys(draw);
     let mut request = RangeRequest { key, range_end, ..Default::default() };
@@ -39,7 +39,7 @@ pub(super) fn range(draw: &mut Draw) -> RangeRequest {
     request
 }
 
-/// A key, and the end of a range that starts there.
+/// Picks a `key` and a `range_end` for a request.
 pub(super) fn keys(draw: &mut Draw) -> (bytes::Bytes, bytes::Bytes) {
     let key = draw.key();
     let range_end = draw.range_end(&key);

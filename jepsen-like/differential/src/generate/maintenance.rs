@@ -3,7 +3,7 @@ use detcd_api::etcdserverpb::{AlarmRequest, HashKvRequest, MemberListRequest};
 use super::draw::Draw;
 use crate::request::Request;
 
-/// The member id, which both servers derive from the same URLs.
+/// The id of the only member. etcd and detcd derive the same id, because they advertise the same peer URL.
 const MEMBER: u64 = 0x8e9e_05c5_2164_694d;
 
 /// Generates a maintenance request that only reads, or whose effect can be undone.

@@ -17,7 +17,8 @@ use crate::request::Request;
 
 pub const PROGRAM_LENGTH: usize = 40;
 
-/// Number of requests before the watch stream. Less than `PROGRAM_LENGTH`, because the stream is slow to run.
+/// Number of key-value requests that are sent before a watch stream is opened. It is less than `PROGRAM_LENGTH`,
+/// because the stream itself takes long to run.
 const WRITES_BEFORE_WATCH: usize = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -31,9 +32,9 @@ pub enum Area {
     Auth,
 }
 
-/// Generates the program with this number. The same arguments always give the same program.
+/// Generates a program, which is a list of requests. The same arguments always give the same requests.
 pub fn program(seed: u64, number: u64, area: Area) -> Vec<Request> {
-    // Mixes the bits, so that consecutive programs are unrelated.
+    // Spread the seeds apart before adding `number`, so that consecutive seeds do not generate the same programs.
     let mixed = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15).wrapping_add(number);
     let mut draw = Draw::new(StdRng::seed_from_u64(mixed));
     if area == Area::Watch {
@@ -43,8 +44,8 @@ pub fn program(seed: u64, number: u64, area: Area) -> Vec<Request> {
         return requests;
     }
     if area == Area::Maintenance {
-        // Generates no nested transactions, because etcd refuses their puts under a NOSPACE alarm
-        // only since 3.6.14 (G72).
+        // Generates no nested transactions, because etcd refuses their puts under a NOSPACE alarm only since 3.6.14
+        // (contract G72).
         draw.depth_max = 0;
     }
     if area == Area::Auth {

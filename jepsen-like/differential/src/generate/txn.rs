@@ -66,7 +66,8 @@ fn compare(draw: &mut Draw) -> Compare {
     let key = draw.key();
     let range_end = if draw.chance(25) { draw.range_end(&key) } else { bytes::Bytes::new() };
     let mut target = draw.one(&[0, 1, 2, 3, 4]);
-    // Usually `target_union` matches `target`.
+    // In about one comparison in ten, the type of the compared value is drawn independently of `target`, to test
+    // mismatches.
     let union = if draw.chance(90) { target } else { draw.one(&[0, 1, 2, 3, 4, 5]) };
     let target_union = match union {
         0 => Some(TargetUnion::Version(draw.one(&[0, 1, 1, 2, 3, -1, i64::MAX]))),
