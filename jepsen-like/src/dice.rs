@@ -22,7 +22,7 @@ impl Dice {
 
     /// An index below `length`.
     pub fn index(&mut self, length: usize) -> usize {
-        usize::try_from(self.below(length as u64)).expect("an index below a usize is one")
+        usize::try_from(self.below(length as u64)).expect("the index fits in a usize")
     }
 
     pub fn between(&mut self, range: RangeInclusive<u64>) -> u64 {
@@ -36,7 +36,7 @@ impl Dice {
     }
 
     pub fn pick<'a, T>(&mut self, choices: &'a [T]) -> &'a T {
-        assert!(!choices.is_empty(), "there is something to choose from");
+        assert!(!choices.is_empty(), "cannot pick from an empty list");
         &choices[self.index(choices.len())]
     }
 
@@ -52,7 +52,7 @@ impl Dice {
         0
     }
 
-    /// A duration in whole milliseconds, because scripts cannot contain shorter units.
+    /// A random duration in whole milliseconds, because fault scripts have no smaller unit.
     pub fn millis(&mut self, range: RangeInclusive<u64>) -> Duration {
         Duration::from_millis(self.between(range))
     }

@@ -5,8 +5,8 @@
 //!
 //! The clients of the [`workload`] produce histories in a simulated or a real cluster.
 //!
-//! The program of this package tests a real cluster: it starts processes, injects faults, and writes a page. Its
-//! modules are not part of the library, so that simulations do not compile them.
+//! The binary of this package tests a real cluster: it starts processes, injects faults, and writes a report. The
+//! binary's modules are not part of this library, so that simulations do not have to compile them.
 //!
 //! This package must not use the store's implementation, so that a bug in the store cannot also
 //! hide in a checker. Histories, the model and checkers must not use a network, a clock or

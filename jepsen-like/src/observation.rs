@@ -25,7 +25,8 @@ pub struct Vote {
     /// The candidate that received the vote; 0 if the member voted for nobody and can no longer
     /// vote in this term.
     pub candidate: MemberId,
-    /// Whether a quorum elected the candidate. This member may have voted for another candidate.
+    /// Whether the member knows that `candidate` won the election. If so, `candidate` is the leader, even if this
+    /// member originally voted for another candidate.
     pub is_committed: bool,
 }
 
@@ -54,7 +55,7 @@ pub enum Fact {
     /// The member started with this state on its disk.
     Started {
         term: u64,
-        /// The vote in the stored term.
+        /// The member's stored vote in `term`.
         #[serde(default)]
         vote: Option<Vote>,
         last_log: LogId,

@@ -17,11 +17,11 @@ use crate::history::{
 };
 
 const CHECKER: &str = "access";
-/// If users sent at least this many operations, some must have been admitted and some denied.
-/// Otherwise, the run is inconclusive.
+/// A run with at least this many user operations must contain both admitted and denied ones. If all were admitted, or
+/// all denied, the run did not test access control and is inconclusive.
 const OPERATIONS_TELLING: usize = 60;
-/// `OPERATIONS_TELLING` applies only after this many permission changes, because every request is
-/// denied before the first permission is granted.
+/// A run must have this many acknowledged permission changes before the checker expects both admitted and denied
+/// operations. Users start without a permission, so at first every request is denied.
 const CHANGES_TELLING: usize = 6;
 
 #[derive(Debug, Clone, Copy)]
@@ -113,8 +113,9 @@ fn changes(history: &History) -> BTreeMap<UserId, Changes> {
     changes
 }
 
-/// Returns the response time and whether the operation was admitted. `None` if the operation says nothing about the
-/// permission: its outcome is unknown, it failed for another reason, or it is a (possibly stale) serializable read.
+/// Returns the response time and whether the operation was admitted. Returns `None` for an operation that proves
+/// nothing about the permission: a serializable read (which may be stale), an unknown outcome, or any error other than
+/// "permission denied".
 fn decided(operation: &Operation<'_>) -> Option<(Micros, bool)> {
     if matches!(operation.request, Request::Range(range) if range.serializable) {
         return None;

@@ -70,7 +70,7 @@ fn forbids(kind: AlarmKind, request: &Request) -> bool {
         (Request::Range(_), _) => false,
         (Request::Put(_), _) => true,
         (Request::Txn(txn), AlarmKind::NoSpace) => puts(txn),
-        // Only read-only transactions are allowed; a nested transaction counts as a write.
+        // Under a `CORRUPT` alarm, only read-only transactions are allowed. A nested transaction counts as a write.
         (Request::Txn(txn), AlarmKind::Corrupt) => !reads_only(txn),
         (
             Request::Lease(LeaseRequest::Grant { .. }) | Request::Lock(LockRequest::Lock { .. }),
@@ -186,7 +186,8 @@ mod tests {
         let over = vec![found(10, 20), disarmed(25, 27, true)];
         assert_eq!(write(30, over.clone()), None);
         assert_eq!(write(22, over), Some("REFUSED_WHILE_ACTIVE"));
-        // The first request to clear the alarm got no response, so it may take effect after the alarm was listed.
+        // The request to disarm the alarm got no response. It may have taken effect after the alarm was listed, so the
+        // write is legal.
         assert_eq!(write(30, vec![disarmed(1, 5, false), found(10, 20)]), None);
         assert_eq!(
             write(30, vec![disarmed(1, 5, true), found(10, 20)]),

@@ -11,7 +11,7 @@ use crate::observation::Fact;
 
 const CHECKER: &str = "convergence";
 
-/// For each log index, the state of the first member that reported the index.
+/// The state at each log index, as first reported by any member. Later reports must match this state.
 #[derive(Debug, Default)]
 pub struct States {
     first: BTreeMap<u64, Applied>,
@@ -69,13 +69,14 @@ pub fn check(history: &History, options: &Options) -> Verdict {
         }
     }
     if states.first.is_empty() {
-        return Verdict::inconclusive("no member told what it applied");
+        return Verdict::inconclusive("no member reported an applied entry");
     }
     let mut findings = states.findings;
     let end = history.events.iter().map(Event::time).max().unwrap_or(0);
     if healed.is_some_and(|healed| end >= healed.saturating_add(options.watch_grace)) {
         last.retain(|member, _| !stopped.get(member).copied().unwrap_or(false));
-        // Use the newest membership, because a removed member may never learn of its own removal.
+        // Removed members need not catch up, so leave them out. Use the newest membership that any member reported,
+        // because a removed member may never learn of its own removal.
         let newest = memberships.into_values().max_by_key(|(index, _)| *index);
         last.retain(|member, _| newest.as_ref().is_none_or(|(_, all)| all.contains(member)));
         findings_of_ends(history, &last, end.saturating_sub(options.watch_grace), &mut findings);
@@ -117,7 +118,8 @@ fn findings_of_neighbours(a: &Applied, b: &Applied, findings: &mut Findings) {
     }
 }
 
-/// Checks that, by the end of the run, every member has applied all entries that any member had applied at time `due`.
+/// Checks that no member lags at the end of the run. Each member must have reached the highest index that was applied
+/// by time `due`.
 fn findings_of_ends(
     history: &History,
     last: &BTreeMap<MemberId, &Applied>,

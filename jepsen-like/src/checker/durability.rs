@@ -1,7 +1,8 @@
 //! Durability: acknowledged writes survive all faults of the run ("Any completed operations are durable": etcd's API
 //! guarantees; Raft's state machine safety and leader completeness, seen from outside).
 //!
-//! The checker uses what members applied, and what reads returned, after all faults were healed.
+//! The checker looks only at the time after all faults were healed. It uses the revisions that members applied and the
+//! responses to linearizable reads.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ struct Acknowledged {
     text: String,
 }
 
-/// Checks that the final state contains every write acknowledged before it.
+/// Checks that the state at the end of the run contains every write that was acknowledged before the faults ended.
 pub fn check(
     history: &History,
     operations: &Operations<'_>,
@@ -35,7 +36,7 @@ pub fn check(
     let members = check_members(history, healed, &acknowledged, &mut findings);
     let reads = check_reads(operations, committed, healed, &acknowledged, &mut findings);
     let otherwise = if members + reads == 0 {
-        Verdict::inconclusive("nobody read or told the state after the run was healed")
+        Verdict::inconclusive("no read or applied entry followed the end of the faults")
     } else {
         Verdict::Pass
     };

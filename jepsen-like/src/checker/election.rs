@@ -1,8 +1,8 @@
-//! Elections: an observer receives leaders in the order in which they led, each proclaimed value at
-//! most once, and only values of real leaders (etcd's election service, G92).
+//! Checks what the observers of an election receive (etcd's election service; contract G92). Leaders must arrive in the
+//! order in which they led. Each value must arrive at most once, and must have been proclaimed by a leader.
 //!
-//! The lock checker covers the rest, because an election is a lock whose key has a value: one
-//! leader at a time, and no writes by a former leader.
+//! An election is a lock whose key has a value. So the lock checker verifies that there is one leader at a time, and
+//! that a former leader cannot write.
 
 use std::collections::BTreeMap;
 

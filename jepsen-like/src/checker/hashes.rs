@@ -52,7 +52,7 @@ mod tests {
             Verdict::Pass
         );
         let verdict = told(&[(1, 4, 9, 6), (2, -1, 9, 5), (3, 4, 9, 7)]);
-        let violation = verdict.violation().expect("two hashes of one stretch");
+        let violation = verdict.violation().expect("the hashes of one revision differ");
         assert_eq!(violation.guarantee, "SAME_HASH");
         for part in ["member 1", "member 3", "revision 9", "00000006", "00000007"] {
             assert!(violation.message.contains(part), "{}", violation.message);

@@ -1,6 +1,6 @@
 //! Locks: a lock has one owner, until the owner's lease ends or a client deletes the owner's key. The create revision
 //! of that key is a fencing token. Once a write has compared the token of a newer owner, no write with an older token
-//! succeeds (etcd's lock service, G91; Kleppmann 2016 on fencing).
+//! succeeds (etcd's lock service, contract G91; Kleppmann 2016 on fencing).
 //!
 //! The replay in `strict_serializability` checks that the owner's key is the oldest key of its lock.
 
@@ -45,8 +45,8 @@ pub fn check(operations: &Operations<'_>, committed: Option<&Committed<'_>>) -> 
     findings.verdict()
 }
 
-/// The `Hold`s of each lock. Sorted by revision rather than response time, because a delayed response can arrive after
-/// its client has already lost the lock.
+/// For each lock name, the periods in which clients held the lock. They are sorted by revision rather than response
+/// time, because a delayed response can arrive after its client has already lost the lock.
 fn holds(operations: &Operations<'_>) -> BTreeMap<Blob, Vec<Hold>> {
     let mut returned: BTreeMap<&Blob, Micros> = BTreeMap::new();
     for operation in &operations.list {

@@ -72,9 +72,9 @@ pub fn check(history: &History, options: &Options) -> Report {
     Report { verdicts, statistics: analysis.statistics }
 }
 
-/// Checks an unfinished history and returns the first violation that no later event can explain. Skips refusals,
-/// elections and alarms (later events may explain them), snapshots (restored only after the run), and the members'
-/// reports (covered by [`online`]).
+/// Checks an unfinished history and returns the first violation that later events cannot make legal. Refusals,
+/// elections and alarms are skipped, because later events may explain them. Snapshots are skipped, because they are
+/// restored only after the run. The members' reports are left to the [`online`] checkers.
 pub fn check_beginning(history: &History, options: &Options) -> Option<Violation> {
     let options = Options { is_beginning: true, ..options.clone() };
     let operations = history.operations();

@@ -78,7 +78,7 @@ mod tests {
         online.look(&line(2, WatchRecord::Progress { revision: 9 }));
         assert_eq!(online.violation(), None);
         online.look(&line(3, WatchRecord::Progress { revision: 8 }));
-        let violation = online.violation().expect("it goes back");
+        let violation = online.violation().expect("the progress revision decreased");
         assert_eq!((violation.checker, violation.guarantee), ("watch", "BOOKMARKABLE"));
     }
 }

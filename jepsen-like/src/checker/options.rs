@@ -10,10 +10,10 @@ pub struct Options {
     /// Limits the search that assigns writes with unknown outcomes to revisions. If the search
     /// needs more steps, the result is inconclusive.
     pub search_steps_max: usize,
-    /// How long watches and members may lag after all faults are healed. A missing event is a violation only if the
-    /// event was known this long before the end of the run.
+    /// How long watches and members may lag after all faults are healed. A missing watch event is a violation only if a
+    /// client saw its revision at least this long before the end of the run.
     pub watch_grace: Micros,
-    /// The minimum activity of a run. With less, the run is inconclusive.
+    /// How many responses and watch events a run needs in order to pass. A run with fewer is inconclusive.
     pub minimum: Minimum,
     pub clocks: Clocks,
     /// Extra time that a request may take because the machines are slow, even without faults.
@@ -86,10 +86,10 @@ pub struct Statistics {
     /// Writes with an unknown outcome that took effect.
     pub unknown_applied: usize,
     pub revisions: usize,
-    /// Number of revisions whose writer was identified by a member's report of an applied entry.
+    /// Number of revisions that were matched to their operation because a member reported applying that operation.
     pub filled_by_tap: usize,
-    /// Number of revisions whose writer was identified by a value that only one operation wrote.
+    /// Number of revisions that were matched to their operation because a client saw the operation's unique value.
     pub filled_by_value: usize,
-    /// Number of revisions whose writer was identified by trying candidates.
+    /// Number of revisions whose cause was found by the backtracking search.
     pub filled_by_search: usize,
 }

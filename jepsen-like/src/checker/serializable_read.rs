@@ -1,7 +1,7 @@
-//! Serializable reads: each read returns exactly one committed state, and only a state that could
-//! already be committed. While a member runs, its answers to one client never go back to an older
-//! revision (etcd's API guarantees for `serializable` requests; monotonic reads per session, Terry
-//! et al. 1994).
+//! Checks serializable reads (etcd's API guarantees for `serializable` requests; monotonic reads per session, Terry et
+//! al. 1994). A read must return the committed state at one revision. It must not return a revision before that
+//! revision can have been committed. Between two restarts, a member must never show a client an older revision than it
+//! showed this client before.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -129,7 +129,8 @@ impl Members {
         let Some(applied) = self.applied.get(&operation.member) else { return };
         let Some(end) = operation.end else { return };
         let highest = applied.by(end).map_or(1, |step| step.value.max(1));
-        // Only a later report proves that the member had not yet applied the revision.
+        // A member's reports may be incomplete. So the read counts as too early only if the member first reported
+        // applying the revision after the response.
         let tapped_later = applied.reaching(revision).is_some_and(|step| step.time > end);
         if revision > highest && tapped_later {
             let text =

@@ -1,6 +1,6 @@
-//! Validity: a pass counts only if enough happened (etcd's robustness tests fail a run below
-//! `MinimalQPS`). A run without a leader breaks no guarantee and proves none, so it is
-//! inconclusive.
+//! Checks that a run had enough responses and watch events to count as a pass (etcd's robustness tests likewise fail a
+//! run below `MinimalQPS`). For example, a cluster that never elects a leader violates no guarantee, but the run has
+//! tested nothing and is inconclusive.
 
 use std::collections::BTreeSet;
 

@@ -10,7 +10,7 @@ use crate::history::{Micros, OpId};
 pub enum Verdict {
     Pass,
     Violation(Violation),
-    /// The history does not contain enough to decide.
+    /// The history does not contain enough information for either a pass or a violation.
     Inconclusive {
         reason: String,
     },
@@ -71,7 +71,7 @@ impl Verdict {
     }
 }
 
-/// The first violation, and a count of the others.
+/// Collects the violations of one checker. Keeps the first violation and only counts the later ones.
 #[derive(Debug, Default)]
 pub struct Findings {
     first: Option<Violation>,

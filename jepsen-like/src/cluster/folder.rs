@@ -25,7 +25,7 @@ impl Folder {
 
 impl Drop for Folder {
     fn drop(&mut self) {
-        // `drop` cannot return an error.
+        // Ignore a failure, because `drop` cannot return an error.
         let _ = std::fs::remove_dir_all(&self.0);
     }
 }

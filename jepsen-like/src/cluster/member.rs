@@ -147,7 +147,7 @@ impl Member {
         let (program, arguments) = words.split_first().expect("a command has a program");
         let mut command = Command::new(program);
         command.args(arguments).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-        // Ctrl-C in a terminal signals the whole process group, and must not reach the members.
+        // Give the member its own process group, so that Ctrl-C in the terminal signals only the test program.
         command.process_group(0);
         self.child = Some(command.spawn()?);
         (self.state, self.disk) = (MemberState::Running, disk);
@@ -166,7 +166,7 @@ impl Member {
         self.look();
         if self.child.is_some() {
             self.signal(Signal::TERM);
-            // A paused process would not handle the signal.
+            // Resume the process in case it is paused, because a paused process would not handle SIGTERM.
             self.signal(Signal::CONT);
             self.state = MemberState::Stopping;
         }
@@ -238,12 +238,12 @@ impl Member {
 
     fn signal(&self, signal: Signal) {
         if let Some(child) = &self.child {
-            // The process may have ended already.
+            // Ignore the error, because the process may have exited already.
             let _ = kill_process(Pid::from_child(child), signal);
         }
     }
 
-    /// Waits for the end of the process; false after a timeout.
+    /// Waits for the process to exit. Returns false if it still runs after `patience`.
     async fn wait(&mut self, patience: Duration) -> bool {
         let end = Instant::now() + patience;
         while self.child.is_some() && self.ended().is_none() {
@@ -259,7 +259,7 @@ impl Member {
 impl Drop for Member {
     fn drop(&mut self) {
         if let Some(child) = &mut self.child {
-            // The process may have ended already.
+            // Ignore the errors, because the process may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }
@@ -283,7 +283,8 @@ pub(crate) fn which(program: &str) -> Option<PathBuf> {
 }
 
 const FSYNCS: &str = "fsync,fdatasync";
-/// System calls that need disk space and are never used with sockets, so the fault affects only files.
+/// The system calls that fail when the disk is made to look full. Sockets never use these calls, so the fault affects
+/// only files.
 const FILE_WRITES: &str = "pwrite64,pwritev,fallocate";
 
 impl Disk {

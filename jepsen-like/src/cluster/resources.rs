@@ -80,7 +80,7 @@ impl LogLines {
                 self.lines += lines as u64;
                 self.read_to += length as u64;
             }
-            // Members open the log in append mode, so they continue at its new end.
+            // Truncating is safe: the member writes in append mode, so it continues at the start of the empty file.
             if self.read_to > LOG_BYTES_MAX && file.set_len(0).is_ok() {
                 self.read_to = 0;
             }
@@ -120,7 +120,8 @@ mod tests {
 
     #[test]
     fn this_process_uses_something() {
-        let usage = Usage::of(std::process::id(), &std::env::temp_dir(), 0).expect("it runs");
+        let usage =
+            Usage::of(std::process::id(), &std::env::temp_dir(), 0).expect("this process exists");
         assert!(usage.memory > 0 && usage.descriptors > 0 && usage.threads > 0, "{usage:?}");
     }
 
@@ -129,11 +130,11 @@ mod tests {
         let path = std::env::temp_dir().join(format!("log-lines-{}", std::process::id()));
         let mut log = File::create(&path).expect("the folder is there");
         let mut lines = LogLines::new(&path);
-        log.write_all(b"one\ntwo\nthr").expect("there is room");
+        log.write_all(b"one\ntwo\nthr").expect("the log is writable");
         assert_eq!(lines.count(), 2);
-        log.write_all(b"ee\n").expect("there is room");
+        log.write_all(b"ee\n").expect("the log is writable");
         assert_eq!((lines.count(), lines.count()), (3, 3));
         assert_eq!(lines.last(2), ["two", "three"]);
-        fs::remove_file(&path).expect("it is there");
+        fs::remove_file(&path).expect("the file exists");
     }
 }

@@ -22,7 +22,7 @@ impl Server {
         let named = |error: io::Error| {
             io::Error::new(error.kind(), format!("server {}: {error}", binary.display()))
         };
-        // A relative path would depend on the member's working directory.
+        // Make the path absolute, so that it does not depend on the member's working directory.
         let binary = binary.canonicalize().map_err(named)?;
         let output = Command::new(&binary).arg("--version").stdin(Stdio::null()).output();
         let output = output.map_err(named)?;

@@ -104,7 +104,7 @@ impl Options {
         if !has_tracer {
             super::complain("strace is not installed: there will be no slow and no failing disks");
         }
-        // A soak test exempts one member from restarts, which would hide a slow leak.
+        // A soak test never restarts one of the members, because restarts would hide a slow leak.
         let veteran = (is_soak && self.members > 1)
             .then(|| usize::try_from(self.seed % self.members as u64).unwrap_or_default() + 1);
         let abilities = Abilities { members: self.members, has_tracer, veteran };

@@ -13,9 +13,10 @@ const WARM_UP: f64 = 0.2;
 /// Growth is checked only in runs of at least this length. In a shorter run, it cannot be
 /// distinguished from warm-up.
 const GROWTH_LENGTH_MIN: Duration = Duration::from_secs(20 * 60);
-/// Allowance for log lines that do not depend on requests, such as those about starts and lost connections.
+/// How many log lines a member may write in addition to the limit per request. They cover messages about starts, lost
+/// connections and the like.
 const OTHER_LINES: f64 = 2_000.0;
-/// One in this many samples may exceed a limit, because a member that catches up briefly uses more.
+/// One in this many samples may exceed a resource limit, because usage peaks briefly while a member catches up.
 const OUTLIERS_ONE_IN: usize = 20;
 
 /// Limits for each member.

@@ -11,8 +11,8 @@ use jepsen_like::history::Writer;
 use jepsen_like::workload::Round;
 use reports::{Finding, When};
 
-/// Checkers that are inconclusive in a good round: two need the members' internal events, and the amount of load is
-/// checked over the whole run.
+/// Checkers whose inconclusive verdict on a round is ignored. `convergence` and `raft` need internal events that real
+/// servers do not report. `validity` demands a minimum of load, which is checked for the whole run instead.
 const NOT_PER_ROUND: [&str; 3] = ["convergence", "raft", "validity"];
 
 pub(super) struct Judged {
@@ -20,7 +20,8 @@ pub(super) struct Judged {
     pub(super) undecided: Option<Finding>,
 }
 
-/// Checks a round. Unless it passes, its history is saved for `cargo sim -- judge`.
+/// Runs the checkers on one round of the test. If the round fails or is inconclusive, saves its history to `file`, so
+/// that `cargo sim -- judge` can check it again.
 pub(super) fn judge(round: &Round, file: &Path) -> Judged {
     let missed = round.missed.iter().map(|missed| {
         let when = When { began_us: micros(missed.since), noticed_us: micros(missed.until) };

@@ -1,6 +1,6 @@
 //! Publicly reported bugs of etcd releases that could cause a finding.
 //!
-//! The releases come from etcd's changelogs for 3.5 and 3.7. Other release series are not listed.
+//! The versions with the fixes come from etcd's changelogs for 3.5 and 3.7. Other release series are not listed.
 
 use reports::{Finding, When};
 
@@ -23,7 +23,7 @@ struct Known {
     symptoms: &'static [&'static str],
 }
 
-/// The `fixed` value for a bug that no `major.minor` release fixes.
+/// A version above all releases of `major.minor`. Used as `fixed` for a bug that the whole series has.
 const fn end_of(major: u64, minor: u64) -> Version {
     [major, minor, u64::MAX]
 }

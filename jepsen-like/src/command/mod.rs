@@ -18,8 +18,8 @@ use self::arguments::{Cli, Command};
 /// The exit code if the test itself fails.
 const HARNESS_ERROR: u8 = 3;
 
-/// Runs the command. Everything except the checks runs on one thread, because the members are killed when the thread
-/// that started them ends.
+/// Runs the command on a single-threaded runtime; only the checkers use other threads. Members must be started from the
+/// main thread, because the kernel kills them when the thread that started them ends.
 pub(crate) fn main() -> ExitCode {
     let settings = match Cli::parse().command {
         Command::Run(options) => options.settings(false),

@@ -1,4 +1,5 @@
-//! Runs rounds of load under faults. After each round, all faults end, and the members must serve requests and agree.
+//! Runs the test as a series of rounds, each with client load and faults. After each round, all faults end, and the
+//! members must serve requests and have the same data.
 
 use std::io;
 use std::time::Duration;
@@ -116,7 +117,7 @@ pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
         () = signals.second() => {}
     }
     run.copy_logs()?;
-    // This ends all processes and removes their data.
+    // `finish` drops the cluster, which kills all members and removes their data.
     let mut ran = run.finish();
     if settings.is_soak {
         ran.findings.extend(growth::judge(&ran.samples, settings.members, &settings.limits));
@@ -162,7 +163,8 @@ impl Run<'_> {
         self.collect(true).await
     }
 
-    /// Collects the findings of the finished `judging` tasks. With `is_end`, waits for all of them.
+    /// Collects the findings of the rounds that the checkers have finished. If `is_end` is true, also waits for the
+    /// rounds that are still being checked.
     async fn collect(&mut self, is_end: bool) -> io::Result<()> {
         let judging = std::mem::take(&mut self.judging);
         for round in judging {

@@ -11,7 +11,8 @@ use crate::cluster::{Cluster, Usage};
 const SAMPLES_MAX: u32 = 4_000;
 const INTERVAL_MIN: Duration = Duration::from_secs(1);
 
-/// Rates are computed over at least this many requests, because a pause would otherwise produce extreme values.
+/// Log lines per request are computed over at least this many requests. While clients are stalled, dividing by a few
+/// requests would produce extreme values.
 const RATE_REQUESTS: u64 = 1_000;
 
 /// The usage of all members at one time.

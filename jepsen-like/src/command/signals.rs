@@ -34,7 +34,7 @@ impl Signals {
     /// Waits for the second signal, which ends the run at once.
     pub(super) async fn second(mut self) {
         if self.0.wait_for(|count| *count > 1).await.is_err() {
-            // The listener has ended, so no further signal is reported.
+            // The task that counts signals has ended, so no second signal can arrive. Wait forever.
             std::future::pending::<()>().await;
         }
     }

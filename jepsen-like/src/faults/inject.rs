@@ -21,7 +21,7 @@ pub(crate) struct Injector {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Moment {
     at: Duration,
-    /// The index of the step.
+    /// The index of the fault in the schedule's `steps`.
     pub(crate) step: usize,
     pub(crate) begins: bool,
 }
@@ -51,7 +51,7 @@ impl Injector {
         self.moments.front().map(|moment| moment.at)
     }
 
-    /// The fault of a step.
+    /// The fault at index `step` of the schedule.
     ///
     /// # Panics
     ///
@@ -60,7 +60,8 @@ impl Injector {
         &self.steps[step].fault
     }
 
-    /// Applies the next `Moment` immediately, even if it is not due yet. `None` once the schedule is over.
+    /// Starts or ends the next fault of the schedule at once, without waiting for its time. Returns `None` once the
+    /// schedule is over.
     pub(crate) async fn advance(&mut self, cluster: &mut Cluster) -> io::Result<Option<Moment>> {
         let Some(moment) = self.moments.pop_front() else { return Ok(None) };
         let fault = self.steps[moment.step].fault.clone();
@@ -162,7 +163,7 @@ fn condition<'a>(faults: impl Iterator<Item = &'a Fault>, number: usize) -> Opti
     Some(condition)
 }
 
-/// The link between two members under these faults.
+/// The combined effect of `faults` on messages from member `from` to member `to`.
 fn link<'a>(faults: impl Iterator<Item = &'a Fault>, from: usize, to: usize) -> Link {
     let mut link = Link::default();
     for fault in faults {

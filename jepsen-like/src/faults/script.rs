@@ -152,7 +152,7 @@ at 12s full-disk 3 after 9 for 9s
 
     #[test]
     fn what_is_printed_is_read_back() {
-        let schedule: Schedule = SCRIPT.parse().expect("it is well formed");
+        let schedule: Schedule = SCRIPT.parse().expect("the script is valid");
         assert_eq!(schedule.to_string(), SCRIPT);
         assert_eq!((schedule.steps.len(), schedule.highest_member()), (12, 3));
     }
@@ -160,14 +160,15 @@ at 12s full-disk 3 after 9 for 9s
     #[test]
     fn the_schedule_of_kills_is_valid() {
         let schedule: Schedule =
-            include_str!("../../schedules/kills.txt").parse().expect("it is well formed");
+            include_str!("../../schedules/kills.txt").parse().expect("the script is valid");
         assert!(schedule.steps.iter().all(|step| step.fault == Fault::Kill(1)));
         assert_eq!(schedule.steps.len(), 40);
     }
 
     #[test]
     fn errors_name_the_line_and_the_word() {
-        let problem = |text: &str| text.parse::<Schedule>().expect_err("it is wrong").to_string();
+        let problem =
+            |text: &str| text.parse::<Schedule>().expect_err("the script is invalid").to_string();
         assert!(problem("\nat 1s kill x for 1s").starts_with("line 2: `x` is not the number"));
         assert!(problem("at 1s explode 1 for 1s").contains("`explode 1` is not a fault"));
         assert!(problem("kill 1").contains("at TIME FAULT for TIME"));

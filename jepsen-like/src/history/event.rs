@@ -1,4 +1,4 @@
-//! One line of a history.
+//! The events that a history consists of. Each is one line of a history file.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ use crate::observation::Observation;
 pub type Micros = u64;
 /// The id of an operation, unique within a history.
 pub type OpId = u64;
-/// A client is a session with one operation at a time. Jepsen calls it a process.
+/// Identifies a client, which runs one operation at a time. Jepsen calls a client a process.
 pub type ClientId = u64;
 /// A member's number in the run, not its etcd member id.
 pub type MemberId = u64;
@@ -56,7 +56,7 @@ pub enum Event {
     Watch(WatchLine),
     /// A client that observes an election was notified of the leader.
     Leader(LeaderLine),
-    /// An operation by a user, or a change of permissions.
+    /// Names the user of an operation, or records a change of permissions.
     Access(AccessLine),
     /// The result of a maintenance request.
     Upkeep(UpkeepLine),

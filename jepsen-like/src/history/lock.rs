@@ -1,7 +1,7 @@
 //! Locks: requests and responses of the lock service.
 //!
-//! The service writes and deletes its own keys, so one operation may create several revisions. The
-//! response does not show which.
+//! The lock service puts and deletes keys on behalf of the client, so one request may create several revisions. The
+//! response does not show which revisions these are.
 
 use serde::{Deserialize, Serialize};
 
@@ -47,7 +47,8 @@ pub fn lock_prefix(name: &Blob) -> Blob {
     Blob::from([name.as_bytes(), b"/"].concat())
 }
 
-/// The key with which the holder of `lease` owns or waits for the lock `name` (G91).
+/// The key that represents a client in the lock `name`: the name, a slash, and the client's lease id in hexadecimal
+/// (contract G91).
 pub fn lock_key(name: &Blob, lease: LeaseId) -> Blob {
     Blob::from([name.as_bytes(), format!("/{lease:x}").as_bytes()].concat())
 }

@@ -28,7 +28,7 @@ pub enum Outcome<'h> {
     Info(Option<&'h Info>),
 }
 
-/// All operations in the order of their calls, and the lines that match no operation.
+/// The operations of a history in call order, and the inconsistencies found while pairing calls with responses.
 #[derive(Debug, Clone, Default)]
 pub struct Operations<'h> {
     pub list: Vec<Operation<'h>>,

@@ -169,8 +169,8 @@ pub struct CompactRequest {
     pub physical: bool,
 }
 
-/// Used to omit default values from history files, because most requests set only two of thirteen
-/// fields.
+/// Lets serde omit default values from history files. This keeps the files small, because most requests set only two of
+/// up to thirteen fields.
 pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

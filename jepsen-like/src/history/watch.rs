@@ -9,7 +9,7 @@ pub type WatchId = u64;
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WatchLine {
-    /// When the client noticed the event in `record`.
+    /// When the client received the response, or noticed that the stream was broken.
     pub time: Micros,
     pub watch: WatchId,
     pub client: ClientId,
@@ -42,12 +42,12 @@ pub enum WatchRecord {
     },
     /// The store confirmed the watch again after its stream broke.
     Resumed {
-        /// The revision after the last delivered one.
+        /// The revision from which the watch continues: the last delivered revision plus one.
         start_revision: i64,
         revision: i64,
     },
     Events {
-        /// The revision in the header.
+        /// The revision in the response header.
         revision: i64,
         /// Whether more fragments of the response follow.
         #[serde(default, skip_serializing_if = "is_default")]

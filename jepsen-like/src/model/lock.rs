@@ -1,5 +1,5 @@
-//! The effect of the lock service on keys: each waiting client has a key with the lock's name as
-//! its prefix, and the oldest key owns the lock (G91).
+//! The effect of the lock service on keys: each waiting client has a key with the lock's name as its prefix, and the
+//! oldest key owns the lock (contract G91).
 
 use super::read::header;
 use super::{Span, State, Unanswerable};
@@ -8,8 +8,8 @@ use crate::history::{
 };
 
 impl State {
-    /// Applies one write of the lock service. `Lock` puts the waiter's key, or deletes it if it already exists, which
-    /// models a client that stops waiting. `Unlock` deletes the key.
+    /// Applies one write of the lock service. A `Lock` request puts the client's key. Applying the same request again
+    /// deletes the key, which models a client that stops waiting. `Unlock` deletes the key.
     pub(super) fn step_lock(&mut self, request: &LockRequest) -> Response {
         let revision = self.revision + 1;
         match request {

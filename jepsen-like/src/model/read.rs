@@ -207,8 +207,8 @@ fn within_bounds(request: &RangeRequest, kv: &KeyValue) -> bool {
         && within(request.min_create_revision, request.max_create_revision, kv.create_revision)
 }
 
-/// Whether the limit is applied before sorting. If a request has neither a sort order nor revision
-/// filters, etcd 3.7.1 takes the first `limit + 1` keys and sorts only those.
+/// Whether the limit is applied before sorting. If a request has neither a sort order nor revision filters, etcd 3.7.1
+/// takes the first `limit + 1` keys and sorts only those by the sort target.
 fn is_cut_before_sorting(request: &RangeRequest) -> bool {
     let filters = [
         request.min_mod_revision,

@@ -58,7 +58,8 @@ impl<'r> Span<'r> {
         !matches!(self.range_end, [] | [0]) && self.key >= self.range_end
     }
 
-    /// The bounds for `BTreeMap::range`. `None` for an empty range, because inverted bounds would make it panic.
+    /// The bounds for `BTreeMap::range`. `None` for an empty range, because `BTreeMap::range` panics on inverted
+    /// bounds.
     pub(super) fn bounds(&self) -> Option<Bounds<'r>> {
         let end = match self.range_end {
             [] => Bound::Included(self.key),

@@ -171,7 +171,8 @@ impl State {
         self.log.push(change);
     }
 
-    /// The newest change of a key at or before a revision, unless it is a deletion.
+    /// The key-value at `revision`, given the log positions of the key's `changes`. `None` if the key did not exist
+    /// then.
     fn newest(&self, changes: &[usize], revision: i64) -> Option<&KeyValue> {
         let last = *changes.last()?;
         if self.log.get(last)?.kv.mod_revision <= revision {

@@ -93,7 +93,7 @@ impl<'r> Written<'r> {
     fn of(branch: &'r [RequestOp]) -> Result<Self, Invalid> {
         let mut written = Self::default();
         for operation in branch {
-            // etcd ignores open-ended deletions in this check.
+            // etcd's duplicate-key check ignores deletions of open-ended ranges, so the model does too.
             if let RequestOp::DeleteRange(delete) = operation
                 && delete.range_end.as_bytes() != [0]
             {
@@ -103,7 +103,7 @@ impl<'r> Written<'r> {
         for (number, operation) in branch.iter().enumerate() {
             if let RequestOp::Txn(inner) = operation {
                 let (then, otherwise) = (Self::of(&inner.success)?, Self::of(&inner.failure)?);
-                // Only one branch is executed, so both may write the same key.
+                // Only one branch of the nested transaction runs, so its two branches may write the same key.
                 then.puts.keys().try_for_each(|key| written.put(key, number))?;
                 otherwise.puts.keys().try_for_each(|key| written.put(key, number))?;
                 written.deletes.extend(then.deletes.into_iter().chain(otherwise.deletes));

@@ -15,9 +15,9 @@ use super::refusal::{End, end_of};
 use super::{Channel, Endpoints, Session, StopSign, World};
 use crate::history::{AccessRecord, Blob, PutRequest, RangeRequest, Refusal, Request, UserId};
 
-/// Time after which the outcome of a change counts as unknown.
+/// Timeout for each request. After it, the outcome counts as unknown.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Mean pause between two changes.
+/// Mean pause between two permission changes.
 const CHANGE_PACE: Duration = Duration::from_millis(150);
 /// Maximum attempts per setup step. No faults are injected during setup.
 const ATTEMPTS_MAX: usize = 40;
@@ -52,7 +52,8 @@ pub async fn set_up<W: World>(
         });
     }
     steps.push(Step::Enable);
-    // Without a leader, an attempt fails at once. So the pauses must add up to several elections on slow machines.
+    // While the cluster has no leader, each attempt fails at once. The pause is long enough that all attempts together
+    // outlast several elections, even on slow machines.
     let pause = Duration::from_millis(100) + session.machine().slack() / 4;
     for step in &steps {
         let mut attempts = 0;
@@ -103,7 +104,7 @@ impl Step {
         };
         match session.machine().timeout(PATIENCE + session.machine().slack(), sending).await {
             Ok(Ok(())) => true,
-            // An earlier attempt succeeded, but its response was lost.
+            // "already exists" counts as success: an earlier attempt took effect, but its response was lost.
             Ok(Err(status)) => status.message().ends_with("already exists"),
             Err(_elapsed) => false,
         }
@@ -113,7 +114,7 @@ impl Step {
 /// Grants and revokes the users' permissions at random.
 #[derive(Debug)]
 pub struct Administrator<W: World> {
-    /// The session of root.
+    /// A session that is logged in as root.
     pub session: Session<W>,
     pub members: Endpoints,
     pub users: UserId,

@@ -14,7 +14,7 @@ const PATIENCE_MS: [u64; 4] = [400, 1_000, 2_000, 5_000];
 #[derive(Debug)]
 pub struct Client<W: World> {
     pub session: Session<W>,
-    /// The client's number, which seeds its `Dice`.
+    /// The client's number, which seeds its random choices.
     pub number: usize,
     pub members: Endpoints,
     pub workload: Workload,

@@ -1,5 +1,6 @@
-//! Calls the election service. The history records each call as the request with the same effect on keys: a campaign as
-//! a lock request (G92), and a proclamation or a resignation as a transaction that compares the leader's key.
+//! Calls the election service. The history has no election requests, so each call is recorded as a request with the
+//! same effect on keys (contract G92). `Campaign` is recorded as a lock request. `Proclaim` and `Resign` are recorded
+//! as transactions that compare the leader's key.
 
 use detcd_api::etcdserverpb::{self as rpc, response_op};
 use detcd_api::v3electionpb as election;
@@ -50,7 +51,7 @@ fn lease_of(key: &Blob) -> LeaseId {
     LeaseId::from_str_radix(lease, 16).unwrap_or_default()
 }
 
-/// The key that a transaction compares, and the expected create revision. `None` for other transactions.
+/// If the transaction's only condition compares a key's create revision, returns that key and that revision.
 fn guard(txn: &TxnRequest) -> Option<(&Blob, i64)> {
     match txn.compare.as_slice() {
         [compare] => match compare.target {
@@ -61,8 +62,9 @@ fn guard(txn: &TxnRequest) -> Option<(&Blob, i64)> {
     }
 }
 
-/// Calls `Campaign`, then `Leader` to get a revision at which the candidate led; `Campaign` returns only the revision
-/// at which it joined. Fails if the candidate's key is already gone by then.
+/// Calls `Campaign` and then `Leader`. The checker needs a revision at which the candidate was leader, but `Campaign`
+/// returns only the revision at which the candidate joined. Fails if the candidate's key was deleted between the two
+/// calls.
 async fn campaign<C: Channel>(
     client: &Caller<C>,
     name: &Blob,
@@ -102,7 +104,8 @@ async fn proclaim<C: Channel>(
     Ok(Response::Txn(txn_response(answer)))
 }
 
-/// The response to a resignation does not show whether the client was still leader, so the outcome counts as unknown.
+/// Calls `Resign` and always returns an error, so that the outcome is recorded as unknown. The response does not show
+/// whether the client was still leader, and thus whether its key was deleted.
 async fn resign<C: Channel>(
     client: &Caller<C>,
     leader: election::LeaderKey,

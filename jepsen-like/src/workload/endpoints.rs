@@ -42,7 +42,7 @@ impl Endpoints {
         self.at(place)
     }
 
-    /// The next member; the first one if `member` no longer exists.
+    /// The member after `member` in the list, wrapping around. Returns the first member if `member` was removed.
     pub fn after(&self, member: usize) -> usize {
         let place = self.lock().iter().position(|known| *known == member);
         self.at(place.map_or(0, |place| place + 1))

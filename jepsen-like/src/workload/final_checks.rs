@@ -1,7 +1,7 @@
 //! Checks a cluster after all faults have ended. Every member must serve requests, leases must
 //! expire, members must have the same data, and watches must receive all events.
 //!
-//! Each check has a time limit. A missed limit is a finding, like a violation.
+//! Each check has a time limit. A check that times out fails the test, just as a violated guarantee does.
 
 use std::time::Duration;
 
@@ -16,7 +16,8 @@ const ATTEMPT: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
 /// Pause between two requests for the list of leases.
 const LEASE_POLL: Duration = Duration::from_millis(250);
-/// Pause between filler writes. They are needed because a watch may start up to 20 revisions ahead.
+/// Pause between the writes that advance the revision while the check waits for watches. A watch may start up to 20
+/// revisions in the future, and makes no progress until the store reaches its start.
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A check that timed out although all faults had ended.
@@ -74,7 +75,7 @@ impl<W: World> Aftermath<'_, W> {
         Err(self.missed(since, format!("member {member} {what}")))
     }
 
-    /// The clients have stopped renewing their leases, so all of them must end.
+    /// Waits until all leases have expired. The clients have stopped renewing them.
     async fn leases_end(&self, session: &mut Session<W>) -> Result<(), Missed> {
         let since = self.machine.elapsed();
         let mut left = "no member lists the leases".to_owned();
@@ -116,8 +117,9 @@ impl<W: World> Aftermath<'_, W> {
 
     /// Waits until every watch has received all events.
     ///
-    /// An idle watch advances only through progress notifications, which the store withholds while any watch on the
-    /// stream starts at a future revision (contract G50). So this check keeps writing to reach that revision.
+    /// A watch without events advances only through progress notifications. The store sends none while any watch on the
+    /// same stream starts at a future revision (contract G50). So this check keeps writing, to move the store past all
+    /// start revisions.
     async fn watches(&self, session: &mut Session<W>, progress: &Progress) -> Result<(), Missed> {
         let since = self.machine.elapsed();
         let newest = self.recorder.knowledge(|known| known.revision);

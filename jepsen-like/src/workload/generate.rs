@@ -138,7 +138,7 @@ impl<'a> Generator<'a> {
     }
 
     fn number(&mut self, least: u64, most: u64) -> i64 {
-        i64::try_from(self.dice.between(least..=most)).expect("small numbers are asked for")
+        i64::try_from(self.dice.between(least..=most)).expect("the bounds fit in an i64")
     }
 
     fn compact(&mut self) -> CompactRequest {
@@ -151,7 +151,7 @@ impl<'a> Generator<'a> {
         CompactRequest { revision: revision.max(1), physical: self.dice.percent(30) }
     }
 
-    /// Writes a key only if it has not changed since it was last seen.
+    /// Builds a transaction that writes a key only if its mod revision is still the one that clients last saw.
     fn compare_and_swap(&mut self) -> TxnRequest {
         let key = self.key();
         let known = self.knowledge.keys.get(&key).cloned();
@@ -180,7 +180,7 @@ impl<'a> Generator<'a> {
     fn branch(&mut self, depth: usize) -> Vec<RequestOp> {
         let count = self.dice.weighted(&[15, 30, 30, 25]);
         let mut free: Vec<usize> = (0..self.keys).collect();
-        // A few branches may write a key twice. The store must refuse such a transaction.
+        // 4% of the branches may write a key twice, to test that the store refuses such a transaction.
         let reckless = self.dice.percent(4);
         (0..count).filter_map(|_| self.branch_op(depth, &mut free, reckless)).collect()
     }

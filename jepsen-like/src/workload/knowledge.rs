@@ -51,7 +51,7 @@ impl Knowledge {
 
     fn learn_key(&mut self, kv: &KeyValue) {
         let known = self.keys.get(&kv.key).map_or(0, |known| known.mod_revision);
-        // A key without its value, from a keys-only read, is useless for comparisons.
+        // Skip results of keys-only reads, because generated transactions need the value for their comparisons.
         if kv.mod_revision > known && !kv.value.is_empty() {
             self.keys.insert(kv.key.clone(), kv.clone());
         }

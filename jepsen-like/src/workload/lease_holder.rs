@@ -17,7 +17,7 @@ const TTL: std::ops::RangeInclusive<u64> = 1..=6;
 #[derive(Debug)]
 pub struct Holder<W: World> {
     pub session: Session<W>,
-    /// The client's number, which seeds its `Dice`.
+    /// The client's number, which seeds its random choices.
     pub number: usize,
     pub members: Endpoints,
     pub keys: usize,
@@ -68,8 +68,8 @@ impl<W: World> Holder<W> {
         }
     }
 
-    /// Chooses a lease: usually one of the client's own, sometimes one of another client. `None` if
-    /// there is none.
+    /// Chooses a lease: usually one of this client's, sometimes a recent lease of any client. `None` means that the
+    /// client must grant a lease first.
     fn lease(&self, leases: &[LeaseId], dice: &mut Dice) -> Option<LeaseId> {
         if dice.percent(15) {
             let known = self.session.recorder().knowledge(|known| known.leases.clone());
@@ -97,7 +97,8 @@ impl<W: World> Holder<W> {
         }
     }
 
-    /// Builds a put with `lease`. All clients share the keys, so keys often change or lose their lease.
+    /// Builds a put that attaches a random key to `lease`. All clients write the same keys, so a key often moves to
+    /// another lease or is detached.
     fn put(&self, op: u64, lease: LeaseId, dice: &mut Dice) -> Request {
         let key = key(dice.index(self.keys));
         let value = Blob::from(op.to_string().as_str());

@@ -19,12 +19,12 @@ const LOCKS: u64 = 2;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wanted {
     Lock,
-    /// The client's session must use the election service ([`Session::electing`]).
+    /// Leadership in an election. The client's session must be created with [`Session::electing`].
     Election,
 }
 
-/// The name of a random election. It sorts before the keys of ordinary clients, so that their
-/// open-ended range deletions cannot remove the election's keys.
+/// Picks the name of an election. The name sorts before the keys that other clients write, so their deletions of
+/// open-ended ranges cannot remove the election's keys.
 pub(super) fn election(dice: &mut Dice) -> Blob {
     Blob::from(format!("ballot{}", dice.below(LOCKS)).as_str())
 }
@@ -32,7 +32,7 @@ pub(super) fn election(dice: &mut Dice) -> Blob {
 #[derive(Debug)]
 pub struct Locker<W: World> {
     pub session: Session<W>,
-    /// The client's number, which seeds its `Dice`.
+    /// The client's number, which seeds its random choices.
     pub number: usize,
     pub members: Endpoints,
     pub pace: Duration,
@@ -146,21 +146,21 @@ impl<W: World> Locker<W> {
     }
 }
 
-/// Writes a key only if the client still owns the lock.
+/// Builds a transaction that writes a key only if the client still owns the lock.
 fn guarded_put(owned: &Owned, op: u64) -> Request {
     let key = Blob::from([b"guarded-", owned.name.as_bytes()].concat());
     let value = Blob::from(op.to_string().as_str());
     while_owned(owned, RequestOp::Put(PutRequest { key, value, ..PutRequest::default() }))
 }
 
-/// Puts a new value into the leader's key.
+/// Builds the transaction that is equivalent to `Proclaim`: it puts a new value into the leader's key.
 fn proclamation(owned: &Owned, op: u64) -> Request {
     let value = Blob::from(op.to_string().as_str());
     let (key, lease) = (owned.key.clone(), owned.lease);
     while_owned(owned, RequestOp::Put(PutRequest { key, value, lease, ..PutRequest::default() }))
 }
 
-/// Deletes the leader's key.
+/// Builds the transaction that is equivalent to `Resign`: it deletes the leader's key.
 fn resignation(owned: &Owned) -> Request {
     let key = owned.key.clone();
     let delete = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };

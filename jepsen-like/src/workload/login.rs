@@ -11,7 +11,7 @@ use tonic::{Request, Status};
 
 use super::{Channel, World};
 
-/// HTTP/2 requires an origin, which the members ignore.
+/// A placeholder URI. HTTP/2 requests need a scheme and an authority, but the members ignore them.
 const ORIGIN: &str = "http://detcd";
 
 /// A user of the store. Its password equals its name.

@@ -57,7 +57,7 @@ impl<W: World> Caretaker<W> {
         true
     }
 
-    /// Saves a snapshot, which is restored after the run.
+    /// Downloads a snapshot. It is restored and checked after the run.
     pub async fn save_snapshot(&mut self) -> bool {
         let called = self.recorder().now();
         let file = self.ask(STREAM_PATIENCE, async |client: Caller<W::Channel>| {
@@ -120,7 +120,7 @@ impl<W: World> Caretaker<W> {
         done.await.is_some()
     }
 
-    /// Returns the response if it arrives in time.
+    /// Sends a request to the member. Returns `None` after an error or a timeout.
     async fn ask<T: Send, F: Future<Output = Result<T, Status>> + Send>(
         &mut self,
         patience: Duration,

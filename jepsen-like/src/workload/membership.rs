@@ -15,7 +15,7 @@ use tonic::Status;
 use super::login::Caller;
 use super::{Channel, Session, World};
 
-/// Timeout for a change. Longer than the server's request timeout, so that the server's error arrives first.
+/// Timeout for a membership change. It exceeds the server's request timeout, so that the server's error arrives first.
 const PATIENCE: Duration = Duration::from_secs(8);
 const CONNECT_PATIENCE: Duration = Duration::from_secs(1);
 const LIST_PATIENCE: Duration = Duration::from_secs(3);
@@ -114,9 +114,9 @@ async fn send<C: Channel>(client: &Caller<C>, ask: &Ask) -> Result<Vec<Member>, 
     })
 }
 
-/// The error, if it guarantees that nothing was changed.
+/// Returns the error if it proves that the request had no effect. `None` means that the outcome is unknown.
 fn refusal(status: &Status) -> Option<Error> {
-    // The text identifies the error, because some errors have an unspecific code (E18).
+    // Identify the error by its message, because some errors have only a generic gRPC code (contract E18).
     let error = Error::from_status(status)?;
     let is_certain = matches!(
         error,

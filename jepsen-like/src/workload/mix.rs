@@ -1,4 +1,4 @@
-//! The weights of request types.
+//! The relative frequencies with which clients send each type of request.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mix {

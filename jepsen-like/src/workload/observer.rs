@@ -17,7 +17,7 @@ const STREAM_MILLIS: std::ops::RangeInclusive<u64> = 500..=8_000;
 #[derive(Debug)]
 pub struct Observer<W: World> {
     pub session: Session<W>,
-    /// The client's number, which seeds its `Dice`.
+    /// The client's number, which seeds its random choices.
     pub number: usize,
     pub members: Endpoints,
 }
@@ -33,7 +33,7 @@ impl<W: World> Observer<W> {
             let mut dice = self.session.machine().dice(&name);
             let (member, limit) = (self.members.pick(&mut dice), dice.millis(STREAM_MILLIS));
             let election = election(&mut dice);
-            // The result does not matter: the next stream follows in any case.
+            // Ignore the timeout: the loop opens a new stream however this one ends.
             let machine = self.session.machine().clone();
             let _ = machine.timeout(limit, self.observe(member, &election)).await;
             machine.sleep(dice.millis(20..=200)).await;

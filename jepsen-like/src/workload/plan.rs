@@ -10,7 +10,7 @@ pub struct Workload {
     /// Number of clients, each with one request at a time.
     pub clients: usize,
     pub watchers: usize,
-    /// Number of keys; few keys cause conflicts.
+    /// Number of keys that the clients share. Fewer keys cause more conflicts.
     pub keys: usize,
     /// Mean pause of a client between two requests.
     pub pace: Duration,
@@ -18,7 +18,7 @@ pub struct Workload {
     pub users: u64,
     /// Number of watching clients that stop reading for long periods.
     pub slow_watchers: usize,
-    /// Number of clients that watch all keys from the beginning. Real clusters always have one.
+    /// Number of clients that watch all keys from the first revision. Tests of real clusters always set this to 1.
     pub complete_watchers: usize,
     pub holders: usize,
     pub lockers: usize,

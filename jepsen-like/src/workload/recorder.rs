@@ -10,7 +10,7 @@ use crate::history::{
     OpId, Refusal, RefusalKind, Request, Response, UpkeepLine, WatchId, WatchLine, WatchRecord,
 };
 
-/// Clones write to the same history.
+/// Collects the events of all clients into one history. Clones write to the same history.
 #[derive(Clone)]
 pub struct Recorder {
     clock: Arc<dyn Fn() -> Duration + Send + Sync>,
@@ -74,8 +74,8 @@ impl Recorder {
         Self { falsified_from: from, ..self }
     }
 
-    /// Begins a new history with an empty key space at `revision`, before which everything is
-    /// compacted. `open` contains the events of earlier writes that may still take effect.
+    /// Begins a new history. The store must be empty at `revision` and compacted up to it. `open` contains the events
+    /// of unanswered writes from the previous history, which may still take effect.
     pub fn begin(&self, open: Vec<Event>, revision: i64) {
         let time = self.now();
         let mut state = self.lock();
@@ -87,7 +87,7 @@ impl Recorder {
     }
 
     pub fn now(&self) -> Micros {
-        u64::try_from((self.clock)().as_micros()).expect("a run takes less than an age")
+        u64::try_from((self.clock)().as_micros()).expect("the elapsed microseconds fit in a u64")
     }
 
     pub fn new_client(&self) -> ClientId {
@@ -217,7 +217,7 @@ impl Recorder {
     }
 }
 
-/// Whether a request counts as a write in the tally.
+/// Whether a response to the request counts as an acknowledged write in the run's statistics.
 fn is_write(request: &Request) -> bool {
     matches!(request, Request::Put(_) | Request::DeleteRange(_) | Request::Txn(_))
 }

@@ -14,8 +14,8 @@ pub(super) enum End {
     Info(Info),
 }
 
-/// Returns `Fail` only for errors that the store sends for requests it has not executed. After any other error, the
-/// request may have taken effect.
+/// Classifies an error. Returns `Fail` only if the error proves that the store did not execute the request. After any
+/// other error, the request may have taken effect.
 pub(super) fn end_of(status: &Status) -> End {
     let text = status.message().to_owned();
     match Error::from_status(status).and_then(refusal) {

@@ -1,7 +1,7 @@
 //! Runs the workload on a cluster of real servers, in rounds.
 //!
-//! Each round has its own history. It starts with an empty key space, and ends with a final check after all faults are
-//! healed. Therefore, a run of hours needs only the memory of one round, and reports a finding minutes after its cause.
+//! Each round has its own history. A round starts with an empty key space, and ends with checks after all faults are
+//! healed. So a run of several hours keeps only one round's history in memory, and reports a violation within minutes.
 
 use std::time::Duration;
 
@@ -26,8 +26,8 @@ const POLL: Duration = Duration::from_millis(100);
 /// normally give up earlier, but a paused server gives up only after it resumes.
 const LATE_WRITES: Duration = Duration::from_secs(120);
 
-/// The key that `clear` deletes last. It sorts before the watched keys, so a watch that starts at the revision of this
-/// deletion does not receive it.
+/// The key that `clear` deletes to create the revision at which a round begins. It sorts before the workload's keys. So
+/// a watch that starts at that revision does not receive the deletion, which the round's history lacks.
 const LAST_KEY: &[u8] = b"begin";
 
 /// A cluster of real servers that is used for several rounds.
@@ -55,7 +55,7 @@ pub struct Rounds<W> {
 pub struct Round {
     /// Everything that clients did and saw.
     pub history: History,
-    /// The checks that timed out although no fault was active. Each is reported as a finding.
+    /// The availability checks that timed out although no fault was active. Each of them fails the test.
     pub missed: Vec<Missed>,
     /// Counts since the beginning of the run, not only of this round.
     pub tally: Tally,
@@ -73,7 +73,8 @@ impl Round {
 }
 
 impl<W: RealWorld> Rounds<W> {
-    /// Nobody else may write to the cluster. Members may fail in any way, but the membership must not change.
+    /// Prepares the workload, which must be the cluster's only writer. Members may fail in any way, but the membership
+    /// must not change.
     pub fn new(world: W, workload: Workload) -> Self {
         let clock = world.clone();
         let recorder = Recorder::new(move || clock.elapsed());
@@ -82,7 +83,7 @@ impl<W: RealWorld> Rounds<W> {
         Self { world, recorder, members, workload, has_users: false, open: Vec::new() }
     }
 
-    /// The recorder of all rounds. Its tally shows the progress of the run.
+    /// The recorder that all rounds share. Its request counts show the progress of the run.
     pub fn recorder(&self) -> Recorder {
         self.recorder.clone()
     }
@@ -159,7 +160,7 @@ impl<W: RealWorld> Rounds<W> {
         if users > 0 && !self.has_users {
             let mut session = Session::new(self.world.clone(), &self.recorder);
             if !set_up(&mut session, &self.members, users).await {
-                let what = "users cannot be added without any fault".to_owned();
+                let what = "adding users failed although no fault was active".to_owned();
                 return Err(Missed { since, until: self.world.elapsed(), what });
             }
             self.has_users = true;

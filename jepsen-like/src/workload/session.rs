@@ -36,7 +36,7 @@ pub struct Session<W: World> {
     channels: BTreeMap<usize, W::Channel>,
     login: Option<Login>,
     token: Option<Token>,
-    /// Whether locks use the election service.
+    /// Whether lock requests are sent to the election service, as `Campaign` calls.
     elects: bool,
     /// The members' version, which determines the available features.
     version: Version,
@@ -68,7 +68,8 @@ impl<W: World> Session<W> {
         Self { login, ..self }
     }
 
-    /// Takes locks through the election service where possible.
+    /// Makes the session send lock requests as `Campaign`, and guarded writes of the lock's key as `Proclaim` or
+    /// `Resign`.
     #[must_use]
     pub fn electing(self) -> Self {
         Self { elects: true, ..self }
@@ -116,7 +117,8 @@ impl<W: World> Session<W> {
         let machine = self.machine.clone();
         let patience = patience + machine.slack();
         match machine.timeout(patience, self.send(channel, op, &request)).await {
-            // The first steps of a lock request may have taken effect before its token was rejected.
+            // The auth token was rejected. The server runs a lock request in several steps, and the first steps may
+            // have taken effect, so the outcome is unknown.
             Ok(Ok(None)) if is_lock => {
                 self.ended(op, member, End::Info(Info::from(InfoKind::Unavailable)));
                 None
@@ -157,7 +159,8 @@ impl<W: World> Session<W> {
         match end {
             End::Fail(refusal) => self.recorder.fail(op, refusal),
             End::Info(info) => {
-                // The operation may still be pending, and a client has only one at a time, so take a new client id.
+                // The operation may still be running on the server. In a history, each client has only one operation at
+                // a time, so continue under a new client id.
                 self.client = self.recorder.new_client();
                 if matches!(info.kind, InfoKind::Timeout | InfoKind::ConnectionLost) {
                     self.channels.remove(&member);
@@ -195,7 +198,8 @@ impl<W: World> Session<W> {
         Ok(None)
     }
 
-    /// Gets a token from this member if the session has none. A learner accepts tokens but does not issue them (G69).
+    /// Gets an auth token from this member if the session has none. Use this before sending requests to a learner,
+    /// which accepts tokens but does not issue them (contract G69).
     pub async fn log_in(&mut self, member: usize, patience: Duration) {
         // If the login fails, the next request reports the failure.
         let _ = self.caller(member, patience).await;

@@ -41,7 +41,7 @@ impl Tasks {
 }
 
 impl<W: World, M: Fn(&str) -> W> Crew<M> {
-    /// The login of all clients except [`User`]s. `None` without authentication.
+    /// The root login, or `None` if authentication is off. All clients use it except [`User`]s, which have their own.
     pub fn login(&self) -> Option<Login> {
         (self.workload.users > 0).then(Login::root)
     }

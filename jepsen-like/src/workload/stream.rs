@@ -37,8 +37,9 @@ pub(super) async fn range<C: Channel>(
     }
 }
 
-/// Maps a mid-stream error to `Unavailable`. A compaction can abort a running stream, and the checker would take
-/// `Compacted` to mean that the revision was compacted before the stream began.
+/// Replaces an error after the first chunk by `Unavailable`, so that it is recorded as an unknown outcome. A compaction
+/// can abort a running stream with `Compacted`. The checker would take that error to mean that the revision was already
+/// compacted when the stream began.
 fn cut(status: Status, is_first: bool) -> Status {
     if is_first { status } else { Status::unavailable(format!("cut: {}", status.message())) }
 }

@@ -27,7 +27,7 @@ fn parse(text: &str) -> Vec<RegisterCall> {
             finish(&mut calls[position], time as u64, kind, value);
         }
     }
-    // A read without an answer constrains nothing.
+    // Drop reads without a response, because they fit any order.
     calls.retain(|call| call.end.is_some() || call.input != RegisterOp::Read);
     calls
 }

@@ -1,7 +1,6 @@
-//! A granted or renewed lease lives at least for the promised time, measured by the fastest clock
-//! of the run (etcd's lease API: the TTL is a minimum; G56, G60). The checker measures the TTL from
-//! the client's call, because the store cannot have started its timer earlier. A new leader must
-//! keep the promises of the former one.
+//! A granted or renewed lease lives at least for the promised time, measured by the fastest clock of the run (etcd's
+//! lease API: the TTL is a minimum; contracts G56, G60). The checker measures the TTL from the client's call, because
+//! the store cannot have started its timer earlier. A new leader must keep the promises of the former one.
 
 use super::life::Lives;
 use super::violation;
@@ -31,7 +30,7 @@ pub(super) fn check(lives: &Lives, options: &Options, found: &mut Vec<Violation>
             }
             let text = format!(
                 "lease {id} was promised {ttl} s by operation {}, called at {}, and expired at {} \
-                 (revision {}), {} before the fastest clock had counted them",
+                 (revision {}), {} too early even for the fastest clock",
                 promise.op,
                 Seconds(promise.call),
                 Seconds(end.time),

@@ -1,5 +1,5 @@
-//! When a lease ends, all its keys are deleted at one revision, and no key is ever attached to a
-//! missing lease (etcd's lease API; G22, G55).
+//! When a lease ends, all its keys are deleted at one revision, and no key is ever attached to a missing lease (etcd's
+//! lease API; contracts G22, G55).
 //!
 //! The replay in `strict_serializability` checks that the end of a lease deletes no other keys.
 
@@ -32,8 +32,8 @@ pub(super) fn check(committed: &Committed<'_>, lives: &Lives, found: &mut Vec<Vi
         let of_key = committed.state.changes_of(kv.key.as_bytes());
         let next = of_key.get(of_key.partition_point(|other| *other <= position));
         let next = next.and_then(|next| changes.get(*next)).map(|next| next.kv.mod_revision);
-        // The replayed log ends at the highest observed revision, so it may not contain the end of
-        // the lease.
+        // The replay stops at the highest revision that a client saw. If the lease ended later, the replay lacks the
+        // deletion of its keys, so skip the check.
         let is_replayed = end.revision <= committed.state.revision();
         if is_replayed && next.is_none_or(|next| next > end.revision) {
             let text = format!(

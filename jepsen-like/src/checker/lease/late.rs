@@ -1,5 +1,5 @@
 //! A lease that is not renewed expires soon after its TTL, once faults have ended and the cluster has a leader (etcd's
-//! lease API; G60, G61). A new leader may reset every lease to its full TTL, plus an extension.
+//! lease API; contracts G60, G61). A new leader may reset every lease to its full TTL, plus an extension.
 //!
 //! The checker ignores the time before all faults have ended, because faults can delay an expiry
 //! without limit.
@@ -17,8 +17,7 @@ const NOTICE: Micros = 5 * SECOND;
 /// How many leases the leader must revoke per second when many expire together. etcd's limit is
 /// twice as high.
 const ENDED_PER_SECOND: u64 = 500;
-/// How many leases the leader revokes concurrently. Others wait until one of these revocations is
-/// done.
+/// How many leases the leader revokes concurrently. Further expired leases wait until one of the revocations is done.
 const ENDED_TOGETHER: u64 = 16;
 
 pub(super) fn check(
@@ -38,13 +37,14 @@ pub(super) fn check(
         let due = from.saturating_add(time + options.clocks.extension + queue + NOTICE);
         let (ended, what) = match life.end {
             Some(end) => (end.time, "ended"),
-            // An unobserved expiry can be ruled out only if members report their applied entries.
+            // No end of the lease was seen. This proves that the lease still exists only if members report every entry
+            // that they apply.
             None if lives.are_told => (over, "had not ended"),
             None => continue,
         };
         if ended > due {
             let text = format!(
-                "lease {id} of {ttl} s was last renewed at {}, the cluster was well from {calm} on, \
+                "lease {id} of {ttl} s was last renewed at {}, the cluster was stable from {calm} on, \
                  and the lease {what} at {ended}",
                 Seconds(last_renewal(life)),
                 calm = Seconds(calm),
@@ -64,7 +64,8 @@ fn last_renewal(life: &Life) -> Micros {
     ends.max().unwrap_or(0)
 }
 
-/// The time of the last `Healed` event or the last leader election, whichever is later. `None` if never healed.
+/// The time from which the cluster was stable: all faults had ended, and the last leader was elected. `None` if the
+/// faults never ended.
 fn calm(history: &History) -> Option<Micros> {
     let healed = history.events.iter().rev().find_map(|event| match event {
         Event::Healed { time } => Some(*time),

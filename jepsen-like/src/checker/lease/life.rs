@@ -22,7 +22,7 @@ pub(super) struct Promise {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Answer {
     pub(super) ttl: i64,
-    /// The revision in the header.
+    /// The revision in the response header.
     pub(super) revision: i64,
 }
 
@@ -31,7 +31,7 @@ pub(super) struct End {
     pub(super) time: Micros,
     /// The store's revision after the lease ended.
     pub(super) revision: i64,
-    /// Whether the lease expired; otherwise, a client revoked it.
+    /// True if the lease expired, false if a client revoked it.
     pub(super) expired: bool,
 }
 
@@ -120,7 +120,7 @@ impl Lives {
         began && life.end.is_none_or(|end| end.time > to)
     }
 
-    /// The end of the lease, if it ended before `by`.
+    /// The expiry or revocation of the lease, if it happened before time `by`.
     pub(super) fn had_ended(&self, id: LeaseId, by: Micros) -> Option<End> {
         self.get(id)?.end.filter(|end| end.time < by)
     }
@@ -204,9 +204,8 @@ impl Lives {
     }
 }
 
-/// Whether a request with an unknown outcome, rather than the end of a lease, may have deleted a
-/// key at this revision. The checker can only guess the revision of such a request, so it may have
-/// guessed wrong.
+/// Whether a delete request with an unknown outcome may have created this revision. The checker only guesses the
+/// revisions of such requests, so it may have mistaken the deletion for the end of a lease.
 fn may_be_deletion(committed: &Committed<'_>, revision: i64, time: Micros) -> bool {
     let changes = committed.state.changes_at(revision);
     committed.operations.iter().take_while(|operation| operation.call <= time).any(|operation| {

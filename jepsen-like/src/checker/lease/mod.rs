@@ -1,4 +1,4 @@
-//! Checks leases against real time, not against the members' clocks (etcd's lease API; G54 to G61).
+//! Checks leases against real time, not against the members' clocks (etcd's lease API; contracts G54 to G61).
 //!
 //! | guarantee | file | sentence |
 //! |---|---|---|
@@ -10,9 +10,9 @@
 //! | `REFUSAL` | `refusal` | a request is refused for a missing or duplicate lease only if that is true |
 //! | `LISTED` | `listed` | every listed lease was granted |
 //!
-//! If members report the log entries that they apply, these entries show when each lease began and ended. Otherwise,
-//! the checker uses responses and the revisions at which leases' keys were deleted. It then skips rules that depend on
-//! a lease having existed during a whole period.
+//! Simulated members report the log entries that they apply, and these entries show when each lease began and ended.
+//! Real servers report no entries, so the checker infers the times from responses and from deletions of attached keys.
+//! It then skips the rules that need proof that a lease existed during a whole period.
 
 mod early;
 mod keys;

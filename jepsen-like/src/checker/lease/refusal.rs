@@ -1,5 +1,5 @@
 //! `LeaseNotFound` is legal only if the lease was missing at some moment during the request, and `LeaseExists` only if
-//! the lease had been granted (etcd's errors; E12, E13).
+//! the lease had been granted (etcd's errors; contracts E12, E13).
 
 use super::life::Lives;
 use super::violation;
@@ -32,7 +32,7 @@ pub(super) fn check(operations: &Operations<'_>, lives: &Lives, found: &mut Vec<
         };
         if unjust {
             let text = format!(
-                "{request} by operation {op} was refused ({:?}), which was not so from {call} to \
+                "{request} by operation {op} was refused ({:?}), which was untrue from {call} to \
                  {end}",
                 refusal.kind,
                 call = Seconds(call),

@@ -1,6 +1,6 @@
-//! The remaining time of a lease never exceeds its granted TTL, and only shrinks while there is no
-//! renewal and no new leader. The listed keys are those of some revision during the request (etcd's
-//! lease API; G57, G61).
+//! Checks `TimeToLive` responses (etcd's lease API; contracts G57, G61). The remaining time may exceed the granted TTL
+//! only by a new leader's extension. It may grow only through a renewal or a leader change. The listed keys must be the
+//! lease's keys at some revision between the call and the response.
 
 use std::collections::BTreeMap;
 
@@ -61,7 +61,7 @@ pub(super) fn check(
         if let (Some(keys), Some(committed)) = (asked.keys, committed)
             && !were_attached(&asked, keys, committed)
         {
-            let text = format!("has {} keys that it never had together then", keys.len());
+            let text = format!("listed {} keys that do not match its keys", keys.len());
             found.push(told(&asked, text));
         }
         last.insert(asked.lease, asked);
@@ -131,7 +131,7 @@ fn renewed(life: &Life, from: Micros, to: Micros) -> bool {
     })
 }
 
-/// Whether the keys belonged to the lease at a revision that the request may have seen.
+/// Whether `keys` were exactly the lease's keys at some revision between the request's call and its response.
 fn were_attached(asked: &Asked<'_>, keys: &[Blob], committed: &Committed<'_>) -> bool {
     let mut given: Vec<&Blob> = keys.iter().collect();
     given.sort_unstable();

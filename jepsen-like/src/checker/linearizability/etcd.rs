@@ -1,4 +1,5 @@
-//! The whole store as a model for the linearizability search. The search is slow, but needs no revisions.
+//! Adapts the reference model of the store to the generic linearizability search. The search is slow, but does not rely
+//! on revisions to order the operations.
 
 use std::hash::{Hash, Hasher};
 

@@ -49,7 +49,7 @@ pub struct Call<I, O> {
 
 pub type Calls<M> = Vec<Call<<M as Model>::Input, <M as Model>::Output>>;
 
-/// Splits independent calls, such as those on different keys. A history is linearizable if and only
+/// Groups calls by `key` into independent parts that can be checked separately. A history is linearizable if and only
 /// if each part is (Herlihy and Wing 1990, locality).
 pub fn partition<I, O, K: Ord>(
     calls: Vec<Call<I, O>>,
@@ -86,7 +86,7 @@ struct Search<'a, M: Model> {
     model: &'a M,
     calls: &'a [Call<M::Input, M::Output>],
     entries: Vec<Entry>,
-    /// The position of each call's end in `entries`.
+    /// For each call, the index of its response in `entries`; `None` if the call got no response.
     ends: Vec<Option<usize>>,
     placed: Vec<u64>,
     unfinished: usize,

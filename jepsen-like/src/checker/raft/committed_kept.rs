@@ -2,11 +2,11 @@
 //! with a leader's (Raft paper, figure 2, AppendEntries 3), and no committed entry does (leader
 //! completeness). Crashes, truncations and repairs of the log must keep it.
 //!
-//! A member certainly holds a committed entry if its durable log once ended with an entry of the
-//! same term at the same or a higher index (log matching).
+//! Members report only the last entry of their durable log. If that entry has the same term as a committed entry, and
+//! the same or a higher index, then the log contains the committed entry (log matching).
 //!
 //! There is one exception: a member whose disk was lost may start with an empty log, if the cluster no longer depends
-//! on the lost entries. detcd allows this to a founder that never published its name.
+//! on the lost entries. detcd allows this only for a member of the initial cluster that never published its name.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,8 +48,9 @@ impl Property for CommittedKept {
 }
 
 impl CommittedKept {
-    /// Whether a quorum of other voters holds a committed entry of a later term than any that `member` held. By log
-    /// matching, that quorum also holds all committed entries of `member`.
+    /// Whether the cluster can do without the log of `member`. It can if a quorum of other voters holds a committed
+    /// entry from a later term than the committed entries of `member`. By log matching, that quorum also holds all
+    /// earlier committed entries.
     fn is_dispensable(&self, member: MemberId, known: &Known) -> bool {
         let term = |voter| self.held.get(&voter).map(|held| held.term);
         let is_ahead = |voter| term(voter) > term(member);

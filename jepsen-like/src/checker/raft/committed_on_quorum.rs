@@ -4,8 +4,9 @@
 //! both" (dissertation, 4.3). Replicated means durable (openraft, tests-turmoil,
 //! `committed_on_quorum`).
 //!
-//! A leader reports a commit when Raft passes it to the log. By then, the leader may already use a newer configuration.
-//! So an entry must be durable on a quorum of the configuration that precedes the entry, or of a later one.
+//! A leader reports a commit slightly late, when openraft passes the commit index to the log store. By then, the leader
+//! may already use a newer configuration. So the checker accepts a quorum of the configuration in force at the entry's
+//! index, or of any later configuration.
 
 use super::reported_state::Known;
 use super::{Property, Report};

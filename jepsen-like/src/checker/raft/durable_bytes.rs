@@ -4,7 +4,8 @@
 //! earlier files. Together with `COMMITTED_ON_QUORUM`, this shows that committed entries are on the
 //! disks of a quorum.
 //!
-//! The simulator compares the bytes; this module judges the result.
+//! The simulator does the comparison and reports a failure as `Fact::AtRisk`. This module turns that fact into a
+//! violation.
 //!
 //! The disk is not checked again when an entry is acknowledged. The log never overwrites its
 //! durable bytes, so a second check would have the same result. Comparing the whole log each time
@@ -23,7 +24,7 @@ impl Property for DurableBytes {
     fn look(&mut self, seen: &Observation, _known: &Known, report: &mut Report<'_>) {
         let Fact::AtRisk { last, file, from } = &seen.fact else { return };
         let text = format!(
-            "it tells that its log is durable up to index {} of term {}, and a loss of power might \
+            "it reports its log as durable up to index {} of term {}, and a loss of power might \
              take {file} from byte {from} on",
             last.index, last.term
         );

@@ -45,7 +45,8 @@ impl ElectedByQuorum {
         let is_without =
             |it: &Configuration| it.index > known && !it.members().any(|one| one == id);
         let is_learner = open().any(|configuration| configuration.learners.contains(&id));
-        // A member that restarts in a term that it led is not the leader: it must be elected again.
+        // A member whose removal is not committed yet may still be elected. But the term must be newer than the term at
+        // its last start, because a restarted leader must win a new election.
         let may_be_needed = term > leader.started_in && !is_learner && open().any(is_without);
         if !may_be_needed && !open().any(|configuration| configuration.counts(id)) {
             report("ELECTED_BY_QUORUM", format!("it leads term {term} and has no vote itself"));

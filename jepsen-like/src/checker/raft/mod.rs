@@ -26,13 +26,13 @@
 //!
 //! The rules for terms, votes, stored entries and snapshots also hold across restarts.
 //!
-//! openraft's own tests (tests-turmoil, `invariants`) also check that the revision and version of a key never go back
+//! openraft's own tests (tests-turmoil, `invariants`) also check that the revision and version of a key never decrease
 //! on a member. Members do not report keys, so this module cannot check that. Instead,
 //! [`convergence`](super::convergence) checks that all members have the same state at an index (`SAME_STATE`), and that
 //! the store's revision never decreases (`MONOTONIC_REVISION`).
 //! [`strict_serializability`](super::strict_serializability) and [`watch`](super::watch) compare responses and events
-//! with a model. So one error is not found: a key that goes back on all members alike, and that nobody reads or
-//! watches.
+//! with a model. One bug would still go unnoticed: a key reverts to an older version on all members, and no client
+//! reads or watches that key.
 //!
 //! A quorum is a majority of each set of voters. During joint consensus, there are two sets.
 //! Learners and removed members do not count. A member that reports nothing is assumed to have
@@ -77,7 +77,7 @@ trait Property: Debug + Send {
     fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>);
 }
 
-/// Checks observations, which must arrive in the order of time.
+/// Checks Raft's invariants on the facts that members report. The facts must be passed in chronological order.
 #[derive(Debug)]
 pub struct Invariants {
     properties: Vec<Box<dyn Property>>,
@@ -137,7 +137,7 @@ impl Invariants {
         if self.any {
             self.findings.verdict()
         } else {
-            Verdict::inconclusive("no member told of itself")
+            Verdict::inconclusive("no member reported its Raft state")
         }
     }
 }

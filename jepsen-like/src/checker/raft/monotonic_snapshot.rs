@@ -1,7 +1,7 @@
-//! Snapshots: "the last included index" of a member's snapshot never goes back, because a newer
-//! snapshot replaces an older one (Raft paper, section 7). This includes restarts, because the log
-//! before the snapshot may be gone. The state that a member starts with counts as a snapshot. The
-//! rule starts anew after a disk is damaged or replaced.
+//! Snapshots: "the last included index" of a member's snapshot never decreases, because a newer snapshot replaces an
+//! older one (Raft paper, section 7). The rule also holds across restarts, because the log before the snapshot may be
+//! purged. The state that a member recovers at startup counts as a snapshot. If a member's disk is damaged or replaced,
+//! the checker forgets the member's earlier snapshots.
 
 use super::reported_state::Known;
 use super::{Property, Report};

@@ -2,10 +2,10 @@
 //! committed", and "make sure it hasn't been superseded by a newer leader of which it is unaware"
 //! (dissertation, 6.4).
 //!
-//! The leader takes its commit index as the read index, and a quorum confirms that it still leads. If a newer leader
-//! had committed an entry before this round began, a quorum had already voted for the newer leader, and at least one of
-//! those voters would have refused the confirmation. A leader elected during the round does not invalidate the read,
-//! because the reader asked earlier.
+//! The leader takes its commit index as the read index, and asks a quorum to confirm that it still leads. This round
+//! must fail if a newer leader committed an entry before the round began: a quorum has voted for the newer leader, so
+//! at least one member of any quorum refuses to confirm. A leader elected during the round does not invalidate the
+//! read, because the read began before the election.
 //!
 //! The read index must also cover every entry that any member knew as committed when the round began, because the
 //! reader may know of that entry. The same rules apply when a follower asks the leader for a read index.
@@ -20,14 +20,15 @@ use crate::observation::{Fact, LogId, Observation};
 #[derive(Debug, Default)]
 pub(super) struct ReadIndex {
     newest: Newest,
-    /// For each leader, the value of `newest` at its pending `ReadBegun`.
+    /// For each leader with a ReadIndex round in progress, the newest commits at the start of the round.
     begun: BTreeMap<MemberId, Newest>,
-    /// For each follower, the value of `newest` at its pending `ReadAsked`. A just-deposed leader may be in both
-    /// `asked` and `begun`.
+    /// For each follower that waits for a read index, the newest commits at the time of its request. This map is
+    /// separate from `begun`, because a leader that was just deposed may wait in both roles.
     asked: BTreeMap<MemberId, Newest>,
 }
 
-/// The known commits with the highest term and with the highest index, and the first member that reported each.
+/// The committed entry with the highest term, and the committed entry with the highest index. Each is paired with the
+/// member that reported it first.
 #[derive(Debug, Clone, Copy, Default)]
 struct Newest {
     by_term: (LogId, MemberId),
@@ -71,7 +72,7 @@ fn judge(granted: LogId, newest: Newest, report: &mut Report<'_>) {
     let (committed, by) = if is_newer { newest.by_term } else { newest.by_index };
     if is_newer || committed.index > granted.index {
         let text = format!(
-            "index {1} may be read by the word of the leader of term {0}, in a round that began when member {by} knew \
+            "the leader of term {0} granted read index {1} in a round that began when member {by} knew \
              index {2} of term {3} as committed",
             granted.term, granted.index, committed.index, committed.term
         );

@@ -125,7 +125,8 @@ impl Member {
         self.snapshot = self.snapshot.max(last.index);
         if installed {
             self.applied = self.applied.max(Some(last.index));
-            // Keep `committed` at 0 (not reported yet), which exempts the member from checks against it.
+            // A commit index of 0 means that the member has not reported one since its start. Leave it at 0, so that
+            // the check `applied <= committed` stays off until the first report.
             if self.committed > 0 {
                 self.committed = self.committed.max(last.index);
             }

@@ -3,9 +3,10 @@
 //! a snapshot covers only applied entries, and only entries that a snapshot covers are purged
 //! (section 7).
 //!
-//! A member that installs a snapshot may build its own snapshot of the new state and report that one first, so the
-//! snapshot may briefly be ahead of the applied index. The member must then report an installed snapshot with at least
-//! the same index before it applies another entry.
+//! Reports can arrive out of order. After a member installs the leader's snapshot, it may build a snapshot of its own,
+//! and report the built snapshot before the installed one. The built snapshot then seems ahead of the applied index.
+//! The checker accepts this if the member reports an installed snapshot of at least that index before it applies
+//! another entry.
 
 use std::collections::BTreeMap;
 

@@ -2,8 +2,8 @@
 //! paper, section 5.1; openraft, tests-turmoil, `monotonic_term`). The term is on stable storage,
 //! so a restart must not lower it.
 //!
-//! A separate task of the member reports its role, so a role may be reported after a newer vote.
-//! The checker therefore tracks two terms for each member: the term on its disk, and the term of
+//! A member reports its role and its votes from different tasks, so the role of an old term may be reported after the
+//! vote of a newer term. The checker therefore tracks two terms for each member: the term on its disk, and the term of
 //! its last reported role.
 
 use std::collections::BTreeMap;

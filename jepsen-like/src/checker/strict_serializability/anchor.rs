@@ -1,6 +1,7 @@
-//! Assigns operations to revisions, and records when revisions became known. Each write has a revision of its own
-//! ("each atomic mutative operation creates a new revision": etcd's data model), which is higher than the first
-//! revision of the history. There are no more revisions than possible writes.
+//! Assigns operations to the revisions in their responses, and records when clients first saw each revision. Checks
+//! that each write has a revision of its own ("each atomic mutative operation creates a new revision": etcd's data
+//! model), above the revision at which the history begins. Also checks that there are no more revisions than writes
+//! that can have created them.
 
 use super::super::running_maximum::{Staircase, Step};
 use super::super::txn::{operations, responses};
@@ -20,7 +21,7 @@ pub(in crate::checker) enum Witness {
     Watch(WatchId),
 }
 
-/// The highest revision known to be committed, over time.
+/// For each point in time, the highest revision that any client had seen in a response or a watch.
 pub(in crate::checker) type Sightings = Staircase<Witness>;
 
 /// The operations of a history, grouped by what their responses reveal about their revisions.
@@ -31,9 +32,11 @@ pub(super) struct Anchors<'h> {
     pub(super) first: i64,
     /// Acknowledged writes as `(created revision, operation index)`, sorted by revision.
     pub(super) writes: Vec<(i64, usize)>,
-    /// Operations with `Effect::Saw` as `(observed revision, operation index)`, sorted by revision.
+    /// Linearizable reads and other operations that only observed a revision, as `(revision, operation index)`, sorted
+    /// by revision.
     pub(super) readers: Vec<(i64, usize)>,
-    /// Indexes, in call order, of lock requests and writes with unknown outcomes. They may have created any revision.
+    /// The operations that may have created any revision: lock requests, and writes with unknown outcomes. Contains
+    /// indexes into `operations`, in call order.
     pub(super) unknown: Vec<usize>,
     /// The maximum number of revisions that the store may have created on its own, by deleting the
     /// keys of ended leases or of abandoned lock requests.
@@ -219,7 +222,8 @@ pub(in crate::checker) enum Effect {
     Saw,
     /// The operation was a serializable read, so its result may be stale.
     Local,
-    /// The response describes no single state. Its revision only proves that the member had reached this revision.
+    /// The operation was a lease renewal or a lease query, whose result is not tied to a revision. The header only
+    /// proves that the member had reached its revision.
     Aside,
     Compacted,
 }
@@ -244,8 +248,8 @@ pub(in crate::checker) fn effect(request: &Request, response: &Response) -> Opti
     })
 }
 
-/// A revoke counts as `Saw`: its response does not tell whether it created a revision by deleting keys, but either way
-/// the lease has no keys at the header revision.
+/// Classifies a lease response. The response to a revocation does not show whether keys were deleted, so it is unknown
+/// whether it created a revision. It counts as a read (`Saw`) that found no keys of the lease.
 fn lease_effect(request: &LeaseRequest, response: &LeaseResponse) -> Option<Effect> {
     Some(match (request, response) {
         (LeaseRequest::Grant { .. }, LeaseResponse::Grant { .. })
@@ -257,8 +261,8 @@ fn lease_effect(request: &LeaseRequest, response: &LeaseResponse) -> Option<Effe
     })
 }
 
-/// Lock and unlock count as `Saw`: the header revision is one at which the lock was held or released, not necessarily
-/// one that the request created.
+/// Classifies a lock or unlock response as a read (`Saw`). The lock was held or released at the header revision, but
+/// another request may have created that revision.
 fn lock_effect(request: &LockRequest, response: &LockResponse) -> Option<Effect> {
     match (request, response) {
         (LockRequest::Lock { .. }, LockResponse::Lock { .. })
@@ -289,7 +293,8 @@ pub(super) fn may_write(request: &Request) -> bool {
         Request::Put(_) | Request::DeleteRange(_) => validate(request).is_ok(),
         Request::Txn(txn) => operations(txn).any(writes) && validate(request).is_ok(),
         Request::Lock(_) => true,
-        // A revocation may delete keys as well, but the search treats this like the expiry of the lease.
+        // A lease revocation may delete keys too. It is left out, because the checker models both revocation and expiry
+        // as the end of a lease, not as a client's write.
         Request::Range(_) | Request::Compact(_) | Request::Lease(_) => false,
     }
 }

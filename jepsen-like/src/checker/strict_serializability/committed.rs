@@ -30,10 +30,10 @@ pub struct Committed<'h> {
     first: i64,
     owners: Vec<Owner>,
     sightings: Sightings,
-    /// The earliest call time of any write that may have taken effect but was not assigned to a
-    /// revision.
+    /// Some writes with unknown outcomes are assigned to no revision. This is the call time of the earliest of them.
     first_unplaced: Option<Micros>,
-    /// For each revision, the earliest time at which it can exist: the latest call time among the writers up to it.
+    /// For each revision, the earliest time at which it can exist. A revision cannot exist until its write and the
+    /// writes of all earlier revisions have been called.
     latest_calls: Vec<Micros>,
 }
 
@@ -46,8 +46,8 @@ impl<'h> Committed<'h> {
         sightings: Sightings,
         compactions: Compactions,
     ) -> Self {
-        // If several writes with unknown outcomes fit a revision, the chosen writer may be wrong. So the revision may
-        // exist as soon as the first operation with an unknown outcome was called.
+        // If several writes with unknown outcomes fit a revision, the search may have picked the wrong one. To avoid
+        // false violations, use the earliest call time of all operations with unknown outcomes for such a revision.
         let is_unknown = |operation: &Operation<'_>| matches!(operation.outcome, Outcome::Info(_));
         let mut unknown = operations.iter().filter(|operation| is_unknown(operation));
         let first_unknown = unknown.next().map_or(0, |operation| operation.call);
@@ -108,7 +108,8 @@ impl<'h> Committed<'h> {
         self.sightings.reaching(revision).map(|step| step.time)
     }
 
-    /// Whether a write called by this time may have taken effect at an unknown revision.
+    /// Whether the reconstructed log may be incomplete at `time`. It may be if a write with an unknown outcome was
+    /// called by then and is assigned to no revision.
     pub fn may_hide_writes(&self, time: Micros) -> bool {
         self.first_unplaced.is_some_and(|call| call <= time)
     }

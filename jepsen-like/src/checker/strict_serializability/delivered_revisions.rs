@@ -1,4 +1,4 @@
-//! Revisions that a watch delivered completely. A watch delivers all events of a revision together.
+//! Records which keys changed at a revision, according to watches. A watch delivers all events of a revision together.
 //! So if a key in the watched range has no event, the key did not change at that revision.
 
 use std::collections::BTreeMap;

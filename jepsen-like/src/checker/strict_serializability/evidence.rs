@@ -1,6 +1,6 @@
-//! Identifies the writers of revisions that no acknowledged write accounts for, using members' reports, watch events
-//! and values in responses. Checks that refused writes never take effect and that no write takes effect twice ("an
-//! operation either completes entirely or not at all": etcd's API guarantees, atomicity).
+//! Finds the cause of each revision that no acknowledged write created. The evidence is the entries that members report
+//! as applied, watch events, and values in responses. Also checks that refused writes never take effect and that no
+//! write takes effect twice ("an operation either completes entirely or not at all": etcd's API guarantees, atomicity).
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -14,7 +14,7 @@ use crate::history::{
 };
 use crate::model::Change;
 
-/// A change that a watch or a response showed.
+/// A put or deletion of a key that a client saw in a watch event or a response.
 #[derive(Debug, Clone, Copy)]
 struct Seen<'h> {
     kind: KvEventKind,
@@ -82,8 +82,8 @@ impl<'h> Evidence<'h> {
         seen.is_some_and(|seen| seen.iter().any(|seen| seen.kind == KvEventKind::Put))
     }
 
-    /// Describes how `changes` differ from what was observed at the revision: an observed change is missing, or a watch
-    /// should have delivered one of the changes but did not.
+    /// Compares the model's `changes` with what clients saw at the revision, and describes the first mismatch. Either a
+    /// client saw a change that `changes` lacks, or `changes` contains a change that a watch of its key did not get.
     pub(super) fn contradiction(&self, revision: i64, changes: &[Change]) -> Option<String> {
         let seen = self.seen.get(&revision)?;
         let missing = seen.iter().find(|seen| {
@@ -171,10 +171,11 @@ impl<'h> Evidence<'h> {
         }
     }
 
-    /// A gap is a revision that no acknowledged write accounts for. Collects each gap's changes from watch events and
+    /// For each revision that no acknowledged write created, collects the changes that clients saw in watch events and
     /// responses.
     fn collect(&mut self, history: &'h History, anchors: &Anchors<'h>) {
-        // `Anchors::too_many_revisions` bounds this allocation.
+        // A corrupt revision cannot make this vector huge: `Anchors::too_many_revisions` has already limited the number
+        // of revisions to the number of possible writes.
         let mut open = vec![true; anchors.revisions()];
         for (revision, _) in &anchors.writes {
             if let Some(open) = anchors.place(*revision).and_then(|place| open.get_mut(place)) {
@@ -220,8 +221,9 @@ impl<'h> Evidence<'h> {
         }
     }
 
-    /// Finds the writer of a revision by a value that only one operation wrote. Empty values prove nothing, because the
-    /// lock service writes them for every client.
+    /// Identifies the operation that created a revision by the value that clients saw at this revision. This works if
+    /// only one operation wrote the value. Empty values are ignored, because the lock service writes them for every
+    /// client.
     fn use_values(
         &mut self,
         anchors: &Anchors<'h>,
@@ -242,7 +244,8 @@ impl<'h> Evidence<'h> {
                 }
             }
         }
-        // A put with `ignore_value` writes the key's old value again, so the values of that key prove nothing.
+        // A put with `ignore_value` writes the key's old value again, so the values of that key do not identify their
+        // writer.
         wanted.retain(|(key, _), _| !repeated.contains(key));
         let revisions: Vec<(i64, Vec<Seen<'h>>)> =
             self.seen.iter().map(|(revision, seen)| (*revision, seen.clone())).collect();
@@ -266,7 +269,7 @@ impl<'h> Evidence<'h> {
     }
 
     /// Records operation `index` as the writer of `revision`. Reports a violation and returns false if the operation
-    /// was refused, or if either of the two is already assigned.
+    /// was refused, the operation already has a revision, or the revision already has a writer.
     fn assign(
         &mut self,
         revision: i64,
@@ -368,7 +371,7 @@ fn each_whole_kv<'h>(response: &'h Response, visit: &mut impl FnMut(&'h KeyValue
     }
 }
 
-/// Keys without a value may come from a keys-only read, so they are skipped.
+/// Visits the key-values that have a value. An empty value may come from a keys-only read, which hides the real value.
 fn whole<'h>(kvs: &'h [KeyValue], visit: &mut impl FnMut(&'h KeyValue)) {
     kvs.iter().filter(|kv| !kv.value.is_empty()).for_each(visit);
 }

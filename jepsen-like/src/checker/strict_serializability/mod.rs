@@ -42,7 +42,7 @@ fn violation(guarantee: &'static str, message: String) -> Violation {
     Violation::new(CHECKER, guarantee, message)
 }
 
-/// The result, and the committed log for other checkers.
+/// The verdict on strict serializability, and the reconstructed log of revisions, which other checkers need.
 #[derive(Debug)]
 pub struct Analysis<'h> {
     pub verdict: Verdict,

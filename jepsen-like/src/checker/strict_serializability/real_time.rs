@@ -31,9 +31,9 @@ pub(super) fn check(anchors: &Anchors<'_>, evidence: &Evidence<'_>, findings: &m
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Rule {
-    /// A read sees at least the revision known at its call.
+    /// A read must see at least the highest revision that any client had seen before the read was called.
     Read,
-    /// A write gets a later revision than the one known at its call.
+    /// A write must get a higher revision than any client had seen before the write was called.
     Write,
 }
 
@@ -100,21 +100,22 @@ fn describe_witness(anchors: &Anchors<'_>, known: &Step<Witness>) -> (String, Op
 /// out, because their revisions are not known yet.
 #[derive(Debug, Default)]
 pub struct RealTime {
-    /// The latest increases of the highest observed revision: all with the newest timestamp, plus the preceding one,
-    /// because an operation is compared only with revisions observed strictly before its call.
+    /// The latest increases of the highest revision that clients have seen. An operation is compared only with
+    /// revisions seen strictly before its call. So the list keeps the increases with the newest timestamp, and also the
+    /// last increase before that timestamp.
     shown: Vec<Step<Shower>>,
     open: HashMap<OpId, Called>,
     violation: Option<Violation>,
 }
 
-/// The response that showed a revision.
+/// The operation or watch through which a client saw a revision.
 #[derive(Debug, Clone, Copy)]
 enum Shower {
     Operation(OpId),
     Watch(WatchId),
 }
 
-/// An operation in progress, with the revision known at its call.
+/// An operation in progress. `known` is the highest revision that any client had seen before the call.
 #[derive(Debug)]
 struct Called {
     client: ClientId,
@@ -167,7 +168,7 @@ impl RealTime {
         };
         let revision = response.header().revision;
         if revision < 1 {
-            // Another check reports answers without a revision.
+            // Revisions start at 1. The check of the whole history reports this invalid response later.
             return;
         }
         if let (Some(rule), Some(known), None) = (rule, known, &self.violation)
@@ -239,7 +240,7 @@ mod tests {
         answer(&mut real_time, 4, 51, 2);
         assert_eq!(real_time.violation(), None);
         answer(&mut real_time, 5, 52, 2);
-        let found = real_time.violation().expect("it is older than what was known");
+        let found = real_time.violation().expect("read 5 is stale");
         assert_eq!((found.guarantee, &found.operations[..]), ("STALE_READ", &[5, 3][..]));
     }
 

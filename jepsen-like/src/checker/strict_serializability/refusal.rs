@@ -1,6 +1,6 @@
-//! Errors: each error was correct at some moment between the operation's call and its end. A
-//! revision is not readable after its compaction was acknowledged (etcd's errors, `ErrCompacted`,
-//! `ErrFutureRev` and others; its API guarantees, history window).
+//! Checks that each error was correct at some moment between the operation's call and its end (etcd's errors,
+//! `ErrCompacted`, `ErrFutureRev` and others). Also checks that no read of a compacted revision succeeds after the
+//! compaction was acknowledged (etcd's API guarantees, history window).
 
 use super::super::txn::{executed, operations};
 use super::anchor::{Effect, effect, may_delete, puts};

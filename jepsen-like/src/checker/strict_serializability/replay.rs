@@ -1,8 +1,8 @@
 //! Replays the revisions on the model. Every response must equal the model's in all fields, and every revision must be
 //! the effect of an operation or of the end of a lease.
 //!
-//! This is the first half of strict serializability: the order is legal (Papadimitriou 1979). etcd's robustness tests
-//! do the same in `model`.
+//! Strict serializability needs an order that explains all responses and agrees with real time (Papadimitriou 1979).
+//! This module checks the responses, like the `model` package of etcd's robustness tests.
 
 use super::anchor::Anchors;
 use super::committed::Owner;
@@ -16,7 +16,7 @@ pub(super) enum Ending {
     /// The replay reached the last revision. Revisions without a cause were reported as violations.
     Explained {
         state: State,
-        /// The causes of all revisions after the first.
+        /// The operation or lease that created each revision, in revision order.
         owners: Vec<Owner>,
     },
     /// The search reached its step limit at this revision.
@@ -28,7 +28,8 @@ pub(super) enum Ending {
 #[derive(Debug, Clone)]
 pub(super) struct Conflict<'h> {
     pub(super) violation: Violation,
-    /// The request whose response disagrees with the model. `None` if no cause fits the revision.
+    /// The request whose response disagrees with the model. `None` if the conflict is a revision that no request
+    /// explains.
     pub(super) request: Option<&'h Request>,
 }
 
@@ -94,8 +95,8 @@ impl<'a, 'h> Replay<'a, 'h> {
         Ending::Explained { state, owners }
     }
 
-    /// Restarts the replay after the search has failed. The replay then uses the search's first
-    /// guesses, and reports their conflicts as violations.
+    /// Restarts the replay after the search has found no valid assignment of writes to revisions. The second replay
+    /// uses the first assignment that the search tried, and reports its conflicts as violations.
     fn start_again(&mut self) -> (i64, bool) {
         self.search.settle();
         self.progress = Progress::new(self.anchors.first);

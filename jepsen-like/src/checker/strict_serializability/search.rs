@@ -1,9 +1,10 @@
 //! A backtracking search that assigns writes with unknown outcomes to the revisions whose writer is
 //! unknown.
 //!
-//! A write is a candidate for a revision if it was called before the revision was observed, changes a key, and
-//! contradicts no observation. The latest call is tried first, because most writes take effect soon after their call.
-//! On a conflict, the search backjumps to the last relevant choice. A step limit bounds the running time.
+//! A write is a candidate for a revision if it was called before a client saw the revision, changes a key, and
+//! contradicts nothing that clients saw. The latest call is tried first, because most writes take effect soon after
+//! their call. If a later response contradicts the model, the search returns to the last choice that affects the keys
+//! involved. A step limit bounds the running time.
 
 use std::collections::BTreeSet;
 
@@ -25,10 +26,10 @@ enum Choice {
     Lease(i64),
 }
 
-/// Whether a candidate must change its keys in a particular order.
+/// Whether a write must change its keys in a particular order to be accepted as the cause of a revision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Order {
-    /// The order of the events that watches received.
+    /// The write must change its keys in the order in which watches received the events.
     Seen,
     Any,
 }
@@ -53,7 +54,8 @@ pub(super) struct Search<'a, 'h> {
     /// The writes that are not assigned to a revision yet, as `(call time, operation index)`.
     pool: BTreeSet<(Micros, usize)>,
     decisions: Vec<Decision<'h>>,
-    /// `Progress::owners` at the first conflict. If the search fails, violations are reported for this assignment.
+    /// The first assignment of causes to revisions that led to a conflict. If the search finds no valid assignment,
+    /// violations are reported for this first one.
     first: Option<Vec<Owner>>,
     settled: bool,
     steps_left: usize,
@@ -99,7 +101,8 @@ impl<'a, 'h> Search<'a, 'h> {
         self.decisions.len()
     }
 
-    /// Ends the search. From now on, `choose` prefers the causes that were chosen before the first conflict.
+    /// Gives up the search. From now on, `choose` repeats the first assignment that was tried, so that the replay can
+    /// report its conflicts.
     pub(super) fn settle(&mut self) {
         self.settled = true;
         self.undo_all();
@@ -117,7 +120,8 @@ impl<'a, 'h> Search<'a, 'h> {
         }
     }
 
-    /// Chooses a cause of a revision. Returns false if none fits, or if no steps are left.
+    /// Picks a write or the end of a lease as the cause of `revision`, and applies it to the model. Returns false if no
+    /// candidate fits, or if the step limit is reached.
     pub(super) fn choose(&mut self, progress: &mut Progress, revision: i64) -> bool {
         let known = self.first.as_ref().filter(|_| self.settled);
         let known = known.and_then(|first| first.get(self.anchors.place(revision)?));
@@ -137,9 +141,9 @@ impl<'a, 'h> Search<'a, 'h> {
         self.choose_after(progress, revision, None)
     }
 
-    /// Chooses the next candidate after `tried`. Prefers candidates that change keys in the order
-    /// in which watches delivered the events. Other candidates are a fallback, because the watch
-    /// may have had the wrong order.
+    /// Chooses the next candidate for `revision` after `tried`. Prefers candidates that change keys in the order in
+    /// which watches delivered the events. Falls back to any order, because a faulty store may have reordered the
+    /// events.
     fn choose_after(
         &mut self,
         progress: &mut Progress,
@@ -197,7 +201,8 @@ impl<'a, 'h> Search<'a, 'h> {
         leases.filter(|lease| *lease > after).min().map(Choice::Lease)
     }
 
-    /// Executes a candidate and undoes it if it does not fit.
+    /// Applies a candidate to the model. If it does not create `revision` with the changes that clients saw, undoes it
+    /// and returns false.
     fn try_choice(
         &mut self,
         progress: &mut Progress,
@@ -210,7 +215,7 @@ impl<'a, 'h> Search<'a, 'h> {
         let owner = match choice {
             Choice::Operation(_, index) => {
                 if let Some(operation) = self.anchors.operations.get(index) {
-                    // A refused request changes nothing, so it does not fit.
+                    // Ignore the error: a refused request creates no revision, so `fits` below is false.
                     progress.state.step(operation.request).ok();
                 }
                 Owner::Operation(index)
@@ -241,8 +246,8 @@ impl<'a, 'h> Search<'a, 'h> {
         true
     }
 
-    /// Whether an operation may create a second revision: if its client stops waiting for a lock, the service deletes
-    /// the client's key.
+    /// Whether the operation is a lock request with an unknown outcome. Such a request may create two revisions: the
+    /// lock service puts the client's key, and deletes the key when the client stops waiting.
     fn may_stop_waiting(&self, index: usize) -> bool {
         let operation = self.anchors.operations.get(index);
         operation.is_some_and(|operation| {
@@ -287,9 +292,9 @@ impl<'a, 'h> Search<'a, 'h> {
         None
     }
 
-    /// The key ranges that a conflict may depend on. Starts with the keys of the conflicting request (without one, of
-    /// all writes in `pool`). Then transitively adds the keys of overlapping writes with unknown outcomes, because a
-    /// write's effect on one key may depend on another key.
+    /// The key ranges that a conflict may depend on. Starts with the keys of the conflicting request. If the conflict
+    /// has no request, starts with the keys of all unassigned writes. A write's effect on one key may depend on another
+    /// key, so the keys of overlapping writes with unknown outcomes are then added transitively.
     fn involved(&self, conflict: &Conflict<'h>) -> Vec<Span<'h>> {
         let mut others: Vec<Vec<Span<'h>>> = self
             .anchors
@@ -306,7 +311,7 @@ impl<'a, 'h> Search<'a, 'h> {
                 candidates.flatten().collect()
             }
         };
-        // A write with a single key links no other keys to the conflict.
+        // Skip single-key writes: if such a write overlaps `involved`, its only key is already included.
         others.retain(|spans| spans.len() > 1 || spans.iter().any(|span| span.single().is_none()));
         loop {
             let before = others.len();
@@ -319,7 +324,8 @@ impl<'a, 'h> Search<'a, 'h> {
         }
     }
 
-    /// Whether a different choice at this revision could change the keys of the conflict.
+    /// Whether choosing another cause for the decision's revision could affect `seen`, the keys involved in the
+    /// conflict.
     fn matters(&self, decision: &Decision<'_>, progress: &Progress, seen: &[Span<'_>]) -> bool {
         let by_change = progress.state.changes_at(decision.revision).iter();
         let mut chosen = by_change.map(|change| change.kv.key.as_bytes());

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 use super::{Violation, violation};
 use crate::history::{Blob, KvEvent, KvEventKind, WatchId, WatchLine, WatchRecord};
 
-/// Compares each event with the first report of the same change.
+/// Checks that all watches received the same key-value for the same key, revision and event type.
 pub(super) fn check(watches: &BTreeMap<WatchId, Vec<&WatchLine>>) -> Option<Violation> {
     let mut first: HashMap<(i64, &Blob, KvEventKind), (&KvEvent, WatchId)> = HashMap::new();
     for line in watches.values().flatten() {

@@ -5,7 +5,8 @@
 use super::recorded::Recorded;
 use super::{Checked, Due};
 
-/// Reports `ATOMIC` if a revision was split: `rest`, missing from this response, arrives in a later one.
+/// Reports `ATOMIC` if the events of one revision were split over several responses. `rest` is an event that this
+/// response lacks; the check looks for it in later responses.
 pub(super) fn check(recorded: Recorded<'_>, (_, rest): Due<'_>) -> Checked {
     if !recorded.later_has(rest) {
         return Ok(());

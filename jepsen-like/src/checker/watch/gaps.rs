@@ -1,14 +1,15 @@
 //! Detects gaps in a watch: committed changes that the watch skipped.
 //!
-//! A gap can violate several guarantees. The specific ones are checked first, and `RELIABLE` is
-//! reported if none of them applies.
+//! A skipped event can violate several guarantees. The more specific guarantees, such as `ORDERED` and `RESUMABLE`, are
+//! checked first. `RELIABLE` is reported if none of them applies.
 
 use super::received::Received;
 use super::recorded::Recorded;
 use super::{Checked, Due, Violation, atomic, ordered, phantom, reliable, resumable, txn_order};
 use crate::history::KvEvent;
 
-/// Returns `due`, the next expected change, if `event` has its key and revision. Otherwise, reports the gap.
+/// Checks that the watch skipped nothing before `event`: the event must have the key and revision of `due`, the next
+/// expected change. Returns that change.
 pub(super) fn none_before_event<'a>(
     received: &Received,
     recorded: Recorded<'_>,

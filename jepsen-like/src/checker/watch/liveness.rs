@@ -1,6 +1,6 @@
-//! Liveness: on a healed cluster, every event arrives. etcd promises this only "with some unbounded
-//! delay" (API guarantees). Here, everything committed before a given moment must arrive by the end
-//! of the run.
+//! Liveness: once all faults have ended, every event arrives. etcd promises this only "with some unbounded delay" (API
+//! guarantees). This check sets a deadline: if a client saw a revision by the time `must_be_there`, its events must
+//! arrive by the end of the run.
 
 use super::received::{Phase, Received};
 use super::recorded::Recorded;

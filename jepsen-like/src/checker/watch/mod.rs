@@ -1,5 +1,5 @@
-//! The watch guarantees: ordered, unique, reliable, atomic, resumable, bookmarkable (etcd's API
-//! guarantees for watch), and what follows from them.
+//! Checks etcd's API guarantees for watches: ordered, unique, reliable, atomic, resumable and bookmarkable. The table
+//! also lists the further rules that are checked.
 //!
 //! | file | guarantee | sentence |
 //! |---|---|---|
@@ -19,9 +19,9 @@
 //! | `liveness` | `LIVENESS` | after all faults have ended, every event arrives |
 //! | `agreement` | `AGREEMENT` | all watches report the same content for the same change |
 //!
-//! `watcher` follows one watch and checks all guarantees for each line that the watch recorded. `received` holds what
-//! the watch has received so far, `cursor` its position in the committed log, and `recorded` a line with its context.
-//! `gaps` detects skipped events and determines which guarantee they violate.
+//! The remaining files are helpers. `watcher` runs all checks on each history entry of one watch. `received` holds what
+//! the watch has received so far. `cursor` holds the watch's position in the committed log. `recorded` pairs a history
+//! entry with the entries around it. `gaps` detects skipped events and determines which guarantee they violate.
 //! `compacted` decides which events the watch may miss because of a compaction.
 
 mod agreement;
@@ -110,8 +110,8 @@ impl Watches {
     }
 }
 
-/// Revisions committed by this time must be delivered by the end of the run. `None` if the run ended too soon after the
-/// last fault.
+/// Returns the cutoff time for the liveness check: revisions that were committed by then must reach all watches by the
+/// end of the run. `None` if the run ended too soon after the last fault.
 fn deadline(history: &History, options: &Options) -> Option<Micros> {
     let healed = history.events.iter().rev().find_map(|event| match event {
         Event::Healed { time } => Some(*time),

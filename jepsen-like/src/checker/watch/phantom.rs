@@ -1,6 +1,5 @@
-//! Phantom: every event belongs to the committed log, and arrives only when its revision could
-//! already be committed ("All accessible data is also durable data": etcd's API guarantees,
-//! durability).
+//! Checks for phantom events. Every event must be in the committed log, and must not arrive before the write that
+//! caused it was called ("All accessible data is also durable data": etcd's API guarantees, durability).
 
 use super::recorded::Recorded;
 use super::{Checked, Due, Violation};
@@ -20,7 +19,8 @@ pub(super) fn could_be_committed(recorded: Recorded<'_>, revision: i64) -> Check
     Err(recorded.breaks(GUARANTEE, &text))
 }
 
-/// Reports `PHANTOM` if `event` is not in the committed log or no change is due. Otherwise, unwraps `due`.
+/// Reports `PHANTOM` if `event` is not in the committed log, or if the watch expects no further change. On success,
+/// returns `due`, the next expected change.
 pub(super) fn is_of_the_log<'a>(
     recorded: Recorded<'_>,
     event: &KvEvent,

@@ -1,6 +1,6 @@
-//! Previous value: with `prev_kv`, each event carries the key as it was before, unless that state
-//! is compacted; without `prev_kv`, none does (`prev_kv` of `WatchCreateRequest`; robustness tests,
-//! `validatePrevKV`).
+//! Checks the `prev_kv` of events (`prev_kv` of `WatchCreateRequest`; robustness tests, `validatePrevKV`). If the watch
+//! asked for it, each event must carry the key's previous state, unless that state is compacted. If the watch did not
+//! ask for it, no event may carry it.
 
 use super::received::Received;
 use super::recorded::Recorded;

@@ -18,10 +18,10 @@ pub(super) struct Received {
     pub(super) interest: Interest,
     pub(super) prev_kv: bool,
     pub(super) phase: Phase,
-    /// The start revision of the last creation or resume.
+    /// The revision from which the watch was created or last resumed.
     pub(super) start: i64,
     pub(super) last: i64,
-    /// Whether no event has arrived since the last creation or resume.
+    /// True from the creation or resumption of the watch until the next event arrives.
     pub(super) fresh: bool,
     /// The header revision of the latest `Created`, `Resumed` or `Progress` record.
     pub(super) reported: i64,
@@ -32,8 +32,8 @@ pub(super) struct Received {
 }
 
 impl Received {
-    /// Starts the first stream, or a new stream after a resume. If `start_revision` is 0, the watch
-    /// starts after `revision`.
+    /// Records that the server confirmed a new or resumed watch with the header revision `revision`. If
+    /// `start_revision` is 0, the watch starts at `revision + 1`.
     pub(super) fn begin(&mut self, start_revision: i64, revision: i64) {
         self.phase = Phase::Active;
         self.start = if start_revision == 0 { revision.saturating_add(1) } else { start_revision };
@@ -60,8 +60,8 @@ impl Received {
         self.start.max(self.last.saturating_add(1)).max(self.bookmark.saturating_add(1))
     }
 
-    /// Whether the event belongs to the last delivered revision, and an event with the same key and
-    /// kind was already delivered.
+    /// Whether the event looks like a duplicate: it has the same revision, key and kind as an event of the last
+    /// delivered revision.
     pub(super) fn has_of_last(&self, event: &KvEvent) -> bool {
         let is_it = |(key, kind): &(Blob, KvEventKind)| *key == event.kv.key && *kind == event.kind;
         event.kv.mod_revision == self.last && self.keys.iter().any(is_it)

@@ -49,12 +49,12 @@ impl<'a> Recorded<'a> {
         self.breaks(guarantee, &text)
     }
 
-    /// Whether an earlier line contains the event. Used only to decide which guarantee was broken.
+    /// Whether the watch received the event in an earlier response. Used only to decide which guarantee was broken.
     pub(super) fn earlier_has(&self, event: &KvEvent) -> bool {
         has(self.earlier, &event.kv)
     }
 
-    /// Whether a later line contains the change. Used only to decide which guarantee was broken.
+    /// Whether the watch receives the change in a later response. Used only to decide which guarantee was broken.
     pub(super) fn later_has(&self, change: &Change) -> bool {
         has(self.later, &change.kv)
     }

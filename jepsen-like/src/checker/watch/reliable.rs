@@ -2,7 +2,7 @@
 //! ordered in time as a < b < c, then if the watch receives events a and c, it is guaranteed to
 //! receive b" (etcd's API guarantees; robustness tests, `validateReliable`).
 //!
-//! This check runs last and reports the gaps that no other check explains.
+//! This check runs last. It reports the skipped events that violate no more specific guarantee.
 
 use super::recorded::Recorded;
 use super::{Due, Violation};

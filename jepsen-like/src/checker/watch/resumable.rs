@@ -10,7 +10,7 @@ use crate::history::KvEvent;
 
 const GUARANTEE: &str = "RESUMABLE";
 
-/// A resume must not skip undelivered events.
+/// Checks that a resumed watch does not start after `missed`, the first event that it has not received yet.
 pub(super) fn steps_over_nothing(
     received: &Received,
     recorded: Recorded<'_>,

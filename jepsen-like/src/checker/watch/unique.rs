@@ -1,9 +1,9 @@
 //! Unique: "an event will never appear on a watch twice" (etcd's API guarantees; robustness tests,
 //! `validateUnique`), including after a resume.
 //!
-//! A transaction may both put and delete a key, because etcd allows an open-ended deletion beside a
-//! put. The log then has two changes of one key at one revision. Only a comparison with the log can
-//! distinguish their events from a duplicate.
+//! A transaction may both put and delete a key, because etcd's duplicate-key check ignores deletions of open-ended
+//! ranges. One key then has several events at one revision. Only a comparison with the committed log can distinguish
+//! these events from duplicates.
 
 use super::received::Received;
 use super::recorded::Recorded;

@@ -75,7 +75,7 @@ impl Watcher {
         }
     }
 
-    /// Starts the first stream, or a new stream after a resume.
+    /// Handles the server's confirmation of a new or resumed watch.
     fn begin(&mut self, recorded: Recorded<'_>) -> Checked {
         match &recorded.line.record {
             WatchRecord::Created {

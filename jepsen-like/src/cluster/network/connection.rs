@@ -56,7 +56,7 @@ pub(super) async fn serve(
             continue;
         };
         connections.spawn(async move {
-            // An error closes the connection on both sides, and both members notice this.
+            // Ignore the error: it closes both sockets, so both members see a broken connection.
             let _ = forward(stream, target, there, back).await;
         });
     }
@@ -87,7 +87,7 @@ async fn forward(
 /// Waits until neither direction of the link is cut.
 async fn until_open(there: &mut watch::Receiver<Link>, back: &mut watch::Receiver<Link>) {
     while there.borrow().is_cut || back.borrow().is_cut {
-        // This cannot fail, because the senders live as long as the proxies.
+        // `wait_for` fails only if its sender is dropped, and the senders live as long as the proxies.
         let _ = there.wait_for(|link| !link.is_cut).await;
         let _ = back.wait_for(|link| !link.is_cut).await;
     }
@@ -118,7 +118,7 @@ async fn pass(
     let writing = async move {
         while let Some((due, packet)) = packets.recv().await {
             sleep_until(due).await;
-            // This cannot fail, because the sender lives as long as the proxies.
+            // `wait_for` fails only if its sender is dropped, and the sender lives as long as the proxies.
             let _ = link.wait_for(|link| !link.is_cut).await;
             to.write_all(&packet).await?;
         }

@@ -1,8 +1,8 @@
 //! The links between members: a proxy in front of each member's peer port.
 //!
-//! Each member advertises the same proxy port to all others, because etcd derives member ids from URLs. The proxy looks
-//! up in `/proc` which member opened a connection (`source`). So each direction between two members can have its own
-//! faults, whatever protocol the server uses.
+//! A member must advertise the same proxy port to all its peers, because etcd derives member ids from URLs. So the port
+//! does not show which peer is connecting, and the proxy looks this up in `/proc` (module `source`). Each direction
+//! between two members can then have its own faults, whatever protocol the server uses.
 
 mod connection;
 mod source;
@@ -63,7 +63,7 @@ impl Network {
         Ok(Self { ports, links, processes, _proxies: proxies })
     }
 
-    /// The URL through which others reach a member.
+    /// The URL of the member's proxy, which the member advertises to its peers.
     pub(super) fn peer_url(&self, member: usize) -> String {
         format!("http://127.0.0.1:{}", self.ports[member - 1])
     }

@@ -38,12 +38,12 @@ mod tests {
     #[test]
     fn the_process_that_connects_is_found() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-        let to = listener.local_addr().expect("it is bound");
-        let client = TcpStream::connect(to).expect("somebody listens");
-        let from = client.local_addr().expect("it is bound").port();
+        let to = listener.local_addr().expect("the socket is bound");
+        let client = TcpStream::connect(to).expect("the listener accepts connections");
+        let from = client.local_addr().expect("the socket is bound").port();
         let processes = Processes::default();
         assert_eq!(member(&processes, from, to.port()), None);
-        processes.lock().expect("nobody panicked").insert(3, std::process::id());
+        processes.lock().expect("the mutex is not poisoned").insert(3, std::process::id());
         assert_eq!(member(&processes, from, to.port()), Some(3));
     }
 }

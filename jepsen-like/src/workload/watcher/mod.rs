@@ -1,7 +1,7 @@
 //! Clients that watch keys, and resume after their stream breaks.
 //!
-//! A watcher has one stream with a few watches. Streams break because of faults, and at random by the client's choice.
-//! Each watch then resumes on another stream, usually of another member.
+//! A watcher has one gRPC stream with a few watches. A stream ends because of a fault, or because the watcher closes it
+//! at a random time. The watcher then resumes its watches on a new stream, usually to another member.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -29,15 +29,15 @@ mod watch;
 const OPEN_PATIENCE: Duration = Duration::from_secs(2);
 /// How long a watcher waits for a response before it acts on its own, for example by requesting progress.
 const TICK: Duration = Duration::from_millis(100);
-/// Flow-control window of a slow watcher.
+/// The HTTP/2 flow-control window of a watcher that deliberately reads slowly.
 const SLOW_WINDOW_BYTES: u32 = 2 << 10;
-/// How long after `hurry` a slow watcher reconnects with a normal flow-control window. `SLOW_WINDOW_BYTES` limits
-/// throughput to less than 1 MB/s, which is too slow to catch up on large values.
+/// How long a slow watcher keeps its small flow-control window after it is told to catch up. It then reconnects with a
+/// normal window, because the small one allows less than 1 MB/s, which is too slow for large values.
 const NARROW_PATIENCE: Duration = Duration::from_secs(10);
-/// The reason recorded when `NARROW_PATIENCE` runs out.
+/// The reason recorded when a slow watcher closes its stream to get a larger flow-control window.
 const NO_ROOM: &str = "there is no room for what is left";
-/// A watcher abandons a stream after this many ticks without a response. The limit doubles each time, up to
-/// `SILENT_TICKS_MAX`.
+/// A watcher abandons a stream after this many `TICK`s without a response. The limit doubles with each abandoned
+/// stream, up to `SILENT_TICKS_MAX`.
 const SILENT_TICKS: u32 = 30;
 const SILENT_TICKS_MAX: u32 = 8 * SILENT_TICKS;
 /// The recorded reason for abandoning a silent stream.
@@ -86,7 +86,7 @@ pub enum Habit {
 pub struct Watcher<W: World> {
     pub machine: W,
     pub recorder: Recorder,
-    /// The watcher's number, which seeds its `Dice`.
+    /// The watcher's number, which seeds its random choices.
     pub number: usize,
     pub members: Endpoints,
     pub keys: usize,
@@ -139,12 +139,12 @@ impl<W: World> Watcher<W> {
                 watch.broken(&reason);
             }
             watches.retain(|watch| !watch.is_over());
-            // Avoids a busy loop if the store refuses at once.
+            // Pause before reconnecting, to avoid a busy loop if the store refuses every stream at once.
             self.machine.sleep(dice.millis(1..=50)).await;
         }
     }
 
-    /// Tops up `watches` to a number that depends on the `Habit`.
+    /// Adds new watches until there are as many as this kind of watcher needs.
     fn plan_watches(&self, watches: &mut Vec<Watch>, client: ClientId, dice: &mut Dice) {
         let wanted = match self.habit {
             Habit::Ordinary => 1 + dice.index(3),
@@ -274,7 +274,8 @@ impl<W: World> Watcher<W> {
 fn route(watches: &mut [Watch], member: usize, response: WatchResponse) -> bool {
     let id = response.watch_id;
     if response.created {
-        // Watches are confirmed in the order of their requests.
+        // The server confirms watches in request order, so the response belongs to the first matching unconfirmed
+        // watch.
         let waiting = watches.iter_mut().find(|watch| watch.is_waiting(id));
         return match waiting {
             Some(watch) if id >= 0 => {
@@ -289,7 +290,7 @@ fn route(watches: &mut [Watch], member: usize, response: WatchResponse) -> bool 
         watches.iter_mut().for_each(|watch| watch.progressed(revision));
         return !response.canceled;
     }
-    // Events of a cancelled watch may still arrive.
+    // Ignore unknown ids, because events may still arrive after a watch was cancelled.
     if let Some(watch) = watches.iter_mut().find(|watch| watch.has_id(id)) {
         watch.take(response);
     }

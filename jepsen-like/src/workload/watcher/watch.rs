@@ -43,7 +43,8 @@ pub(super) struct Watch {
     client: ClientId,
     member: usize,
     spec: Spec,
-    /// The next revision to receive; 0 for a watch without a start revision, until its `Created` response arrives.
+    /// The next revision that the watch expects. For a watch without a start revision, this is 0 until the server
+    /// confirms the watch.
     next: i64,
     was_created: bool,
     cancel_asked: bool,
@@ -245,7 +246,8 @@ impl Spec {
             1 => (newest - some(dice, 40)).max(1),
             2 => newest + some(dice, 20),
             3 => 1,
-            // The oldest readable revision. The store must keep the tombstones of this revision for such a watch.
+            // Start exactly at the compacted revision, to test that compaction keeps the deletion events of this
+            // revision.
             _ => oldest,
         };
         let filters = match dice.weighted(&[75, 10, 15]) {

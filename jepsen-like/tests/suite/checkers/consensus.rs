@@ -212,7 +212,8 @@ fn a_read_by_a_leader_that_was_superseded_is_told() {
         "READ_INDEX",
         &["index 5", "index 6 of term 2"],
     );
-    // A member's `ReadBegun` (as leader) and `ReadAsked` (as follower) are tracked independently.
+    // Member 1 begins one read as leader, is deposed, and begins another as follower. The history is legal, because
+    // each read index must cover only the commits before its own read began.
     let (asked, answered) =
         ((1, Fact::ReadAsked), |term, index| Fact::ReadAnswered { last: id(term, index) });
     told(&[
@@ -262,7 +263,8 @@ fn a_committed_entry_that_leaves_a_disk_is_told() {
     breaks(&life(restart(3, 6)), "COMMITTED_KEPT", &["member 2", "index 6", "index 7 of term 3"]);
     breaks(&life(restart(2, 9)), "COMMITTED_KEPT", &["index 9 of term 2"]);
     breaks(&life(durable(3, 6)), "COMMITTED_KEPT", &["index 6"]);
-    // Member 2's log ended in an older term, so it is unknown whether that log contained the committed entry.
+    // Member 2 may truncate its log here. The log ended in term 2, so nothing shows that it held the committed entry of
+    // term 3.
     told(&[(2, durable(2, 9)), (1, committed(3, 7)), (2, durable(2, 6))]).is_legal();
 }
 
@@ -333,7 +335,8 @@ fn a_state_out_of_order_is_told() {
     breaks(&[(1, committed(1, 3)), (1, applied(1, 4, 0))], "STATE_ORDERING", &["applied index 4"]);
     let ahead = [applied(1, 4, 0), snapshot(9, false), applied(1, 5, 0)].map(|fact| (1, fact));
     breaks(&ahead, "STATE_ORDERING", &["index 9", "only 4"]);
-    // An installed snapshot replaces the state. A snapshot that the member builds afterwards may be reported first.
+    // The member installs a snapshot at index 9 and builds its own from it, but reports the built one first. This is
+    // legal, although the built snapshot seems ahead of the applied index.
     let received = [applied(1, 4, 0), snapshot(9, false), snapshot(9, true), applied(1, 10, 0)];
     told(&received.map(|fact| (1, fact))).is_legal();
     breaks(&[(1, Fact::Purged { last: id(1, 9) })], "STATE_ORDERING", &["purged to index 9"]);

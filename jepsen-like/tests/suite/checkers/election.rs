@@ -1,4 +1,4 @@
-//! Tests the checker for clients that observe elections (G92).
+//! Tests the checker for clients that observe elections (contract G92).
 
 use jepsen_like::checker::{Options, check};
 use jepsen_like::history::{

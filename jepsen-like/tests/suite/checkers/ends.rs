@@ -69,12 +69,12 @@ fn a_revision_that_goes_back_is_told() {
     begin().event(tap(1, 7, 3, 5)).event(tap(1, 8, 3, 6)).is_legal();
     begin().event(tap(1, 6, 2, 4)).event(tap(2, 7, 3, 5)).is_legal();
     let words = ["index 6 left member 2 at revision 4", "index 7 member 1 at revision 3"];
-    // The order of the two reports does not matter.
+    // The violation must be found whichever member reports first.
     let (before, after) = (tap(2, 6, 4, 4), tap(1, 7, 3, 5));
     for [first, second] in [[before.clone(), after.clone()], [after, before]] {
         begin().event(first).event(second).breaks("convergence", "MONOTONIC_REVISION", &words);
     }
-    // No member reported the indexes in between.
+    // The decrease from index 4 to index 9 must be found, although no member reported the indexes between them.
     begin().event(tap(1, 4, 3, 4)).event(tap(1, 9, 2, 5)).breaks(
         "convergence",
         "MONOTONIC_REVISION",

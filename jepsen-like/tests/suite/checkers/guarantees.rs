@@ -18,10 +18,12 @@ struct Falsified {
     history: History,
 }
 
-/// Guarantees that cannot be violated without also violating another one. A write that takes effect twice leaves a
-/// revision without a writer. Two terms at one index also contradict the committed log. Two owners of a lock, or a
-/// write with an old token, need a false response. Watches are compared with each other only if the order of all writes
-/// is unknown, which is a violation itself.
+/// Guarantees whose test history necessarily contains a second violation:
+///
+/// - `DUPLICATE_APPLY`: a write that takes effect twice leaves a revision without a writer.
+/// - `LOG_MATCHING`: two terms at one index also contradict the committed log.
+/// - `EXCLUSIVE`, `FENCED`: a second owner, or a write with an old fencing token, needs a wrong response.
+/// - `AGREEMENT`: watches are compared with each other only if another violation left the order of writes unknown.
 const SEEN_BY_OTHERS: &[&str] =
     &["DUPLICATE_APPLY", "LOG_MATCHING", "EXCLUSIVE", "FENCED", "AGREEMENT"];
 

@@ -1,5 +1,5 @@
-//! Tests the lease checker on histories of correct and faulty stores (G22, G54 to G61; mutants L01, L03, L04, L05,
-//! L07). The checker uses the times of the history's events, not the members' clocks.
+//! Tests the lease checker on histories of correct and faulty stores (contracts G22, G54 to G61; seeded bugs L01, L03,
+//! L04, L05, L07). The checker uses the times of the history's events, not the members' clocks.
 
 use jepsen_like::checker::{Clocks, Options, Verdict, check};
 use jepsen_like::history::{
@@ -233,7 +233,7 @@ fn key_that_was_attached_anew_stays_when_its_former_lease_ends() {
     tale.put(2 * SECOND, "a", 8, 3);
     tale.line(6 * SECOND, 3, 7, LeaseChange::Expired);
     assert_eq!(tale.verdict(), None);
-    // The expiry creates a revision although the lease's only key was detached.
+    // The lease's only key was detached, so its expiry must not create a revision. Here it does, which is a violation.
     let mut wrong = Tale::default();
     wrong.grant(0, 7, 5, 1);
     wrong.put(SECOND, "a", 7, 2);
@@ -328,7 +328,8 @@ fn without_taps_a_client_that_stops_waiting_for_a_lock_does_not_end_its_lease() 
     tale.history.push(Event::Invoke { time, op, client: op, member: 1, request });
     let info = Info::from(InfoKind::Timeout);
     tale.history.push(Event::Info { time: 2 * SECOND, op, error: info });
-    // The lock service wrote the client's key at revision 2.
+    // The lock service put the client's key at revision 2 and deletes it at revision 3, after the timeout. The checker
+    // must not mistake this deletion for an early expiry of the lease.
     tale.seen_deleted(2 * SECOND + 1, &[lock_key(&"l".into(), 7)], 3);
     tale.put(3 * SECOND, "b", 0, 4);
     assert_eq!(tale.without_taps().verdict(), None);
@@ -351,7 +352,8 @@ fn without_taps_the_order_of_events_shows_which_write_deleted_the_keys() {
     tale.history.push(Event::Invoke { time, op, client: op, member: 1, request });
     let error = Info::from(InfoKind::Timeout);
     tale.history.push(Event::Info { time: 4 * SECOND, op, error });
-    // Deletions in key order point to the lease's expiry; the transaction would have deleted `b` first.
+    // The watch sees `a` deleted before `b`. The timed-out transaction would have deleted `b` first, so the checker
+    // must attribute the revision to the lease's expiry.
     tale.seen_deleted(6 * SECOND, &["a".into(), "b".into()], 4);
     tale.put(7 * SECOND, "c", 0, 5);
     assert_eq!(tale.without_taps().verdict(), None);

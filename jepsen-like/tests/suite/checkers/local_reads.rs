@@ -1,5 +1,5 @@
-//! Tests the checker for serializable reads. They may be stale, but never wrong, never ahead of the member, and never
-//! older than an earlier read of the session.
+//! Tests the checker for serializable reads. A read may be stale, but must match the state at its revision. This
+//! revision must be applied on the member, and must not be older than the client's previous read.
 
 use jepsen_like::history::{Applied, Event, Request, Response};
 use jepsen_like::observation::{Fact, LogId, Observation};

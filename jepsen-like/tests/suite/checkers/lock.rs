@@ -1,4 +1,4 @@
-//! Tests the checker for locks and their fencing tokens (G91; mutant L06).
+//! Tests the checker for locks and their fencing tokens (contract G91; seeded bug L06).
 
 use jepsen_like::checker::{Options, check};
 use jepsen_like::history::{
@@ -52,7 +52,7 @@ impl Tale {
         self.history.push(Event::Applied(applied));
     }
 
-    /// Requests the lock and writes its key.
+    /// Adds a pending lock request, and the revision at which the lock service puts the client's key.
     fn wants(&mut self, lease: LeaseId) -> OpId {
         let op = self.call(Request::Lock(LockRequest::Lock { name: name(), lease }));
         self.made(Some(op));

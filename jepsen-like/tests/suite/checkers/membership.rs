@@ -65,13 +65,13 @@ fn replaced() -> Vec<(MemberId, Fact)> {
 
 #[test]
 fn a_member_is_replaced_through_a_joint_configuration() {
-    // Each change is committed before the next begins (K8).
+    // Each change is committed before the next begins (contract K8).
     after_three(replaced()).is_legal();
 }
 
 #[test]
 fn a_learner_counts_in_no_quorum() {
-    // Mutant R12 counts learners in the quorum.
+    // The leader commits index 7, which only it and the learner have stored (seeded bug R12).
     let with_learner = configuration(4, &[&[1, 2, 3]], &[4]);
     let mut facts = each(&[1, 2, 3, 4], &with_learner);
     facts.extend(each(&[1, 4], &durable(7)));
@@ -82,7 +82,7 @@ fn a_learner_counts_in_no_quorum() {
 
 #[test]
 fn a_removed_member_counts_no_longer() {
-    // Mutant C02 lets a removed member continue to take part.
+    // The leader commits index 9, which only it and the removed member 2 have stored (seeded bug C02).
     let mut facts = replaced();
     facts.extend(each(&[1, 2], &durable(9)));
     facts.push((1, committed(9)));
@@ -91,7 +91,7 @@ fn a_removed_member_counts_no_longer() {
 
 #[test]
 fn a_joint_configuration_commits_with_both_quorums() {
-    // Mutant R13 lets a joint configuration decide with only one of its two quorums.
+    // A commit needs a majority of both voter sets. A majority of only one set is a violation (seeded bug R13).
     let joint = configuration(5, &[&[1, 2, 3], &[1, 4, 5]], &[]);
     let one_side = |members: &[MemberId]| {
         let mut facts = each(&[1, 2, 3, 4, 5], &durable(0));
@@ -116,7 +116,8 @@ fn what_was_committed_before_a_change_may_be_told_after_it() {
 
 #[test]
 fn a_change_that_is_cut_off_is_in_force_no_longer() {
-    // Mutant R15 keeps a membership in force after its entry was truncated.
+    // The joint configuration at index 5 is truncated, so a majority of the old voters may commit again. Keeping the
+    // truncated configuration in force would be wrong (seeded bug R15).
     let mut facts = each(&[1, 2, 3], &durable(6));
     facts.push((1, configuration(5, &[&[1, 2, 3], &[1, 4, 5]], &[])));
     facts.push((1, configuration(0, &[&[1, 2, 3]], &[])));
@@ -169,7 +170,7 @@ fn who_is_let_go_leads_until_it_knows_that_it_is_committed() {
         facts.extend(each(&everybody, &committed(5)));
         facts.extend(each(&everybody, &configuration(6, &[&[1, 2, 3]], &[])));
         facts.extend(each(&everybody, &voted(1, 9)));
-        // All members restart and report only the ends of their logs.
+        // All members restart. They then report only the newest configuration, which no longer contains member 4.
         let started = Fact::Started { term: 1, vote: None, last_log: id(6), applied: 5 };
         facts.extend(each(&everybody, &started));
         facts.extend(each(&everybody, &configuration(6, &[&[1, 2, 3]], &[])));
@@ -184,7 +185,8 @@ fn who_is_let_go_leads_until_it_knows_that_it_is_committed() {
         elect(since, &[1, 2, 4]).breaks("raft", "ELECTED_BY_QUORUM", &["has no vote itself"]);
     };
     breaks(&[committed(6)]);
-    // A member that restarts in the term that it led must win a new election.
+    // Member 4 claims to lead term 1, in which it restarted. That is a violation, because a restarted leader must win a
+    // new election.
     breaks(&[leads(1)]);
     breaks(&[configuration(5, &[&[1, 2, 3]], &[4]), configuration(6, &[&[1, 2, 3]], &[])]);
 }
@@ -221,7 +223,7 @@ fn a_change_whose_quorums_need_not_meet_is_told() {
 
 #[test]
 fn who_was_removed_stays_removed() {
-    // The id of a removed member is never used again (G65).
+    // The id of a removed member is never used again (contract G65).
     let mut facts = replaced();
     facts.push((1, configuration(8, &[&[1, 3, 4]], &[2])));
     facts.extend(each(&[1, 3, 4], &durable(8)));

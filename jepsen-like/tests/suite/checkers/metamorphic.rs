@@ -29,8 +29,8 @@ fn shapes() -> impl Strategy<Value = Shape> {
     )
 }
 
-/// Generates histories in which watches report every change. Otherwise, a write with an unknown outcome could make a
-/// corrupted history look legal.
+/// Parameters for histories in which watches report every change. Without watches, a write with an unknown outcome
+/// could explain a planted error, and the history would still be legal.
 fn watched_shapes() -> impl Strategy<Value = Shape> {
     let first = prop_oneof![Just(1), 2..1_000_i64];
     (any::<u64>(), first).prop_map(|(seed, first)| Shape {
@@ -45,14 +45,15 @@ fn stays_legal(history: &History) {
     let report = check(history, &Options::default());
     let found: Vec<String> = report.violations().map(ToString::to_string).collect();
     assert!(found.is_empty(), "{found:#?}");
-    // With half of all outcomes unknown and no watch, the search may give up.
+    // Require a pass only if watches or members report the changes. Without such reports, the checker must search among
+    // many writes with unknown outcomes, and may be inconclusive.
     let proven =
         history.events.iter().any(|event| matches!(event, Event::Watch(_) | Event::Applied(_)));
     let verdict = report.verdict("strict_serializability");
     assert!(!proven || verdict == Some(&Verdict::Pass), "{verdict:?}");
 }
 
-/// Each answer with its request.
+/// Pairs each successful response in the history with its request.
 fn answers(history: &mut History) -> Vec<(Request, &mut Response)> {
     let requests: Vec<(u64, Request)> = history
         .events
@@ -163,8 +164,8 @@ fn made_longer(history: &mut History, by: Micros) {
     }
 }
 
-/// Either of two writes with unknown outcomes may have created a revision. If the checker considers only the later
-/// write, an earlier compaction of that revision looks impossible.
+/// In this history, either of two writes with unknown outcomes may have created a revision. The revision is compacted
+/// before the second write is called. The checker must accept the compaction, even if it picked the second write.
 #[test]
 fn a_revision_may_be_the_earlier_of_two_unknown_writes() {
     for (watches, taps) in (0..3).flat_map(|watches| [(watches, false), (watches, true)]) {

@@ -276,8 +276,8 @@ fn errors_must_have_been_right_at_some_moment() {
 
 #[test]
 fn a_kept_value_has_no_key_after_the_deletion_beside_it() {
-    // A transaction may delete a range and put a key inside this range (swarm seed 6011863). A put with `ignore_value`
-    // then finds no value to keep.
+    // A transaction deletes an open-ended range, and then puts a key of this range with `ignore_value`. The key no
+    // longer exists, so "key not found" is legal (found by the `swarm` simulation, seed 6011863).
     let Request::Put(mut keep) = put("k", "") else { unreachable!() };
     keep.ignore_value = true;
     let delete = DeleteRangeRequest {

@@ -11,7 +11,7 @@ use crate::checkers::support::story::{
 
 const CHECKER: &str = "watch";
 
-/// Revisions 2 and 4 write a, revision 3 writes b, and revision 5 deletes a.
+/// A history with one watch of all keys. Revisions 2 and 4 put `a`, revision 3 puts `b`, and revision 5 deletes `a`.
 fn begin() -> Story {
     Story::default()
         .watch_all(1, 0, 1)
@@ -397,7 +397,8 @@ fn apart(told: Story) -> Story {
 #[test]
 fn watches_agree_on_the_same_change() {
     apart(begin()).breaks(CHECKER, "FIELDS", &["watch 2", "a=other", "a=1"]);
-    // Revision 99 leaves a gap, so the checker does not know all writes. It then compares the watches with each other.
+    // No writes explain the jump to revision 99, so the checker cannot reconstruct the log. It must then find the
+    // mismatch by comparing the two watches with each other.
     apart(begin()).ok(put("z", "9"), done(99)).breaks(
         CHECKER,
         "AGREEMENT",
@@ -405,7 +406,7 @@ fn watches_agree_on_the_same_change() {
     );
 }
 
-/// Revision 2 puts a and deletes everything in the same transaction.
+/// A history in which one transaction, at revision 2, puts `a` and then deletes all keys.
 fn put_and_delete() -> Story {
     let put = PutRequest { key: "a".into(), value: "1".into(), ..PutRequest::default() };
     let zero = Blob::from(vec![0]);
@@ -435,7 +436,8 @@ fn a_transaction_may_put_a_key_and_delete_it() {
 
 #[test]
 fn what_its_transaction_deleted_may_be_missing_once_compacted() {
-    // The watch began at the compacted revision (swarm seed 9704081).
+    // Revision 2 puts and deletes `a`, and is then compacted. A watch that starts at revision 2 may miss the put, but
+    // must get the deletion (found by the `swarm` simulation, seed 9704081).
     let gone = || delete_event("a", 2);
     let compact_then = |start| put_and_delete().ok(compact(2), compacted(2)).watch_all(2, start, 2);
     compact_then(2).events(2, 2, vec![gone()]).is_legal();

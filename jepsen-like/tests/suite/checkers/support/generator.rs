@@ -262,7 +262,8 @@ impl Generator {
             range_end: zero,
             ..RangeRequest::default()
         });
-        // The final read comes 20 s later, when all watch events must have arrived.
+        // Place the final read 20 s later. The history then outlasts the grace period for watches, so the checker
+        // demands that all events were delivered.
         let time = self.time + 20_000_000;
         let response = self.state.step(&request).expect("the newest state can be read");
         self.history.push(Event::Invoke { time, op, client: 0, member: 1, request });
