@@ -11,7 +11,7 @@ pub(crate) struct Failed<'a> {
     pub(crate) left_out: usize,
 }
 
-/// Selects the failed runs. If there are too many, runs with a page of their own come first.
+/// Selects at most `SHOWN_MAX` failed runs. If there are more, prefers the runs that have a detail page.
 pub(crate) fn failed(campaign: &Campaign) -> Failed<'_> {
     let of_each = campaign.scenarios.iter().flat_map(|scenario| {
         let failed = scenario.runs.iter().filter(|run| run.verdict != Verdict::Pass);

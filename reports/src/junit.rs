@@ -6,8 +6,8 @@ use crate::text::seconds;
 
 /// Returns one suite per scenario with one case per seed, and a suite about the whole campaign.
 ///
-/// A violation is a JUnit failure, a harness error is an error, and an inconclusive run is a skipped case. CI systems
-/// show skipped cases as green, so an inconclusive campaign has an extra case that fails.
+/// A violation becomes a JUnit failure, a harness error becomes an error, and an inconclusive run becomes a skipped
+/// case. CI systems show skipped cases as green. So if the whole campaign is inconclusive, an extra case fails.
 pub fn junit(campaign: &Campaign) -> String {
     let mut out = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
     put!(
@@ -41,7 +41,8 @@ fn suite(out: &mut String, scenario: &Scenario) {
     out.push_str("</testsuite>\n");
 }
 
-/// Writes the test suite for the campaign as a whole: one case for each required minimum, and one for the verdict.
+/// Writes the test suite for the campaign as a whole. It has one case for each required minimum count, such as the
+/// number of crashes, and one case for the verdict.
 fn whole(out: &mut String, campaign: &Campaign) {
     let floors = campaign.floors.iter().map(|floor| {
         let missed = format!("{} of at least {}", floor.reached, floor.needed);

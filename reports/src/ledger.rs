@@ -5,14 +5,14 @@ use std::ops::AddAssign;
 
 use serde::{Deserialize, Serialize};
 
-/// The counts of one run or of several runs. A missing entry means zero.
+/// The fault counts of one run or of several runs. A missing entry means zero.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Ledger {
     /// Number of faults by kind.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub counts: BTreeMap<String, u64>,
-    /// The largest value by kind, such as the largest error of a clock's rate.
+    /// The largest magnitude that each kind of fault had, such as the largest clock drift.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, u64>,
 }

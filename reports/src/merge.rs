@@ -1,4 +1,4 @@
-//! Merges the results of shards into one campaign.
+//! Merges the results of several processes (shards), each of which ran a part of the seeds.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -29,8 +29,8 @@ pub enum MergeError {
 
 /// Merges the results files of several shards. A seed that appears in several files counts once.
 ///
-/// The campaign gets one required minimum ([`Floor`]): all shards must have finished. The caller adds the other
-/// minimums and the verdict.
+/// The result has a single [`Floor`], which requires that all shards have finished. The caller must add the other
+/// conditions for a pass, and set the verdict.
 pub fn merge(files: &[(PathBuf, Results)]) -> Result<Campaign, MergeError> {
     let (first, ours) = files.first().ok_or(MergeError::Nothing)?;
     let mut scenarios = Vec::new();
@@ -43,7 +43,8 @@ pub fn merge(files: &[(PathBuf, Results)]) -> Result<Campaign, MergeError> {
         for (name, run) in &results.runs {
             let (_, runs) = runs_of(&mut scenarios, name);
             let before = runs.insert(run.seed, run);
-            // For a duplicate seed, prefers the run with a determinism result (`repeats`), above all a failed one.
+            // If a seed appears twice, keep the record that includes a determinism check (`repeats`). Never replace a
+            // record whose determinism check failed.
             let tells_more = |before: &&Run| run.repeats.is_none() || before.repeats == Some(false);
             if let Some(before) = before.filter(tells_more) {
                 runs.insert(run.seed, before);
@@ -95,7 +96,7 @@ fn whole(command: &str) -> String {
             word.strip_prefix(option).is_some_and(|rest| rest.is_empty() || rest.starts_with('='))
         });
         match option {
-            // The option's value is the next word.
+            // The form `--option value`: drop the value too.
             Some(option) if option == word => drop(all.next()),
             Some(_) => {}
             None => words.push(word),
@@ -104,7 +105,7 @@ fn whole(command: &str) -> String {
     words.join(" ")
 }
 
-/// Copies a run and trims its details to the size limit, which files of older versions may exceed.
+/// Copies a run and trims its timeline, log and script. Results files from older versions may exceed the size limits.
 fn trimmed(run: &Run) -> Run {
     let mut run = run.clone();
     if let Some(story) = &mut run.story {
@@ -133,8 +134,8 @@ fn same_campaign(
 ) -> Result<(), MergeError> {
     let (one, other) = (&ours.origin, &theirs.origin);
     let known = |word: &Option<String>| word.clone().unwrap_or_else(|| "none".to_owned());
-    // Compares commits only if the binaries' fingerprints are missing or differ. A commit is less reliable, because the
-    // binary may have been built in another checkout.
+    // If the binaries have the same fingerprint, ignore the commits. A commit only describes the working directory, and
+    // the binary may have been built in another checkout.
     let is_same_program = one.program.is_some() && one.program == other.program;
     let commit_of = |origin: &Origin| origin.commit.clone().filter(|_| !is_same_program);
     for (what, ours, theirs) in [

@@ -1,4 +1,4 @@
-//! The records of a campaign as plain data.
+//! The results of a campaign as plain data. A campaign is all runs of one invocation of a test command.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -168,7 +168,7 @@ impl Campaign {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scenario {
     pub name: String,
-    /// What the scenario shows, in one sentence.
+    /// What the scenario tests, in one sentence.
     pub about: String,
     /// The scenario's runs, sorted by seed.
     pub runs: Vec<Run>,
@@ -208,7 +208,7 @@ pub struct Run {
     pub simulated_us: u64,
     /// The wall-clock duration in microseconds, including the checkers.
     pub wall_us: u64,
-    /// The hash of all events.
+    /// The hash of all simulation events. Two runs of the same seed must have the same hash.
     pub digest: String,
     /// The command that repeats the run.
     pub replay: String,
@@ -219,7 +219,8 @@ pub struct Run {
     /// How often the run reached each rare state.
     #[serde(default)]
     pub reached: BTreeMap<String, u64>,
-    /// How often planned steps were skipped, by kind of step and reason.
+    /// How often scheduled steps had no effect, such as killing a member that was already down. Keyed by the kind of
+    /// step, and then by the reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub spared: BTreeMap<String, BTreeMap<String, u64>>,
     /// Whether a second run with the same seed produced the same events. `None` if there was no second run.
@@ -242,7 +243,7 @@ pub struct Finding {
     pub message: String,
     /// Further lines, such as the evidence.
     pub details: Vec<String>,
-    /// When the violation happened. `None` if it has no specific time, or if the record is older than this field.
+    /// When the violation happened. `None` if it has no specific time, or if an older version wrote the record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<When>,
 }

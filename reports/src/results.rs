@@ -66,13 +66,14 @@ pub struct ResultsWriter {
 }
 
 impl ResultsWriter {
-    /// Creates the file. An unfinished file of an earlier process is renamed.
+    /// Creates the results file. If an earlier process left an unfinished file at `path`, renames that file first.
     pub fn create(path: &Path, origin: &Origin) -> io::Result<Self> {
         if let Some(folder) = path.parent() {
             fs::create_dir_all(folder)?;
         }
         let set_aside = set_aside(path)?;
-        // If an earlier process is still running, it keeps writing to the renamed file and cannot corrupt this one.
+        // If the earlier process is still running, it keeps writing to the renamed file and cannot corrupt the new
+        // file.
         let mut writer = Self { file: fs::File::create(path)?, set_aside };
         writer.line(&Line::Origin(origin.clone()))?;
         Ok(writer)
@@ -106,7 +107,7 @@ fn set_aside(path: &Path) -> io::Result<Option<PathBuf>> {
         return Ok(None);
     }
     let free = (1..).map(|number| path.with_extension(format!("unfinished-{number}.jsonl")));
-    let aside = free.into_iter().find(|aside| !aside.exists()).expect("there is always a number");
+    let aside = free.into_iter().find(|aside| !aside.exists()).expect("some file name is unused");
     fs::rename(path, &aside)?;
     Ok(Some(aside))
 }

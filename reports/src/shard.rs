@@ -29,7 +29,7 @@ impl Shard {
         if index < of { Ok(Self { index, of }) } else { Err(ShardError::Range) }
     }
 
-    /// Whether the shard contains the task with this number. Numbers count from 0.
+    /// Whether this shard executes the run with this number. Runs are numbered from 0 and assigned round-robin.
     pub fn has(self, number: u64) -> bool {
         number % u64::from(self.of) == u64::from(self.index)
     }

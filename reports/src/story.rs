@@ -1,4 +1,4 @@
-//! The details of one run, as plain data.
+//! The content of a failed run's report page as plain data: timeline, tables, log and script.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,8 @@ pub struct Story {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members_then: Option<TableAt>,
     pub members: Table,
-    /// The fault model's assumptions, each with its limit and the faults of this run that tested it.
+    /// A table of the assumptions that the run makes about faults. Each row gives an assumption, its limit, and the
+    /// related faults of this run.
     #[serde(default)]
     pub ledger: Table,
     pub statistics: Vec<(String, String)>,
@@ -126,7 +127,7 @@ pub enum Tone {
     Down,
     Fault,
     Event,
-    /// Less important events.
+    /// A minor event, such as a member's start, a progress notification or a snapshot.
     Quiet,
 }
 

@@ -43,7 +43,7 @@ fn wrap(cell: &str, letters_max: usize) -> Vec<String> {
     for word in cell.split_whitespace() {
         let mut rest = word;
         while !rest.is_empty() {
-            let line = lines.last_mut().expect("there is one from the beginning");
+            let line = lines.last_mut().expect("`lines` is never empty");
             let used = line.chars().count();
             let gap = usize::from(used > 0);
             if used + gap + rest.chars().count() <= letters_max {

@@ -1,7 +1,7 @@
 //! Trims the details of a failed run to a size limit, beginning with the parts farthest from the finding.
 //!
-//! Timeline shapes (bars and marks) that other shapes would hide are removed first. Evidence and the shapes of faults
-//! and members are removed last.
+//! Timeline shapes (bars and marks) that would be hidden behind other shapes are removed first. The shapes of faults
+//! and members, and the evidence of the violation, are removed last.
 
 use serde::Serialize;
 
@@ -9,7 +9,7 @@ use crate::story::{LaneGroup, Story, Tone};
 
 /// Size limit for all shapes of a timeline, in bytes of JSON. This is roughly what fits on a page.
 const SHAPES_MAX: usize = 200_000;
-/// Size limit for the script in bytes. The `show` command prints the whole script.
+/// Size limit in bytes for the run's scenario script. `cargo sim -- show` prints the whole script.
 const SCRIPT_MAX: usize = 60_000;
 const LOG_MAX: usize = 60_000;
 /// Shapes closer than this many microseconds look like one shape on the page.
@@ -19,11 +19,11 @@ const PIXEL_US: u64 = 1_000_000 / 60;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Worth {
     Witness,
-    /// In the lane of a finding, a fault or a member.
+    /// The shape is in a finding, fault or member lane, and so gives the context for the client operations.
     Frame,
     Near,
     Far,
-    /// Hidden by another shape of its colour.
+    /// The shape would be hidden behind another shape of the same colour.
     Covered,
 }
 
@@ -200,7 +200,7 @@ mod tests {
         assert_eq!((fault.bars.len(), fault.marks.len()), (1, 1));
         assert_eq!(witness.bars.len(), 1);
         let near = busy.bars.iter().filter(|bar| bar.from_us.abs_diff(30 * SECOND) <= 500_000);
-        assert!(near.count() > 500, "all of the focus is there");
+        assert!(near.count() > 500, "all bars near the finding are kept");
         assert!(busy.bars.is_sorted_by_key(|bar| bar.from_us));
         let left = 60_000 - busy.bars.len() + 2 - busy.marks.len() - witness.marks.len();
         let [note] = &story.left_out[..] else { panic!("{:?}", story.left_out) };
@@ -214,7 +214,8 @@ mod tests {
     fn what_is_covered_goes_before_what_is_far() {
         let mut story = story();
         story.trim_to(500_000);
-        // Away from the finding, only one in 17 operations is kept, because a pixel covers about 17 ms.
+        // Operations are 1 ms apart and a pixel covers about 17 ms. Outside the window around the finding, only one
+        // operation per pixel must be kept.
         let far = |bar: &&Bar| bar.from_us < 29 * SECOND;
         let seen = story.timeline.lanes[1].bars.iter().filter(far).count();
         assert!((1_000..2_000).contains(&seen), "{seen}");

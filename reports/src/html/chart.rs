@@ -132,7 +132,7 @@ mod tests {
         let chart = Chart { title: "memory".to_owned(), limit: Some(10.0), lines: vec![line] };
         let mut body = String::new();
         charts(&mut body, &[chart]);
-        assert_eq!(body.matches('M').count(), 2, "the line begins twice");
+        assert_eq!(body.matches('M').count(), 2, "the gap splits the line in two");
         assert!(body.contains("&lt;member&gt;") && body.contains("class=\"limit\""));
     }
 }

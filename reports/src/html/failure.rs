@@ -141,7 +141,7 @@ fn plot_row(row: &PlotRow) -> String {
 
 fn timelines(body: &mut String, story: &Story) {
     let end = story.timeline.end_us.max(1);
-    // Space that the detail view does not need goes to the full timeline.
+    // The two timelines share one byte budget. The timeline of the whole run gets what the zoomed-in one leaves.
     let mut room = 2 * TIMELINE_MAX;
     if let Some((from, to)) = story.focus {
         put!(body, "<h2>Around the finding: {} s to {} s</h2>\n", seconds(from), seconds(to));
@@ -202,7 +202,7 @@ fn script(body: &mut String, script: &str) {
     }
     let shown = fit(script, SCRIPT_MAX);
     put!(body, "<h2>The run as a script</h2>\n<pre>{}</pre>\n", Escaped(&shown));
-    // The ellipsis of a truncated script counts as shown, so `cut` is three bytes too low.
+    // `shown` includes the three-byte ellipsis of a truncated script, so `cut` understates the omitted bytes by three.
     let cut = script.len().saturating_sub(shown.len());
     left_out(
         body,

@@ -153,7 +153,7 @@ fn badge_never() -> String {
     "<span class=\"badge inconclusive\">never</span>".to_owned()
 }
 
-/// Writes the table of planned steps that were skipped.
+/// Writes the table of scheduled steps that had no effect, such as killing a member that was already down.
 fn spared(body: &mut String, campaign: &Campaign) {
     let all = spared_steps(campaign);
     if all.is_empty() {

@@ -1,4 +1,4 @@
-//! Draws the bars and marks of one lane as SVG, as many as fit into the available space.
+//! Draws the bars and marks of one timeline lane as SVG, within a byte budget.
 
 use super::size_limits::{TITLE_MAX, fit};
 use super::stack::Stack;
@@ -6,7 +6,8 @@ use super::timeline::{Place, View};
 use super::{Escaped, put};
 use crate::story::{Bar, Lane, LaneGroup, Mark, Tone};
 
-/// A shape must end at least this many pixels after the previous one to be drawn; otherwise they look like one.
+/// A shape is drawn only if it ends at least this many pixels after the previous shape of the same colour. Closer
+/// shapes would look like one.
 const NEAR: f64 = 1.0;
 /// Minimum width of a bar in pixels, so that every bar is visible.
 const BAR_MIN: f64 = 1.2;
@@ -55,8 +56,8 @@ impl Shapes {
         self.list.iter().map(|shape| shape.svg.len()).sum()
     }
 
-    /// Writes as many shapes as fit into `room` bytes and returns how many were dropped. Evidence has priority; the
-    /// other shapes are thinned out evenly.
+    /// Writes as many shapes as fit into `room` bytes and returns how many were dropped. Shapes that are evidence of
+    /// the violation have priority. The other shapes are thinned out evenly.
     pub(super) fn write(&self, out: &mut String, room: usize) -> usize {
         let bytes = |is_witness| -> usize {
             let these = self.list.iter().filter(|shape| shape.is_witness == is_witness);
@@ -67,8 +68,8 @@ impl Shapes {
         let (mut witnesses, mut others, mut passed, mut dropped) = (0, 0, 0, 0);
         for shape in &self.list {
             let size = shape.svg.len();
-            // Non-evidence shapes get their byte budget gradually, in proportion to `passed`, so that the dropped ones
-            // are spread evenly over the lane.
+            // Evidence of the violation may use the whole byte budget. For all other shapes, the limit grows as the
+            // loop advances. So shapes are dropped evenly along the lane, instead of only at its end.
             let (used, limit) = if shape.is_witness {
                 (&mut witnesses, room)
             } else {
@@ -87,7 +88,8 @@ impl Shapes {
     }
 }
 
-/// Whether the shape extends visibly beyond the last one with the same colour and row. Always true for evidence.
+/// Whether a shape is worth drawing: it must end visibly after the previous shape of the same colour and row. Evidence
+/// of the violation is always drawn.
 fn is_new(last: &mut Vec<(Tone, usize, f64)>, (tone, row, right): (Tone, usize, f64)) -> bool {
     let before = last.iter_mut().find(|(old, at, _)| (*old, *at) == (tone, row));
     match before {

@@ -19,8 +19,8 @@ pub(super) const SENTENCE_MAX: usize = 2_000;
 /// The size limit of a tooltip in a timeline.
 pub(super) const TITLE_MAX: usize = 400;
 
-/// Checks at compile time that all parts together fit into a page. The parts of a page are the findings, the table of
-/// events, two timelines, the log, four tables, the script, and the text between them.
+/// Checks at compile time that the size limits of all parts add up to less than `PAGE_MAX`. The 40,000 bytes are for
+/// the text between the parts.
 const _: () = assert!(
     FINDINGS_MAX + STORY_MAX + 2 * TIMELINE_MAX + LOG_MAX + 4 * TABLE_MAX + SCRIPT_MAX + 40_000
         < PAGE_MAX
@@ -53,7 +53,8 @@ fn written(letter: char) -> usize {
     }
 }
 
-/// Divides `room` into equal shares. A part that needs less than its share leaves the rest to the others.
+/// Divides `room` bytes equally among parts that need `wanted` bytes each. If a part needs less than its share, the
+/// surplus goes to the larger parts.
 pub(super) fn shares(wanted: &[usize], room: usize) -> Vec<usize> {
     let mut order: Vec<usize> = (0..wanted.len()).collect();
     order.sort_by_key(|place| wanted[*place]);

@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-/// The maximum number of rows in a lane. More rows would make the lane taller than all others together.
+/// The maximum number of rows in one lane of a timeline. More rows would make the lane taller than all other lanes
+/// together.
 const ROWS_MAX: usize = 6;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -111,7 +111,8 @@ pub(super) fn draw(timeline: &Timeline, view: &View, room: usize) -> Drawing {
     drawing
 }
 
-/// Whether a lane is drawn. Empty client and watch lanes are hidden; for other lanes, being empty is informative.
+/// Whether a lane is drawn. Client and watch lanes are hidden if they are empty. Finding, fault and member lanes are
+/// always drawn, so that the reader can see that nothing happened in them.
 fn is_drawn(lane: &Lane, view: &View, end_us: u64) -> bool {
     matches!(lane.group, LaneGroup::Finding | LaneGroup::Fault | LaneGroup::Member)
         || !shapes::shown(lane, view, end_us).is_empty()

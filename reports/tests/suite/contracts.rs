@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The letters with which a cited row ID may begin.
+/// The letters with which a contract id in a comment may begin.
 const FAMILIES: &str = "RGESKUHFCJ";
 /// Longest description of a row, in characters.
 const LINE_CHARS_MAX: usize = 130;
-/// The table of seeded bugs. Its row IDs are zero-padded to two digits.
+/// The file that lists the bugs that are seeded to test the simulator. Its row IDs are zero-padded to two digits.
 const BREAKAGES: &str = "simulator.md";
 
 fn repository() -> PathBuf {
@@ -51,8 +51,8 @@ fn is_row(line: &str) -> bool {
     line.starts_with('|') && !line.starts_with("| row |") && !line.starts_with("|---")
 }
 
-/// The tests listed in a row's `covered_by` cell. A bare `none:` without a reason is returned as a name, which then
-/// fails validation.
+/// The tests listed in a row's `covered_by` cell. The cells `-` and `none: REASON` list no tests. A `none:` without a
+/// reason is treated as a test name, so that the check of test names rejects it.
 fn tests(covered_by: &str) -> Vec<&str> {
     if covered_by == "-" || covered_by.starts_with("none: ") {
         return Vec::new();

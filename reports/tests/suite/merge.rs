@@ -54,17 +54,17 @@ fn folder(name: &str) -> PathBuf {
 fn write(path: &Path, origin: &Origin, seeds: &[u64], ends: bool) {
     let mut writer = ResultsWriter::create(path, origin).expect("the folder is writable");
     for seed in seeds {
-        writer.run("swarm", &run(*seed, &format!("digest {seed}"))).expect("so is the file");
+        writer.run("swarm", &run(*seed, &format!("digest {seed}"))).expect("the file is writable");
     }
     if ends {
-        writer.end(77).expect("so is the file");
+        writer.end(77).expect("the file is writable");
     }
 }
 
 fn read(paths: &[&Path]) -> Vec<(PathBuf, Results)> {
     paths
         .iter()
-        .map(|path| (path.to_path_buf(), Results::read(path).expect("it was written whole")))
+        .map(|path| (path.to_path_buf(), Results::read(path).expect("the results file is valid")))
         .collect()
 }
 
@@ -203,7 +203,7 @@ fn files_that_do_not_belong_together_are_refused() {
     assert_eq!(merge(&[]).unwrap_err(), MergeError::Nothing);
 }
 
-/// Each process reports the commit of the folder in which it ran, so these commits may differ.
+/// The same binary runs in two checkouts, so its results files may name different commits. They must still merge.
 #[test]
 fn one_program_in_two_folders_is_one_campaign() {
     let folder = folder("folders");

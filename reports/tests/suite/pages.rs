@@ -230,7 +230,7 @@ fn the_text_stands_alone() {
         "  *  2.410  get(<a>) -> member 1",
         "  (7 other events near it are left out)",
     ];
-    assert!(text.contains(&plot.join("\n")), "the plot is another one in\n{text}");
+    assert!(text.contains(&plot.join("\n")), "the table of events differs in\n{text}");
     for part in [
         "VIOLATION",
         "program: commit abc123, dev profile, fingerprint 00<ff",
@@ -293,12 +293,12 @@ fn faults_that_overlap_lie_under_each_other() {
     let page = failure_page(&campaign, &campaign.scenarios[0], &campaign.scenarios[0].runs[1]);
     let top = |text: &str| {
         let end = page.find(&format!("<title>{text}")).expect("the bar is drawn");
-        let (_, rest) = page[..end].rsplit_once(" y=\"").expect("it has a place");
+        let (_, rest) = page[..end].rsplit_once(" y=\"").expect("the bar has a y coordinate");
         rest.split('"').next().map(str::to_owned)
     };
     assert_ne!(top("cut one"), top("cut two"));
-    assert!(page.contains(">network, 5 more</text>"), "those without a row are counted");
-    assert!(page.contains(">cut two</text>"), "the second is named");
+    assert!(page.contains(">network, 5 more</text>"), "bars without a free row are counted");
+    assert!(page.contains(">cut two</text>"), "the second bar has its label");
 }
 
 #[test]
@@ -324,7 +324,7 @@ fn a_finding_with_a_time_tells_it() {
         columns: vec!["member".into(), "role".into()],
         rows: vec![vec!["1".into(), cell.into()]],
     };
-    let story = run.story.as_mut().expect("it failed");
+    let story = run.story.as_mut().expect("a failed run has details");
     story.members_then = Some(TableAt { at_us: 5_010_000, table: table("down") });
     let found = Bar {
         from_us: 2_000_000,
