@@ -46,7 +46,8 @@ impl Streams {
         Draw(mix(root.rotate_left(17) ^ key.0))
     }
 
-    /// A sequential generator for code that has no per-event `Key`. Each `name` gives an independent sequence.
+    /// Returns a sequential random generator, for code that has no `Key` for each event. Each `name` gives an
+    /// independent sequence.
     pub fn source(&self, stream: Stream, name: &str) -> Source {
         let Draw(state) = self.draw(stream, Key::of(name));
         Source { state }
