@@ -1,4 +1,4 @@
-//! The clock of one machine as a function of true time, which is the simulator's global time without drift or offset.
+//! Computes the clock of one machine from true time. True time is the simulator's global time, without drift or offset.
 //!
 //! Fault model: the monotonic clock starts at any value and may run fast or slow. The wall clock has any offset and
 //! may be stepped. Checkers use true time.
@@ -83,18 +83,18 @@ pub(crate) struct Clock {
 
 #[derive(Debug, Clone, Copy)]
 struct State {
-    /// The true time of the last change of the rate, in nanoseconds.
+    /// The simulator's global time when the clock rate last changed, in nanoseconds.
     anchor_true: u64,
     /// The reading of the monotonic clock at `anchor_true`, in nanoseconds.
     anchor_local: u64,
-    /// Microseconds that the clock gains per true second. A negative value means that the clock is slow.
+    /// Microseconds that the clock gains per second of the simulator's global time. Negative if the clock is slow.
     drift_ppm: i32,
     /// The wall clock minus the monotonic clock, in nanoseconds.
     wall_offset: i128,
 }
 
 impl State {
-    /// Nanoseconds of this clock per million true nanoseconds.
+    /// The nanoseconds that pass on this clock while a million nanoseconds of the simulator's global time pass.
     fn rate(&self) -> u64 {
         MILLION.saturating_add_signed(self.drift_ppm.into())
     }
@@ -104,7 +104,8 @@ impl State {
         self.anchor_local.saturating_add(scaled(elapsed, self.rate(), MILLION, 0))
     }
 
-    /// The first true time at which the clock reads at least `local`.
+    /// Converts a reading of this clock to the simulator's global time: the first time at which the clock reads at
+    /// least `local`.
     fn true_at(&self, local: u64) -> u64 {
         let (ahead, rate) = (local.saturating_sub(self.anchor_local), self.rate());
         self.anchor_true.saturating_add(scaled(ahead, MILLION, rate, rate - 1))
@@ -136,7 +137,7 @@ impl Clock {
         Duration::from_nanos(u64::try_from(wall.max(0)).unwrap_or(u64::MAX))
     }
 
-    /// The true time at which this clock reaches `deadline` at its current rate.
+    /// The simulator's global time at which this clock will reach `deadline`, if its rate does not change.
     pub(crate) fn true_nanos_at(&self, deadline: SimInstant) -> u64 {
         self.with(|state| state.true_at(deadline.nanos))
     }

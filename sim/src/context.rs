@@ -65,7 +65,8 @@ pub(crate) struct Node {
     spawn_count: AtomicU64,
     /// How many processes of this machine have ended so far.
     pub(crate) ended_count: AtomicU64,
-    /// How long the last blocking work of each closure type took; used as the estimate for the next.
+    /// How long the last blocking job took, by the type of its closure. This is the estimate for the next job of that
+    /// type.
     blocking_nanos: Mutex<BTreeMap<TypeId, u64>>,
     /// The counter of this machine's allocated memory. `None` if memory is not measured.
     pub(crate) account: Option<Account>,
@@ -108,7 +109,8 @@ impl Node {
         self.lock_blocking().insert(kind, nanos);
     }
 
-    /// Clears the estimates when a process ends, because the disk may be healthy again for the next process.
+    /// Clears the estimated durations of blocking work. Called when a process ends, because a slow disk may be healthy
+    /// again for the next process.
     pub(crate) fn forget_blocking(&self) {
         self.lock_blocking().clear();
     }
@@ -140,7 +142,7 @@ pub(crate) fn forget_tasks() {
     _ = Handle::current().metrics().num_tasks();
 }
 
-/// While this guard exists, the thread belongs to a run.
+/// A guard that removes the run's thread-local state when it is dropped.
 pub(crate) struct Entered;
 
 pub(crate) fn enter(streams: Streams) -> Entered {
@@ -183,7 +185,8 @@ pub(crate) fn streams() -> Streams {
     current().streams
 }
 
-/// Creates the clock and the entropy of a madsim node, which outlive its processes.
+/// Registers a madsim node as a machine, and creates its clock and random generator. Both survive restarts of its
+/// process.
 pub(crate) fn register(id: NodeId, name: &str) -> Arc<Node> {
     let run = current();
     run.machines.borrow_mut().insert(id);
@@ -280,7 +283,7 @@ pub(crate) fn end_all() {
     }
 }
 
-/// True simulated time since the start of the run, or 0 outside a run.
+/// The simulator's global time, in nanoseconds since the start of the run. 0 outside a run.
 pub(crate) fn true_nanos() -> u64 {
     let elapsed = RUN.with_borrow(|run| {
         let known = run.as_ref().map(|run| &run.time);

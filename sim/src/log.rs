@@ -1,4 +1,4 @@
-//! Log lines with simulated time and the number of the last event.
+//! Prefixes log lines with the simulated time and the number of the run's latest trace event.
 //!
 //! Two runs with the same seed print the same lines.
 
@@ -31,7 +31,8 @@ pub fn to_writer<W: io::Write>(
         .with_env_filter(EnvFilter::new(filter))
         .with_timer(SimulatedTime { trace: trace.clone() })
         .with_ansi(false)
-        // The report of a failed write would panic if standard error is a closed pipe.
+        // Ignores failed writes. The subscriber would report them on standard error, which panics if that is a closed
+        // pipe.
         .log_internal_errors(false)
         .with_writer(writer)
         .finish();

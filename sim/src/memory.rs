@@ -93,7 +93,8 @@ impl std::fmt::Debug for Account {
 
 impl Account {
     pub(crate) fn open() -> Self {
-        let token = AllocationGroupToken::register().expect("a process opens fewer than 2^64");
+        let token =
+            AllocationGroupToken::register().expect("a process opens fewer than 2^64 accounts");
         let id = token.id();
         counter(&id).store(0, Ordering::Relaxed);
         Self { id, token: Arc::new(Mutex::new(token)) }

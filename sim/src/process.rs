@@ -126,7 +126,7 @@ impl World {
         poll_fn(context::poll_panic).await
     }
 
-    /// Waits until the true simulated time `at`, measured from the start of the run.
+    /// Waits until the simulator's global time is `at`, measured from the start of the run.
     pub async fn until(&self, at: Duration) {
         Sleep::until_true(nanos(at)).await;
     }
@@ -237,7 +237,8 @@ impl Host {
         });
     }
 
-    /// Runs a future as part of the machine's process, or as its own process if none was started.
+    /// Spawns a task on this machine. The task belongs to the machine's process, or runs on its own if no process was
+    /// started.
     pub fn spawn<F>(&self, future: F) -> JoinHandle<F::Output>
     where
         F: Future + Send + 'static,
@@ -252,7 +253,7 @@ impl Host {
     /// Bytes that the machine's processes have allocated and not freed. `None` unless [`World::measure_memory`] enabled
     /// the measurement.
     pub fn live_bytes(&self) -> Option<u64> {
-        // The executor keeps the memory of a finished task until it removes the task.
+        // Removes finished tasks from the executor first, because their memory would still be counted.
         context::forget_tasks();
         self.machine.node.account.as_ref().map(Account::live)
     }

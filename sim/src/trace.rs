@@ -24,13 +24,13 @@ struct State {
     count: u64,
     kept: VecDeque<Event>,
     kept_max: usize,
-    /// The task in [`Trace::reaches`], with its count.
+    /// The event count that a call of [`Trace::reaches`] waits for, and the waker of its task.
     waiting: Option<(u64, Waker)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
-    /// True simulated time since the start of the run.
+    /// When the event happened, in simulated time since the start of the run.
     pub at: Duration,
     pub kind: &'static str,
     /// The details as `name=value` words.
@@ -133,7 +133,8 @@ impl Trace {
         state.kept.push_back(Event { at, kind, fields: words(fields) });
     }
 
-    /// Waits until there are `count` events. Unlike a timer, the wait leaves the run unchanged. Only one task may wait.
+    /// Waits until the trace has `count` events. This sets no timer, because an extra timer would change the run. Only
+    /// one task may wait.
     pub async fn reaches(&self, count: u64) {
         std::future::poll_fn(|task| {
             let mut state = self.lock();

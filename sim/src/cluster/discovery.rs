@@ -1,4 +1,5 @@
-//! The discovery service: another cluster of one member, through which the founders find each other.
+//! Runs the discovery service, through which the initial members of a cluster find each other. The service is a
+//! separate cluster with one member.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +32,7 @@ pub struct DiscoveryService {
 impl DiscoveryService {
     pub(super) fn boot(world: &World, cluster: &ClusterConfig) -> Self {
         let host = world.host("discovery", IP);
-        // With this token, the founders get the same ids as without discovery.
+        // Uses the cluster token as the discovery token, so that the members get the same ids as without discovery.
         let token = cluster.member.initial_cluster_token.clone();
         let size = PutRequest {
             key: format!("/_etcd/registry/{token}/_config/size").into(),
@@ -48,12 +49,13 @@ impl DiscoveryService {
         &self.host
     }
 
-    /// Waits until the cluster size is stored in the service. A founder started before that would fail.
+    /// Waits until the cluster size is stored in the service. A member that began discovery earlier would fail to
+    /// start.
     pub async fn prepared(&self) {
         self.has_size.wait().await;
     }
 
-    /// Configures a founder to use this service instead of `initial_cluster`.
+    /// Configures an initial member to find its peers through this service instead of `initial_cluster`.
     pub(super) fn refer(&self, founder: Config) -> Config {
         let endpoints = vec![format!("http://{IP}:{CLIENT_PORT}")];
         let discovery = Discovery { endpoints, token: self.token.clone(), ..Discovery::default() };

@@ -24,9 +24,10 @@ pub struct Newcomer {
 /// How a member gets its settings at each start.
 #[derive(Debug, Clone)]
 pub(super) struct Settings {
-    /// Clones share it, so that a restart keeps the changes of a reload.
+    /// Shared by all clones of `Settings`, so that a reloaded config is still in effect after a restart.
     config: Arc<Mutex<Config>>,
-    /// Set if the member joins an existing cluster. Each start then rebuilds `initial_cluster` from these URLs.
+    /// The current peer URLs of all members, from which each start rebuilds `initial_cluster`. `None` unless the member
+    /// joins an existing cluster.
     whereabouts: Option<Whereabouts>,
 }
 
@@ -51,8 +52,8 @@ impl Settings {
         *self.config.lock().unwrap_or_else(PoisonError::into_inner) = config;
     }
 
-    /// A failed start is retried only for a joining member whose member list was outdated or whose peers did not
-    /// answer.
+    /// Whether to retry a failed start. Only a joining member retries, and only if its member list was outdated or its
+    /// peers did not answer.
     pub(super) fn is_worth_another_start(&self, error: &StartError) -> bool {
         let is_joiner = self.whereabouts.is_some();
         let passes = |error: &BootstrapError| match error {
@@ -116,7 +117,7 @@ impl Cluster {
     pub fn join(&self, newcomer: &Newcomer, id: u64) {
         let member = newcomer.member;
         let host = self.roster.machine(member);
-        assert!(!host.is_running(), "nobody has the machine of member {member} any more");
+        assert!(!host.is_running(), "a process still runs on the machine of member {member}");
         host.disk().lose_everything();
         self.roster.joined(member, id);
         let config = Config {

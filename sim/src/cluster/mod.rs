@@ -178,7 +178,7 @@ impl Cluster {
         &self.observed
     }
 
-    /// The state of a running member; `None` if the member is down or still starting.
+    /// Inspects a running member, listing at most `keys_max` keys. `None` if the member is down or still starting.
     pub fn look(&self, member: usize, keys_max: usize) -> Option<window::View> {
         self.live.access(member).map(|access| access.window.look(keys_max))
     }
@@ -236,7 +236,7 @@ impl Cluster {
         }
     }
 
-    /// Cuts the link in this direction only.
+    /// Cuts the link from member `from` to member `to`. The opposite direction is not affected.
     pub fn cut(&self, from: usize, to: usize) {
         self.world.network().cut(self.host(from).id(), self.host(to).id());
     }

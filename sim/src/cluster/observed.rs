@@ -21,11 +21,11 @@ pub struct Record {
     /// The number of starts of the member so far, including the current one.
     pub incarnation: u64,
     pub observation: Observation,
-    /// How the state of the disk contradicted the observation, if it did.
+    /// What the simulator found wrong with the member's disk at the time of the observation, if anything.
     pub witness: Option<Witness>,
 }
 
-/// A contradiction between an observation and the disk.
+/// A problem that the simulator finds when it compares a member's report with the member's disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Witness {
     /// A power loss could remove data that the member reports as durable.
@@ -64,7 +64,7 @@ impl Status {
     }
 }
 
-/// Collects observations; clones share them.
+/// Collects the events that members report. Clones share the same collection.
 #[derive(Debug, Clone)]
 pub struct Observed {
     world: World,
@@ -275,7 +275,7 @@ fn update(status: &mut Status, observation: &Observation) {
 fn look(disk: &SimDisk, has_lost_disk: bool, observation: &Observation) -> Option<Witness> {
     match observation {
         Observation::Started { .. } if has_lost_disk || disk.is_damaged() => Some(Witness::Damaged),
-        // A member that has lost its disk may still report the state of the old disk.
+        // Skips members whose disk was erased, because their reports may still describe the old disk.
         Observation::Durable { reach, .. } if !has_lost_disk => at_risk(disk, reach),
         _ => None,
     }

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::process::Host;
 
-/// All members by number; clones share them.
+/// All current, former and future members, by member number. Clones share the same list.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Roster {
     seats: Arc<Mutex<Vec<Seat>>>,
@@ -56,7 +56,7 @@ impl Roster {
 
     /// The machine of a current or former member.
     pub(super) fn machine(&self, member: usize) -> Host {
-        self.look(member, |seat| seat.host.clone()).expect("a number that was given")
+        self.look(member, |seat| seat.host.clone()).expect("the member number is in the roster")
     }
 
     pub(super) fn id(&self, member: usize) -> Option<u64> {

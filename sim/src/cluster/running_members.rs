@@ -16,7 +16,8 @@ pub(super) struct Access {
     pub(super) settings: Settings,
 }
 
-/// The inspection handles by member number, each with the number of the process that registered it.
+/// The handles for inspecting members, by member number. Each entry also holds the number of the process that
+/// registered the handle.
 #[derive(Default)]
 struct Windows {
     open: BTreeMap<usize, (u64, Access)>,
@@ -45,7 +46,8 @@ pub(super) struct Lit {
 impl Drop for Lit {
     fn drop(&mut self) {
         let mut windows = self.live.lock();
-        // A killed process may be dropped after the next process of the member has registered its own handle.
+        // Removes the handle only if this process registered it. A killed process may be dropped late, when the
+        // restarted member has already registered a new handle.
         let is_own = windows.open.get(&self.member).is_some_and(|(own, _)| *own == self.process);
         let window = if is_own { windows.open.remove(&self.member) } else { None };
         drop(windows);

@@ -21,7 +21,8 @@ pub(super) fn install_certificates(host: &Host) {
     host.disk().put_outside(KEY, include_bytes!("../../certificates/member.key"));
 }
 
-/// Enables TLS, with client certificates only for peers: a client's common name would authenticate it as a user.
+/// Enables TLS. Only peers must present certificates, because the common name in a client's certificate would
+/// authenticate the client as a user.
 pub(super) fn secure(member: Config) -> Config {
     let (cert_file, key_file) = (CERTIFICATE.to_owned(), KEY.to_owned());
     let client_tls = TlsOptions { cert_file, key_file, ..TlsOptions::default() };

@@ -114,8 +114,8 @@ impl SimDisk {
         change(&mut self.shared.state().faults);
     }
 
-    /// Like [`Self::set_faults`], but stalls and slowdowns end after `lasting`, even for operations in progress or
-    /// stalled repeatedly. Other faults stay set.
+    /// Like [`Self::set_faults`], but stalls and slowdowns end after `lasting`. This limit also applies to operations
+    /// that are in progress or are stalled repeatedly. Other faults stay set.
     pub fn set_faults_for(&self, lasting: Duration, change: impl FnOnce(&mut Faults)) {
         let end = context::true_nanos() + nanos(lasting);
         self.set_faults(|faults| {
@@ -167,16 +167,16 @@ impl SimDisk {
         state.kill();
     }
 
-    /// The content of a file after a power loss in which no unsynced data survives; `None` if the file's directory
-    /// entry is not durable.
+    /// The content that a file would have if all unsynced data were lost. `None` if the file's directory entry is not
+    /// durable.
     pub fn durable_bytes(&self, name: &str) -> Option<Vec<u8>> {
         let mut state = self.shared.state();
         let file = state.directory.get_durable(name)?;
         Some(state.stored(file).image.durable())
     }
 
-    /// The lowest offset below `bytes` that a power loss could change or lose; `None` if there is none. `Some(0)` if
-    /// the file's directory entry is not durable.
+    /// Returns the first offset, within the file's first `bytes` bytes, whose data a power loss could change or lose.
+    /// `None` if all these bytes are durable. `Some(0)` if the file's directory entry is not durable.
     pub fn at_risk(&self, name: &str, bytes: u64) -> Option<u64> {
         let state = self.shared.state();
         let file = state.directory.get(name);

@@ -93,7 +93,7 @@ impl Directory {
         self.pending.clear();
     }
 
-    /// Applies a power loss: some pending changes survive.
+    /// Simulates a power loss: a random part of the unsynced creations, renames and removals survives.
     ///
     /// If a change is lost, all later changes of the same names are lost, too. Later changes of other names may still
     /// survive.
@@ -161,8 +161,7 @@ mod tests {
             let legal = match (state[0], state[1]) {
                 // The rename is lost. The first creation of `tmp` may have survived.
                 (Some(1), None | Some(2)) => true,
-                // The rename has survived, and maybe the second creation of `tmp`. If its removal survived, too, the
-                // result is the same as after the rename alone.
+                // The rename has survived. `tmp` exists only if its second creation survived and its removal was lost.
                 (Some(2), None | Some(3)) => true,
                 _ => false,
             };

@@ -107,7 +107,7 @@ pub struct Faults {
     pub capacity_bytes: Option<u64>,
     /// Each operation takes `1 + slowdown` times its normal duration.
     pub slowdown: u32,
-    /// When stalls and slowness end, in nanoseconds of true time. `None` means that they last until they are switched
-    /// off.
+    /// When stalls and slowdowns end, in nanoseconds of the simulator's global time. `None` means that they last until
+    /// they are switched off.
     pub(super) slow_until: Option<u64>,
 }

@@ -1,4 +1,4 @@
-//! Records misdirected writes: where each of them should have gone, and which damage is left.
+//! Records misdirected writes, which land at a wrong offset, and tracks the damage that they leave.
 //!
 //! A misdirected write has two effects: its data is missing at the intended place, and it overwrites other data. In a
 //! file that is written once from beginning to end, a program can notice missing data only if more data follows. So the
@@ -30,7 +30,7 @@ pub(super) struct Stray {
     meant: u64,
     landed: u64,
     is_missing: bool,
-    /// Whether data was written beyond `meant`. The next successful sync then sets `is_followed`.
+    /// Whether data was later written beyond the intended offset. The next successful sync then sets `is_followed`.
     has_pending: bool,
     is_followed: bool,
 }
@@ -44,8 +44,8 @@ impl State {
         self.strays.push(Stray { file, meant, landed, is_missing, has_pending, is_followed });
     }
 
-    /// Records a correctly placed write. Once synced, it can reveal the hole that a misdirected write left at a lower
-    /// offset.
+    /// Records a write that landed at its intended `offset`. Once this data is synced, a reader can notice the hole
+    /// that an earlier misdirected write left at a lower offset.
     pub(super) fn wrote_behind(&mut self, file: FileId, offset: u64) {
         for stray in self.strays.iter_mut().filter(|it| it.file == file && it.meant < offset) {
             stray.has_pending = true;
@@ -66,7 +66,7 @@ impl State {
         }
     }
 
-    /// Records a power loss, which leaves no unsynced writes.
+    /// Clears `has_pending` of all misdirected writes, because no data waits for a sync after a power loss.
     pub(super) fn forget_unsynced(&mut self) {
         self.strays.iter_mut().for_each(|stray| stray.has_pending = false);
     }
@@ -81,7 +81,8 @@ impl State {
     }
 }
 
-/// Whether the file already contains the data. Trailing zeros of the data are preallocated space and do not count.
+/// Whether the file already contains `data` at `offset`. Trailing zeros of `data` only preallocate space and are
+/// ignored.
 fn is_there(image: &Image, offset: u64, data: &[u8]) -> bool {
     let bytes = data.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
     let from = usize::try_from(offset).expect("a simulated file fits into memory");

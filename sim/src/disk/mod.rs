@@ -5,8 +5,8 @@
 //! Fault model, in addition to the contract of [`detcd_node::runtime::Disk`]:
 //! - Killing a process loses no data, because the operating system keeps its writes.
 //! - When power is lost, each 512-byte sector written since the last sync of its file survives or not, independently.
-//!   An explicit length survives completely or not at all; the growth by a write may survive in part. Of the pending
-//!   creations, renames and removals, each name keeps a prefix of its own history.
+//!   A `set_len` survives completely or not at all, but an append may survive in part. Unsynced creations, renames and
+//!   removals may be lost. If one is lost, so are all later changes to the same file name.
 //! - A sync may fail. Its data can still be read but never becomes durable, not even by a later successful sync. A
 //!   sync may also succeed without effect, or take long. Power may be lost during any operation.
 //! - Any call may fail, the disk may be full, sectors may become unreadable, bits may flip, and a write may land in

@@ -39,7 +39,8 @@ impl Target<'_> {
     }
 }
 
-/// Whether a call is still executed when a power loss interrupts it. Syncs are not, so their data may be lost.
+/// Whether a call still takes effect when a power loss interrupts it. An interrupted sync has no effect, so its data
+/// may be lost.
 fn has_effect(call: Call) -> bool {
     !matches!(call, Call::Sync | Call::SyncDirectory)
 }

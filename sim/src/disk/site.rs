@@ -1,7 +1,7 @@
 //! Fault sites: the places where a program calls its disk, by call and kind of file.
 //!
-//! They serve the same purpose as FoundationDB's BUGGIFY and etcd's gofail points. Here, every call through the `Disk`
-//! trait is a site, so the program needs no instrumentation and no call can be missed.
+//! Fault sites serve the same purpose as FoundationDB's BUGGIFY and etcd's gofail points. Here, every call through the
+//! `Disk` trait is a site, so the program needs no instrumentation and no call can be missed.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -45,7 +45,7 @@ impl Strike {
     }
 }
 
-/// A kind of fault, in one kind of call for one kind of file.
+/// Identifies an injected fault by its kind, the disk call that it hit, and the name pattern of the file.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Site {
     pub strike: Strike,
@@ -117,7 +117,7 @@ impl Sites {
         }))
     }
 
-    /// The name pattern of this kind.
+    /// The file name pattern for `kind`, such as `wal-*-*.log`.
     pub(super) fn files(&self, kind: Kind) -> &str {
         &self.kinds[kind.0]
     }

@@ -16,7 +16,7 @@ pub(super) struct Image {
     current: Vec<u8>,
     durable_len: usize,
     pending: BTreeMap<usize, Pending>,
-    /// Changes of the length since the last sync.
+    /// Changes of the file's length since the last sync.
     lengths: Vec<LengthChange>,
 }
 
@@ -27,7 +27,7 @@ struct LengthChange {
     cause: Cause,
 }
 
-/// What changed the length.
+/// The kind of call that changed a file's length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Cause {
     /// A write beyond the end. A power loss may keep any part of the growth.
@@ -50,7 +50,7 @@ struct Pending {
 pub(super) struct Survival<D> {
     /// The probability that an unsynced sector survives, in parts per million.
     pub(super) per_million: u32,
-    /// Makes a random decision about a sector or the length.
+    /// A function that returns the random bits for a `Decision`.
     pub(super) draw: D,
 }
 
@@ -144,7 +144,7 @@ impl Image {
         }
     }
 
-    /// The content after a power loss in which no unsynced data survives.
+    /// The content that the file would have if all unsynced data were lost.
     pub(super) fn durable(&self) -> Vec<u8> {
         let mut bytes = self.current.clone();
         bytes.resize(self.durable_len, 0);
@@ -154,7 +154,7 @@ impl Image {
         bytes
     }
 
-    /// Returns the lowest offset below `bytes` at which a power loss could change or remove data.
+    /// Returns the first offset, within the file's first `bytes` bytes, whose data a power loss could change or remove.
     pub(super) fn at_risk(&self, bytes: usize) -> Option<usize> {
         let bytes = bytes.min(self.current.len());
         let differs = |(sector, pending): (&usize, &Pending)| {
@@ -192,7 +192,8 @@ impl Image {
     fn surviving_len(&self, draw: &mut impl FnMut(Decision) -> Draw) -> usize {
         let changes = self.lengths.len() as u64;
         let survived = draw(Decision::Length(0)).below(changes + 1);
-        let survived = usize::try_from(survived).expect("it counts changes of length");
+        let survived =
+            usize::try_from(survived).expect("the number of length changes fits into usize");
         let Some(change) = survived.checked_sub(1).map(|last| &self.lengths[last]) else {
             return self.durable_len;
         };
@@ -200,7 +201,7 @@ impl Image {
             return change.to;
         }
         let part = draw(Decision::Length(2)).below((change.to - change.from) as u64);
-        let part = usize::try_from(part).expect("it is less than a length");
+        let part = usize::try_from(part).expect("a part of a file length fits into usize");
         ((change.from + part) / SECTOR * SECTOR).max(change.from)
     }
 
@@ -215,8 +216,8 @@ impl Image {
         }
     }
 
-    /// Copies the durable content of one sector over another. Readers see the change, too, and the target is no longer
-    /// pending.
+    /// Copies the durable content of sector `from` over sector `to`. The change is at once visible and durable, and
+    /// discards unsynced writes to `to`.
     pub(super) fn misplace(&mut self, from: usize, to: usize) {
         let durable = self.durable();
         let len = durable.len().min(self.current.len());

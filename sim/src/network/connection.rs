@@ -26,7 +26,8 @@ impl Side {
 
 #[derive(Debug)]
 pub(super) struct Connection {
-    /// Identifies the connection in random decisions. It does not depend on connections between other hosts.
+    /// The key for random draws about this connection, such as latencies. Connections between other hosts do not affect
+    /// the key.
     pub(super) key: Key,
     ends: [End; 2],
     pipes: [Pipe; 2],
@@ -58,14 +59,15 @@ pub(super) struct Pipe {
     pub(super) last_arrival: u64,
     /// Number of written bytes that the reader has not acknowledged.
     pub(super) outstanding: usize,
-    /// The part of `outstanding` that was read, but whose acknowledgement could not be sent.
+    /// The bytes in `outstanding` that the reader has read but could not acknowledge, for example because the link is
+    /// cut.
     pub(super) unacknowledged: usize,
     /// Whether all further data is silently lost, as if a firewall between the hosts had dropped the connection's
     /// state.
     pub(super) is_silent: bool,
     pub(super) end: Option<Arrival>,
     pub(super) reader: Option<Waker>,
-    /// When a timer will wake the reader. A past time means that no timer is set.
+    /// When a timer will wake the reader. No timer is running if this is `None` or in the past.
     pub(super) due: Option<u64>,
     pub(super) writer: Option<Waker>,
 }

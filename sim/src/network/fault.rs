@@ -64,7 +64,8 @@ impl State {
             if self.connections[&id].route(side) == (from, to) {
                 self.retransmit(id, side, wakers);
                 self.acknowledge(id, side.other(), wakers);
-                // If this end is closed, sends the reset that the cut link blocked.
+                // If this end is closed and has incoming data, sends the connection reset that could not cross the cut
+                // link.
                 self.refuse(id, side, self.now, wakers);
             }
         }

@@ -57,7 +57,7 @@ pub(super) struct Host {
 /// The connections that a listener has not accepted yet.
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
-    /// Distinguishes this listener from earlier ones on the same port.
+    /// Distinguishes this listener from earlier listeners on the same port.
     pub(super) id: u64,
     pub(super) waiting: VecDeque<(u64, String)>,
     pub(super) waker: Option<Waker>,
@@ -149,7 +149,8 @@ impl State {
         self.is_up(to) && !self.link(from, to).is_cut
     }
 
-    /// Whether data that `side` sends now will arrive: the link is passable, and the pipe is not silenced.
+    /// Whether data that `side` sends now will arrive: the receiver is up, the link is not cut, and the connection does
+    /// not silently drop data.
     pub(super) fn is_heard(&mut self, id: u64, side: Side) -> bool {
         let Some(connection) = self.connections.get_mut(&id) else { return false };
         let (from, to) = connection.route(side);

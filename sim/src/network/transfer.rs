@@ -73,7 +73,8 @@ impl State {
         }
     }
 
-    /// Sends all held data of `side` after `delay` nanoseconds. The data stays held if `is_heard` is false.
+    /// Sends all data that `side` has queued, after `delay` nanoseconds. The data stays queued if it cannot reach the
+    /// peer now.
     pub(super) fn transmit(&mut self, id: u64, side: Side, delay: u64, wakers: &mut Wakers) {
         let Some(connection) = self.connections.get(&id) else { return };
         let (key, (from, to)) = (connection.key.number(side as u64), connection.route(side));

@@ -20,8 +20,8 @@ thread_local! {
     static TIME: Cell<Option<BlockingTime>> = const { Cell::new(None) };
 }
 
-/// Caps the estimated duration of blocking work, and thus the sleep before it, in nanoseconds. A higher estimate would
-/// stem from a disk stall that may be over by now.
+/// The maximum estimate for the duration of blocking work, in nanoseconds. It limits the sleep before the work. A
+/// higher estimate would come from a disk stall that may be over by now.
 const AHEAD_MAX: u64 = 1_000_000_000;
 
 /// The start and end of the current blocking work, in nanoseconds of simulated time.
@@ -50,7 +50,8 @@ where
     W: FnOnce() -> T + Send + 'static,
 {
     let node = context::node();
-    // Each kind of work has its own estimate, because a stalled log does not slow down the database.
+    // Estimates the duration separately for each closure type, so that a stalled log write does not delay database
+    // work.
     let kind = TypeId::of::<W>();
     let guess = node.guess_blocking(kind);
     let ahead = match node.draw_blocking().below(3) {
@@ -64,10 +65,10 @@ where
     if ahead > 0 {
         Sleep::until_true(due.at).await;
     }
-    let work = due.work.take().expect("nobody else takes it");
+    let work = due.work.take().expect("the work is taken only once");
     let (value, done) = perform(started, work);
     if due.is_over() {
-        // The machine lost power during the work, so its process must not see the failure.
+        // The machine lost power during the work. Never returns, because a dead process must not see the I/O error.
         return std::future::pending().await;
     }
     due.node.learn_blocking(kind, (done - started).min(AHEAD_MAX));
@@ -120,7 +121,8 @@ fn perform<T>(started: u64, work: impl FnOnce() -> T) -> (T, u64) {
     (value, time.done)
 }
 
-/// Clears the recorded time if the work panics. Otherwise, the next work would look nested.
+/// Clears `TIME` if blocking work panics. A leftover value would make the next blocking work fail the assertion against
+/// nesting.
 struct TimeGuard;
 
 impl Drop for TimeGuard {

@@ -17,7 +17,7 @@ use crate::memory::Account;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Panic {
     pub machine: String,
-    /// True simulated time since the start of the run.
+    /// When the task panicked, in simulated time since the start of the run.
     pub at: Duration,
     /// The message from the function given to [`crate::World::keep_panics`], or else the panic's own message.
     pub message: String,

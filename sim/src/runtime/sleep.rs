@@ -34,13 +34,13 @@ enum Deadline {
 }
 
 impl Deadline {
-    /// The true time at which the timer has to fire, in nanoseconds. `None` if the deadline has passed.
+    /// When the timer has to fire, in nanoseconds of the simulator's global time. `None` if the deadline has passed.
     fn true_nanos(&self) -> Option<u64> {
         let now = context::true_nanos();
         match self {
             Self::Local(node, deadline) if node.clock.now() >= *deadline => None,
-            // Also reached when a timer fired early because the clock has slowed down. `arm` needs a time in the
-            // future, hence `now + 1`.
+            // The deadline is still ahead. This also happens after a timer has fired, if the machine's clock slowed
+            // down meanwhile. The result is at least `now + 1`, because `arm` needs a future time.
             Self::Local(node, deadline) => Some(node.clock.true_nanos_at(*deadline).max(now + 1)),
             Self::True(deadline) => (*deadline > now).then_some(*deadline),
         }
@@ -71,7 +71,7 @@ impl Future for Sleep {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<()> {
-        // The deadline is checked only when no timer is running.
+        // While the timer is running, a poll only updates its waker and does not check the deadline.
         if let Some(alarm) = &self.alarm
             && alarm.will_wake(task.waker())
         {

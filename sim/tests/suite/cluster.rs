@@ -94,7 +94,8 @@ fn cluster_survives_the_power_loss_of_its_leader_and_replays() {
     }
 }
 
-/// The simulator compares what a member reports as durable with the member's disk at that moment.
+/// Member 2's log syncs succeed without making data durable. The simulator must notice this when it compares the
+/// member's durability reports with its disk.
 #[test]
 fn a_disk_whose_syncs_lie_is_seen_through() {
     let (sound, lying) = sim::run(11, || async {
@@ -114,7 +115,7 @@ fn a_disk_whose_syncs_lie_is_seen_through() {
         work.await.expect("the client finishes")
     });
     assert_eq!(sound, vec![]);
-    assert!(!lying.is_empty(), "nobody saw that syncs lie");
+    assert!(!lying.is_empty(), "the ineffective syncs were not detected");
     for (member, witness) in lying {
         let Witness::AtRisk { file, from } = witness else { panic!("not damaged: {witness:?}") };
         assert_eq!(member, 2);

@@ -11,7 +11,8 @@ use sim::{Cluster, ClusterConfig, SimInstant, SimRuntime, Trace, World, run};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The time of a physical compaction grows with the number of rows, so the timeout of other requests does not apply.
+/// A physical compaction must succeed even if it takes longer than the request timeout, because its duration grows with
+/// the number of rows.
 #[test]
 fn g37_a_physical_compaction_has_no_timeout() {
     run(1, || async {
@@ -36,8 +37,8 @@ fn g37_a_physical_compaction_has_no_timeout() {
             kv.compact(compact).await.expect("the compaction ends");
             begin.elapsed()
         });
-        let elapsed = compacting.await.expect("it is not cancelled");
-        assert!(elapsed > limit, "a compaction of {elapsed:?} shows nothing");
+        let elapsed = compacting.await.expect("the task completes");
+        assert!(elapsed > limit, "the compaction was too fast: {elapsed:?}");
     });
 }
 
@@ -60,7 +61,7 @@ fn k17_compaction_by_revision_keeps_the_retention_of_the_last_valid_reload() {
                     kv.put(put).await.expect("the member serves");
                 }
             });
-            writing.await.expect("it is not cancelled");
+            writing.await.expect("the task completes");
         };
         let compacted_after = async |seconds: u32| {
             SimRuntime::sleep(seconds * SECOND).await;

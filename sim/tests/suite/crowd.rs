@@ -56,7 +56,7 @@ fn thousands_that_say_nothing_neither_hold_anybody_up_nor_stay() {
             }
             held
         });
-        let mut held = held.await.expect("it is not cancelled");
+        let mut held = held.await.expect("the task completes");
         let asking = user.clone();
         let served = user.host().spawn(async move {
             let channel = asking.connect(1, LIMIT).await.expect("there is room");
@@ -64,13 +64,17 @@ fn thousands_that_say_nothing_neither_hold_anybody_up_nor_stay() {
             let begin = SimInstant::now();
             for number in 0..20 {
                 let key = format!("k{number}").into();
-                client.kv().put(PutRequest { key, ..Default::default() }).await.expect("it leads");
+                client
+                    .kv()
+                    .put(PutRequest { key, ..Default::default() })
+                    .await
+                    .expect("the member serves");
                 let read = RangeRequest { key: "k0".into(), ..Default::default() };
-                client.kv().range(read).await.expect("it leads");
+                client.kv().range(read).await.expect("the member serves");
             }
             begin.elapsed()
         });
-        let took = served.await.expect("it is not cancelled");
+        let took = served.await.expect("the task completes");
         assert!(took < 5 * SECOND, "20 puts and reads took {took:?}");
 
         R::sleep(ServerOptions::default().unused_timeout).await;
@@ -83,7 +87,7 @@ fn thousands_that_say_nothing_neither_hold_anybody_up_nor_stay() {
             }
             left
         });
-        let left = looked.await.expect("it is not cancelled");
+        let left = looked.await.expect("the task completes");
         assert!(left.iter().all(|kind| *kind == 3), "only those with streams may stay: {left:?}");
     });
 }
@@ -117,7 +121,8 @@ fn the_oldest_that_was_never_used_goes_when_there_is_no_room() {
         let task = client.spawn(async move {
             let mut silent = Vec::new();
             for number in 0..10 {
-                // None of these connections has an open stream. The server would keep a connection with an open stream.
+                // `number % 3` selects clients that open no stream, because the server does not evict connections with
+                // open streams.
                 silent.push(join(&host, "server:2379", number % 3).await);
                 R::sleep(SECOND / 10).await;
             }
@@ -133,8 +138,8 @@ fn the_oldest_that_was_never_used_goes_when_there_is_no_room() {
             }
             ended
         });
-        let ended = task.await.expect("it is not cancelled");
+        let ended = task.await.expect("the task completes");
         assert_eq!(requests.load(Ordering::SeqCst), 1, "the request was not served");
-        assert!((7..=9).contains(&ended), "{ended} of 10 had to go");
+        assert!((7..=9).contains(&ended), "{ended} of 10 connections were closed");
     });
 }

@@ -63,8 +63,8 @@ async fn serve(around: Surroundings, trace: Trace) {
     }
 }
 
-/// A client that sends 40 requests to random servers and ignores failures. It appends the answers to `hash_order` in
-/// the order of its hash map.
+/// A client that sends 40 requests to random servers and ignores failures. It collects the answers in a hash map, and
+/// appends them to `hash_order` in the map's iteration order.
 async fn talk<S>(host: Host, world: World, hash_order: Arc<Mutex<Vec<u64>>>)
 where
     S: BuildHasher + Default,
@@ -161,8 +161,8 @@ fn nothing() -> Duration {
 /// Random bits from the real operating system, which do not depend on the seed.
 fn outside() -> u32 {
     let mut bytes = [0; 4];
-    let mut urandom = File::open("/dev/urandom").expect("it is a Unix");
-    urandom.read_exact(&mut bytes).expect("it never ends");
+    let mut urandom = File::open("/dev/urandom").expect("/dev/urandom exists");
+    urandom.read_exact(&mut bytes).expect("/dev/urandom is readable");
     u32::from_le_bytes(bytes)
 }
 
@@ -208,7 +208,7 @@ fn a_seed_gives_the_same_run_on_any_thread_and_others_do_not() {
             let difference = left.first_difference(&right).map(|found| found.to_string());
             panic!("seed {seed}: {runs:?}: {difference:?}");
         }
-        assert!(runs[0].count > 1000, "seed {seed} is too dull: {}", runs[0]);
+        assert!(runs[0].count > 1000, "seed {seed} has too few events: {}", runs[0]);
         digests.insert(runs[0].hash);
     }
     assert_eq!(digests.len(), 4);
@@ -249,7 +249,7 @@ fn an_ambient_order_of_a_hash_map_is_detected_and_located() {
     let traces = [Trace::recorded(), Trace::recorded()];
     let [left, right] =
         traces.each_ref().map(|trace| simulate_with::<AmbientOrder>(5, trace, nothing));
-    // Only the order of the last events differs.
+    // The runs have the same events, but the final `answer` events are in a different order.
     assert_eq!(left.count, right.count);
     assert_ne!(left.hash, right.hash);
     let [left, right] = traces.map(|trace| trace.recording());

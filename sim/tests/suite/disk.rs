@@ -1,4 +1,4 @@
-//! The disk: surviving data, failures and latency.
+//! Tests the simulated disk: which data survives a power loss, injected failures, and latency.
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -160,7 +160,7 @@ fn a_write_that_went_astray_is_remembered_with_what_follows_it() {
     };
     go_astray("other");
     file.write_at(512, &[2; 512]).unwrap();
-    assert!(disk.astray().is_empty(), "it is another file that is meant");
+    assert!(disk.astray().is_empty(), "the fault targets another file");
     go_astray("f");
     file.write_at(512, &[3; 512]).unwrap();
     file.sync().unwrap();
@@ -172,18 +172,18 @@ fn a_write_that_went_astray_is_remembered_with_what_follows_it() {
 
     file.write_at(0, &[4; 8]).unwrap();
     file.sync().unwrap();
-    assert!(!astray().is_followed, "that is before it");
+    assert!(!astray().is_followed, "the write was at a lower offset");
     file.write_at(1536, &[5; 8]).unwrap();
     disk.power_loss();
     let file = disk.mount().open("f", false).unwrap();
     file.sync().unwrap();
-    assert!(!astray().is_followed, "that was not synced");
+    assert!(!astray().is_followed, "the write was not synced before the power loss");
     file.write_at(1536, &[5; 8]).unwrap();
-    assert!(!astray().is_followed, "nor is this");
+    assert!(!astray().is_followed, "the write is not synced yet");
     disk.set_faults(|faults| drop(faults.fails.insert(Call::Sync, Aim::next(""))));
     file.sync().unwrap_err();
     file.sync().unwrap();
-    assert!(!astray().is_followed, "a sync that failed has given it up");
+    assert!(!astray().is_followed, "the failed sync discarded the write");
     file.write_at(1536, &[5; 8]).unwrap();
     file.sync().unwrap();
     assert!(astray().is_followed);
@@ -191,10 +191,10 @@ fn a_write_that_went_astray_is_remembered_with_what_follows_it() {
     let there = read(&file)[512..520].to_vec();
     go_astray("f");
     file.write_at(512, &[&there[..], &[0; 100]].concat()).unwrap();
-    assert!(!astray().is_missing, "the same is there, but for zeros at the end");
+    assert!(!astray().is_missing, "the file has the same data, except for trailing zeros");
     go_astray("f");
     file.write_at(1 << 20, &[0; 100]).unwrap();
-    assert!(!astray().is_missing, "zeros behind the end are no more than room");
+    assert!(!astray().is_missing, "zeros beyond the end only preallocate space");
     disk.mount().remove("f").unwrap();
     assert_eq!(astray().file, None);
     disk.lose_everything();
@@ -405,7 +405,7 @@ fn power_lost_in_an_operation_stops_the_whole_machine() {
                 loop {
                     let mount = around.disk.clone();
                     let synced = R::blocking(move || mount.sync_dir()).await;
-                    assert!(synced.is_ok(), "nobody is left to see it fail");
+                    assert!(synced.is_ok(), "a process saw an error after its power loss");
                 }
             });
             R::sleep(Duration::from_millis(100)).await;

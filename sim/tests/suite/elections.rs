@@ -1,4 +1,4 @@
-//! When elections happen, and when they do not.
+//! Tests how soon elections happen, and that a reconnecting member causes none.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -54,7 +54,10 @@ fn k45_an_election_follows_the_last_heartbeat_after_a_random_time() {
         let (elections, begin) = (cluster.observed().elections(), SimInstant::now());
         cluster.power_loss(leader);
         while cluster.observed().elections() == elections {
-            assert!(begin.elapsed() < 4 * ELECTION_TIMEOUT, "there is time for one split vote");
+            assert!(
+                begin.elapsed() < 4 * ELECTION_TIMEOUT,
+                "no leader, even allowing for a split vote"
+            );
             SimRuntime::sleep(Duration::from_millis(10)).await;
         }
         begin.elapsed()

@@ -36,7 +36,7 @@ async fn connect(network: &dyn Network, port: u16) -> Connection {
     let watch = [headers(1), frame(DATA, 0, 1, &message(&create))].concat();
     let opening = [&PREFACE[..], &settings, &window, &watch].concat();
     connection.write_all(&opening).await.expect("it is open");
-    // The member accepts more than 64 KiB per stream after the client has acknowledged its settings.
+    // Acknowledges the member's settings. Until then, the member accepts only 64 KiB per stream.
     let are_settings = |kind, flags, _, _: &_| kind == SETTINGS && flags == 0;
     assert!(read_until(&mut connection, are_settings).await, "the member sends its settings");
     connection.write_all(&frame(SETTINGS, 1, 0, &[])).await.expect("it is open");
@@ -59,7 +59,7 @@ where
             let connection = connect(&inside.network(), port).await;
             client(connection).await
         });
-        running.await.expect("it is not cancelled")
+        running.await.expect("the task completes")
     })
 }
 

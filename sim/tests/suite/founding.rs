@@ -134,7 +134,10 @@ fn a_founder_that_is_late_by_any_time_comes_up() {
         });
     }
     let abstained = abstained.load(Ordering::Relaxed);
-    assert!((1..60).contains(&abstained), "{abstained} of 60 came when a term had been reached");
+    assert!(
+        (1..60).contains(&abstained),
+        "member 3 did not vote in term 1 in {abstained} of 60 runs"
+    );
 }
 
 #[test]
@@ -148,7 +151,8 @@ fn a_founder_with_a_lost_disk_and_a_blank_log_gives_no_vote() {
         cluster.kill(leader);
         cluster.kill(wiped);
 
-        // A first start leaves such a log if it crashes before it stores its vote.
+        // Replaces the member's disk by one that has only an empty log. A member leaves this state if it crashes during
+        // its first start, before it stores a vote.
         let disk = || Arc::new(cluster.host(wiped).disk().mount());
         let identity = wal::Log::<SimRuntime>::identify(disk()).await.unwrap().unwrap();
         cluster.lose_disk(wiped);

@@ -156,11 +156,11 @@ fn puts(seed: u64) -> Digest {
                 })
             });
             for task in tasks.collect::<Vec<_>>() {
-                task.await.expect("it is not cancelled");
+                task.await.expect("the task completes");
             }
             put(&mut shared.clone(), 0).await.expect("nothing is wrong")
         });
-        assert_eq!(task.await.expect("it is not cancelled"), 251);
+        assert_eq!(task.await.expect("the task completes"), 251);
         trace.digest()
     })
 }
@@ -183,12 +183,12 @@ fn a_connection_to_a_vanished_server_is_given_up_by_its_keep_alive() {
             put(&mut connection, 10).await.expect("nothing is wrong");
             server.power_loss();
             let failed = R::timeout(5 * SECOND, put(&mut connection, 10)).await;
-            failed.expect("it is not left waiting").expect_err("nobody is there");
+            failed.expect("the request ends in time").expect_err("the server is down");
             server.restart();
             R::sleep(SECOND).await;
             put(&mut connect(&host).await, 10).await.expect("it is back")
         });
-        assert_eq!(task.await.expect("it is not cancelled"), 1);
+        assert_eq!(task.await.expect("the task completes"), 1);
     });
 }
 
@@ -207,7 +207,7 @@ fn a_request_and_its_answer_are_one_segment_each() {
             }
             world.network().counters().segments - before
         });
-        assert_eq!(task.await.expect("it is not cancelled"), 200);
+        assert_eq!(task.await.expect("the task completes"), 200);
     });
 }
 
@@ -249,7 +249,8 @@ async fn streamed(host: &Host, asks_for_progress: bool, read_max: usize) -> (usi
     let read = (&mut answers).take(read_max).map(|answer| answer.expect("nothing is wrong"));
     let count = read.count().await;
     if count < read_max {
-        // The response stream has ended, but is not dropped yet.
+        // The server has ended the response stream. Keeps `answers` alive, to test that the end alone drops the request
+        // stream.
         return (count, R::timeout(SECOND, dropped).await.is_ok());
     }
     drop(answers);
@@ -266,7 +267,7 @@ fn what_is_left_of_a_request_goes_when_its_answer_has_ended_or_nobody_reads_it()
             assert_eq!(streamed(&host, true, usize::MAX).await, (3, true));
             assert_eq!(streamed(&host, false, 2).await, (2, true));
         });
-        task.await.expect("it is not cancelled");
+        task.await.expect("the task completes");
     });
 }
 
@@ -285,11 +286,11 @@ fn an_idle_connection_is_not_asked_for_signs_of_life_and_a_used_one_is() {
             R::sleep(60 * SECOND).await;
             assert!(!channel.is_closed());
             let failed = R::timeout(5 * SECOND, put(&mut connection, 10)).await;
-            let status = failed.expect("it is not left waiting").expect_err("nobody is there");
+            let status = failed.expect("the request ends in time").expect_err("the server is down");
             assert!(status.message().contains("no answer to a ping"), "{status}");
             assert!(channel.is_closed());
         });
-        task.await.expect("it is not cancelled");
+        task.await.expect("the task completes");
     });
 }
 
@@ -310,11 +311,11 @@ fn a_connection_that_takes_no_more_requests_is_closed_while_an_answer_still_come
             put(&mut connection, 10).await.expect("nothing is wrong");
             assert!(!channel.is_closed());
             R::sleep(20 * SECOND).await;
-            put(&mut connection, 10).await.expect_err("the server has said goodbye");
+            put(&mut connection, 10).await.expect_err("the server has sent GOAWAY");
             assert!(channel.is_closed());
             let more = R::timeout(SECOND, answers.next()).await;
             assert!(more.is_err(), "the watch goes on: {more:?}");
         });
-        task.await.expect("it is not cancelled");
+        task.await.expect("the task completes");
     });
 }

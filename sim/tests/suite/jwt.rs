@@ -56,7 +56,7 @@ async fn login(host: &ClientHost, member: usize) -> String {
 async fn enable(host: &ClientHost) {
     let client = client(host, 1).await;
     let add = || AuthUserAddRequest { name: name(), password: name(), ..Default::default() };
-    // Fails until there is a leader.
+    // Retries, because the request fails until the cluster has elected a leader.
     while client.auth().user_add(add()).await.is_err() {
         R::sleep(SECOND).await;
     }
@@ -92,12 +92,12 @@ fn g80_every_member_knows_a_token_until_the_clock_ends_it_or_users_change() {
             R::sleep(SECOND).await;
             members.restart(2);
             R::sleep(3 * SECOND).await;
-            put(&inside, 2, &token).await.expect("nothing has to be remembered");
+            put(&inside, 2, &token).await.expect("the token is valid after a restart");
 
             let role = AuthRoleAddRequest { name: "new".to_owned() };
             let changed = client(&inside, 3).await.auth().role_add(with(&token, role)).await;
-            changed.expect("root may");
-            let old = put(&inside, 1, &token).await.expect_err("it is of before the change");
+            changed.expect("root may add roles");
+            let old = put(&inside, 1, &token).await.expect_err("the token predates the new role");
             assert_eq!(old.message(), "etcdserver: revision of auth store is old");
 
             let token = login(&inside, 3).await;
@@ -108,6 +108,6 @@ fn g80_every_member_knows_a_token_until_the_clock_ends_it_or_users_change() {
                 assert_eq!(ended.message(), "etcdserver: invalid auth token");
             }
         });
-        work.await.expect("it is not cancelled");
+        work.await.expect("the task completes");
     });
 }

@@ -1,5 +1,6 @@
-//! A cluster without a leader: requests that require a leader fail at once, others fail soon, and watches that require
-//! a leader end (G18, G52, G93; E44). An isolated member notices by itself that there is no leader (K12, K26, G70).
+//! Tests a cluster without a leader (G18, G52, G93; E44). Requests with the `hasleader` header fail at once, and
+//! watches with it end. Other requests that need a quorum fail within a few election timeouts. An isolated member
+//! notices by itself that there is no leader (K12, K26, G70).
 
 use std::time::Duration;
 
@@ -112,24 +113,24 @@ fn whoever_requires_a_leader_is_told_at_once_and_others_soon() {
                 let agreed = MemberListRequest { linearizable: true };
                 assert_no_leader(&refused(cluster.member_list(agreed)).await.0);
                 let local = MemberListRequest { linearizable: false };
-                let list = cluster.member_list(local).await.expect("local reads need nobody");
+                let list = cluster.member_list(local).await.expect("local reads need no leader");
                 assert_eq!(list.into_inner().members.len(), 3);
                 let local = RangeRequest { serializable: true, ..range() };
-                let read = client.kv().range(local).await.expect("local reads need nobody");
+                let read = client.kv().range(local).await.expect("local reads need no leader");
                 assert_eq!(read.into_inner().count, 0);
                 let status = client.maintenance().status(StatusRequest {}).await;
-                let status = status.expect("it needs nobody").into_inner();
+                let status = status.expect("a status request needs no leader").into_inner();
                 assert_eq!(
                     (status.leader, status.errors),
                     (0, vec!["etcdserver: no leader".into()])
                 );
             }
         });
-        asking.await.expect("it is not cancelled");
+        asking.await.expect("the task completes");
         cluster.heal_all();
         let inside = host.clone();
         let healed = host.host().spawn(async move { until_led(&inside).await });
-        R::timeout(20 * SECOND, healed).await.expect("it heals").expect("it is not cancelled");
+        R::timeout(20 * SECOND, healed).await.expect("it heals").expect("the task completes");
     });
 }
 
@@ -147,26 +148,28 @@ fn a_watch_that_requires_a_leader_ends_without_one_and_others_stay() {
             let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
             let requests = || stream::iter([create.clone()]).chain(stream::pending());
             let mut watch = client.watch();
-            let strict = watch.watch(requiring_leader(requests())).await.expect("it is led");
+            let strict = watch.watch(requiring_leader(requests())).await.expect("a leader exists");
             let (mut strict, begin) = (strict.into_inner(), SimInstant::now());
-            let calm = watch.watch(requests()).await.expect("it is led");
+            let calm = watch.watch(requests()).await.expect("a leader exists");
             let mut calm = calm.into_inner();
-            assert!(strict.message().await.expect("it is led").expect("it is created").created);
-            assert!(calm.message().await.expect("it is led").expect("it is created").created);
+            assert!(
+                strict.message().await.expect("a leader exists").expect("it is created").created
+            );
+            assert!(calm.message().await.expect("a leader exists").expect("it is created").created);
             torn.partition(&[vec![1], vec![2], vec![3]]);
             let ended = R::timeout(30 * SECOND, strict.message()).await.expect("it is told");
             assert_no_leader(&ended.expect_err("nobody leads"));
             let took = begin.elapsed();
             assert!(took >= 3 * ELECTION_TIMEOUT && took < 7 * ELECTION_TIMEOUT, "{took:?}");
-            assert!(R::timeout(5 * SECOND, calm.message()).await.is_err(), "it ended as well");
+            assert!(R::timeout(5 * SECOND, calm.message()).await.is_err(), "the plain watch ended");
             let refused = refused(client.watch().watch(requiring_leader(requests()))).await;
             assert_no_leader(&refused.0);
             torn.heal_all();
             until_led(&inside).await;
             let again = client.watch().watch(requiring_leader(requests())).await;
-            again.expect("it is led again");
+            again.expect("a leader exists again");
         });
-        watching.await.expect("it is not cancelled");
+        watching.await.expect("the task completes");
     });
 }
 
@@ -191,9 +194,9 @@ fn a_request_that_nobody_answers_ends_in_time() {
             let put = PutRequest { key: "k".into(), ..Default::default() };
             refused(client.kv().put(put)).await
         });
-        let (status, took) = asking.await.expect("it is not cancelled");
+        let (status, took) = asking.await.expect("the task completes");
         assert_eq!(status.code(), Code::Unavailable);
-        // The limit is 5 s plus two election timeouts (G18). The rest is tolerance.
+        // The request timeout is 5 s plus two election timeouts (G18). The extra half second is tolerance.
         assert!(took <= 7 * SECOND + SECOND / 2, "{took:?}");
         let known = [
             "etcdserver: request timed out",
@@ -205,7 +208,7 @@ fn a_request_that_nobody_answers_ends_in_time() {
     });
 }
 
-/// The leader and the errors that a member reports in its status. Leader 0 means that it knows none.
+/// Returns the leader ID and the errors from a member's status. The ID is 0 if the member knows no leader.
 async fn status(client: &ClientHost, member: usize) -> (u64, Vec<String>) {
     let channel = client.connect(member, LIMIT).await.expect("clients reach everybody");
     let mut upkeep = Client::new(channel, http::Uri::from_static("http://member")).maintenance();
@@ -241,7 +244,7 @@ fn who_hears_nothing_from_a_leader_or_a_quorum_reports_no_leader() {
                 assert_ne!(status(&inside, member).await.0, 0, "member {member}");
             }
         });
-        work.await.expect("the client comes to its end");
+        work.await.expect("the client finishes");
     });
 }
 
@@ -260,6 +263,6 @@ fn a_restarted_follower_reports_no_leader_before_it_hears_from_one() {
             assert!(begin.elapsed() < ELECTION_TIMEOUT, "the stored leader has timed out already");
             status.expect("the member serves").into_inner().leader
         });
-        assert_eq!(asking.await.expect("it is not cancelled"), 0);
+        assert_eq!(asking.await.expect("the task completes"), 0);
     });
 }

@@ -70,8 +70,8 @@ impl Asker {
         .await;
     }
 
-    /// Renews a lease and returns the send time, the earliest moment at which the TTL can have restarted. `None` if the
-    /// lease does not exist.
+    /// Renews a lease and returns when the request was sent. The TTL cannot have restarted before that time. `None` if
+    /// the lease does not exist.
     async fn renew(&self, id: i64) -> Option<SimInstant> {
         self.until_answered(|client| async move {
             let called = SimInstant::now();
@@ -226,7 +226,7 @@ fn two_thousand_leases_that_expire_together_all_end_while_others_are_served() {
             renewed.into_iter().map(|at| at.expect("nothing has expired yet")).collect();
         let first = *renewed.iter().min().expect("two thousand");
         let last = *renewed.iter().max().expect("two thousand");
-        assert!(first - granting < LIFE, "granting took too long to tell anything");
+        assert!(first - granting < LIFE, "granting the leases took longer than their TTL");
         while first + LIFE > SimInstant::now() + PAUSE {
             let asked = asker.keys().await;
             if SimInstant::now() < first + LIFE {

@@ -32,7 +32,7 @@ async fn serve(around: Surroundings, most: Arc<AtomicUsize>) {
     };
     let router = axum::Router::new().fallback(slow);
     let options = ServerOptions {
-        concurrent_streams_max: u32::try_from(STREAMS).expect("they are few"),
+        concurrent_streams_max: u32::try_from(STREAMS).expect("STREAMS fits into u32"),
         ..ServerOptions::default()
     };
     let (network, tasks) = (around.network, Tasks::<R>::default());
@@ -57,17 +57,17 @@ fn g94_no_more_streams_than_allowed_run_at_once() {
             let channel = grpc::connect::<R>(&inside.network(), "server:2379", keep_alive).await;
             let client =
                 Client::new(channel.expect("it listens"), http::Uri::from_static("http://server"));
-            // The client learns the limit with the first response.
+            // Sends one request first, because the client learns the stream limit only with the first response.
             let _ = client.kv().put(PutRequest::default()).await;
             let requests = (0..4 * STREAMS).map(|_| {
                 let mut kv = client.kv();
                 R::spawn(async move { kv.put(PutRequest::default()).await.is_err() })
             });
             for request in requests.collect::<Vec<_>>() {
-                assert!(request.await.expect("it is not cancelled"));
+                assert!(request.await.expect("the task completes"));
             }
         });
-        asking.await.expect("it is not cancelled");
+        asking.await.expect("the task completes");
         assert_eq!(most.load(Ordering::SeqCst), STREAMS);
     });
 }

@@ -1,4 +1,4 @@
-//! The integration tests of this package. They are one program, because linking each program with the store takes long.
+//! All integration tests, in one binary because linking against the store is slow.
 
 mod cluster;
 mod compaction;

@@ -39,7 +39,7 @@ where
         let client = cluster.client("client", 1);
         R::sleep(5 * SECOND).await;
         let inside = client.clone();
-        client.host().spawn(async move { task(inside).await }).await.expect("it is not cancelled")
+        client.host().spawn(async move { task(inside).await }).await.expect("the task completes")
     })
 }
 
@@ -49,7 +49,7 @@ async fn send(channel: &Channel, path: &str, body: Vec<u8>) -> Code {
         .header("content-type", "application/grpc")
         .header("te", "trailers")
         .body(Body::new(Full::from(body)))
-        .expect("it is whole");
+        .expect("the request is valid");
     let response = channel.clone().call(request).await.expect("the connection lives");
     let (parts, body) = response.into_parts();
     for name in ["date", "content-length"] {
@@ -58,7 +58,7 @@ async fn send(channel: &Channel, path: &str, body: Vec<u8>) -> Code {
     let body = R::timeout(SECOND, body.collect()).await.expect("it ends").expect("it arrives");
     let trailers = body.trailers().cloned().unwrap_or_default();
     let status = parts.headers.get("grpc-status").or_else(|| trailers.get("grpc-status"));
-    let status = status.expect("gRPC always tells how it ended").as_bytes();
+    let status = status.expect("the response has a grpc-status").as_bytes();
     Code::from_bytes(status)
 }
 
@@ -78,9 +78,15 @@ fn a_malformed_message_ends_its_stream_and_no_other() {
             let create = WatchCreateRequest { key: "k".into(), ..Default::default() };
             let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
             let requests = stream::iter([create]).chain(stream::pending());
-            let mut watch =
-                api(&channel).watch().watch(requests).await.expect("it leads").into_inner();
-            assert!(watch.message().await.expect("it lives").expect("it is created").created);
+            let mut watch = api(&channel)
+                .watch()
+                .watch(requests)
+                .await
+                .expect("the member serves")
+                .into_inner();
+            assert!(
+                watch.message().await.expect("the stream works").expect("it is created").created
+            );
             let malformed = [
                 ("no protobuf", Code::Internal, message(0, 3, &[0xff; 3])),
                 ("a length inside that is too long", Code::Internal, message(0, 3, &[0x0a, 9, 1])),
@@ -104,10 +110,11 @@ fn a_malformed_message_ends_its_stream_and_no_other() {
                 let unknown = send(&channel, path, message(0, 0, &[])).await;
                 assert_eq!(unknown, Code::Unimplemented, "{path}");
             }
-            // All these requests used the same connection, whose other streams still work.
+            // The malformed requests all used this connection. A put and the open watch must still work on it.
             let put = PutRequest { key: "k".into(), ..Default::default() };
-            api(&channel).kv().put(put).await.expect("it leads");
-            let told = watch.message().await.expect("it lives").expect("it goes on");
+            api(&channel).kv().put(put).await.expect("the member serves");
+            let told =
+                watch.message().await.expect("the stream works").expect("the stream is open");
             assert_eq!(told.events.len(), 1);
         })
     });
@@ -149,7 +156,7 @@ fn a_malformed_frame_ends_its_connection_and_no_other() {
                 let mut connection = network.connect("10.0.0.1:2379").await.expect("it listens");
                 let opening = [&PREFACE[..], &SETTINGS, &bytes].concat();
                 connection.write_all(&opening).await.expect("it is open");
-                assert!(has_ended(&mut connection).await, "{what} was taken");
+                assert!(has_ended(&mut connection).await, "{what} was accepted");
                 let read = RangeRequest { key: "k".into(), ..Default::default() };
                 api(&channel).kv().range(read).await.expect("others are served");
             }
@@ -158,7 +165,7 @@ fn a_malformed_frame_ends_its_connection_and_no_other() {
             let mut connection = network.connect("10.0.0.1:2379").await.expect("it listens");
             let unknown = [&PREFACE[..], &SETTINGS, &frame(0xfa, 0xff, 9, b"new")].concat();
             connection.write_all(&unknown).await.expect("it is open");
-            assert!(!has_ended(&mut connection).await, "what is unknown harms nobody");
+            assert!(!has_ended(&mut connection).await, "an unknown frame closed the connection");
         })
     });
 }

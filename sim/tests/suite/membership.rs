@@ -45,7 +45,8 @@ async fn remove(client: &ClientHost, through: usize, id: u64) -> Result<(), Stri
 /// Stops a member.
 type Ending = fn(&Cluster, usize);
 
-/// Stops a follower in a cluster of three. No member can be added until the follower has been back for a while.
+/// Stops a follower in a cluster of three with `end`. Checks that `MemberAdd` is refused until the follower has been
+/// back for several seconds.
 fn add_while_one_is_gone(seed: u64, end: Ending) {
     sim::run(seed, move || async move {
         let world = World::new(Trace::default(), NetworkOptions::default());
@@ -65,11 +66,11 @@ fn add_while_one_is_gone(seed: u64, end: Ending) {
             members.restart(gone);
             members.heal_all();
             SimRuntime::sleep(Duration::from_secs(4)).await;
-            assert_eq!(add(&inside, leader).await, unhealthy, "it is not there for long");
+            assert_eq!(add(&inside, leader).await, unhealthy, "too soon after the restart");
             SimRuntime::sleep(Duration::from_secs(4)).await;
             assert_eq!(add(&inside, third).await, Ok(()), "it is back");
         });
-        work.await.expect("the client comes to its end");
+        work.await.expect("the client finishes");
     });
 }
 
@@ -89,7 +90,8 @@ fn nobody_is_added_from_the_moment_that_a_member_falls_silent() {
 
 #[test]
 fn nobody_is_added_from_the_moment_that_a_new_leader_loses_a_follower() {
-    // A new leader counts a member as available as soon as the member has answered.
+    // A new leader counts a follower as available as soon as the follower has answered. If that follower is killed
+    // right after the election, the leader must still refuse `MemberAdd`.
     for seed in 0..4 {
         sim::run(seed, || async {
             let world = World::new(Trace::default(), NetworkOptions::default());
@@ -111,10 +113,10 @@ fn nobody_is_added_from_the_moment_that_a_new_leader_loses_a_follower() {
                 let next = members.members().find(|member| ![first, second].contains(member));
                 members.kill(next.expect("five members"));
                 let unhealthy = Err(Error::Unhealthy.message().to_owned());
-                // Three of five members are left, but a cluster of six would need four.
+                // The addition must be refused: only three members run, and a cluster of six needs a quorum of four.
                 assert_eq!(add(&inside, second).await, unhealthy);
             });
-            work.await.expect("the client comes to its end");
+            work.await.expect("the client finishes");
         });
     }
 }
@@ -141,7 +143,7 @@ where
                 connect(&inside, 1).await.kv().put(put).await.expect("the cluster serves");
                 test(world, cluster, inside).await;
             });
-            work.await.expect("the client comes to its end");
+            work.await.expect("the client finishes");
         });
     }
 }

@@ -75,7 +75,7 @@ fn bytes_arrive_in_order_after_the_latency_and_end_with_the_end() {
         server.read_to_end(&mut received).await.unwrap();
         assert_eq!(received, (0..100).collect::<Vec<u8>>());
         assert!(begin.elapsed() >= 100 * MILLISECOND);
-        // The other direction is still open.
+        // The client's shutdown closed only its own direction, so the server can still send.
         server.write_all(b"thanks").await.unwrap();
         drop(server);
         let mut answer = String::new();
@@ -136,7 +136,7 @@ fn what_is_sent_into_a_cut_link_arrives_in_order_after_it_is_healed() {
         client.write_all(b"b").await.unwrap();
         R::sleep(MILLISECOND).await;
         client.write_all(b"c").await.unwrap();
-        // The other direction works, and data in transit arrives.
+        // The cut affects neither the direction from server to client nor the byte `a`, which was already in transit.
         server.write_all(b"!").await.unwrap();
         assert_eq!(client.read_u8().await.unwrap(), b'!');
         assert_eq!(server.read_u8().await.unwrap(), b'a');
@@ -175,7 +175,7 @@ fn connecting_over_a_cut_link_times_out_or_waits_for_the_next_retry() {
         let error = network.connect("server:2379").await.err().map(|e| e.kind());
         assert_eq!(error, Some(ErrorKind::TimedOut));
         assert_eq!(begin.elapsed().as_secs(), 20);
-        // Now only the way back is cut, so the request arrives, but the answer is lost.
+        // Cuts only the link from server to client, so the SYN arrives but its answer is lost.
         pair.heal();
         pair.world.network().cut(pair.server.id(), pair.client.id());
         assert!(R::timeout(2 * SECOND, network.connect("server:2379")).await.is_err());
@@ -349,9 +349,9 @@ fn what_arrives_is_what_was_sent_whatever_happens_to_the_links() {
                 }
             }
             network.heal_all();
-            sender.await.expect("it is not cancelled");
+            sender.await.expect("the task completes");
             let received = R::timeout(60 * SECOND, receiver).await;
-            received.expect("everything arrives once all is healed").expect("it is not cancelled");
+            received.expect("everything arrives once all is healed").expect("the task completes");
         });
     }
 }
@@ -365,7 +365,7 @@ fn a_connection_that_was_forgotten_is_silent_until_an_end_gives_it_up() {
         let network = pair.world.network();
         let (one, other) = (pair.client.id(), pair.server.id());
         assert_eq!(network.silence(one, other), 1);
-        client.write_all(b"lost").await.expect("nobody is told");
+        client.write_all(b"lost").await.expect("the writer sees no error");
         server.write_all(b"heard").await.expect("the other direction works");
         let mut heard = [0; 5];
         client.read_exact(&mut heard).await.expect("it arrives");
@@ -373,7 +373,7 @@ fn a_connection_that_was_forgotten_is_silent_until_an_end_gives_it_up() {
         let waited = R::timeout(60 * SECOND, server.read(&mut buffer)).await;
         assert!(waited.is_err(), "nothing arrives, and no reset");
         assert_eq!(network.half_open_count(other, one), 1);
-        // Healing the link does not repair a broken connection, but a new connection works.
+        // Healing the link does not repair the half-open connection, but a new connection works.
         network.heal_all();
         let mut again = pair.client.network().connect("server:2379").await.expect("it listens");
         let (mut accepted, _) = listener.accept().await.expect("somebody connected");

@@ -53,7 +53,7 @@ fn pinging(distance: Duration, has_stream: bool) -> (Option<usize>, Vec<u8>) {
         R::sleep(5 * SECOND).await;
         let host = client.host().clone();
         let task = client.host().spawn(async move { ping(&host, distance, has_stream).await });
-        task.await.expect("it is not cancelled")
+        task.await.expect("the task completes")
     })
 }
 
@@ -61,7 +61,7 @@ fn pinging(distance: Duration, has_stream: bool) -> (Option<usize>, Vec<u8>) {
 fn g96_pings_at_a_distance_are_answered() {
     let (ended, told) = pinging(6 * SECOND, true);
     assert_eq!(ended, None);
-    assert_eq!(told, frame(PING, 1, 0, &[7; 8]), "the last is answered as the first");
+    assert_eq!(told, frame(PING, 1, 0, &[7; 8]), "the last ping is acknowledged");
 }
 
 #[test]

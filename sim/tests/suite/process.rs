@@ -25,7 +25,7 @@ struct LastWords(Arc<dyn File>);
 
 impl Drop for LastWords {
     fn drop(&mut self) {
-        assert!(self.0.write_at(0, b"still here").is_err(), "the dead do not write");
+        assert!(self.0.write_at(0, b"still here").is_err(), "a killed process wrote to its disk");
     }
 }
 
@@ -37,7 +37,7 @@ fn the_destructors_of_a_killed_process_reach_neither_disk_nor_network() {
             host.start(|around| async move {
                 let file = around.disk.open("f", true).expect("nothing is wrong with the disk");
                 let _last_words = LastWords(file);
-                // A second start would fail if the port were still taken.
+                // After a restart, this fails if the killed process still holds the port.
                 let listener = around.network.listen("n1:1").await.expect("the port is free");
                 loop {
                     _ = listener.accept().await;
@@ -176,7 +176,7 @@ fn blocking_work_of_a_killed_process_is_not_done_later() {
                 loop {
                     let mount = around.disk.clone();
                     let synced = R::blocking(move || mount.sync_dir()).await;
-                    synced.expect("the disk is that of this process");
+                    synced.expect("the process's disk handle is valid");
                 }
             });
             R::sleep(10 * SECOND).await;
@@ -202,7 +202,7 @@ fn a_disk_that_stalled_before_its_machine_was_started_again_holds_nothing_up() {
                         let mount = around.disk.clone();
                         // Five syncs in one job, so that a stall hits the job repeatedly.
                         let work = move || (0..5).try_for_each(|_| mount.sync_dir());
-                        R::blocking(work).await.expect("the disk is that of this process");
+                        R::blocking(work).await.expect("the process's disk handle is valid");
                         count.fetch_add(1, Ordering::Relaxed);
                     }
                     std::future::pending().await

@@ -1,4 +1,5 @@
-//! Runs redb on the simulated disk. redb promises to survive crashes, so a failed recovery shows a bug of the disk.
+//! Runs redb on the simulated disk. redb promises to survive crashes, so a failed recovery indicates a bug in the
+//! simulated disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -55,7 +55,7 @@ fn a_sleep_follows_the_waker_of_its_latest_poll() {
             sleep.await;
             SimInstant::now()
         });
-        let woken = moved.await.expect("it is not cancelled");
+        let woken = moved.await.expect("the task completes");
         assert!(SimInstant::now() >= woken);
     });
 }
@@ -79,7 +79,7 @@ fn sleeps_and_instants_follow_the_clock_of_their_machine() {
                 assert!(begin.elapsed() < 10 * SECOND + Duration::from_millis(1));
                 world.true_time() - start
             });
-            woken.push(task.await.expect("it is not cancelled").as_millis());
+            woken.push(task.await.expect("the task completes").as_millis());
         }
         assert_eq!(woken, [12_500, 10_000, 8_000]);
     });
@@ -97,7 +97,7 @@ fn a_clock_that_is_slowed_down_does_not_wake_a_sleep_early() {
         });
         R::sleep(SECOND).await;
         host.set_clock_drift(-500_000);
-        task.await.expect("it is not cancelled");
+        task.await.expect("the task completes");
         assert_eq!(world.true_time().as_millis(), 3_000);
     });
 }
@@ -107,9 +107,9 @@ fn the_wall_clock_steps_and_the_monotonic_one_does_not() {
     run(3, || async {
         let host = world().host("n1", "10.0.0.1");
         let read = || host.spawn(async { (SimInstant::now(), R::wall_clock()) });
-        let (before, wall_before) = read().await.expect("it is not cancelled");
+        let (before, wall_before) = read().await.expect("the task completes");
         host.step_wall_clock(-3_600_000_000_000);
-        let (after, wall_after) = read().await.expect("it is not cancelled");
+        let (after, wall_after) = read().await.expect("the task completes");
         assert!(after > before);
         assert!(wall_after < wall_before - 3_599 * SECOND);
     });
@@ -124,7 +124,7 @@ fn the_entropy_of_a_machine_depends_on_seed_and_name_alone() {
             for (name, ip) in hosts {
                 let host = world.host(name, ip);
                 let task = host.spawn(async { [R::random_u64(), R::random_u64()] });
-                last = task.await.expect("it is not cancelled").to_vec();
+                last = task.await.expect("the task completes").to_vec();
             }
             last
         })

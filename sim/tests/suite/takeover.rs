@@ -1,4 +1,5 @@
-//! Taking over etcd's data directory yields etcd's state, whichever disk call a power loss interrupts (K25).
+//! Tests the conversion of etcd's data directory, with a power loss in each disk call in turn. The member must always
+//! end up with etcd's state (K25).
 
 use std::error::Error;
 use std::sync::{Arc, OnceLock};
@@ -27,7 +28,7 @@ struct State {
     hash: u32,
 }
 
-/// What etcd itself found in these files.
+/// The state that etcd reported for the files `DATABASE` and `LOG`.
 const EXPECTED: State =
     State { member_id: 7_221_944_270_884_662_320, revision: 60, hash: 3_175_520_624 };
 
@@ -62,7 +63,8 @@ async fn start(around: Surroundings, etcd: Folders) -> Result<State, Box<dyn Err
     Ok(State { member_id, revision: answer.revision, hash: answer.hash.hash })
 }
 
-/// Runs one process. Returns false if the machine lost power before the member served.
+/// Starts a member and checks that its state is `EXPECTED`. Returns false, without the check, if the machine lost
+/// power.
 async fn attempt(host: &Host, etcd: &Folders) -> bool {
     let crashes = host.disk().counters().crashes;
     let outcome = Arc::new(OnceLock::new());
@@ -70,7 +72,7 @@ async fn attempt(host: &Host, etcd: &Folders) -> bool {
     host.start(move |around| {
         let (etcd, slot) = (etcd.clone(), slot.clone());
         async move {
-            // The compiler cannot prove that this future is `Send`.
+            // Uses `spawn_local`, because the compiler cannot prove that the future of `start` is `Send`.
             let starting = madsim::task::spawn_local(start(around, etcd));
             let state = starting.await.expect("it ends with this task");
             let state = state.map_err(|error| error.to_string());

@@ -28,9 +28,11 @@ async fn watch(client: &Client<Channel>, watchers: usize) -> Streaming<WatchResp
     let create = WatchCreateRequest { key: "k".into(), ..Default::default() };
     let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
     let requests = stream::iter(vec![create; watchers]).chain(stream::pending());
-    let mut responses = client.watch().watch(requests).await.expect("it leads").into_inner();
+    let mut responses =
+        client.watch().watch(requests).await.expect("the member serves").into_inner();
     for id in 0..watchers {
-        let response = responses.message().await.expect("it lives").expect("it goes on");
+        let response =
+            responses.message().await.expect("the stream works").expect("the stream is open");
         assert_eq!((response.created, response.watch_id), (true, id as i64));
     }
     responses
@@ -41,7 +43,8 @@ async fn listen(mut stream: Streaming<WatchResponse>, watchers: usize) {
     let mut versions: BTreeMap<i64, i64> = BTreeMap::new();
     let mut left = watchers * PUTS as usize;
     while left > 0 {
-        let response = stream.message().await.expect("it lives").expect("it goes on");
+        let response =
+            stream.message().await.expect("the stream works").expect("the stream is open");
         let version = versions.entry(response.watch_id).or_default();
         for event in response.events {
             *version += 1;
@@ -74,14 +77,14 @@ fn told(streams: usize, watchers: usize) {
             let client = client(&inside).await;
             for _ in 0..PUTS {
                 let put = PutRequest { key: "k".into(), ..Default::default() };
-                client.kv().put(put).await.expect("it leads");
+                client.kv().put(put).await.expect("the member serves");
             }
             for listener in listening {
                 let told = R::timeout(60 * SECOND, listener).await;
-                told.expect("all are told").expect("it is not cancelled");
+                told.expect("all events arrive in time").expect("the task completes");
             }
         });
-        task.await.expect("it is not cancelled");
+        task.await.expect("the task completes");
     });
 }
 
