@@ -38,7 +38,7 @@ fn with_fencing() -> Simulation<Invoices> {
 async fn worker(machine: Machine<Invoices>, is_fenced: bool) -> Outcome {
     let client = machine.client();
     loop {
-        // Requests fail and hang during faults. The worker then starts again.
+        // Ignores errors and timeouts, which are expected during faults. The next iteration tries again.
         _ = timeout(Duration::from_secs(10), issue(&machine, &client, is_fenced)).await;
         sleep(Duration::from_millis(machine.random(300..900))).await;
     }
@@ -62,7 +62,7 @@ async fn issue(machine: &Machine<Invoices>, client: &Client, is_fenced: bool) ->
     machine.event(format!("has the lock and prepares invoice {number}"));
     sleep(Duration::from_millis(500)).await;
 
-    // The fix: the write succeeds only while the lock is still this worker's.
+    // With fencing, the write succeeds only if this worker still holds the lock.
     let fence = is_fenced.then(|| lock_created_at(token));
     let value = number.to_string().into();
     let put = PutRequest { key: "last".into(), value, ..Default::default() };
@@ -79,7 +79,7 @@ async fn issue(machine: &Machine<Invoices>, client: &Client, is_fenced: bool) ->
     Ok(())
 }
 
-/// The create revision of a missing key is 0.
+/// A condition that the key `lock` has this create revision. Revision 0 means that the key does not exist.
 fn lock_created_at(revision: i64) -> Compare {
     Compare {
         key: "lock".into(),

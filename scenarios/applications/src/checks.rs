@@ -36,7 +36,7 @@ impl<S> Clone for Check<S> {
     }
 }
 
-/// The state of one run, with the checks that judge it.
+/// The test's state in one run, and the checks that are evaluated on that state.
 pub(crate) struct CheckedState<S> {
     state: Mutex<S>,
     checks: Vec<Check<S>>,
@@ -84,7 +84,7 @@ impl<S: Debug> CheckedState<S> {
     }
 }
 
-/// A run has one thread, so waiting for a mutex would never end.
+/// Locks the mutex, or panics if it is already locked. A run has only one thread, so waiting would deadlock.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     match mutex.try_lock() {
         Ok(guard) => guard,

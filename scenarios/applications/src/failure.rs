@@ -15,12 +15,12 @@ pub enum FailureKind {
     Program,
     /// The cluster broke one of its own invariants.
     Cluster,
-    /// A scripted fault had no effect, or a run missed a floor of its script.
+    /// A scripted fault had no effect, or the run missed a minimum count of its script, such as `check crashes >= 1`.
     Inconclusive,
     /// Two runs of a seed gave different events.
     Nondeterministic,
     RealTimeLimit,
-    /// The simulator panicked, or a check did outside a program.
+    /// The simulator panicked, or a check panicked while it was evaluated outside a program.
     Harness,
 }
 
@@ -46,10 +46,10 @@ impl Display for FailureKind {
 #[non_exhaustive]
 pub struct Failure {
     pub kind: FailureKind,
-    /// `None` if no single seed is to blame.
+    /// The seed of the failed run. `None` if the failure does not belong to a single run.
     pub seed: Option<u64>,
     pub message: String,
-    /// The faults of the run, for [`crate::Simulation::script`].
+    /// The faults of the run as a script. Pass it to [`crate::Simulation::script`] to inject the same faults again.
     pub script: String,
     /// The HTML page of the run.
     pub page: Option<PathBuf>,

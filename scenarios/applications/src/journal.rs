@@ -10,7 +10,8 @@ use sim::World;
 
 use crate::failure::FailureKind;
 
-/// Older events are dropped. The hash of the run still covers them.
+/// The number of recent events that the journal keeps. Older events are dropped, but still count in the run's event
+/// hash.
 const EVENTS_MAX: usize = 10_000;
 const TEXT_CHARS_MAX: usize = 1_000;
 
@@ -34,7 +35,7 @@ pub(crate) struct Entries {
     pub(crate) faults_are_over: bool,
 }
 
-/// Clones share the entries.
+/// Records the events and the first failure of a run. Clones write to the same journal.
 #[derive(Debug, Clone)]
 pub(crate) struct Journal {
     world: World,
@@ -46,7 +47,7 @@ impl Journal {
         Self { world: world.clone(), entries: Arc::default() }
     }
 
-    /// Records an event, unless the run has a problem already.
+    /// Adds a program's event to the trace. The journal also keeps the event, unless the run has already failed.
     pub(crate) fn event(&self, program: &str, text: &str) {
         self.world.trace().event("program", &[("host", program.into()), ("text", text.into())]);
         let at_us = micros(self.world.true_time());
@@ -57,7 +58,7 @@ impl Journal {
         events.push_back(Event { at_us, program: program.to_owned(), text: one_line(text) });
     }
 
-    /// Records a problem, unless the run has one already.
+    /// Records why the run failed. Only the first failure is kept.
     pub(crate) fn fail(&self, kind: FailureKind, message: &str, state: Option<&dyn Debug>) {
         self.entries().problem.get_or_insert_with(|| {
             let finding = Finding {

@@ -1,4 +1,4 @@
-//! What a program sees of the simulation.
+//! The API through which a program under test uses the simulation.
 
 use std::fmt::{Debug, Display};
 use std::io;
@@ -38,7 +38,7 @@ impl<S: Debug> Machine<S> {
         self.channel().client()
     }
 
-    /// A new channel to the cluster, for any tonic client. The seed chooses its first member.
+    /// A new channel to the cluster, for any tonic client. The seed decides which member the channel tries first.
     pub fn channel(&self) -> Channel {
         let mut endpoints = self.endpoints.clone();
         endpoints.rotate_left(self.random(0..self.endpoints.len() as u64) as usize);
@@ -47,12 +47,12 @@ impl<S: Debug> Machine<S> {
             .expect("simulated members have valid addresses")
     }
 
-    /// Replaces `TcpStream::connect`. The address is an endpoint or `program:port`.
+    /// The simulated equivalent of `TcpStream::connect`. `address` is a member's endpoint or `program:port`.
     pub async fn connect(&self, address: &str) -> io::Result<Box<dyn Stream>> {
         self.interface.clone().connect(address.to_owned()).await
     }
 
-    /// Replaces `TcpListener::bind`.
+    /// The simulated equivalent of `TcpListener::bind`.
     pub async fn listen(&self, port: u16) -> io::Result<Listener> {
         self.interface.listen(port).await
     }
@@ -73,7 +73,7 @@ impl<S: Debug> Machine<S> {
         self.journal.entries().faults_are_over
     }
 
-    /// A number that the seed chooses.
+    /// Returns a random number in `range`, derived from the run's seed.
     ///
     /// # Panics
     ///

@@ -1,4 +1,5 @@
-//! Reports a failed run: the page of `cargo sim`, with the events and faults of the programs.
+//! Writes the report page of a failed run. It is the page that `cargo sim` writes, plus the events and faults of the
+//! programs.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,10 +20,11 @@ use crate::simulation::Settings;
 const CLUSTER: &str = "cluster";
 const PAGE_EVENTS: usize = 30;
 const TERMINAL_EVENTS: usize = 12;
-/// The detailed timeline begins this long before the finding, because the cause is often a lease that ran out.
+/// How long before the failure the detailed timeline begins. It covers several seconds, because the cause is often an
+/// expired lease.
 const FOCUS_US: u64 = 8_000_000;
 
-/// Writes the page of a run that has a problem, and describes the problem.
+/// Writes the report page of a failed run, and returns the description of the failure.
 pub(crate) fn report(
     settings: &Settings,
     seed: u64,
@@ -80,13 +82,14 @@ pub(crate) fn remove(settings: &Settings) {
 }
 
 fn folder(settings: &Settings) -> PathBuf {
-    // Cargo marks its target folder with this file. The working directory of a test is its package instead.
+    // Finds Cargo's target folder, which contains `CACHEDIR.TAG`, among the parents of the executable. A relative path
+    // would miss it, because a test runs in the folder of its package.
     let program = env::current_exe().unwrap_or_default();
     let target = program.ancestors().find(|folder| folder.join("CACHEDIR.TAG").exists());
     target.unwrap_or("target".as_ref()).join("sim-reports/applications").join(&settings.name)
 }
 
-/// The events of programs and the starts and ends of all faults, by time.
+/// Returns the programs' events and the start and end of each fault, up to `until_us` and sorted by time.
 fn events_until(record: &Record, until_us: u64) -> Vec<Event> {
     let of_programs =
         record.faults.iter().map(|it| (it.program.as_str(), it.text.to_owned(), it.from, it.to));

@@ -19,7 +19,7 @@ pub(crate) struct ProgramFault {
     pub(crate) program: String,
     pub(crate) text: &'static str,
     pub(crate) from: Duration,
-    /// `None` if the program is still down or paused.
+    /// When the fault ends. `None` if the program is still down or paused.
     pub(crate) to: Option<Duration>,
 }
 
@@ -53,7 +53,8 @@ impl Process {
                         journal.fail(FailureKind::Program, &format!("{name} {what}"), None)
                     }
                 }
-                // tokio would drop the remaining tasks, and so close their sockets, in an order that no seed controls.
+                // Closes all sockets of the program now. If left to tokio, they would close as it drops the remaining
+                // tasks, in a nondeterministic order.
                 network.process_ended(id, Farewell::Closed);
             }
         });
@@ -129,7 +130,8 @@ impl Process {
         self.record(text, None);
     }
 
-    /// Clogs the links instead of cutting them, so that a `heal` step of the cluster does not end the isolation.
+    /// Isolates the program by delaying all its traffic for `lasting`. The links are not cut, because a `heal` step for
+    /// the cluster would restore cut links too early.
     fn isolate(&mut self, lasting: Duration, hosts: &[HostId]) {
         for other in hosts.iter().filter(|other| **other != self.id()) {
             self.world.network().clog(self.id(), *other, lasting);
@@ -158,7 +160,8 @@ impl Process {
 }
 
 impl Drop for Process {
-    /// The executor would run the destructors of a paused program while it holds its own lock.
+    /// Resumes a paused program. If it stayed paused, the executor would run the program's destructors while holding
+    /// the executor's own lock.
     fn drop(&mut self) {
         self.resume();
     }

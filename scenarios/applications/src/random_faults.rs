@@ -1,4 +1,4 @@
-//! Draws a script from a seed: the swarm's faults for the cluster, and faults for each program.
+//! Generates a random fault script from a seed, with faults for the cluster and for each program.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use sim::{Stream, Streams};
 use crate::script::is_supported;
 use crate::simulation::Settings;
 
-/// Some bugs of programs appear only while the cluster makes progress.
+/// The percentage of seeds without cluster faults. Some bugs of programs appear only while the cluster makes progress.
 const HEALTHY_CLUSTER_PERCENT: u64 = 25;
 
 pub(crate) fn draw(seed: u64, settings: &Settings) -> String {
@@ -34,7 +34,8 @@ pub(crate) fn draw(seed: u64, settings: &Settings) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Faults scale with the duration, so that a longer run can outlast longer leases.
+/// Draws the fault steps for one program. Each fault lasts up to a third of `duration`, so that faults in a longer run
+/// can make longer leases expire.
 fn of_program(
     mut dice: Dice,
     program: &str,

@@ -26,7 +26,7 @@ use crate::simulation::{Main, Simulation};
 
 const POLL: Duration = Duration::from_millis(50);
 
-/// What a run leaves behind.
+/// The results of one run.
 pub(crate) struct Record {
     pub(crate) script: Script,
     pub(crate) cluster: Ran,
@@ -103,7 +103,8 @@ impl<S: Debug + Send + 'static> Run<S> {
                 journal: journal.clone(),
             };
             let main = Arc::clone(&main);
-            // The call itself may already use tokio, so it happens inside the runtime.
+            // Calls `main` inside the async block, and thus inside the tokio runtime, because `main` may use tokio
+            // before it returns its future.
             Box::pin(async move { main(machine).await })
         })
     }
@@ -132,11 +133,12 @@ impl<S: Debug + Send + 'static> Run<S> {
         }
     }
 
-    /// Returns at the first problem.
+    /// Polls the journal, and returns when a failure has been recorded.
     async fn monitor(&self) {
         let cluster = self.store.cluster();
         while self.journal.entries().problem.is_none() {
-            // `compact` steps need the revision, which the built-in workload would report.
+            // Records the leader's revision, which `compact` steps need. In `cargo sim`, the built-in clients record
+            // it, but they do not run here.
             if let Some(leader) = cluster.leader() {
                 let revision = cluster.observed().status(leader).revision;
                 self.store.recorder.knowledge(|known| known.revision = revision);
@@ -151,7 +153,7 @@ impl<S: Debug + Send + 'static> Run<S> {
         let faults: Vec<_> = processes.iter_mut().flat_map(|it| it.faults.drain(..)).collect();
         let mut cluster = store.finish(None);
         cluster.counts.faults += faults.len() as u64;
-        // A bug of the cluster comes first, because it may have caused the application's problem.
+        // A cluster failure is reported in preference to an application failure, because it may be the cause.
         let mut problem = cluster_problem(&cluster).or(problem);
         if problem.is_none() && simulation.settings.script.is_some() {
             problem = script_problem(&script, &cluster, &processes);
@@ -169,7 +171,8 @@ fn cluster_problem(cluster: &Ran) -> Option<Problem> {
     Some(Problem { kind: FailureKind::Cluster, finding })
 }
 
-/// Finds a part of the script that did not do what it says.
+/// Returns why a scripted run is inconclusive, if it is: for example, a step had no effect or a minimum count was
+/// missed.
 fn script_problem(script: &Script, cluster: &Ran, processes: &[Process]) -> Option<Problem> {
     let finding = match processes.iter().find_map(|process| process.idle_steps.first()) {
         Some(step) => Finding::new("run validity", format!("the step {step:?} had no effect")),

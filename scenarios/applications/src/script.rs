@@ -49,7 +49,7 @@ pub(crate) struct Script {
     pub(crate) programs: Vec<ProgramStep>,
 }
 
-/// Whether a name means something else in a script or in the simulated network.
+/// Whether `name` is a script keyword or a reserved host name, and so cannot name a program.
 pub(crate) fn is_reserved(name: &str) -> bool {
     let is_member = name.strip_prefix('n').is_some_and(|rest| rest.parse::<u8>().is_ok());
     is_member
@@ -57,7 +57,8 @@ pub(crate) fn is_reserved(name: &str) -> bool {
         || matches!(name, "cluster" | "script" | "localhost")
 }
 
-/// Whether a step of the cluster works without the built-in workload and operator.
+/// Whether application tests support this kind of step. They lack the built-in clients and operator that some steps
+/// need.
 pub(crate) fn is_supported(kind: StepKind) -> bool {
     use OtherKind::{Compact, Heal, Remember, Restart};
     match kind {
@@ -98,7 +99,8 @@ pub(crate) fn parse(text: &str, settings: &Settings) -> Result<Script, ParseErro
     Err(ParseErrors(errors))
 }
 
-/// Returns `None` for a line that concerns the cluster.
+/// Parses a script line as a step for a program. Returns `None` for all other lines, which the cluster's parser
+/// handles.
 fn program_step(
     number: usize,
     text: &str,
@@ -147,7 +149,8 @@ fn validate_setting(mut line: Cursor<'_>, earlier: &[&str]) -> Result<(), ParseE
         Some(word) if !SETTINGS.contains(&word) => {
             line.error(format!("{word:?} is not one of the settings {}", SETTINGS.join(", ")))
         }
-        // The parser of scenarios would name a line number that includes the header.
+        // Detects duplicate settings here. The scenario parser's message would cite a wrong line number, because it
+        // also counts the generated header lines.
         Some(word) if earlier.iter().any(|it| it.split_whitespace().next() == Some(word)) => {
             line.error(format!("`{word}` is set twice"))
         }

@@ -18,7 +18,7 @@ use crate::run::{self, Record};
 use crate::simulation::Simulation;
 use crate::{page, random_faults, script};
 
-/// One seed in this many runs twice, beginning with the first.
+/// To check determinism, one seed out of this many is run twice, beginning with the first seed.
 const REPEAT_EVERY: u64 = 20;
 
 const NONDETERMINISTIC: &str = "two runs of this seed gave different events. Build with `--cfg \
@@ -85,7 +85,8 @@ fn repeats<S: Default + Debug + Send + 'static>(
     run_one(simulation, seed).is_ok_and(|second| second.cluster.digest == first.cluster.digest)
 }
 
-/// A run that exceeds the real time limit keeps its thread until the process ends, because nothing can stop a thread.
+/// Runs one seed on a new thread. If the run exceeds the real time limit, its thread is left running, because threads
+/// cannot be killed.
 fn run_one<S: Default + Debug + Send + 'static>(
     simulation: &Arc<Simulation<S>>,
     seed: u64,

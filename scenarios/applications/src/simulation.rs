@@ -14,7 +14,7 @@ use crate::machine::Machine;
 use crate::{script, seeds};
 
 const MEMBERS_MAX: usize = 9;
-/// All programs have addresses in one /24 network.
+/// The number of programs is limited because their addresses must fit into one /24 network.
 const PROGRAMS_MAX: usize = 200;
 const NAME_BYTES_MAX: usize = 63;
 const DURATION_MIN: Duration = Duration::from_secs(1);
@@ -29,7 +29,7 @@ pub(crate) type Main<S> = Arc<dyn Fn(Machine<S>) -> BoxFuture<'static, Outcome> 
 #[must_use = "a simulation does nothing until `run` is called"]
 pub struct Simulation<S> {
     pub(crate) settings: Settings,
-    /// One function for each of `settings.programs`.
+    /// The main function of each program, in the order of `settings.programs`.
     pub(crate) mains: Vec<Main<S>>,
     pub(crate) checks: Vec<Check<S>>,
 }
@@ -39,7 +39,7 @@ pub(crate) struct Settings {
     pub(crate) name: String,
     pub(crate) members: usize,
     pub(crate) programs: Vec<String>,
-    /// `None` means random faults.
+    /// The fault script. `None` means that each seed draws random faults.
     pub(crate) script: Option<String>,
     pub(crate) seeds: Range<u64>,
     pub(crate) duration: Duration,
@@ -75,13 +75,14 @@ impl<S: Default + Debug + Send + 'static> Simulation<S> {
         self
     }
 
-    /// The simulated time with faults, from one second to one hour. The default is 20 seconds.
+    /// Sets how long faults are injected, from one second to one hour of simulated time. The default is 20 seconds.
     pub fn duration(mut self, duration: Duration) -> Self {
         self.settings.duration = duration;
         self
     }
 
-    /// The simulated time that [`Self::eventually`] allows, at most one hour. The default is one minute.
+    /// Sets how soon after the faults the [`Self::eventually`] checks must hold, in simulated time. The default is one
+    /// minute, and the maximum is one hour.
     pub fn recovery_limit(mut self, limit: Duration) -> Self {
         self.settings.recovery_limit = limit;
         self
@@ -99,7 +100,8 @@ impl<S: Default + Debug + Send + 'static> Simulation<S> {
         self
     }
 
-    /// Adds a machine that runs `main`. A restart calls `main` again, unless it has returned.
+    /// Adds a machine that runs `main`. If a fault kills the program, its restart calls `main` again. A program whose
+    /// `main` has returned is not restarted.
     pub fn program<F>(
         mut self,
         name: &str,
@@ -131,7 +133,8 @@ impl<S: Default + Debug + Send + 'static> Simulation<S> {
         self.check(Check::new(Rule::Always, name, holds))
     }
 
-    /// The condition must hold at some moment of some seed. It shows that the test reaches a case.
+    /// The condition must hold at least once, in at least one seed. Use it to verify that the test reaches an
+    /// interesting case.
     pub fn sometimes(self, name: &str, holds: impl Fn(&S) -> bool + Send + Sync + 'static) -> Self {
         self.check(Check::new(Rule::Sometimes, name, holds))
     }

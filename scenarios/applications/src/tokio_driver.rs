@@ -1,9 +1,9 @@
 //! Runs a real tokio runtime as one task of a simulated machine.
 //!
-//! madsim replaces the C library's `clock_gettime`, so tokio's timers already read simulated time. The runtime must
-//! only never block the thread. The driver therefore enters it, lets all ready tasks run, and leaves when tokio is
-//! about to park. tokio does not reveal its next deadline, so the driver returns at every tick, and at once when the
-//! network wakes a task.
+//! madsim replaces the C library's `clock_gettime`, so tokio's timers already read simulated time. But the runtime must
+//! never block the simulator's thread. So the driver enters the runtime, lets all ready tasks run, and leaves when
+//! tokio is about to park. tokio does not reveal its next deadline, so the driver enters again after each `TICK`, or
+//! earlier if the network wakes a task.
 
 #![allow(unexpected_cfgs, reason = "`tokio_unstable` is set by the projects that use this library")]
 
@@ -23,10 +23,11 @@ use tokio::sync::Notify;
 
 use crate::simulation::Outcome;
 
-/// A shorter tick makes timers more exact and every run slower.
+/// The interval at which the driver polls tokio's timers. A shorter interval makes timers more exact, but runs slower.
 const TICK: Duration = Duration::from_millis(5);
 
-/// Parts of panic messages, each with the replacement for what the program tried.
+/// Advice for programs that use a feature that is not simulated. Each pair is a substring of the resulting panic
+/// message, and the advice to print.
 const ADVICE: [(&str, &str); 3] = [
     ("src/signal/unix.rs", "machines have no signals: handle them outside the tested function"),
     ("IO is disabled", "sockets are simulated: use `Machine::channel`, `connect` or `listen`"),
@@ -49,7 +50,8 @@ impl Driver {
         let parking = Arc::clone(&idle);
         let mut builder = Builder::new_current_thread();
         builder.enable_time().on_thread_park(move || parking.notify_waiters());
-        // Without a seed, `select!` polls its branches in another order in each run.
+        // Seeds tokio's random generator, so that `select!` polls its branches in the same order when a run is
+        // repeated.
         #[cfg(tokio_unstable)]
         builder.rng_seed(tokio::runtime::RngSeed::from_bytes(
             &<SimRuntime as detcd_node::runtime::Runtime>::random_u64().to_le_bytes(),
@@ -58,7 +60,8 @@ impl Driver {
         Self { runtime, idle, wakeup: Wakeup::default() }
     }
 
-    /// Runs all tasks until `main` returns or any task panics. An error says what the program did.
+    /// Runs all tasks until `main` returns or any task panics. `Err` describes the panic, or the error that `main`
+    /// returned.
     pub(crate) async fn run(&self, main: BoxFuture<'static, Outcome>) -> Result<(), String> {
         let mut main = self.runtime.spawn(main);
         loop {
@@ -72,7 +75,8 @@ impl Driver {
     }
 
     fn run_ready_tasks(&self) -> Result<(), String> {
-        // tokio catches the panics of tasks, so only the panic hook sees all of them.
+        // Detects a new panic by comparing the panic hook's last record before and after the tasks run. Their panics do
+        // not propagate here, because tokio catches them.
         let earlier = panics::last();
         self.runtime.block_on(async {
             // Yielding makes tokio fire the timers that are due.
@@ -89,12 +93,12 @@ impl Driver {
     }
 }
 
-/// Wakes the driver before its next tick.
+/// A signal that makes the `Driver` run tokio's tasks now, instead of after its next `TICK`.
 #[derive(Clone, Default)]
 pub(crate) struct Wakeup(Arc<Notify>);
 
 impl Wakeup {
-    /// A waker for both a tokio task and its driver.
+    /// Returns a waker that wakes the tokio task, and also the `Driver` that has to run the task.
     pub(crate) fn waker(&self, task: &Context<'_>) -> Waker {
         Waker::from(Arc::new(TaskAndDriver(task.waker().clone(), self.clone())))
     }

@@ -29,7 +29,7 @@ async fn worker(machine: Machine<Seen>) -> Outcome {
     let channel = Channel::Custom(BoxCloneSyncService::new(machine.channel()));
     let client = Client::from_channel(channel, None).await?;
     loop {
-        // The seed decides between branches that are both ready.
+        // Both branches are ready, so `select!` picks one at random. The choice depends only on the run's seed.
         let value = tokio::select! {
             () = async {} => "tick",
             () = async {} => "tock",

@@ -1,4 +1,4 @@
-//! Every kind of check can fail.
+//! Tests that each kind of check fails the simulation when it is violated.
 
 use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};

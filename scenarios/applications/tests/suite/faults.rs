@@ -1,4 +1,4 @@
-//! Faults do what their names say, and clients reconnect.
+//! Tests the effect of each fault on a program, and that clients reconnect to another member.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -75,7 +75,7 @@ fn a_script_must_do_what_it_says() {
     }
 }
 
-/// S11
+/// Every member accepts every request (S11), so a client can continue on another member when its first member fails.
 #[test]
 fn a_client_leaves_a_member_that_is_down_silent_or_cut_off() {
     for fault in ["kill 1", "pause 1 for 1m", "partition {1} {2 3}"] {

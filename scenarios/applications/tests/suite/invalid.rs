@@ -1,4 +1,4 @@
-//! An invalid test fails with the reason.
+//! Tests that invalid settings and scripts are refused with a message that gives the reason.
 
 use std::time::Duration;
 

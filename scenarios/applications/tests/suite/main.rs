@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use detcd_sim::{Failure, FailureKind, Machine, Outcome, Simulation};
 
-/// One short seed with one member and no faults.
+/// A minimal simulation: one seed, one member, one second, and no faults.
 fn small<S: Default + Debug + Send + 'static>(name: &str) -> Simulation<S> {
     let second = Duration::from_secs(1);
     Simulation::new(name).members(1).seeds(0..1).script("").duration(second).recovery_limit(second)

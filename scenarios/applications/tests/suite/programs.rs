@@ -1,4 +1,5 @@
-//! Ordinary tokio code works, or the failure names the replacement.
+//! Tests that ordinary tokio code runs in the simulator, and that unsupported calls fail with advice on what to use
+//! instead.
 
 use std::time::{Duration, Instant};
 
