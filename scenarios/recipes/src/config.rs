@@ -13,9 +13,11 @@ pub type Settings = BTreeMap<String, String>;
 
 /// Changes the settings atomically, and returns the revision of the change.
 ///
-/// If another change comes first, `edit` runs again on the new settings. After [`Error::UnknownOutcome`], the change
-/// takes effect at most once, and never after a later successful update. A read cannot tell the outcome, because the
-/// change may follow the read. Call `update` again, with an `edit` that does nothing if it finds its own change.
+/// If a concurrent update commits first, `edit` runs again on the new settings.
+///
+/// After [`Error::UnknownOutcome`], the change takes effect at most once, and never after a later successful update.
+/// Reading the settings does not reveal the outcome, because the change may commit after the read. Instead, call
+/// `update` again, with an `edit` that does nothing if its change is already present.
 pub async fn update(
     client: &Client,
     name: &str,
@@ -32,7 +34,8 @@ pub async fn update(
         let key = |setting: &str| format!("{name}/{setting}");
         let changed = new.iter().filter(|(setting, value)| old.get(*setting) != Some(value));
         let removed = old.keys().filter(|setting| !new.contains_key(*setting));
-        // A comparison cannot see deleted keys, so every update also writes the key `name/`.
+        // Every update also writes the marker key `name/`. Without it, the comparison below would miss a concurrent
+        // update that only deleted keys.
         let mut success = vec![requests::put(&key(""), "", 0)];
         success.extend(changed.map(|(setting, value)| requests::put(&key(setting), value, 0)));
         success.extend(removed.map(|setting| requests::delete(key(setting))));
@@ -56,7 +59,7 @@ fn unchanged_since(name: &str, revision: i64) -> Compare {
     }
 }
 
-/// Follows a configuration.
+/// A local copy of a configuration, which a watch keeps up to date.
 #[derive(Debug)]
 pub struct Subscription {
     mirror: Mirror,
@@ -78,7 +81,8 @@ impl Subscription {
         self.mirror.revision
     }
 
-    /// Waits for the next change. Changes arrive whole, once and in order. Compacted changes arrive merged into one.
+    /// Waits for the next change. Each change arrives atomically, once and in order. If unread changes were compacted,
+    /// they arrive merged into one.
     pub async fn changed(&mut self) -> Result<()> {
         self.mirror.changed(|mirror| settings(mirror, self.prefix_bytes)).await
     }

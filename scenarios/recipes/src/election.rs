@@ -19,7 +19,7 @@ pub struct Leader {
     pub token: i64,
 }
 
-/// Follows an election without taking part.
+/// Watches the leader of an election, without being a candidate.
 #[derive(Debug)]
 pub struct Observer(Mirror);
 

@@ -10,7 +10,7 @@ pub enum Error {
     Lost,
     #[error("the write may or may not take effect: {}", .0.message())]
     UnknownOutcome(Status),
-    /// Sending the request again would not help.
+    /// A permanent error. Sending the request again would not help.
     #[error("the cluster refused the request: {}", .0.message())]
     Refused(Status),
     #[error("{0}")]

@@ -67,8 +67,8 @@ impl Lock {
         }
     }
 
-    /// Waits for the ordered lock. Waiters get it in the order of their arrival. A waiter that loses its lease goes to
-    /// the end of the queue.
+    /// Waits for the ordered lock, which is granted in the order of arrival. A waiter that loses its lease goes to the
+    /// end of the queue.
     pub async fn ordered(client: &Client, name: &str, owner: &str, ttl: Duration) -> Result<Self> {
         loop {
             let session = Session::open(client, ttl, OnSilence::GiveUp).await?;
@@ -79,15 +79,15 @@ impl Lock {
         }
     }
 
-    /// The fencing token. Every later holder has a higher one.
+    /// The fencing token. Each later holder of the lock gets a higher token.
     pub fn token(&self) -> i64 {
         self.token
     }
 
     /// Runs `work`, and cancels it with [`Error::Lost`] when this process learns that the lock is lost.
     ///
-    /// The error is [`Error::UnknownOutcome`] instead if a commit of this lock has no known outcome. Commits that have
-    /// succeeded stay in effect in both cases.
+    /// If a call of `commit` has an unknown outcome at that time, the error is [`Error::UnknownOutcome`] instead. With
+    /// either error, successful commits stay in effect.
     pub async fn while_held<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
         let deleted = until_deleted(&self.session.client, self.key.as_bytes(), self.token);
         let result = tokio::select! {
@@ -110,8 +110,8 @@ impl Lock {
 
     /// Executes the operations atomically if the lock is still held, and otherwise fails with [`Error::Lost`].
     ///
-    /// A call that fails or is cancelled releases the lock. Its request may still be under way, and could otherwise
-    /// overwrite a later write of this holder.
+    /// A call that fails or is cancelled releases the lock, because its request may still be in flight. If the holder
+    /// kept the lock, that request could overwrite one of the holder's later writes.
     pub async fn commit(&self, operations: Vec<RequestOp>) -> Result<TxnResponse> {
         if self.session.has_ended() {
             return Err(Error::Lost);
@@ -147,7 +147,8 @@ async fn compete(session: &Session, name: &str, owner: &str) -> Result<i64> {
     }
 }
 
-/// Each waiter watches only the one before it, so a release wakes one process.
+/// Joins the lock's queue, waits until this session is first, and returns the fencing token. Each waiter watches only
+/// its predecessor's key, so a release wakes one process.
 async fn queue(session: &Session, name: &str, owner: &str) -> Result<i64> {
     let Claim::Won(token) = session.claim(&session.own_key(name), owner).await? else {
         return Err(Error::Lost);
@@ -178,14 +179,16 @@ impl Drop for EndOnDrop<'_> {
     }
 }
 
-/// Protects a resource outside the cluster. The resource stores the fence with its data.
+/// Lets a resource outside the cluster refuse requests from former lock holders. The resource must store the `Fence`
+/// together with its data.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Fence {
     pub highest_token: i64,
 }
 
 impl Fence {
-    /// Whether to serve a request with this token. Check reads too, and check atomically with the request.
+    /// Whether to serve a request with this fencing token: false if a higher token has been seen. Call this for reads
+    /// as well as writes, and atomically with executing the request.
     #[must_use]
     pub fn admits(&mut self, token: i64) -> bool {
         self.highest_token = self.highest_token.max(token);

@@ -101,7 +101,7 @@ async fn run_until_stopped(arguments: Arguments) -> Result<(), Box<dyn Error>> {
     result
 }
 
-/// Dropped locks and registrations revoke their leases in background tasks.
+/// Waits until all background tasks have ended. Dropped locks and registrations revoke their leases in such tasks.
 async fn leases_are_revoked() {
     while Handle::current().metrics().num_alive_tasks() > 0 {
         sleep(Duration::from_millis(10)).await;

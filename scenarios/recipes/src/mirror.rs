@@ -23,7 +23,7 @@ pub(crate) struct Mirror {
     pub(crate) keys: BTreeMap<Bytes, KeyValue>,
     pub(crate) revision: i64,
     watch: Option<Streaming<WatchResponse>>,
-    /// The rest of the last response. A deleted key has version 0.
+    /// The changes from the last watch response that are not applied to `keys` yet. Version 0 marks a deletion.
     changes: VecDeque<KeyValue>,
 }
 
@@ -36,8 +36,8 @@ impl Mirror {
         Ok(Self { client, range, keys, revision, watch: None, changes })
     }
 
-    /// Applies the next revision that changes the range. If that is compacted, jumps to the current revision.
-    /// Cancelling the call loses no change.
+    /// Applies the next revision that changes the range. If that revision was compacted, reads the whole range again at
+    /// the current revision. Cancelling the call loses no change.
     pub(crate) async fn advance(&mut self) -> Result<()> {
         while self.changes.is_empty() {
             let response = self.receive().await?;
@@ -62,7 +62,7 @@ impl Mirror {
         Ok(())
     }
 
-    /// Advances until `view` gives another result than now.
+    /// Applies revisions until the result of `view` changes.
     pub(crate) async fn changed<T: PartialEq>(&mut self, view: impl Fn(&Self) -> T) -> Result<()> {
         let before = view(self);
         while view(self) == before {

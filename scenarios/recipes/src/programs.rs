@@ -21,11 +21,11 @@ pub enum LockKind {
     Ordered,
 }
 
-/// What every program needs.
+/// The client, lease TTL and event callback that each recipe program uses.
 pub struct Program {
     pub client: Client,
     pub ttl: Duration,
-    /// The binary prints the events, and the tests check them.
+    /// Called with each event of the program. The binary prints the events, and the tests check them.
     pub report: Box<dyn Fn(Event) + Send + Sync>,
 }
 
@@ -90,7 +90,8 @@ impl Program {
     pub async fn publish(&self, name: &str, changes: &Settings) -> Result<()> {
         loop {
             match config::update(&self.client, name, |it| it.extend(changes.clone())).await {
-                // Fixed values can be set again. An increment could not be repeated like this.
+                // Retries, which is safe because setting fixed values is idempotent. An increment must not be retried
+                // like this.
                 Err(Error::UnknownOutcome(_)) => {}
                 result => {
                     return result.map(|revision| (self.report)(Event::Published { revision }));

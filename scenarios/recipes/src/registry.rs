@@ -21,7 +21,8 @@ impl Registration {
     pub async fn new(client: &Client, service: &str, address: &str, ttl: Duration) -> Result<Self> {
         loop {
             let session = Session::open(client, ttl, OnSilence::KeepTrying).await?;
-            // With a fixed key, a delayed request of a crashed process could attach the key to its dying lease.
+            // Each session uses its own key. With a fixed key, a delayed request from a crashed process could attach
+            // the key to that process's lease, which is about to expire.
             let key = session.own_key(&path(service));
             match session.guard(session.claim(&key, address)).await {
                 Ok(Claim::Won(created)) => return Ok(Self { session, key, created }),
@@ -48,7 +49,7 @@ impl Registration {
     }
 }
 
-/// Follows the instances of a service.
+/// Watches the addresses of a service's registered instances.
 #[derive(Debug)]
 pub struct Discovery(Mirror);
 
@@ -67,7 +68,7 @@ impl Discovery {
     }
 }
 
-/// The web console looks for services under this prefix.
+/// The key prefix of a service. It must stay under `/services/`, where the web console looks for services.
 fn path(service: &str) -> String {
     format!("/services/{service}")
 }

@@ -24,7 +24,7 @@ pub(crate) async fn read(client: &Client, range: &RangeRequest) -> Result<RangeR
     retry(|| async { client.kv().range(range.clone()).await }).await
 }
 
-/// The create revision of a missing key is 0.
+/// A condition that `key` has this create revision. Revision 0 means that the key does not exist.
 pub(crate) fn created_at(key: &str, revision: i64) -> Compare {
     Compare {
         key: key.to_owned().into(),

@@ -1,4 +1,5 @@
-//! Sends requests with a timeout: repeatedly if that is harmless, and otherwise once.
+//! Sends requests with a timeout. `retry` is for requests that are safe to repeat, and `once` is for all other
+//! requests.
 
 use std::time::Duration;
 
@@ -8,7 +9,8 @@ use tonic::{Code, Response, Status};
 
 use crate::{Error, Result};
 
-/// The first timeout is short, so that a lease survives the move to another member.
+/// The timeout of the first attempt. It is short, so that a renewal can fail over to another member before the lease
+/// expires.
 const TIMEOUT_MIN: Duration = Duration::from_secs(1);
 const TIMEOUT_MAX: Duration = Duration::from_secs(10);
 pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -34,7 +36,8 @@ where
     }
 }
 
-/// Lets a request take effect at most once. Only a learner's refusal, which has no effect, leads to another attempt.
+/// Sends a request that must take effect at most once. Retries only if a learner refused the request, because the
+/// request then certainly had no effect.
 pub(crate) async fn once<T, F>(mut attempt: impl FnMut() -> F) -> Result<T>
 where
     F: Future<Output = tonic::Result<Response<T>>>,

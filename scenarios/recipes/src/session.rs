@@ -1,4 +1,4 @@
-//! A lease that a background task renews, and revokes at the end.
+//! A session is a lease that a background task keeps alive. The task revokes the lease when the session ends.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,12 +18,14 @@ use crate::{Client, Error, Result, requests};
 pub(crate) struct Session {
     pub(crate) client: Client,
     lease: i64,
-    /// Has no permits, and is closed when the session ends.
+    /// Signals the end of the session. The semaphore has no permits, so `acquire` waits until `end` closes it or the
+    /// lease is lost.
     alive: Arc<Semaphore>,
     task: JoinHandle<()>,
 }
 
-/// The create revision of a key, and whether the key belongs to this session.
+/// The result of trying to create a key: `Won` if this session owns the key, `Taken` if not. Both hold the key's create
+/// revision.
 pub(crate) enum Claim {
     Won(i64),
     Taken(i64),
@@ -33,7 +35,7 @@ pub(crate) enum Claim {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OnSilence {
     GiveUp,
-    /// The lease may still exist, because a new leader restarts all TTLs.
+    /// Keeps sending renewals. The lease may still exist, because a new leader restarts all TTLs.
     KeepTrying,
 }
 
@@ -50,7 +52,7 @@ impl Session {
             Ok(response.map(|granted| (sent, granted)))
         })
         .await?;
-        // The cluster raises a TTL that is below its minimum.
+        // Uses the granted TTL, because the cluster raises a requested TTL that is below its minimum.
         let ttl = Duration::from_secs(u32::try_from(granted.ttl).unwrap_or(u32::MAX).into());
         let lease = Lease { client: client.clone(), id: granted.id, ttl, on_silence };
         let alive = Arc::new(Semaphore::new(0));
@@ -134,7 +136,8 @@ impl Lease {
         _ = timeout(self.ttl, revoke).await;
     }
 
-    /// Counts the TTL from the sending of a request, so that the holder gives up before the cluster does.
+    /// Renews the lease until it is lost. The TTL is counted from when a request was sent, so that the local deadline
+    /// passes before the lease expires in the cluster.
     async fn renew_until_lost(&self, mut renewed: Instant) {
         let mut deadline = renewed + self.ttl;
         loop {
@@ -149,7 +152,7 @@ impl Lease {
         }
     }
 
-    /// Returns when the request was sent, or `None` if the lease has expired.
+    /// Renews the lease once. Returns the time at which the request was sent, or `None` if the lease has expired.
     async fn renew(&self) -> tonic::Result<Response<Option<Instant>>> {
         let sent = Instant::now();
         let request = tokio_stream::once(LeaseKeepAliveRequest { id: self.id });

@@ -1,4 +1,4 @@
-//! S10, S12: a configuration service.
+//! Tests the configuration service in the simulator (contracts S10, S12).
 
 use std::time::Duration;
 
@@ -14,12 +14,13 @@ fn version(settings: &Settings) -> u64 {
     settings.get("version").map_or(0, |version| version.parse().unwrap())
 }
 
-/// Each version changes one setting, adds one and removes one.
+/// The settings of a version. Compared with the previous version, one setting is changed, one is added and one is
+/// removed.
 fn settings_of(version: u64) -> Settings {
     [("version".to_owned(), version.to_string()), (format!("only-{version}"), String::new())].into()
 }
 
-/// Publishes the next version again and again, and once more after the faults.
+/// Keeps publishing new versions until an update succeeds after the faults have ended. Then publishes `done` and exits.
 async fn editor(machine: Machine<Log>) -> Outcome {
     let Program { client, report, .. } = program(&machine);
     loop {
@@ -43,7 +44,8 @@ async fn subscriber(machine: Machine<Log>) -> Outcome {
     Ok(program(&machine).subscribe("app").await?)
 }
 
-/// The versions that the programs with this prefix have published or received.
+/// The configuration versions that programs have published or received. Includes only programs whose name starts with
+/// `prefix`.
 fn versions(log: &Log, prefix: &str) -> Vec<u64> {
     let reports = log.0.iter().filter(|it| it.program.starts_with(prefix));
     reports

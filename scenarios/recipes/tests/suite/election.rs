@@ -1,4 +1,4 @@
-//! S14, S150: leader election with standbys.
+//! Tests leader election with standbys in the simulator (contracts S14, S150).
 
 use std::time::Duration;
 

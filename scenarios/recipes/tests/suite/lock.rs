@@ -1,4 +1,4 @@
-//! S13, S121, S149: exclusive and ordered locks.
+//! Tests exclusive and ordered locks in the simulator (contracts S13, S121, S149).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,7 +15,7 @@ const LONG_TTL: Duration = Duration::from_secs(600);
 
 fn workers(name: &str, kind: LockKind) -> Simulation<Log> {
     Simulation::new(name)
-        // Not every seed stalls a holder for longer than the TTL.
+        // Runs eight seeds, because the `sometimes` check needs a seed that stalls a holder for longer than the TTL.
         .seeds(0..8)
         .programs("worker", 3, move |machine| async move {
             Ok(program(&machine).lock(kind, "jobs", machine.name()).await?)
@@ -100,7 +100,8 @@ fn a_cancelled_write_releases_the_lock() {
 
 #[test]
 fn a_retry_recognises_its_own_key() {
-    // Every write takes longer than the first timeout, so each one takes effect and is sent again.
+    // The fsync takes longer than the client's first timeout. So the client retries each write, although its first
+    // attempt takes effect.
     scripted::<bool>("lost-response", 1, "fsync 1200ms\nelection-timeout 5s")
         .members(1)
         .program("worker", |machine| async move {

@@ -23,11 +23,12 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-/// Shorter than the TTL, so a lease ends in time only if its program revokes it.
+/// The time limit of each wait. It is shorter than `TTL`, so the test fails if a program lets its lease expire instead
+/// of revoking it.
 const PATIENCE: Duration = Duration::from_secs(300);
 const TTL: Duration = Duration::from_secs(3_600);
 const POLL: Duration = Duration::from_millis(20);
-/// The members before this one vote.
+/// The index of the learner. Members 0 to 2 are voters.
 const LEARNER: usize = 3;
 
 struct Cluster {
@@ -45,7 +46,8 @@ impl Cluster {
         let folder =
             Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("recipes-{}", process::id()));
         _ = fs::remove_dir_all(&folder);
-        // Outgoing connections use 127.0.0.1, so they cannot take these ports before the members do.
+        // Finds free ports on 127.0.0.2. Outgoing connections use 127.0.0.1, so they cannot take these ports before the
+        // members bind them.
         let reserve = |()| [(); 4].map(|()| TcpListener::bind("127.0.0.2:0").unwrap());
         let url = |it: TcpListener| format!("http://{}", it.local_addr().unwrap());
         let [client_urls, peer_urls] = [(); 2].map(reserve).map(|ports| ports.map(url));
@@ -87,7 +89,8 @@ impl Cluster {
         let urls = vec![self.peer_urls[LEARNER].clone()];
         let add = MemberAddRequest { peer_ur_ls: urls, is_learner: true };
         let list = MemberListRequest { linearizable: true };
-        // The learner may ask either voter for the members, so both must know it.
+        // Waits until both running voters list the learner, because the learner may fetch the member list from either
+        // one.
         for voter in [1, 2] {
             let mut api = self.client(&[voter]).cluster();
             self.wait(async {
@@ -118,7 +121,8 @@ impl Cluster {
         self.wait(detcd_daemon::stop(member));
     }
 
-    /// Programs know the members 0 and 2, so all of them use member 0 until member 2 starts.
+    /// Starts the recipes binary with members 0 and 2 as its endpoints. Until member 2 starts, the program must use
+    /// member 0.
     fn run(&self, arguments: &str) -> Running {
         let mut command = Command::new(env!("CARGO_BIN_EXE_detcd-recipes"));
         command.arg(format!("--endpoints={},{}", self.client_urls[0], self.client_urls[2]));
@@ -148,7 +152,7 @@ struct Running {
 }
 
 impl Running {
-    /// Waits for a line with this beginning, and returns its rest.
+    /// Waits for an output line that starts with `beginning`, and returns the rest of that line.
     fn prints(&self, beginning: &str) -> String {
         let start = Instant::now();
         loop {
@@ -217,7 +221,8 @@ fn every_recipe_works_and_moves_to_another_member() {
 
 fn a_program_waits_for_the_holder(cluster: &Cluster, kind: &str, held: Lock) {
     let waiter = cluster.run(&format!("{kind} {kind} a"));
-    // A program with a free lock shows how far the waiter could have come on this machine.
+    // Waits until a program with an uncontended lock has counted twice. By then, `waiter` would have printed a line if
+    // it were not blocked.
     let unhindered = cluster.run(&format!("{kind} free-{kind} b"));
     assert!(unhindered.count() < unhindered.count());
     assert_eq!(waiter.lines.try_recv(), Err(mpsc::TryRecvError::Empty));

@@ -1,4 +1,4 @@
-//! S9: a service registry with leases.
+//! Tests the lease-based service registry in the simulator (contract S9).
 
 use std::time::Duration;
 
@@ -27,7 +27,8 @@ fn a_registry_survives_random_faults() {
             _ = timeout(Duration::from_secs(5), program(&machine).register("web", "gone")).await;
             Ok(())
         })
-        // A balancer that has stopped following cannot know this instance.
+        // This instance registers only after the faults, so the balancer lists it only if the balancer's watch still
+        // works.
         .program("late", |machine| async move {
             while !machine.faults_are_over() {
                 tokio::time::sleep(Duration::from_secs(1)).await;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use detcd_recipes::programs::{Event, Program};
 use detcd_sim::{Machine, Simulation};
 
-/// Shorter than most random faults, so that leases expire.
+/// The lease TTL. It is shorter than most random faults, so that leases expire during faults.
 pub(crate) const TTL: Duration = Duration::from_secs(2);
 /// The seeds of tests with random faults. `.ci/nightly` runs more.
 pub(crate) const SEEDS: Range<u64> = 0..3;
@@ -37,7 +37,7 @@ impl Log {
         self.events().any(|event| *event == Event::Lost)
     }
 
-    /// No count is written twice, and no holder writes after its successor.
+    /// Whether fencing worked: no counter value was written twice, and no lock holder wrote after its successor.
     pub(crate) fn counts_are_fenced(&self) -> bool {
         let mut tokens = BTreeMap::new();
         let are_unique = self.events().all(|event| match event {
@@ -47,7 +47,7 @@ impl Log {
         are_unique && tokens.values().is_sorted()
     }
 
-    /// The program and the token of each count after the faults.
+    /// Returns the program name and fencing token of each counter increment that was reported after the faults ended.
     pub(crate) fn late_counts(&self) -> Vec<(&str, i64)> {
         let late = self.0.iter().filter(|it| it.is_after_faults);
         late.filter_map(|it| match it.event {
@@ -68,7 +68,8 @@ pub(crate) fn program(machine: &Machine<Log>) -> Program {
     Program { client, ttl: TTL, report }
 }
 
-/// One seed of a script. The run ends as soon after `seconds` as its `eventually` checks hold.
+/// A simulation that runs `script` for `seconds`, with one seed. The run then ends as soon as its `eventually` checks
+/// hold.
 pub(crate) fn scripted<S>(name: &str, seconds: u64, script: &str) -> Simulation<S>
 where
     S: Default + Debug + Send + 'static,
