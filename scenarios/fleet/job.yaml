@@ -1,12 +1,12 @@
-# A campaign on a Kubernetes cluster: each pod runs its share of the seeds and leaves a file of results.
+# Runs simulations on a Kubernetes cluster. Each pod runs one shard of the seeds and writes a results file.
 #
 #   kubectl apply -f scenarios/fleet/results.yaml    # the volume, once
 #   kubectl apply -f scenarios/fleet/job.yaml
-#   kubectl wait --for=condition=complete --timeout=8h job/detcd-sim    # or =failed: a violation fails its index
+#   kubectl wait --for=condition=complete --timeout=8h job/detcd-sim    # after a violation, the condition is `failed`
 #   # copy /results from the volume, then:
-#   cargo sim -- merge results/results-*.jsonl       # those of pods that were evicted, results-*.unfinished-*.jsonl, too
+#   cargo sim -- merge results/results-*.jsonl       # also matches the unfinished results of evicted pods
 #
-# The number of shards stands in two places: `completions`, and behind the slash in `args`.
+# To change the number of shards, edit both `completions` and the number after the slash in `args`.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -15,11 +15,12 @@ spec:
   completionMode: Indexed
   completions: 64
   parallelism: 64
-  # A pod that was evicted is run again and gives the same; one that found a violation is not.
+  # An evicted pod is retried, and repeats the same runs. A pod that found a violation is not retried.
   backoffLimitPerIndex: 3
   podFailurePolicy:
     rules:
-      # A pod that is evicted is asked to stop first, and then tells by its code that too little happened.
+      # An evicted pod gets SIGTERM and exits with code 2 (inconclusive). This rule comes first, so that the exit code
+      # does not fail the shard.
       - action: Ignore
         onPodConditions:
           - type: DisruptionTarget

@@ -1,8 +1,8 @@
-# The volume on which the pods of the Job beside this file leave their results, each under a name of its own.
+# The volume for the results of `job.yaml`. Each pod writes its own results file.
 #
-# All pods write to it, from many machines: it needs a storage class that has ReadWriteMany (NFS, CephFS, Filestore, EFS
-# and the like), to be named below if it is not the cluster's default. Where there is none, give each pod an `emptyDir`
-# instead and copy its /results before the Job is deleted.
+# Pods on many machines write to this volume, so its storage class must support ReadWriteMany (such as NFS, CephFS,
+# Filestore or EFS). Set `storageClassName` below if that class is not the default. Without such a class, give each pod
+# an `emptyDir` instead, and copy its /results before the Job is deleted.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -12,5 +12,6 @@ spec:
   # storageClassName: nfs
   resources:
     requests:
-      # Results are small; of each scenario that fails, pages and up to twenty histories of tens of megabytes, per pod.
+      # Results files are small. But for each failing scenario, each pod also writes report pages and up to twenty
+      # histories of tens of megabytes.
       storage: 50Gi

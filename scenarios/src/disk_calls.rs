@@ -8,7 +8,7 @@ use sim::disk::Call;
 /// received snapshot.
 pub(crate) const IN_THE_MAKING: &str = "state.redb.new-*";
 
-/// The disk calls of members by kind of file. Calls that concern the directory have no file. A test in
+/// The disk calls that members make, by file name pattern. The empty pattern stands for the directory. A test in
 /// `run/fault_sites` compares the list with the real calls.
 const CALLED: [(&str, &[Call]); 5] = [
     ("", &[Call::List, Call::SyncDirectory]),

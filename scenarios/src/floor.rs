@@ -1,4 +1,5 @@
-//! Minimum counts for a run. A run below them is inconclusive.
+//! Defines floors: the minimum numbers of events, such as crashes, that a run must reach. A run that misses a floor is
+//! inconclusive.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Floor {

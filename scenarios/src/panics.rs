@@ -12,7 +12,7 @@ thread_local! {
 
 static INSTALLED: Once = Once::new();
 
-/// The checker name in the finding for a member's panic.
+/// The checker name under which a member's panic is reported.
 pub const MEMBER_PANIC: &str = "member panic";
 
 /// Paths of the members' code: the store, and openraft as a published package or as a mutant's copy.
@@ -40,7 +40,7 @@ struct Captured {
 /// How a run classified a panic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Judged {
-    /// Whether the panic is a finding and not an error of the harness.
+    /// True if the panic counts as a bug of the store, false if it counts as an error of the harness.
     pub is_finding: bool,
     /// The description: which member or task panicked and when, with the panic's message and source location.
     pub message: String,
@@ -63,7 +63,7 @@ impl Slot {
         SLOT.with_borrow_mut(|slot| *slot = Some(self.clone()));
     }
 
-    /// Stops the redirection, so that panics of this thread are printed again.
+    /// Stops capturing this thread's panics, so that they are printed again.
     pub fn leave() {
         SLOT.with_borrow_mut(Option::take);
     }
@@ -101,7 +101,7 @@ impl Slot {
             .unwrap_or_else(|| "a panic without a message".to_owned());
         let place = info.location().map_or(String::new(), |place| format!(" ({place})"));
         if ABORTING.iter().any(|words| said == *words) {
-            // The process is about to end, so nothing can read the slot later.
+            // Prints the captured panics now, because the process aborts before anything can read them.
             let before = self.captured.try_lock().ok().and_then(|captured| captured.first.clone());
             let mut all: Vec<String> = before.into_iter().chain(last()).collect();
             all.dedup();
@@ -117,7 +117,7 @@ impl Slot {
     }
 }
 
-/// The message and location of the last panic that this thread sent to a slot.
+/// The message and location of the last panic that was captured on this thread.
 pub fn last() -> Option<String> {
     LAST.with_borrow(Clone::clone)
 }
@@ -156,6 +156,9 @@ mod tests {
             assert!(!is_of_member(&said(place)) && is_of_harness(&said(place)), "{place}");
         }
         let place = "/r/redb-4.4.0/src/db.rs:1:1";
-        assert!(!is_of_member(&said(place)) && !is_of_harness(&said(place)), "both use it");
+        assert!(
+            !is_of_member(&said(place)) && !is_of_harness(&said(place)),
+            "members and the harness both use redb"
+        );
     }
 }

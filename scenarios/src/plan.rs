@@ -16,7 +16,7 @@ pub use jepsen_like::workload::{Mix, Workload};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
     pub name: String,
-    /// The purpose in one sentence.
+    /// A short description of what the scenario tests.
     pub about: String,
     pub cluster: ClusterPlan,
     pub workload: Workload,
@@ -54,7 +54,8 @@ pub struct ClusterPlan {
     pub discovery: bool,
     pub speeds: Speeds,
     pub sizes: Sizes,
-    /// Writes per round of the final check that overwriting keys grows neither memory nor disk usage. 0 disables it.
+    /// The number of writes in each round of the growth check; 0 disables the check. At the end of a run, this check
+    /// verifies that overwriting keys increases neither memory nor disk usage.
     pub overwrites: u64,
 }
 

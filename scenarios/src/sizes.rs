@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use detcd_node::config::Config;
 
-/// The default segment size in a run: small, so that a run has several segments.
+/// The default size of a log segment in simulations. It is small, so that a run fills several segments.
 const SEGMENT_BYTES: u64 = 64 << 10;
 
 /// Overrides for a member's size limits. A field that is `None` keeps the member's default, except that `segment_bytes`

@@ -20,7 +20,8 @@ pub struct Speeds {
     pub fsync: Option<RangeInclusive<Duration>>,
     /// The bandwidth of a link in each direction, in bytes per second.
     pub bandwidth: Option<u64>,
-    /// The members with these speeds. All other machines are fast. If empty, all members and clients have these speeds.
+    /// The members to which the speeds above apply; all other machines are fast. If empty, the speeds apply to all
+    /// members and clients.
     pub slow_members: BTreeSet<usize>,
 }
 

@@ -54,7 +54,8 @@ pub fn plan(seed: u64) -> Plan {
     cluster.sizes = sizes::draw(dice("swarm sizes"));
     cluster.overwrites = sizes::overwrites(dice("swarm overwrites"));
     if cluster.overwrites > 0 {
-        // The plan checks that memory and disks do not grow, and a long log would hide such growth.
+        // Keeps the Raft log short. The run checks that memory and disk usage do not grow, and a long log would hide
+        // such growth.
         cluster.snapshot_count = cluster.snapshot_count.min(100);
     }
     let (holders, lockers) = leases(&mut dice("swarm leases"), users);
@@ -80,7 +81,7 @@ pub fn plan(seed: u64) -> Plan {
     Plan { name, about: ABOUT.to_owned(), cluster, workload, duration, steps, floors }
 }
 
-/// Returns the kinds of steps that occur in random plans, except those that campaigns do not count.
+/// Returns the kinds of steps that occur in random plans and appear in coverage statistics.
 pub fn kinds() -> BTreeSet<StepKind> {
     let steps = (0..KINDS_SEEDS).flat_map(|seed| plan(seed).steps);
     steps.filter(|step| step.action.is_class()).map(|step| step.action.kind()).collect()
@@ -143,8 +144,8 @@ fn slow_watchers(dice: &mut Dice) -> usize {
 /// Draws how many clients hold leases and how many take locks. One seed in three has lease holders, and one in five has
 /// lock clients.
 ///
-/// Runs with authentication have neither: permissions change during the run, and the log does not show whether a lease
-/// revocation was permitted.
+/// With authentication, both numbers are 0. Permissions change during such a run, and the checkers cannot see from the
+/// log whether a lease revocation was permitted.
 fn leases(dice: &mut Dice, users: u64) -> (usize, usize) {
     let holders = if dice.below(3) == 0 { dice.between(1..=4) as usize } else { 0 };
     let lockers = if dice.below(5) == 0 { dice.between(2..=4) as usize } else { 0 };
@@ -152,7 +153,7 @@ fn leases(dice: &mut Dice, users: u64) -> (usize, usize) {
 }
 
 /// Draws how many clients campaign through the election API. One seed in five has such clients. Runs with
-/// authentication have none, for the reason given at `leases`.
+/// authentication have none: elections use leases, and the log does not show whether a revocation was permitted.
 fn electors(dice: &mut Dice, users: u64) -> usize {
     let electors = if dice.below(5) == 0 { dice.between(2..=4) as usize } else { 0 };
     if users > 0 { 0 } else { electors }

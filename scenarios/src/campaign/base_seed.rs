@@ -8,11 +8,11 @@ pub fn base_seed(name: &str) -> u64 {
     if let Ok(number) = name.parse() {
         return number;
     }
-    // FNV-1a never changes, unlike the hash of the standard library.
+    // Uses FNV-1a, because the standard library's hash may change between Rust releases.
     let hash = name.bytes().fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     });
-    // The result has at most 40 bits. It is short enough to read aloud, and leaves room for the seeds that follow.
+    // Keeps 40 bits, so that the seed is short enough to read aloud and counting up from it cannot overflow.
     (hash ^ (hash >> 32)) & 0xff_ffff_ffff
 }
 

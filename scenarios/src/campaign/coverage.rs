@@ -13,7 +13,7 @@ use crate::swarm;
 const RUNS_MIN: usize = 200;
 
 /// Counts how often the campaign executed each kind of step and reached each rare state. Faults in disk calls are
-/// listed only if the swarm ran, because a script reaches only the faults that it names.
+/// listed only if the campaign has random (swarm) runs, because a script reaches only the faults that it names.
 pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Coverage> {
     let faults = kinds(subjects).into_iter().map(|kind| ("fault", kind.name().to_owned()));
     let states = RARE_STATES.into_iter().map(|state| ("state", state.to_owned()));
@@ -34,8 +34,8 @@ pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Coverage> {
         .collect()
 }
 
-/// Returns the floor that the swarm must execute every step kind; it demands nothing below `RUNS_MIN` runs. `None` if
-/// the campaign does not include the swarm.
+/// Returns the requirement that the random (swarm) runs together execute every kind of step. With fewer than `RUNS_MIN`
+/// such runs, the required number is 0. `None` if the campaign does not include the swarm.
 pub(super) fn floor(subjects: &[&Subject], campaign: &Campaign) -> Option<Floor> {
     let place = subjects.iter().position(is_swarm)?;
     let runs = &campaign.scenarios.get(place)?.runs;

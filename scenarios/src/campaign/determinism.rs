@@ -26,10 +26,10 @@ pub(super) fn confirm(subject: &Subject, run: &mut Run) {
     run.repeats = Some(is_same);
 }
 
-/// Returns the floor that every rerun must match its first run. `None` if nothing was rerun.
+/// Returns the requirement that every rerun has the same events as its first run. `None` if nothing was rerun.
 pub(super) fn floor(campaign: &Campaign) -> Option<Floor> {
     let answers: Vec<bool> = campaign.runs().filter_map(|run| run.repeats).collect();
-    let name = "run twice, the same".to_owned();
+    let name = "identical reruns".to_owned();
     let reached = answers.iter().filter(|is_same| **is_same).count() as u64;
     Some(Floor { name, reached, needed: answers.len() as u64 }).filter(|floor| floor.needed > 0)
 }

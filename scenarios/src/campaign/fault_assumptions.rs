@@ -1,7 +1,7 @@
 //! Lists the store's assumptions about disks, links and clocks, and counts the faults of a run that tested them.
 //!
-//! A passing run says nothing about faults that it did not inject. A violation is not a bug of the store if the run
-//! broke one of these assumptions. TigerBeetle's fault atlas keeps similar records.
+//! A passing run says nothing about faults that it did not inject. If a run broke one of these assumptions, its
+//! violations are not bugs of the store. TigerBeetle's fault atlas keeps similar records.
 
 use std::collections::BTreeMap;
 
@@ -36,8 +36,8 @@ pub(super) fn ledger(plan: &Plan, ran: &Ran) -> Ledger {
         let kinds = ran.struck.iter().filter(|(kind, _)| kind.harm() == Some(harm));
         kinds.map(|(_, times)| times).sum()
     };
-    // Outages are counted by fault, not by step: a step may stop several members, and the end of a run injects faults
-    // without any step.
+    // Counts outages from the fault records instead of the steps. One step may stop several members, and the final
+    // phase of a run injects faults that are not steps.
     let ended = |is_meant: fn(&Outage) -> bool| -> u64 {
         ran.faults
             .iter()

@@ -21,7 +21,7 @@ const STATED: [Counter; 10] = [
 
 const SWARM_RUNS_MIN: u64 = 10;
 
-/// The minimum total of a counter per 100 swarm runs. A single run may contribute 0.
+/// The minimum total of a counter per 100 random (swarm) runs. A single run may contribute 0.
 fn per_hundred(counter: Counter) -> u64 {
     match counter {
         Counter::Acks => 5_000,
@@ -48,8 +48,8 @@ pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Floor> {
     counted.collect()
 }
 
-/// Returns the requirement that every script has run, which detects missing results of a shard. `None` if the campaign
-/// has fewer than two scripts.
+/// Returns the requirement that every script has run. It detects that a shard's results are missing. `None` if the
+/// campaign has fewer than two scripts.
 pub(super) fn scripts(subjects: &[&Subject], campaign: &Campaign) -> Option<Floor> {
     let all = subjects.iter().zip(&campaign.scenarios);
     let scripts = all.filter(|(subject, _)| matches!(subject, Subject::Script(_)));
@@ -66,7 +66,7 @@ fn needed(counter: Counter, subjects: &[&Subject], campaign: &Campaign) -> u64 {
     let of_scenario = |(subject, scenario): (&&Subject, &reports::Scenario)| {
         let runs = scenario.runs.len() as u64;
         match subject {
-            // A few runs may lack a kind of event by chance.
+            // A small number of runs may lack a kind of event by chance, so only acknowledged writes are required.
             Subject::Swarm if runs < SWARM_RUNS_MIN && counter != Counter::Acks => 0,
             Subject::Swarm => runs * per_hundred(counter) / 100,
             Subject::Script(plan) => {

@@ -1,4 +1,4 @@
-//! Executes many runs in parallel and judges them together.
+//! Runs a campaign: many simulation runs, executed in parallel, with one overall verdict.
 //!
 //! The `cli` module handles the command line and the terminal.
 
@@ -147,7 +147,7 @@ pub fn run(settings: &Settings, listener: &mut impl Listener) -> Campaign {
     campaign
 }
 
-/// Returns an unmet floor if the campaign was stopped before its minimum number of runs.
+/// If the campaign was stopped before its minimum number of runs, returns that unmet requirement.
 fn stopped(settings: &Settings, campaign: &Campaign) -> Option<Floor> {
     let name = "runs that were asked for".to_owned();
     let reached = campaign.runs().count() as u64;

@@ -56,7 +56,8 @@ impl Gathered {
         self.progress.time_left = self.end.map(|end| end.saturating_duration_since(Instant::now()));
         self.progress.failed += u64::from(run.verdict != Verdict::Pass);
         self.progress.simulated_us += run.simulated_us;
-        // A story (the timeline and tables of a run's page) is large, so only the first runs to finish keep theirs.
+        // Only the first runs to finish keep their story (the timeline and tables for the report page), because stories
+        // are large.
         if run.story.is_some() && !self.stories.admits(task.batch) {
             run.story = None;
         }
@@ -90,7 +91,7 @@ mod tests {
     use super::*;
     use crate::campaign::{Batch, Details, Subject};
 
-    /// A listener that collects the seeds of the runs that have a story.
+    /// A listener that collects the seeds of the runs that kept their `story`.
     #[derive(Default)]
     struct Listening(Vec<u64>);
 

@@ -29,8 +29,8 @@ pub struct Details {
     pub histories: Option<PathBuf>,
 }
 
-/// The command that starts this program with the same build profile. Only the same profile repeats a run exactly: with
-/// debug assertions, libraries read more from the disks, which takes simulated time.
+/// The command that starts this program with its current build profile. A replay must use the same profile to be exact:
+/// with debug assertions, libraries read more from the disks, which takes simulated time.
 pub fn invocation() -> &'static str {
     if cfg!(debug_assertions) { "cargo sim" } else { "cargo sim --release" }
 }
@@ -124,8 +124,8 @@ fn replace_history(
     writer.finish().map(drop)
 }
 
-/// Builds the result of a run aborted by a panic. This is usually a harness panic, because the run catches member
-/// panics; but the cleanup after a member panic may panic again.
+/// Builds the result of a run that a panic aborted. The panic usually comes from the harness, because the run catches
+/// panics of members. But the cleanup after a member's panic may panic again.
 fn panicked(plan: &Plan, seed: u64, slot: &Slot) -> Run {
     let Judged { is_finding, message } = slot.judged().unwrap_or_else(|| {
         let message = slot.first().unwrap_or_else(|| "an unrecorded panic".to_owned());

@@ -1,19 +1,20 @@
 //! Limits how many runs of a campaign keep their stories (the timeline, tables and log for a report page). Stories are
 //! large, and if the store is broken, every run has one.
 
-/// The maximum number of stories per scenario. Failures of one scenario look alike, so a few are enough.
+/// The maximum number of detailed run reports (stories) per scenario. Failures of one scenario look alike, so a few are
+/// enough.
 const OF_ONE_MAX: usize = 5;
-/// If a campaign has this many stories, each further scenario keeps only one.
+/// Once a campaign has this many detailed run reports (stories), each further scenario keeps only one.
 const OF_ALL_MAX: usize = 50;
 
-/// The number of stories kept so far, for each scenario.
+/// Counts the detailed run reports (stories) that each scenario has kept so far.
 #[derive(Debug, Clone, Default)]
 pub struct StoryQuota {
     of_each: Vec<usize>,
 }
 
 impl StoryQuota {
-    /// Whether to keep another story of this scenario. If so, the story is counted.
+    /// Whether this scenario may keep another detailed run report. If so, counts that report.
     pub fn admits(&mut self, scenario: usize) -> bool {
         let all: usize = self.of_each.iter().sum();
         if self.of_each.len() <= scenario {

@@ -141,7 +141,7 @@ mod tests {
         };
         assert_eq!(due(&late(0), Shard::WHOLE).len(), 2);
         assert_eq!(count(&late(0), Shard::WHOLE), None);
-        // `at_least` seeds run in any case.
+        // The first `at_least` seeds run even after the deadline, with any number of shards.
         for of in [1, 2, 5] {
             let shards = (0..of).map(|index| Shard::new(index, of).unwrap());
             let due = shards.map(|shard| {

@@ -48,7 +48,7 @@ pub(super) struct OneRun {
 
 impl From<OneRun> for RunName {
     fn from(OneRun { name, seed }: OneRun) -> Self {
-        // A path may contain a colon that no seed follows.
+        // If `name` does not parse as NAME:SEED, all of it names the scenario. It may be a path that contains a colon.
         let named = name.parse().unwrap_or(Self { scenario: name, seed: 0 });
         Self { seed: seed.unwrap_or(named.seed), ..named }
     }

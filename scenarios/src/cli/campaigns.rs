@@ -85,7 +85,7 @@ pub(super) fn jobs(common: &Common) -> usize {
     }
 }
 
-/// The settings of a campaign that runs the same seeds for every subject.
+/// The settings of a campaign that runs the same seeds for every scenario in `subjects`.
 fn settings(common: &Common, title: &str, subjects: Vec<Subject>, seeds: Range<u64>) -> Settings {
     let batch = |subject| Batch::all(subject, seeds.clone());
     batches(common, title, subjects.into_iter().map(batch).collect())
@@ -132,8 +132,8 @@ pub(super) fn report(
     let Watching { screen, mut results, trouble } = watching;
     drop(screen);
     trouble.map_or(Ok(()), Err).map_err(unwritten)?;
-    // A results file without an end record belongs to an unfinished campaign. The next campaign renames such a file
-    // instead of replacing it.
+    // Writes the end record only if the campaign is complete. The next campaign renames a results file without that
+    // record, instead of overwriting it.
     if campaign::is_whole(&settings, &campaign) {
         results.end(campaign.wall_us).map_err(unwritten)?;
     }
@@ -154,7 +154,7 @@ fn origin(settings: &Settings) -> Origin {
 fn tell_of(aside: &Path) {
     let folder = aside.parent().unwrap_or(Path::new("")).join("unfinished");
     complain(&format!(
-        "an earlier campaign did not come to its end; its results are kept, and these are its pages: \
+        "an earlier campaign did not finish; its results are kept, and this command writes its report: \
          {} -- merge {} --report-dir {}",
         campaign::invocation(),
         aside.display(),

@@ -59,8 +59,8 @@ pub(super) fn determinism(
     Ok(if differing == 0 { Verdict::Pass } else { Verdict::Violation })
 }
 
-/// Repeats each run and returns the event hash of every repetition. Each repetition is a separate task, so it follows a
-/// different run on its thread. This reveals state that leaks from one run to the next.
+/// Executes each run `times` times and returns the event hashes. Each repetition is a separate pool task, so different
+/// runs precede the repetitions on their threads. This reveals state that leaks from one run to the next.
 fn digests(
     common: &Common,
     runs: &[(&Subject, u64)],

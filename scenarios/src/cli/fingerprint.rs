@@ -38,7 +38,7 @@ mod tests {
 
     #[test]
     fn a_program_has_one_fingerprint_and_another_has_another() {
-        let own = fingerprint().expect("a test can be read");
+        let own = fingerprint().expect("the test binary is readable");
         assert_eq!(own.len(), DIGITS);
         assert_eq!(fingerprint(), Some(own.clone()));
         assert_eq!(hash(&b"abc"[..]).ok().as_deref(), Some("ba7816bf8f01cfea"));

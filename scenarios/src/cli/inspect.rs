@@ -70,7 +70,7 @@ fn print_member(member: &Member) {
     ));
     match &member.view {
         Some(view) => member_state::print(view),
-        None if member.is_up => say("  it has not come up yet"),
+        None if member.is_up => say("  the member is still starting"),
         None => {}
     }
     say("  file                                               bytes    durable  pending sectors");

@@ -54,7 +54,8 @@ fn unread(path: &Path, error: ReadError) -> Trouble {
         }
         ReadError::Malformed { line, reason } => {
             let text = reason.to_string();
-            // Each line is parsed alone, so the parser always reports line 1.
+            // Strips the position from the parser's message. Each line is parsed alone, so the parser always reports
+            // line 1.
             let place = format!(" at line {} column {}", reason.line(), reason.column());
             let column = reason.column();
             let reason = text.strip_suffix(&place).unwrap_or(&text).to_owned();
@@ -71,7 +72,7 @@ fn options(path: &Path, of: Option<&RunName>) -> Result<Options, Trouble> {
     };
     let Some((subject, seed)) = named else {
         complain(&format!(
-            "{}: no scenario is called like this file, so all clocks are taken for true; `--of NAME:SEED` names it",
+            "{}: the file name matches no scenario, so clocks are assumed exact; name the run with `--of NAME:SEED`",
             path.display()
         ));
         return Ok(Options::default());

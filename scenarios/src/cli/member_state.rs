@@ -51,7 +51,7 @@ fn rest(what: &str, count: usize, shown: usize) {
 fn print_raft(raft: &Standing, durable: Option<u64>) {
     let index = |index: Option<u64>| index.map_or("-".to_owned(), |index| index.to_string());
     let leader = raft.leader.map_or("nobody".to_owned(), |leader| format!("{leader:x}"));
-    let quorum = if raft.is_vote_committed { ", as a quorum does" } else { "" };
+    let quorum = if raft.is_vote_committed { " (committed)" } else { "" };
     say(&format!(
         "  raft: term {}, votes for {:x}{quorum}, follows {leader}",
         raft.term, raft.voted_for
@@ -92,7 +92,7 @@ fn print_watcher(watching: &Watching) {
         }
     };
     let where_it_is = match watching.lags_at {
-        None => "hears what is published".to_owned(),
+        None => "is up to date".to_owned(),
         Some(next) => format!("lags, and wants revision {next} next"),
     };
     say(&format!(

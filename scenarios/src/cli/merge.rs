@@ -16,7 +16,7 @@ pub(super) fn merge(common: &Common, files: &[PathBuf]) -> Result<Verdict, Troub
     for path in files {
         let results = Results::read(path)?;
         if results.wall_us.is_none() {
-            complain(&format!("{}: its process did not come to the end", path.display()));
+            complain(&format!("{}: the campaign did not finish", path.display()));
         }
         all.push((path.clone(), results));
     }

@@ -87,8 +87,8 @@ fn usage(error: &clap::Error) -> ExitCode {
 fn perform(arguments: Arguments) -> Result<Verdict, Trouble> {
     let Arguments { command, common } = arguments;
     match command {
-        // Without a command, `cargo sim` usually runs for a minute. Shards run a fixed set of seeds instead, because
-        // their work must not depend on the speed of a machine.
+        // Without a command, `cargo sim` runs for a minute. With `--shard`, it runs a fixed set of seeds instead,
+        // because a shard's work must not depend on the speed of its machine.
         None if common.shard != Shard::WHOLE => campaigns::scripted(&common, None, false, &[]),
         None => timed_campaigns::quick(&common),
         Some(Command::List) => describe::list(),

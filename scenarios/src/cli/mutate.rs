@@ -45,7 +45,8 @@ pub(super) fn mutants(
     try_out(&workshop, &chosen, trial, board)
 }
 
-/// Checks that all patches apply and compile, then tests `count` of them, picked by `base` or else the commit hash.
+/// Checks that all mutant patches apply and compile, then tests `count` of them. The selection is derived from `base`,
+/// which defaults to the commit hash.
 pub(super) fn rotate(
     count: usize,
     base: Option<String>,
@@ -60,7 +61,7 @@ pub(super) fn rotate(
     let all = workshop.mutants(&[])?;
     let turn = base_seed(&base.or_else(commit).unwrap_or_default());
     let first = usize::try_from(turn % all.len() as u64).unwrap_or(0);
-    // Neighbouring mutants are similar, so a stride selects different kinds.
+    // Picks mutants at even intervals across the list, because neighbours in the list are similar bugs.
     let stride = (all.len() / count.max(1)).max(1);
     let place = |number: usize| (first + number * stride) % all.len();
     let chosen: Vec<Mutant> =
@@ -124,7 +125,8 @@ fn ending(mutant: &Mutant, trial: &Trial, fate: &Fate) -> String {
     }
 }
 
-/// Formats a mutant's kills: the seeds needed (median and per campaign), the first kill's checker, and total times.
+/// Describes how a mutant was detected: the number of seeds needed (median and per campaign), the checker that detected
+/// it first, and the total times.
 fn told(kills: &[Kill]) -> String {
     let seeds: Vec<u64> = kills.iter().map(|kill| kill.seeds).collect();
     let middle = median(seeds.clone()).unwrap_or_default();

@@ -116,7 +116,7 @@ fn scenario_line(scenario: &Scenario) -> String {
 pub(super) enum Times {
     /// The time from the start to the end of the campaign.
     Campaign,
-    /// The sum of the times of all runs. It replaces the campaign's time, which is unknown if the process was killed.
+    /// The sum of the times of all runs. Used if the campaign's own duration is unknown because its process was killed.
     Runs,
 }
 

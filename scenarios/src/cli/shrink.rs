@@ -1,4 +1,4 @@
-//! Implements `shrink`.
+//! Implements the `shrink` command, which reduces a failing run to a small script.
 
 use std::fs;
 use std::sync::atomic::Ordering;
@@ -15,7 +15,8 @@ use crate::plan::{Action, Plan};
 use crate::script::with_seed;
 use crate::shrink::{Case, Search};
 
-/// Saves the smallest plan as a script, and runs that script to write its page.
+/// Searches for the smallest plan that fails in the same way as `run`. Saves that plan as a script, and runs the script
+/// to write its report page.
 pub(super) fn shrink(common: &Common, run: &RunName, budget: Duration) -> Result<Verdict, Trouble> {
     let end = Instant::now() + budget;
     let original = Case { plan: find(&run.scenario)?.plan(run.seed), seed: run.seed };
@@ -57,14 +58,16 @@ fn simulate(case: &Case) -> Run {
     run_one(&Subject::Script(case.plan.clone()), case.seed, &Details::default())
 }
 
-/// The checker and the rule of the first violation. Without a rule, the letters of the message identify the finding.
+/// Identifies a run's first violation by its checker and the broken rule. If the violation names no rule, its message
+/// is used. Only letters are kept, because numbers vary between runs.
 fn symptom(run: &Run) -> Option<(String, String)> {
     let finding = run.findings.first().filter(|_| run.verdict == Verdict::Violation)?;
     let text = if finding.rule.is_empty() { &finding.message } else { &finding.rule };
     Some((finding.checker.clone(), text.chars().filter(|letter| letter.is_alphabetic()).collect()))
 }
 
-/// `check serves` would fail on a correct store if the plan lost members or repairs, or ended during the check.
+/// Whether a correct store could still pass the reduced `plan`. A plan with `check serves` must keep the original
+/// cluster, duration and repair steps, because the check could fail without them even on a correct store.
 fn is_fair(plan: &Plan, original: &Plan) -> bool {
     let count = |plan: &Plan, counts: fn(&Action) -> bool| {
         plan.steps.iter().filter(|step| counts(&step.action)).count()

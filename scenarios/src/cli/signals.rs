@@ -35,7 +35,7 @@ async fn listen((mut interrupt, mut terminate): (Signal, Signal), raised: &Atomi
         if raised.swap(true, Ordering::Relaxed) {
             process::exit(BY_SIGNAL + number);
         }
-        complain("stopped: the runs under way are finished and told of; once more ends them, too");
+        complain("stopping after the current runs; send the signal again to exit at once");
     }
 }
 

@@ -16,7 +16,7 @@ const ENDLESS: u64 = 1 << 40;
 /// The duration of `cargo sim` without a command: a minute, minus the time for the report.
 const QUICK: Duration = Duration::from_secs(55);
 
-/// Runs scripted scenarios with one seed, then the swarm, for a minute in total.
+/// Runs each scripted scenario with one seed, then random scenarios, for a minute in total.
 pub(super) fn quick(common: &Common) -> Result<Verdict, Trouble> {
     let until = Until { end: Some(Instant::now() + QUICK), at_least: 0 };
     let once = |subject| Batch { subject, seeds: 0..1, until: Some(until) };
@@ -34,7 +34,8 @@ pub(super) fn quick(common: &Common) -> Result<Verdict, Trouble> {
     Ok(verdict)
 }
 
-/// Runs scripts with one seed in up to three quarters of the time, and random scenarios in the rest.
+/// Runs each script with one seed, using up to three quarters of the time budget. Runs random scenarios for the
+/// remaining time.
 pub(super) fn check(common: &Common, check: &Check) -> Result<Verdict, Trouble> {
     let (start, budget) = (Instant::now(), check.budget.0);
     let own = check.scripts.iter().map(|name| campaign::find(name));

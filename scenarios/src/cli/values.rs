@@ -20,7 +20,7 @@ impl From<SeedRange> for Range<u64> {
 pub(super) enum SeedRangeError {
     #[error("a range of seeds is written A..B, such as 0..20")]
     Form,
-    #[error("no seed is in it: B must be greater than A")]
+    #[error("the range is empty: B must be greater than A")]
     Empty,
     #[error("there are more than a hundred million seeds in it")]
     Long,
@@ -48,7 +48,7 @@ impl FromStr for SeedRange {
     }
 }
 
-/// A run, written as `NAME:SEED`, as `NAME` for seed 0, or as `SEED` for a run of the swarm.
+/// Identifies a run. The forms are `NAME:SEED`, `NAME` (seed 0), and `SEED` (the random scenario `swarm`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct RunName {
     pub(super) scenario: String,
@@ -75,7 +75,7 @@ impl FromStr for RunName {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a run is written NAME:SEED, such as swarm:7, and one of the swarm also as 7")]
+#[error("write a run as NAME:SEED, such as swarm:7; a bare number is a seed of `swarm`")]
 pub(super) struct RunNameError;
 
 /// A simulated time since the start of a run, such as 12.345s.
@@ -83,7 +83,7 @@ pub(super) struct RunNameError;
 pub(super) struct Moment(pub(super) Duration);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a moment is written such as 12.345s")]
+#[error("write the time in seconds, such as 12.345s")]
 pub(super) struct MomentError;
 
 impl FromStr for Moment {
@@ -108,7 +108,7 @@ impl FromStr for Moment {
 pub(super) struct Budget(pub(super) Duration);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a time is written such as 120s, 10m or 8h, and is not zero")]
+#[error("write a positive duration, such as 120s, 10m or 8h")]
 pub(super) struct BudgetError;
 
 impl FromStr for Budget {

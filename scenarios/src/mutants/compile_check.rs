@@ -22,7 +22,7 @@ impl Workshop {
     }
 }
 
-/// A tree to which patches are applied.
+/// A source tree to which patches are applied. Tests use a fake implementation.
 trait Bench<P> {
     /// Resets the tree to its unpatched state and prepares it for applying any of `patches`.
     fn clear(&mut self, patches: &[P]) -> Result<()>;
@@ -116,7 +116,7 @@ mod tests {
 
     fn found(patches: &[Patch]) -> (Vec<(Patch, Misfit)>, usize) {
         let mut fake = Fake::default();
-        let found = misfits(patches, &mut fake).expect("nothing is in the way");
+        let found = misfits(patches, &mut fake).expect("the fake tree returns no errors");
         (found, fake.checks)
     }
 
@@ -125,7 +125,11 @@ mod tests {
         let many: Vec<Patch> = (1..40).map(|place| (place, true)).collect();
         assert_eq!(found(&many), (Vec::new(), 1));
         assert_eq!(found(&[]), (Vec::new(), 0));
-        assert_eq!(found(&[(1, true), (1, true), (1, true)]), (Vec::new(), 3), "all of one place");
+        assert_eq!(
+            found(&[(1, true), (1, true), (1, true)]),
+            (Vec::new(), 3),
+            "the patches conflict"
+        );
     }
 
     #[test]

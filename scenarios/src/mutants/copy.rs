@@ -53,7 +53,8 @@ pub(super) fn lend_dependencies(built: &Path, target: &Path) -> Result<()> {
     for folder in ["deps", "build"] {
         link_folder(&built.join(folder), &target.join(folder))?;
     }
-    // Cargo changes these files in place, so they are copied.
+    // Copies the fingerprints instead of linking them. Cargo modifies them in place, which would also change the
+    // originals.
     let fingerprints = built.join(".fingerprint");
     if fingerprints.is_dir() {
         copy_folder(&fingerprints, &target.join(".fingerprint"))?;
@@ -69,7 +70,7 @@ fn link_folder(from: &Path, to: &Path) -> Result<()> {
         if path.is_dir() {
             link_folder(&path, &target)?;
         } else if fs::hard_link(&path, &target).is_err() {
-            // Hard links cannot cross file systems.
+            // Skips the file, which Cargo then rebuilds. Linking fails if the folders are on different file systems.
             continue;
         }
     }

@@ -12,10 +12,10 @@ use reports::{Campaign, Run, Verdict};
 use super::{Mutant, MutantError, Result, Workshop, file};
 use crate::swarm;
 
-/// The maximum number of seeds per process. A process ends at the first finding.
+/// The maximum number of seeds that one child process runs. The process stops at the first violation.
 const BATCH: u64 = 20;
 
-/// The result of a campaign that found a mutant.
+/// Describes how a series of runs (a campaign) detected a mutant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Kill {
     /// The number of seeds that the campaign needed, including the seed that failed.
@@ -117,12 +117,13 @@ impl Workshop {
             let last = last.unwrap_or("nothing");
             let (path, status) = (records.display(), ran.status);
             MutantError::Records(format!(
-                "{path}: {source}; {status}, and the last it said is: {last}"
+                "{path}: {source}; {status}; last line of standard error: {last}"
             ))
         })?;
         let campaign: Campaign = serde_json::from_slice(&json)
             .map_err(|error| MutantError::Records(error.to_string()))?;
-        // A program that was asked to stop ends normally with fewer runs.
+        // Checks that all seeds were run. A child process that was stopped by a signal also writes its records, but
+        // with fewer runs.
         let is_whole = campaign.runs().count() as u64 == to - from;
         if is_whole || campaign.verdict == Verdict::Violation {
             return Ok(campaign);

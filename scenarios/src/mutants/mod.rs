@@ -31,7 +31,7 @@ pub use self::patch::Mutant;
 pub use self::scoreboard::{Row, Scoreboard, median};
 use crate::campaign;
 
-/// The campaigns for one mutant start this many seeds apart.
+/// The distance between the first seeds of a mutant's campaigns, so that their seed ranges do not overlap.
 const CAMPAIGN_SEEDS: u64 = 1 << 20;
 
 #[derive(Debug, thiserror::Error)]
@@ -46,7 +46,7 @@ pub enum MutantError {
     Unknown { name: String, folder: PathBuf },
     #[error("the source of openraft cannot be found: {0}")]
     Upstream(String),
-    #[error("another `mutants` of this tree is at work; it has {lock}")]
+    #[error("another `mutants` command is running in this tree; it holds {lock}")]
     Busy { lock: PathBuf },
     #[error("a campaign of the mutant left no records that can be read: {0}")]
     Records(String),
@@ -66,7 +66,8 @@ pub struct Trial {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fate {
     Killed(Vec<Kill>),
-    /// One campaign did not find the mutant. The list contains the results of the earlier campaigns, which found it.
+    /// A campaign ran all its seeds without detecting the mutant. The list holds the results of the earlier campaigns,
+    /// which all detected it.
     Survived(Vec<Kill>),
     /// This seed also fails without the mutant.
     TreeFails(u64),
@@ -82,7 +83,7 @@ pub struct Workshop {
     tree: PathBuf,
     copy: PathBuf,
     target: PathBuf,
-    /// The lock file, which keeps other processes from using the copy while it is open.
+    /// The lock file. While this handle is open, no other process can use the copy.
     _lock: fs::File,
 }
 
@@ -95,7 +96,7 @@ impl Workshop {
         let tree = fs::canonicalize(&tree).map_err(|source| file(&tree, source))?;
         let mut hasher = DefaultHasher::new();
         tree.hash(&mut hasher);
-        // The path must stay the same, or Cargo rebuilds everything.
+        // The copy has the same path each time, because Cargo would rebuild everything under a new path.
         let copy = env::temp_dir().join(format!("detcd-mutants-{:016x}", hasher.finish()));
         let target = tree.join("target").join("mutants");
         let path = copy.with_extension("lock");
@@ -143,8 +144,8 @@ impl Workshop {
         Ok(campaign::find(&mutant.scenario).err().map(|error| error.to_string()))
     }
 
-    /// Builds the mutant and runs the trial's campaigns, stopping at the first that fails to kill it. After each kill,
-    /// checks that the unpatched tree passes the same seeds; `passed` caches those results.
+    /// Builds the mutant and runs the trial's campaigns, until one of them misses the mutant. After each detection,
+    /// checks that the unpatched tree passes the same seeds. `passed` caches the results of those checks.
     pub fn try_out(&self, mutant: &Mutant, trial: &Trial, passed: &mut Passed) -> Result<Fate> {
         self.fresh(mutant.is_upstream)?;
         if let Some(why) = self.apply(mutant)? {

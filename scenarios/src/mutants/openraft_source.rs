@@ -39,7 +39,7 @@ pub(super) fn find(metadata: &[u8]) -> Result<PathBuf> {
 /// Synchronises `root/openraft` with the source. Equal files stay untouched.
 pub(super) fn copy(source: &Path, root: &Path) -> Result<()> {
     let target = root.join(FOLDER);
-    // Files of an older release must not remain.
+    // Deletes a copy of another openraft version, so that none of its files remain.
     if !fs::read_to_string(target.join("Cargo.toml"))
         .is_ok_and(|old| old.contains(&source_line(source)))
     {

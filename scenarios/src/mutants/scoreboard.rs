@@ -124,7 +124,8 @@ impl Scoreboard {
         Ok(Self { resumes: true, ..Self::open(folder)? })
     }
 
-    /// The latest killed or survived row for this mutant, first seed and campaign count. Always `None` unless resuming.
+    /// Returns the mutant's latest saved result for the same first seed and number of campaigns. Only results in which
+    /// the mutant was detected or survived count. Always `None` unless resuming.
     pub fn known(&self, mutant: &Mutant, trial: &Trial) -> Option<&Row> {
         let mut rows = self.rows.iter().rev().filter(|_| self.resumes);
         rows.find(|row| row.mutant == mutant.name && row.is_of(trial) && row.is_tried)
@@ -151,7 +152,7 @@ impl Scoreboard {
         self.lines.with_extension("md")
     }
 
-    /// The last row of each mutant for these seeds.
+    /// The latest result of each mutant that was tested with the seeds of `trial`.
     fn rows(&self, trial: &Trial) -> Vec<&Row> {
         let mut rows: Vec<&Row> = self.rows.iter().rev().filter(|row| row.is_of(trial)).collect();
         // The rows are in reverse order and the sort is stable, so the last row of each mutant comes first and is kept.
@@ -174,14 +175,14 @@ impl Scoreboard {
             let bad = rows.iter().filter(|row| row.trouble.is_some()).count();
             let good = rows.len() - bad;
             writeln!(text, "{good} of {} are found, the median is {middle} seeds.\n", rows.len())
-                .expect("a string takes all");
+                .expect("writing to a String does not fail");
         }
         text.push_str(
             "| Mutant | Stands for | Found by | Scenario | Seeds | Simulated s | Wall s |\n",
         );
         text.push_str("|---|---|---|---|---:|---:|---:|\n");
         for row in rows {
-            writeln!(text, "{}", row.cells()).expect("a string takes all");
+            writeln!(text, "{}", row.cells()).expect("writing to a String does not fail");
         }
         text
     }

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display, Formatter};
 
-/// A file with more errors is probably not a script.
+/// The maximum number of errors that are printed. A file with more errors is probably not a script.
 const SHOWN_MAX: usize = 20;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -26,7 +26,8 @@ impl Display for ParseErrors {
     }
 }
 
-/// The end of an error message that names the word nearest to `typo`. Empty if no word is near.
+/// Returns a "did you mean" suffix for an error message, with the word that is most similar to `typo`. Empty if no word
+/// is similar.
 pub(crate) fn suggestion<'a>(typo: &str, words: impl IntoIterator<Item = &'a str>) -> String {
     let typo = typo.to_lowercase();
     let distances = words.into_iter().map(|word| (strsim::osa_distance(&typo, word), word));

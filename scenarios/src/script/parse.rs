@@ -11,13 +11,13 @@ use crate::step::{
     Action, LinkFault, MachineFault, MembershipChange, OtherKind, Reload, Step, StepKind,
 };
 
-/// The maximum number of requests or leases of a step, because the history keeps them in memory.
+/// The maximum number of requests or leases that one step may create. The run's history keeps all of them in memory.
 const REQUESTS_MAX: u64 = 100_000;
 const DURATION_DEFAULT: Duration = Duration::from_secs(10);
 /// Words that cannot be names of members.
 pub const RESERVED: [&str; 8] =
     ["leader", "follower", "followers", "any", "all", "learner", "clients", "members"];
-/// Steps, each with words that people try in its place.
+/// Maps step names to words that users may write by mistake. Used for "did you mean" hints.
 const SYNONYMS: [(&str, &[&str]); 5] = [
     ("kill", &["crash", "murder", "stop", "terminate"]),
     ("pause", &["freeze", "suspend"]),
@@ -50,7 +50,8 @@ pub fn parse(name: &str, text: &str) -> Result<Plan, ParseErrors> {
             errors.extend(parser.line(&mut cursor).and_then(|()| cursor.end()).err());
         }
     }
-    // After an invalid line, these checks would use a default in place of the intended value.
+    // Runs the consistency checks only if all lines parsed. An invalid line leaves its setting at the default, which
+    // could cause misleading errors.
     if errors.is_empty() {
         let checks =
             [Parser::check_timing, Parser::check_clocks, Parser::check_speeds, Parser::check_steps];

@@ -15,7 +15,8 @@ impl Parser {
         self.who_before(0, line)
     }
 
-    /// Parses a selection that is followed by this many numeric `arguments`, as in `drift 1 2 5000`.
+    /// Parses a selection of members, leaving the last `arguments` numbers unread. In `drift 1 2 5000`, `arguments` is
+    /// 1, so members 1 and 2 are selected.
     pub(crate) fn who_before(&self, arguments: usize, line: &mut Cursor<'_>) -> Parsed<Who> {
         let who = self.plain(arguments, line)?;
         if !line.take("except") {

@@ -1,7 +1,7 @@
 //! Parses the settings of a script. Each setting may appear once. Values that would make a run useless are refused.
 //!
-//! Settings that a real cluster would refuse at its start are refused here with a message about the script. Otherwise
-//! the run would report a failure of the members.
+//! The parser also refuses settings with which a real member would not start. The user thus gets an error about the
+//! script, instead of a run that reports failed members.
 
 use std::time::Duration;
 
@@ -28,7 +28,8 @@ const ELECTION_TIMEOUT_MAX: Duration = Duration::from_secs(50);
 const HEARTBEATS_PER_ELECTION: u32 = 5;
 /// The shortest heartbeat interval, because `--heartbeat-interval` takes whole milliseconds.
 const HEARTBEAT_MIN: Duration = Duration::from_millis(1);
-/// The maximum number of writes for the growth check. More would take longer than the rest of a run.
+/// The maximum for `overwrites`, which sets the writes for the check of memory and disk growth. More writes would take
+/// longer than the rest of a run.
 const OVERWRITES_MAX: u64 = 10_000;
 /// The shortest pause between a client's requests. A client without pauses would block the other clients, which share
 /// its thread.

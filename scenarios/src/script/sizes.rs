@@ -1,4 +1,4 @@
-//! Parses and prints the settings for sizes.
+//! Parses and prints the settings for chunk, cache and segment sizes, and for the lease checkpoint interval.
 
 use std::fmt::{self, Formatter};
 use std::time::Duration;
@@ -15,7 +15,7 @@ const CACHE_BYTES_MAX: u64 = 1 << 30;
 const CHECKPOINT_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 impl Parser {
-    /// Parses a setting for sizes. Returns false if `setting` is not such a setting.
+    /// Parses the value of a setting that belongs to `Sizes`. Returns false for any other setting.
     pub(super) fn size(&mut self, setting: &str, line: &mut Cursor<'_>) -> Parsed<bool> {
         let sizes = &mut self.plan.cluster.sizes;
         match setting {

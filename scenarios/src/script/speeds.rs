@@ -1,4 +1,4 @@
-//! Parses and prints the settings for speeds.
+//! Parses and prints the settings for the speeds of disks and links.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Formatter};
@@ -19,7 +19,7 @@ const BANDWIDTH_MIN: u64 = 1_000;
 const BANDWIDTH_MAX: u64 = 1_000_000_000;
 
 impl Parser {
-    /// Parses a setting for speeds, or returns an error for unknown settings.
+    /// Parses the value of a setting that belongs to `Speeds`. Returns an error for any other setting.
     pub(super) fn speed(&mut self, setting: &str, line: &mut Cursor<'_>) -> Parsed<()> {
         let speeds = &mut self.plan.cluster.speeds;
         match setting {

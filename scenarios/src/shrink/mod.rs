@@ -1,7 +1,7 @@
-//! Searches for a smaller plan that gives the same finding.
+//! Shrinks a failing plan: searches for a smaller plan that fails in the same way.
 //!
-//! Any change of a plan shifts the timing of later events, so a rare failure often vanishes under its own seed. When no
-//! reduction succeeds any more, the search therefore tries each candidate under more seeds.
+//! Any change to a plan shifts the timing of later events, so the original seed often stops reproducing a rare failure.
+//! When no smaller plan fails with that seed, the search therefore tries each candidate plan with more seeds.
 
 mod reductions;
 
@@ -30,14 +30,16 @@ pub struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Unless the search is over early, omitting any step of the result loses the finding.
+    /// Returns the smallest case found that still reproduces the failure. Each of its steps is needed for the failure,
+    /// unless `is_over` ended the search early.
     pub fn shrink(&self, mut best: Case) -> Case {
         for seeds in STAGES {
             let mut before = None;
             while before.as_ref() != Some(&best) {
                 before = Some(best.clone());
                 for reduction in reductions::ALL {
-                    // The next round retries the candidates that have just failed.
+                    // The number of candidates to skip, because they did not reproduce the failure. The next pass of
+                    // the `while` loop tries them again.
                     let mut failed = 0;
                     loop {
                         let untried = reduction(&best.plan).into_iter().enumerate().skip(failed);
@@ -51,7 +53,8 @@ impl Search<'_> {
         best
     }
 
-    /// The first of the numbered `plans` that reproduces the finding under one of `seeds` seeds.
+    /// Tries each of `plans` with `seeds` different seeds. Returns the first case that reproduces the failure, with its
+    /// plan's number.
     fn first(
         &self,
         best: &Case,

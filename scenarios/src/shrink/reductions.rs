@@ -1,11 +1,12 @@
-//! The ways to make a plan smaller. Each returns candidates, the smallest first. A candidate may be invalid or
-//! unchanged.
+//! Functions that make a plan smaller. Each function returns candidate plans, the smallest first. A candidate may be
+//! invalid or unchanged.
 
 use std::time::Duration;
 
 use crate::plan::{ClusterPlan, Plan};
 
-/// The reductions that save the most time come first, because they speed up the others.
+/// All reductions. Those that shorten a run the most come first, so that the later reductions are tested on faster
+/// runs.
 pub(super) const ALL: [fn(&Plan) -> Vec<Plan>; 6] =
     [end_earlier, fewer_steps, fewer_clients, plainer_cluster, fewer_requests, begin_earlier];
 
@@ -27,13 +28,13 @@ fn end_earlier(plan: &Plan) -> Vec<Plan> {
     (1..4).map(shortened).collect()
 }
 
-/// Omits all steps, then each half, each quarter and so on.
+/// Returns plans with steps removed: first all steps, then each half of them, each quarter, and so on.
 fn fewer_steps(plan: &Plan) -> Vec<Plan> {
     let count = plan.steps.len();
     let sizes =
         std::iter::successors(Some(count.max(1)), |size| (*size > 1).then(|| size.div_ceil(2)));
     let omitted = sizes.flat_map(|size| {
-        // Omitting a late step leaves the events before it unchanged.
+        // Removes late steps first. This leaves the earlier events unchanged, so the failure is more likely to remain.
         (0..count).step_by(size).rev().map(move |first| first..count.min(first + size))
     });
     omitted.map(|range| changed(plan, |plan| drop(plan.steps.drain(range)))).collect()

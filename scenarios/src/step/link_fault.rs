@@ -165,7 +165,8 @@ fn lasting(line: &mut Cursor<'_>) -> Parsed<Lasting> {
     line.take("for").then(|| line.duration()).transpose()
 }
 
-/// `arguments` is the count of numbers with which `how` begins.
+/// Parses a fault that degrades a link. `how` parses the fault's parameters. `arguments` is how many numbers those
+/// parameters start with, so that they are not read as member numbers.
 fn degrade(
     arguments: usize,
     parser: &Parser,

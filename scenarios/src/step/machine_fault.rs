@@ -114,7 +114,8 @@ impl Damage {
 }
 
 impl MachineFaultKind {
-    /// How many numbers follow the members directly.
+    /// How many numeric arguments directly follow the list of members in a script, such as the `5000` in
+    /// `drift 1 2 5000`.
     pub(crate) fn leading_numbers(self) -> usize {
         usize::from(matches!(self, Self::SlowDisk | Self::Drift | Self::StepClock))
     }
@@ -159,7 +160,7 @@ impl MachineFault {
         }
     }
 
-    /// Whether the fault waits for a disk call, which may never happen.
+    /// Whether the fault takes effect only at the next matching disk call. That call may never happen.
     pub fn waits(&self) -> bool {
         matches!(
             self,

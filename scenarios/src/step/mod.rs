@@ -25,7 +25,7 @@ pub use self::reload::Reload;
 pub use self::selection::{Amount, LinkEnd, Pool, Split, Who};
 use crate::span::Span;
 
-/// The number of parallel sessions in which a step grants its leases.
+/// The number of parallel client sessions that a `grant` step uses to grant its leases.
 pub const GRANTERS: usize = 40;
 
 /// An action with its time, counted from the start of the workload.
@@ -67,7 +67,7 @@ pub enum Action {
         leases: u64,
         ttl: Duration,
     },
-    /// Writes large values until the quota is exceeded, but at most this many.
+    /// Writes up to this many large values, and stops when the quota is exceeded.
     Fill(u64),
     /// Deletes all keys.
     Empty,
@@ -113,13 +113,13 @@ impl Action {
         }
     }
 
-    /// Whether a campaign counts the step. Steps that only end faults, name members or check the cluster are not
-    /// counted.
+    /// Whether the step appears in coverage statistics. Steps that only end faults, name members or check the cluster
+    /// do not.
     pub fn is_class(&self) -> bool {
         !matches!(self, Self::Restart(_) | Self::Heal | Self::Remember(..) | Self::Serves { .. })
     }
 
-    /// Whether the step completes in the background, so that its outcome is counted later.
+    /// Whether the step completes in the background. If so, the run learns only later whether the step had an effect.
     pub fn is_told_later(&self) -> bool {
         match self {
             Self::Machine(_, fault) => fault.waits(),

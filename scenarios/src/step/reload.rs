@@ -24,7 +24,7 @@ impl Reload {
     }
 }
 
-/// Prints each option with a leading space, to follow `reload WHO`.
+/// Prints each option with a leading space, because the text is appended to a step such as `reload all`.
 impl Display for Reload {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         if let Some(quota) = self.quota {

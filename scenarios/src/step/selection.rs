@@ -22,11 +22,12 @@ pub enum Who {
     Learner,
     /// The member with this name; see [`Action::Remember`](super::Action::Remember).
     Named(String),
-    /// Different random running members.
+    /// The given number of distinct running members, chosen at random.
     Several(Amount, Pool),
-    /// A random running member that no earlier selection has singled out.
+    /// A random running member that no earlier selection has chosen. Earlier selections of `All`, `Followers` or
+    /// `Learner` do not count.
     Another(Pool),
-    /// The first selection, made as if the members of the second did not exist.
+    /// `A except B`: selects by `A` as if the members in `B` did not exist.
     Except(Box<Who>, Box<Who>),
 }
 
@@ -57,7 +58,7 @@ impl Amount {
 }
 
 impl Who {
-    /// The most members that this can select in a cluster of `members`.
+    /// The maximum number of selected members, in a cluster of size `members`.
     pub(crate) fn count_max(&self, members: usize) -> usize {
         match self {
             Self::All | Self::Followers => members,

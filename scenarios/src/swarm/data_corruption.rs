@@ -1,6 +1,6 @@
-//! Draws corruption of stored data.
+//! Generates random steps that corrupt stored data.
 //!
-//! It is drawn from its own random stream, so the rest of a plan does not depend on it.
+//! These steps use their own random stream, so the rest of a plan does not depend on them.
 
 use std::time::Duration;
 

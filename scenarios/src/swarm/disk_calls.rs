@@ -1,6 +1,7 @@
-//! Draws failures of disk calls, and power losses during disk calls, for all kinds of calls that members make.
+//! Generates random steps that make a disk call fail, or cut the power during the call. They cover all kinds of calls
+//! that members make.
 //!
-//! They are drawn from their own random stream, so the rest of a plan does not depend on them.
+//! These steps use their own random stream, so the rest of a plan does not depend on them.
 
 use std::time::Duration;
 

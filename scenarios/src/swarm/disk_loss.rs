@@ -1,4 +1,4 @@
-//! Draws the loss of a member's disk, and in most cases the replacement of the member.
+//! Generates random steps that erase a member's disk and, in most cases, replace the member.
 //!
 //! These steps are drawn from their own random stream, so the rest of a plan does not depend on them.
 

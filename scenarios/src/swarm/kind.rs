@@ -79,8 +79,8 @@ impl Kind {
     }
 
     pub(super) fn is_fault(self) -> bool {
-        // These kinds do not guarantee a fault: the failing disk call may never happen, and a wrong clock alone has no
-        // effect.
+        // A step of these kinds may leave the cluster unharmed. Compactions and bursts are ordinary requests, the
+        // failing disk call may never happen, and a wrong clock alone has no effect.
         !matches!(
             self,
             Self::Compact

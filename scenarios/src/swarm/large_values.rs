@@ -1,4 +1,4 @@
-//! Draws values that are large compared with the maximum message size.
+//! Makes some random plans write values that are large compared with the maximum message size.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Draws maintenance requests of operators.
+//! Generates random maintenance requests: defragmentations, snapshots and hashes.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
-//! Draws membership changes.
+//! Generates random membership changes.
 //!
-//! They are drawn from their own random stream, so the rest of a plan does not depend on them.
+//! These steps use their own random stream, so the rest of a plan does not depend on them.
 
 use std::time::Duration;
 

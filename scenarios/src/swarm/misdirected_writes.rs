@@ -1,6 +1,6 @@
-//! Draws writes that go to a wrong offset.
+//! Generates random steps that make a disk write land at a wrong offset.
 //!
-//! They are drawn from their own random stream, so the rest of a plan does not depend on them.
+//! These steps use their own random stream, so the rest of a plan does not depend on them.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Draws the schedule of faults, and of some requests, from the enabled kinds.
+//! Generates a random schedule of faults, compactions and write bursts. Each seed enables only some kinds of them.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -9,7 +9,8 @@ use super::kind::{KINDS, Kind, LinkKind, MachineKind};
 use crate::dice::Dice;
 use crate::step::{Action, Degradation, LinkEnd, LinkFault, MachineFault, Step, Who};
 
-/// The delay before a member is restarted after a disk failure, which stops the member.
+/// How long after a disk failure the member is restarted. The restart is needed because a disk failure stops the
+/// member.
 const AFTER_DISK_FAILURE_MS: RangeInclusive<u64> = 2_500..=5_000;
 /// Rate errors of clocks. Quartz clocks have errors of up to 100 ppm. Clocks of overloaded virtual machines have much
 /// larger errors.

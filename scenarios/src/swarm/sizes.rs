@@ -1,5 +1,5 @@
-//! Draws tiny size limits for one cluster in three. They are drawn from their own random stream, so the rest of a plan
-//! does not depend on them.
+//! Gives one random cluster in three tiny limits, such as cache and segment sizes. The limits use their own random
+//! stream, so the rest of a plan does not depend on them.
 
 use std::time::Duration;
 

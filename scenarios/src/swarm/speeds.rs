@@ -1,4 +1,4 @@
-//! Draws clusters whose machines or links are always slow.
+//! Gives some random clusters disks or links that are slow for the whole run.
 //!
 //! The speeds are drawn from their own random stream, so the rest of a plan does not depend on them.
 
@@ -19,7 +19,7 @@ const SLOW_FSYNC: Duration = Duration::from_millis(100);
 /// etcd's default heartbeat interval and election timeout.
 const DEFAULT_FLAGS: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
 
-/// Makes one cluster in three slow. In most cases, all members are slow, otherwise only one.
+/// Makes one cluster in three slow. Usually all its members are slow, and sometimes only one member.
 pub(super) fn draw(mut dice: Dice, cluster: &mut ClusterPlan) {
     if dice.below(3) > 0 {
         return;
@@ -36,7 +36,8 @@ pub(super) fn draw(mut dice: Dice, cluster: &mut ClusterPlan) {
     if dice.percent(20) && cluster.members > 1 {
         speeds.slow_members.insert(1 + dice.index(cluster.members));
     }
-    // Even with the slowest speeds, etcd keeps its leader with default flags, and replaces a dead leader within 10 s.
+    // Half of the slow clusters keep the default timeouts. That is a fair test: even at the slowest speeds, etcd keeps
+    // its leader with them, and replaces a dead leader within 10 s.
     (cluster.heartbeat, cluster.election_timeout) =
         if dice.percent(50) { tuned_flags(&speeds) } else { DEFAULT_FLAGS };
     cluster.speeds = speeds;
@@ -48,7 +49,7 @@ pub(super) fn holders(speeds: &Speeds) -> usize {
     if longest(&speeds.fsync) >= SLOW_FSYNC { 8 } else { 0 }
 }
 
-/// Draws a duration range whose end is one of `longest_us` and whose start is 10% to 100% of that.
+/// Draws a range of durations. Its end is one of `longest_us`, and its start is 10% to 100% of its end.
 fn range(dice: &mut Dice, longest_us: &[u64]) -> RangeInclusive<Duration> {
     let longest = *dice.pick(longest_us);
     let shortest = longest / *dice.pick(&[1, 2, 5, 10]);

@@ -64,8 +64,9 @@ fn forget_where_to_read(txn: &mut rpc::TxnRequest) {
     }
 }
 
-/// Zeroes the `create_revision` comparison in the transaction that deletes a candidate's key. A client whose call ended
-/// early never learned that revision, so matching must ignore it.
+/// Sets the compared `create_revision` to 0 if `txn` conditionally deletes an election candidate's key. A client whose
+/// call ended early never learned that revision, so its request can be matched with the log entry only without the
+/// revision.
 fn forget_own_revision(txn: &mut rpc::TxnRequest) {
     if let ([compare], [op], []) = (&mut txn.compare[..], &txn.success[..], &txn.failure[..])
         && let Some(request_op::Request::RequestDeleteRange(deleted)) = &op.request
@@ -102,7 +103,7 @@ fn deletion(key: &Blob) -> Command {
     Command::DeleteRange(rpc::DeleteRangeRequest { key: bytes(key), ..Default::default() })
 }
 
-/// The transaction that deletes a candidate's key after its call failed.
+/// The transaction with which the election service deletes a candidate's key after a failed `Campaign` call.
 fn resignation(key: &Blob) -> Command {
     let delete = rpc::DeleteRangeRequest { key: bytes(key), ..Default::default() };
     let delete = request_op::Request::RequestDeleteRange(delete);
@@ -149,7 +150,7 @@ fn claim(name: &Blob, key: &Blob, lease: LeaseId) -> Command {
     })
 }
 
-/// The change of a lease that an applied command makes. `None` for other commands.
+/// If an applied command grants, revokes or expires a lease, returns the lease ID and the kind of change.
 pub(crate) fn lease_change(command: &[u8]) -> Option<(LeaseId, LeaseChange)> {
     use peer::requester::Requester;
     let command = peer::Command::decode(command).ok()?;
@@ -177,7 +178,7 @@ pub(crate) fn automatic_compaction(command: &[u8]) -> Option<i64> {
     }
 }
 
-/// The command that registers a candidate.
+/// The transaction with which the election service creates a candidate's key, or reads the key if it exists.
 fn entry(name: &Blob, lease: LeaseId) -> Command {
     let op = |request| rpc::RequestOp { request: Some(request) };
     let key = bytes(&lock_key(name, lease));

@@ -34,7 +34,7 @@ pub async fn restore_saved(world: &World, saved: &SavedSnapshot) -> UpkeepLine {
 /// Restores a snapshot file, and returns its revision and its current keys in order.
 async fn restore(world: &World, name: &str, file: &[u8]) -> (i64, Vec<KeyValue>) {
     let (database, hash) = file.split_at(file.len().saturating_sub(HASH_BYTES));
-    assert_eq!(Sha256::digest(database)[..], *hash, "{name}: the hash is that of the bytes");
+    assert_eq!(Sha256::digest(database)[..], *hash, "{name}: the snapshot's hash is wrong");
     let disk = SimDisk::new(name, world.streams(), world.trace().clone());
     let disk = Arc::new(disk.mount());
     let cluster = Config::default().cluster().expect("the defaults are valid");

@@ -14,7 +14,7 @@ const CUTS: usize = 60;
 fn beginnings_pass(plan: &Plan, seed: u64) {
     let ran = simulate(plan, seed, &Options::default());
     let healed = ran.history.events.iter().position(|event| matches!(event, Event::Healed { .. }));
-    let whole = &ran.history.events[..healed.expect("it got that far")];
+    let whole = &ran.history.events[..healed.expect("the run reached the healing phase")];
     for cut in 1..=CUTS {
         let beginning = History::from(whole[..whole.len() * cut / CUTS].to_vec());
         let violation = check_beginning(&beginning, &checker_options(plan));

@@ -42,7 +42,7 @@ fn under_way(folder: &Path, words: &[&str]) -> Child {
     let child = command(folder, words).spawn().expect("the program starts");
     let begin = Instant::now();
     while runs(&folder.join("results.jsonl")) < 2 {
-        assert!(begin.elapsed() < Duration::from_secs(120), "nothing comes of it");
+        assert!(begin.elapsed() < Duration::from_secs(120), "the campaign writes no results");
         thread::sleep(Duration::from_millis(20));
     }
     child
@@ -118,8 +118,8 @@ fn a_history_is_judged_as_its_run_was() {
     let plan = find("swarm").expect("it is there").plan(7);
     let ran = simulate(&plan, 7, &Options::default());
     let mut writer = Writer::new(Vec::new());
-    writer.write_all(&ran.history).expect("a vector takes all");
-    let whole = writer.finish().expect("so it does");
+    writer.write_all(&ran.history).expect("writing to a Vec does not fail");
+    let whole = writer.finish().expect("flushing a Vec does not fail");
     let judge = |bytes: &[u8]| {
         fs::write(&path, bytes).expect("the folder is writable");
         let output = done(&folder, &["judge", &path.to_string_lossy()]);

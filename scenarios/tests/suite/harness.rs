@@ -1,9 +1,9 @@
-//! Tests the harness with seeded bugs (H1, H4 and H5): a run that must fail fails, and a run without activity does not
-//! pass.
+//! Tests the harness itself (H1, H4 and H5): it must report a planted failure, and must not pass a run in which too
+//! little happened.
 //!
-//! Other files test the other seeded bugs: H2, a run that depends on more than its seed
-//! (`sim/tests/suite/determinism.rs`), H3, falsified histories (`jepsen-like/tests/suite/checkers/metamorphic.rs`), and
-//! H6, a checker that panics (`scenarios/src/campaign/single_run.rs`).
+//! The remaining self-tests are in other files. `sim/tests/suite/determinism.rs` tests a run that depends on more than
+//! its seed (H2). `jepsen-like/tests/suite/checkers/metamorphic.rs` tests falsified histories (H3).
+//! `scenarios/src/campaign/single_run.rs` tests a checker that panics (H6).
 
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ fn h1_a_run_that_must_fail_fails() {
     assert_eq!(run.verdict, Verdict::Violation, "{:?}", found(&run));
     assert!(found(&run).iter().any(|(checker, _)| *checker == "availability"), "{:?}", found(&run));
     assert_eq!(run.verdict.exit_code(), 1);
-    assert!(run.story.is_some(), "a run that failed is told");
+    assert!(run.story.is_some(), "a failed run has a detailed report");
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn h4_a_run_in_which_too_little_happens_shows_nothing() {
 
 #[test]
 fn h5_a_fault_that_hits_nobody_shows_nothing() {
-    // The cluster has no learner.
+    // The cluster has no learner, so `kill learner` affects no member.
     let run = run(plan(&format!("{QUIET}at 2s kill learner\n")));
     assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", found(&run));
     assert!(found(&run)[0].1.contains("`kill` had no effect"), "{:?}", found(&run));

@@ -16,7 +16,7 @@ fn looking_changes_nothing_before_the_moment() {
         let found = inspect(&plan, 3, at, None, &Slot::default());
         let before = whole.iter().filter(|event| event.at < at).count();
         let seen = found.digest.count as usize;
-        // An event at that exact time may be included or not.
+        // An event at exactly the time `at` may or may not be included.
         assert!((before..=before + 1).contains(&seen), "{before} and {seen} events at {at:?}");
         assert!(whole[..seen].ends_with(&found.events), "{at:?}");
         assert_eq!(found.members.len(), plan.cluster.members);
@@ -31,7 +31,7 @@ fn what_is_durable_is_what_a_member_told_and_no_more_than_it_sees() {
         let found = inspect(&plan, 3, Duration::from_millis(millis), None, &Slot::default());
         for member in found.members {
             let current = member.current.expect("a running member could start again");
-            let durable = member.durable.expect("and after a loss of power as well");
+            let durable = member.durable.expect("the member could start after a power loss");
             let last = |content: &sim::cluster::Content| content.log.last().map(|last| last.index);
             assert!(last(&durable) >= Some(member.status.durable), "{millis} ms {}", member.number);
             assert!(last(&durable) <= last(&current), "{millis} ms {}", member.number);

@@ -1,5 +1,5 @@
-//! Tests the checks of Raft's invariants on a simulated run. The run must report the facts that each invariant needs,
-//! and one falsified fact must break the invariant.
+//! Tests the checker of Raft's invariants on a simulated run. Members must report every kind of event (`Fact`) that the
+//! invariants need, and the checker must detect a single falsified event.
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
@@ -48,11 +48,12 @@ fn facts() -> impl DoubleEndedIterator<Item = (usize, MemberId, &'static Fact)> 
 /// The last fact that matches `is_meant`, with its event index and member.
 fn last(is_meant: impl Fn(&Fact) -> bool) -> (usize, MemberId, Fact) {
     let (at, member, fact) =
-        facts().rfind(|(_, _, fact)| is_meant(fact)).expect("the run told such a fact");
+        facts().rfind(|(_, _, fact)| is_meant(fact)).expect("the history has such a fact");
     (at, member, fact.clone())
 }
 
-/// The guarantee that the checker reports as broken if `facts` replace the fact at position `at`.
+/// Replaces the history's event at index `at` with `facts`, and returns the name of the guarantee that the checker
+/// reports as broken.
 fn broken(at: usize, facts: Vec<Fact>) -> &'static str {
     let mut events = history().events.clone();
     let Event::Observed(seen) = events[at].clone() else { panic!("no observation") };
@@ -61,7 +62,7 @@ fn broken(at: usize, facts: Vec<Fact>) -> &'static str {
     events.splice(at..=at, falsified);
     match raft::check(&History::from(events)) {
         Verdict::Violation(violation) => violation.guarantee,
-        other => panic!("it does not speak: {other:?}"),
+        other => panic!("the checker found no violation: {other:?}"),
     }
 }
 
@@ -171,8 +172,8 @@ fn a_snapshot_out_of_order_is_noticed_in_a_run() {
     let Fact::Snapshot { last: end, .. } = fact.clone() else { unreachable!() };
     let older = Fact::Snapshot { last: before(end, 1), installed: false };
     assert_eq!(broken(at, vec![fact, older]), "MONOTONIC_SNAPSHOT");
-    // The checker reports this violation when the member applies its next entry. So the falsified snapshot must not be
-    // the last one, after which the member may apply nothing.
+    // Falsifies the first snapshot instead of the last. The checker detects this violation only when the member applies
+    // another entry, which may not happen after the last snapshot.
     let (at, _) = first_build();
     let newer = Fact::Snapshot { last: behind(end, 1_000), installed: false };
     assert_eq!(broken(at, vec![newer]), "STATE_ORDERING");

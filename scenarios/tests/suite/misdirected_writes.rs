@@ -17,7 +17,7 @@ fn plan(hit: &str) -> Plan {
     parse("astray", &script).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Counts the successful starts, at which a member found no damage in its database and log.
+/// Counts the successful starts of members. A member that finds damage in its database or log does not start.
 fn starts(ran: &Ran) -> usize {
     let is_start = |event: &&Event| matches!(event, Event::Observed(seen) if matches!(seen.fact, Fact::Started { .. }));
     ran.history.events.iter().filter(is_start).count()
@@ -26,13 +26,13 @@ fn starts(ran: &Ran) -> usize {
 #[test]
 fn a_log_with_a_hole_is_refused() {
     let well = simulate(&plan(""), 7, &Options::default());
-    assert_eq!((well.counts.stops, starts(&well)), (0, 4), "nothing is wrong: it comes up again");
+    assert_eq!((well.counts.stops, starts(&well)), (0, 4), "an undamaged member restarts");
     for seed in [7, 8] {
         let ran =
             simulate(&plan("at 1s misdirect-write hit files wal\n"), seed, &Options::default());
         assert_eq!(ran.struck.get("misdirect-write"), Some(&1), "{:?}", ran.spared);
-        assert!(ran.counts.stops >= 1, "nobody noticed");
-        assert_eq!((starts(&ran), ran.left_down), (3, 0), "it does not come up again");
+        assert!(ran.counts.stops >= 1, "no member detected the damage");
+        assert_eq!((starts(&ran), ran.left_down), (3, 0), "the damaged member must not start");
         assert!(ran.findings.is_empty(), "{:?}", ran.findings);
     }
 }
@@ -42,7 +42,7 @@ fn what_was_acknowledged_is_kept_by_the_others_and_the_accounts_tell() {
     let plan = plan("at 1s misdirect-write hit files wal\n");
     let run = run_one(&Subject::Script(plan), 7, &Details::default());
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.findings);
-    let counts = &run.ledger.as_ref().expect("every run has its accounts").counts;
+    let counts = &run.ledger.as_ref().expect("every run counts its faults").counts;
     assert_eq!(counts.get("misdirected writes"), Some(&1), "{counts:?}");
     assert!(counts.contains_key("members that stopped because of their disks"), "{counts:?}");
 }

@@ -52,9 +52,9 @@ fn a_row_is_there_once_it_is_added_and_is_not_tried_again() {
     assert!(table.contains(&begin), "{table}");
     assert!(table.contains("| raft VOTE_ONCE | single-member | 4 (4 1 9) | 30 | 2 |"), "{table}");
     assert!(table.contains("1 of 2 are found, the median is 4 seeds."), "{table}");
-    assert!(board.known(one, &TRIAL).is_none(), "nobody asked to go on");
+    assert!(board.known(one, &TRIAL).is_none(), "results are reused only when resuming");
 
-    // The process was killed while it wrote the third line.
+    // Appends an incomplete line, as if the process had been killed while it wrote the third result.
     let lines = folder.join("mutants.jsonl");
     let mut torn = fs::read(&lines).unwrap();
     torn.extend_from_slice(b"{\"mutant\":\"r0");

@@ -1,4 +1,4 @@
-//! Tests which members and links the words of a script hit.
+//! Tests which members a selection such as `two followers` affects, and when timed link cuts end.
 
 use std::collections::BTreeSet;
 

@@ -132,7 +132,7 @@ pub(super) fn upkeep(record: &UpkeepRecord) -> String {
             format!("snapshot at {revision} with {} keys", kvs.len())
         }
         UpkeepRecord::Alarms { active } => format!("alarms {active:?}"),
-        UpkeepRecord::Disarmed { kind, done } => format!("{kind:?} taken back: {done}"),
+        UpkeepRecord::Disarmed { kind, done } => format!("{kind:?} disarmed: {done}"),
         UpkeepRecord::Defragmented => "defragmented".to_owned(),
     }
 }

@@ -1,8 +1,8 @@
 //! Builds the event table of a run: the evidence (the operations and events that prove a violation), and what happened
 //! to the members meanwhile.
 //!
-//! Rows are allotted in the order of `Weight`, evidence first. Within one weight, the events closest in time to the
-//! evidence win.
+//! The number of rows is limited. Events are selected by importance (`Weight`), evidence first. Among equally important
+//! events, those closest in time to the evidence are selected first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,20 +17,23 @@ use crate::run::{FaultRecord, Judged, Ran};
 
 /// The usual maximum number of rows. A longer table would be hard to read.
 const ROWS_MAX: usize = 30;
-/// The maximum number of rows if the evidence alone needs more than `ROWS_MAX`.
+/// The maximum number of rows if the events that prove the violation need more than `ROWS_MAX`.
 const WITNESS_ROWS_MAX: usize = 60;
 /// The maximum number of rows for each of the two least important weights, `Weight::Beside` and `Weight::Tick`.
 const TICKS_MAX: usize = 6;
-/// How long before the first evidence the table may start. The table's header shows the state at the first row.
+/// How long before the first evidence of the violation the table may start. The table's header shows the state at the
+/// first row.
 const LEAD: Micros = 2_000_000;
-/// Divisor of `Weight::reach` for events after the last evidence.
+/// After the last evidence of the violation, the time window for including events (`Weight::reach`) shrinks by this
+/// factor.
 const AFTERWARDS: Micros = 10;
 /// The maximum length of a cell that combines simultaneous events.
 const CELL_BYTES_MAX: usize = 200;
 /// The maximum number of columns for clients and watches. If the evidence involves more of them, they share one column.
 const WITNESS_COLUMNS_MAX: usize = 3;
 
-/// The event table of a run with findings. Without evidence, it shows the events near `end`, the end of the focus.
+/// Builds the event table of a failed run. If no particular events prove the failure, the table shows the events near
+/// the time `end`.
 pub(super) fn of(ran: &Ran, judged: &Judged, end: Micros) -> Plot {
     let mut moments = table_events::of(ran, judged);
     let mut anchors: Vec<Micros> =
@@ -74,13 +77,15 @@ fn actors(moments: &[Moment], members: usize) -> Vec<Actor> {
     actors.into_iter().collect()
 }
 
-/// Returns the rows, and the number of omitted events near the evidence.
+/// Selects the rows near `anchors`, the sorted times of the violation's evidence. Also returns how many important
+/// events did not fit.
 fn rows(moments: &[Moment], anchors: &[Micros], actors: &[Actor]) -> (Vec<PlotRow>, u64) {
     let mut near: Vec<(Weight, Micros, usize)> = Vec::new();
     let start = anchors.first().map_or(0, |first| first.saturating_sub(LEAD));
     for (place, moment) in moments.iter().enumerate().filter(|(_, moment)| moment.at >= start) {
         let distance = moment.distance(anchors);
-        // Events after the last evidence cannot be its cause, so the table shows only a few of them, as consequences.
+        // Events after the last evidence cannot have caused the violation. The table shows them only within a shorter
+        // time, as consequences.
         let is_late = anchors.last().is_some_and(|last| moment.at > *last);
         let reach = moment.weight.reach() / if is_late { AFTERWARDS } else { 1 };
         if distance <= reach {
@@ -107,7 +112,8 @@ fn rows(moments: &[Moment], anchors: &[Micros], actors: &[Actor]) -> (Vec<PlotRo
     (joined(rows), left_out)
 }
 
-/// Merges consecutive non-evidence rows of the same millisecond if both fill only one column, the same one.
+/// Merges consecutive rows that are in the same millisecond and fill the same single column. Rows with evidence of the
+/// violation are never merged.
 fn joined(rows: Vec<PlotRow>) -> Vec<PlotRow> {
     let only = |row: &PlotRow| {
         let mut filled = (0..row.cells.len()).filter(|column| !row.cells[*column].is_empty());
@@ -201,7 +207,7 @@ mod tests {
         assert_eq!(times, [900_000, 999_394, 1_000_000]);
         let ticks: Vec<String> = (999_394..999_400).map(|at| format!("Tick {at}")).collect();
         assert_eq!(rows[1].cells[1], ticks.join("; "), "within a millisecond");
-        assert_eq!(left_out, 0, "nobody misses what goes on all the time");
+        assert_eq!(left_out, 0, "routine events do not count as omitted");
     }
 
     #[test]
@@ -215,7 +221,7 @@ mod tests {
         assert_eq!(rows.len(), 1);
         assert_eq!(rows[0].cells, ["Witness 5", "", "", "", "Turn 5; Turn 5"]);
         moments[1].text = "long".repeat(60);
-        assert_eq!(plot(&moments).0.len(), 2, "but for what is too long for one cell");
+        assert_eq!(plot(&moments).0.len(), 2, "a text too long for the cell gets its own row");
     }
 
     #[test]

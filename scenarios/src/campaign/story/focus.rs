@@ -1,24 +1,25 @@
-//! Determines the time of the finding, and the focus: the part of the run that the page shows in detail.
+//! Determines when a run failed, and the focus: the period of the run that the report page shows in detail.
 
 use jepsen_like::history::Micros;
 use reports::When;
 
 use crate::run::{Judged, Ran};
 
-/// How much time the page shows before and after the evidence.
+/// How much time the page shows before and after the events that prove a violation.
 const MARGIN_US: Micros = 150_000;
-/// How much time the page shows before a finding that has no evidence. Only earlier events can explain such a finding.
+/// How much time the page shows before a failure that cites no particular events. Only earlier events can explain such
+/// a failure.
 const BEFORE_US: Micros = 1_000_000;
-/// If no finding has a timestamp, the focus is this last part of the run.
+/// If no failure has a timestamp, the page shows this much of the run's end in detail.
 const END_US: Micros = 2_000_000;
-/// The maximum length of the focus. A longer focus would show no details.
+/// The longest period that the page shows in detail. Over a longer period, the details would be too small to see.
 const MAX_US: Micros = 3_000_000;
-/// The maximum length of the focus if the finding has no evidence. Such a finding often took seconds to detect, and the
-/// timeline has fewer shapes to show.
+/// Replaces `MAX_US` for a failure that cites no particular events. Such a failure often took seconds to detect, and
+/// its timeline has fewer shapes to show.
 const MAX_WITHOUT_US: Micros = 6_000_000;
 
-/// Returns the period from the first to the last piece of evidence. If there is no evidence, returns the period of the
-/// first finding with a timestamp.
+/// Returns the period from the first to the last event that proves a violation. Without such events, returns the period
+/// of the first finding that has a timestamp.
 pub(super) fn found(judged: &Judged, ran: &Ran) -> Option<When> {
     let mut times = judged.times.clone();
     for operation in &ran.history.operations().list {
@@ -33,8 +34,8 @@ pub(super) fn found(judged: &Judged, ran: &Ran) -> Option<When> {
     }
 }
 
-/// The start and end of the focus. If the focus would be too long, it starts later, because the end is where the
-/// problem was noticed. `None` if nothing was found.
+/// Returns the start and end of the period that the page shows in detail, or `None` if the run has no findings. A
+/// period that is too long is cut at its start, because the problem was noticed at its end.
 pub(super) fn focus(judged: &Judged, found: Option<When>, end: Micros) -> Option<(Micros, Micros)> {
     let Some(When { began_us, noticed_us }) = found else {
         let is_wrong = !judged.findings.is_empty();

@@ -1,4 +1,4 @@
-//! For the leases that a violation involves, finds each change and the leader that proposed it.
+//! Finds the changes to the leases that are involved in a violation, and the leader that proposed each change.
 //!
 //! A change may have been proposed long before the violation, for example if followers have slow disks.
 

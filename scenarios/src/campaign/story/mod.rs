@@ -95,7 +95,8 @@ mod tests {
         }
     }
 
-    /// A missed deadline points to no operation. The report must still focus on its time, not on the end of the run.
+    /// A failed `check serves` cites no client operation. The report must still show the time of the check in detail,
+    /// not the end of the run.
     #[test]
     fn what_the_run_finds_is_told_at_its_time_and_not_at_the_end() {
         let script = "# A test.\nmembers 3\nduration 12s\nat 2s kill all\n\

@@ -56,21 +56,21 @@ impl Display for Actor {
 /// The importance of an event, from most to least.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Weight {
-    /// Evidence of the finding.
+    /// An event that proves the violation.
     Witness,
     /// A fault, an election or a crash.
     Turn,
-    /// A step in the processing of a request from the evidence, or another event of a member or watch.
+    /// A member applies an operation that proves the violation, or a member or watch has a notable event, such as a
+    /// vote.
     Detail,
-    /// Another operation of a client that appears in the evidence.
+    /// An operation that does not prove the violation, but whose client is involved in the violation.
     Beside,
     /// Routine events.
     Tick,
 }
 
 impl Weight {
-    /// The maximum time between an event of this weight and the closest evidence, in microseconds. The table omits
-    /// events that are further away.
+    /// How close to the violation's evidence an event of this weight must be to appear in the table, in microseconds.
     pub(super) fn reach(self) -> Micros {
         match self {
             Self::Witness => Micros::MAX,
@@ -97,7 +97,8 @@ impl Moment {
         self.weight == Weight::Witness
     }
 
-    /// The distance from the span `at..=until` to the nearest of the sorted `anchors`; 0 if the span contains one.
+    /// The time between this event (`at..=until`) and the nearest timestamp in `anchors`, which must be sorted. 0 if an
+    /// anchor falls within the event.
     pub(super) fn distance(&self, anchors: &[Micros]) -> Micros {
         let next = anchors.partition_point(|anchor| *anchor < self.at);
         let after = anchors.get(next).map(|anchor| anchor.saturating_sub(self.until));
@@ -108,7 +109,7 @@ impl Moment {
 
 struct Witnesses {
     operations: BTreeSet<OpId>,
-    /// The timestamps of further evidence, besides the starts and ends of `operations`.
+    /// The timestamps of the events that prove the violation, except the starts and ends of `operations`.
     times: BTreeSet<Micros>,
     watches: BTreeSet<WatchId>,
     streams: BTreeSet<WatchId>,
@@ -177,8 +178,9 @@ pub(super) fn of(ran: &Ran, judged: &Judged) -> Vec<Moment> {
     moments
 }
 
-/// Tracks leaders: if `event` ends a leadership, sets `until` of that leader's election. `leads` maps each leader to
-/// the index of its election in `moments`. The caller must add `event` to `moments` right after this call.
+/// Makes each election in `moments` last until its leadership ends: if `event` ends a leadership, sets that election's
+/// `until`. `leads` maps each current leader to the index of its election in `moments`. The caller must add `event` to
+/// `moments` right after this call.
 fn lead(leads: &mut BTreeMap<MemberId, usize>, event: &Event, moments: &mut [Moment]) {
     let Event::Observed(seen) = event else { return };
     let begins = match seen.fact {
@@ -215,8 +217,8 @@ fn of_operation(
     std::iter::once(begin).chain(end)
 }
 
-/// Returns the events at which a lease change was proposed and applied. Both are evidence, even if they are far from
-/// the other evidence.
+/// Returns table events for the proposal and the application of a lease change. Both get the highest weight, so that
+/// they are shown even if they are far in time from the violation.
 fn of_lease(change: &leases::Change<'_>) -> impl Iterator<Item = Moment> + use<> {
     let LeaseLine { time, index, lease, .. } = *change.applied;
     let how = match change.applied.change {
@@ -293,22 +295,20 @@ fn of_member(fact: &Fact, durable: &mut u64) -> Option<(Weight, String)> {
             *durable = last.index;
             (Weight::Tick, format!("durable to {}", last.index))
         }
-        Fact::Damaged => (Weight::Turn, "has a disk that was damaged, or a new one".to_owned()),
+        Fact::Damaged => (Weight::Turn, "has a damaged or replaced disk".to_owned()),
         Fact::AtRisk { last, file, from } => {
             let text = format!(
-                "told that its log is durable to {}: {file} is not from byte {from} on",
+                "reports its log durable to {}, but {file} is not durable from byte {from} on",
                 last.index
             );
             (Weight::Turn, text)
         }
         Fact::Acknowledged { term, leader } => {
-            (Weight::Detail, format!("has on its disk that {leader} leads term {term}"))
+            (Weight::Detail, format!("stores {leader} as the leader of term {term}"))
         }
-        Fact::ReadGranted { last } => {
-            (Weight::Tick, format!("lets those read who have applied {}", last.index))
-        }
+        Fact::ReadGranted { last } => (Weight::Tick, format!("grants read index {}", last.index)),
         Fact::ReadAnswered { last } => {
-            (Weight::Tick, format!("was told that those may read who have applied {}", last.index))
+            (Weight::Tick, format!("receives read index {}", last.index))
         }
         Fact::Durable { .. }
         | Fact::ReadBegun

@@ -137,8 +137,8 @@ fn role_bar(role: Role, term: u64, from_us: u64) -> Bar {
     Bar { from_us, to_us: None, tone, label: format!("t{term}"), title }
 }
 
-/// Builds the lanes of clients. Clients that are active one after another share a lane. Otherwise there would be too
-/// many lanes, because each client is replaced after an unknown outcome.
+/// Builds the timeline lanes of clients. Clients that are active one after another share a lane. One lane per client
+/// would be too many, because a client is replaced by a new one after each unknown outcome.
 fn client_lanes(ran: &Ran, judged: &Judged) -> Vec<Lane> {
     let witnesses: BTreeSet<u64> = judged.witnesses.iter().copied().collect();
     let operations = ran.history.operations();
@@ -189,7 +189,8 @@ fn places(operations: &[Operation<'_>]) -> BTreeMap<ClientId, usize> {
     places
 }
 
-/// Builds a lane's name from as many client IDs as fit. Clients that appear in the evidence come first.
+/// Builds a lane's name from as many client IDs as fit. Clients that are involved in the violation (`witnesses`) come
+/// first.
 fn names(clients: &BTreeSet<ClientId>, witnesses: &BTreeSet<ClientId>) -> String {
     let mut clients: Vec<&ClientId> = clients.iter().collect();
     clients.sort_by_key(|client| !witnesses.contains(client));
@@ -205,7 +206,8 @@ fn names(clients: &BTreeSet<ClientId>, witnesses: &BTreeSet<ClientId>) -> String
     all(shown)
 }
 
-/// Keeps at most `lanes_max` lanes, preferring those with evidence, and returns the number of omitted lanes.
+/// Keeps at most `lanes_max` lanes, preferring lanes that show evidence of the violation. Also returns the number of
+/// omitted lanes.
 fn few(mut lanes: Vec<Lane>, lanes_max: usize) -> (Vec<Lane>, usize) {
     let bears_witness = |lane: &Lane| {
         lane.bars.iter().any(|bar| bar.tone == Tone::Witness)
