@@ -20,6 +20,11 @@ use crate::runtime::Disk;
 /// metadata.
 const GROWTH_DIVISOR: u64 = 64;
 const GROWTH_BYTES_MIN: u64 = 4 << 10;
+/// A batch of this size preallocates nothing, because writing the zeros would cost more than updating the metadata.
+const LARGE_BATCH_BYTES: usize = 64 << 10;
+/// Zeros are written in small pieces. After one large write, Linux caches the range in large pages, and may write a
+/// whole large page again for each small batch.
+static ZEROS: [u8; 16 << 10] = [0; 16 << 10];
 /// A buffer that has grown beyond this size is released after its batch.
 const BUFFER_BYTES_KEPT: usize = 16 << 20;
 
@@ -171,15 +176,20 @@ impl Writer {
     fn flush(&mut self) -> Result<(), Error> {
         let start = self.offset();
         let batch_end = start + self.buffer.len() as u64;
+        let name = &self.segment.name;
+        self.segment.file.write_at(start, &self.buffer).map_err(failed("write", name))?;
         if batch_end > self.tail.allocated {
             let limit = self.setting.options.segment_bytes_max;
             let growth = (limit / GROWTH_DIVISOR).max(GROWTH_BYTES_MIN);
-            self.tail.allocated = batch_end.next_multiple_of(growth).min(limit).max(batch_end);
-            let written = usize::try_from(self.tail.allocated - start);
-            self.buffer.resize(written.expect("a segment fits into memory"), 0);
+            let is_small = self.buffer.len() < LARGE_BATCH_BYTES;
+            let wanted = if is_small { batch_end.next_multiple_of(growth).min(limit) } else { 0 };
+            self.tail.allocated = wanted.max(batch_end);
+            for offset in (batch_end..wanted).step_by(ZEROS.len()) {
+                let rest = usize::try_from(wanted - offset).expect("a segment fits into memory");
+                let zeros = &ZEROS[..rest.min(ZEROS.len())];
+                self.segment.file.write_at(offset, zeros).map_err(failed("write", name))?;
+            }
         }
-        let name = &self.segment.name;
-        self.segment.file.write_at(start, &self.buffer).map_err(failed("write", name))?;
         self.segment.file.sync().map_err(failed("sync", name))?;
         self.tail.end.offset = u32::try_from(batch_end).expect("a segment is below 4 GiB");
         Ok(())
