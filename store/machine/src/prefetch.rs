@@ -38,7 +38,7 @@ impl Machine {
 
     fn rows_of_put(&self, put: &Put) -> Vec<Revision> {
         let needs_value = put.prev_kv || put.ignore_value;
-        let current = self.index().latest(&put.key).filter(|_| needs_value);
+        let current = if needs_value { self.index().latest(&put.key) } else { None };
         current.map(|seen| seen.revision).into_iter().collect()
     }
 

@@ -72,7 +72,8 @@ impl RangeReader {
     pub(crate) fn pinned_at(index: &Index, pinned: i64, range: &Range) -> Self {
         let span = Span::new(&range.key, &range.range_end);
         let request = Request::new(range);
-        let count = index.count_at(pinned, &span);
+        // The walk counts a single key faster than the index does.
+        let count = if range.range_end.is_empty() { None } else { index.count_at(pinned, &span) };
         let is_counted = request.count_only && count.is_some();
         Self {
             request,
