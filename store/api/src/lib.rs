@@ -7,7 +7,7 @@
 //! This command updates it: `DETCD_REGENERATE=1 cargo test -p detcd-api --test generated`.
 
 mod client;
-mod codec;
+pub mod codec;
 mod error;
 mod generated;
 

@@ -89,9 +89,9 @@ impl Machine {
     }
 
     /// Continues the scheduled compaction: visits at most `keys_max` keys and returns at most `keys_max` removals. The
-    /// caller must store the returned changes in one transaction, after the changes of all earlier steps. `pinned` is
-    /// the oldest revision that a reader still uses. Rows that are visible at that revision stay until the reader has
-    /// finished. The digest does not change.
+    /// caller must remove the rows of each key from oldest to newest, and store the final `SetMeta` after all removals.
+    /// `pinned` is the oldest revision that a reader still uses. Rows that are visible at that revision stay until the
+    /// reader has finished. The digest does not change.
     pub fn compact_step(&mut self, keys_max: usize, pinned: Option<i64>) -> Vec<Change> {
         assert!(keys_max > 0, "keys_max must be positive to make progress");
         let (index, compaction) = self.index_and_compaction();

@@ -247,12 +247,18 @@ pub struct ForwardRequest {
     pub recipient: u64,
     #[prost(uint64, tag = "4")]
     pub sender: u64,
+    /// Identifies the request within a ForwardMany stream.
+    #[prost(uint64, tag = "5")]
+    pub id: u64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ForwardReply {
     /// The entry that the command became; 0 with an error.
     #[prost(uint64, tag = "1")]
     pub index: u64,
+    /// The id of the request.
+    #[prost(uint64, tag = "4")]
+    pub id: u64,
     #[prost(oneof = "forward_reply::Result", tags = "2, 3")]
     pub result: ::core::option::Option<forward_reply::Result>,
 }
@@ -1144,6 +1150,31 @@ pub mod peer_client {
                 .insert(GrpcMethod::new("detcd.peer.v1.Peer", "Forward"));
             self.inner.unary(req, path, codec).await
         }
+        /// Like Forward, for many commands. Replies arrive in any order. The first release lacks this method.
+        pub async fn forward_many(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::ForwardRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::ForwardReply>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/detcd.peer.v1.Peer/ForwardMany",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("detcd.peer.v1.Peer", "ForwardMany"));
+            self.inner.streaming(req, path, codec).await
+        }
         /// Asks the leader to renew a lease: its clock decides when leases end.
         pub async fn lease_renew(
             &mut self,
@@ -1341,6 +1372,20 @@ pub mod peer_server {
             &self,
             request: tonic::Request<super::ForwardRequest>,
         ) -> std::result::Result<tonic::Response<super::ForwardReply>, tonic::Status>;
+        /// Server streaming response type for the ForwardMany method.
+        type ForwardManyStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::ForwardReply, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Like Forward, for many commands. Replies arrive in any order. The first release lacks this method.
+        async fn forward_many(
+            &self,
+            request: tonic::Request<tonic::Streaming<super::ForwardRequest>>,
+        ) -> std::result::Result<
+            tonic::Response<Self::ForwardManyStream>,
+            tonic::Status,
+        >;
         /// Asks the leader to renew a lease: its clock decides when leases end.
         async fn lease_renew(
             &self,
@@ -1761,6 +1806,52 @@ pub mod peer_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/detcd.peer.v1.Peer/ForwardMany" => {
+                    #[allow(non_camel_case_types)]
+                    struct ForwardManySvc<T: Peer>(pub Arc<T>);
+                    impl<T: Peer> tonic::server::StreamingService<super::ForwardRequest>
+                    for ForwardManySvc<T> {
+                        type Response = super::ForwardReply;
+                        type ResponseStream = T::ForwardManyStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<
+                                tonic::Streaming<super::ForwardRequest>,
+                            >,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Peer>::forward_many(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ForwardManySvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.streaming(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

@@ -480,7 +480,7 @@ pub(super) static FLAGS: &[Flag] = &[
     Flag(
         "compaction-batch-limit",
         field!(sizes.compaction_rows),
-        "Maximum number of keys in one step of a compaction; 0 for 1000.",
+        "Maximum number of revisions in one step of a compaction; 0 for 5000.",
     ),
     Flag(
         "compaction-sleep-interval",

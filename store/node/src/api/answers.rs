@@ -17,10 +17,10 @@ use super::call::Call;
 use super::call_metrics::CallMetrics;
 use super::cors::CorsPolicy;
 use super::monitor::Monitor;
-use super::services::{Answer, Services};
+use super::services::Services;
 use super::{console, error_texts, guard, http};
 use crate::gateway::{Gateway, web_socket};
-use crate::grpc;
+use crate::grpc::{self, Handler, Methods};
 use crate::observer::Observer;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
@@ -80,20 +80,29 @@ impl<R: Runtime> Answers<R> {
         }
     }
 
-    async fn answer(self, request: Request<Body>) -> Response<Body> {
+    pub(crate) fn handler(&self) -> Handler {
+        let shared = Arc::new(self.clone());
+        Handler::from_fn(move |request| {
+            let answers = Arc::clone(&shared);
+            Box::pin(async move { Ok(answers.answer(request).await) })
+        })
+    }
+
+    async fn answer(&self, request: Request<Body>) -> Response<Body> {
         let path = request.uri().path();
         match (self.services.of(path), grpc::is_call(&request)) {
             (Some(service), true) => self.serve(request, service).await,
             (Some(_), false) => grpc::refuse(&request),
             (None, true) => error_texts::unknown_service(path).into_http(),
-            (None, false) => match self.front.clone() {
-                Some(front) => self.over_http(request, &front).await,
-                None => self.page(request).await,
+            // These futures are large. Boxing them keeps the future of every gRPC call small.
+            (None, false) => match &self.front {
+                Some(front) => Box::pin(self.clone().over_http(request, front)).await,
+                None => Box::pin(self.clone().page(request)).await,
             },
         }
     }
 
-    async fn serve(&self, request: Request<Body>, service: &Answer) -> Response<Body> {
+    async fn serve(&self, request: Request<Body>, service: &Methods) -> Response<Body> {
         let Some(call) = Call::<R>::begin(&self.calls, &*self.observer, &request) else {
             return guard::guard(&self.replica, request, service).await;
         };
@@ -131,7 +140,10 @@ impl<R: Runtime> Answers<R> {
     }
 
     fn over_web_socket(self, request: Request<Body>) -> Response<Body> {
-        web_socket::accept(request, Box::new(|request| Box::pin(self.answer(request))))
+        web_socket::accept(
+            request,
+            Box::new(|request| Box::pin(async move { self.answer(request).await })),
+        )
     }
 
     /// Whether auth is enabled and the client's certificate has a common name. Such a client expects to act as the user

@@ -78,7 +78,7 @@ impl<R: Runtime> Call<R> {
                 calls.received(place, count, bytes);
                 received.bytes.fetch_add(bytes, Ordering::Relaxed);
                 let is_kept = calls.is_unary(place) && data.len() <= KEPT_BYTES_MAX;
-                received.first.get_or_init(|| is_kept.then(|| data.clone()));
+                received.first.get_or_init(|| is_kept.then(|| Bytes::copy_from_slice(data)));
             }
             frame
         };
@@ -109,9 +109,9 @@ impl<R: Runtime> Call<R> {
 
     /// Records the gRPC status code if these headers or trailers contain one. Returns whether they do.
     fn learn(&mut self, headers: &HeaderMap) -> bool {
-        let status = Status::from_header_map(headers);
-        if let Some(status) = &status {
-            self.code = status.code();
+        let status = headers.get(Status::GRPC_STATUS);
+        if let Some(status) = status {
+            self.code = Code::from_bytes(status.as_bytes());
         }
         status.is_some()
     }

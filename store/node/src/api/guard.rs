@@ -1,14 +1,13 @@
 //! Checks every gRPC call before its service answers, and rewords tonic's errors afterwards.
 
 use axum::http::{HeaderMap, Request, Response};
-use detcd_api::Error;
+use detcd_api::{Error, MESSAGE_BYTES_MAX};
 use tonic::Status;
 use tonic::body::Body;
 
-use super::services::Answer;
 use super::{error_texts, gzip, identity};
 use crate::auth;
-use crate::grpc::CertificateUser;
+use crate::grpc::{CertificateUser, MessageLimits, Methods};
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 
@@ -23,7 +22,7 @@ const FOR_LEARNERS: [&str; 3] = [
 pub(super) async fn guard<R: Runtime>(
     replica: &Replica<R>,
     mut request: Request<Body>,
-    service: &Answer,
+    service: &Methods,
 ) -> Response<Body> {
     let user = request.extensions_mut().remove::<CertificateUser>();
     auth::certify(request.headers_mut(), user.as_ref().map(|CertificateUser(user)| &**user));
@@ -37,7 +36,11 @@ pub(super) async fn guard<R: Runtime>(
     if let Err(error) = admitted {
         return Status::from(error).into_http();
     }
-    let Ok(response) = service(gzip::answered_alike(request)).await;
+    let limits = MessageLimits {
+        request: replica.config().message_bytes_max(),
+        response: MESSAGE_BYTES_MAX,
+    };
+    let Ok(response) = service.answer(gzip::answered_alike(request), limits).await;
     error_texts::like_grpc(response, path)
 }
 

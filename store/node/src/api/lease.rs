@@ -1,6 +1,7 @@
 //! Serves etcd's gRPC service `Lease`, which grants, renews, revokes and lists leases.
 
 use std::pin::Pin;
+use std::sync::Arc;
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::lease_server::Lease;
@@ -159,13 +160,16 @@ impl<R: Runtime> Lease for LeaseService<R> {
         request: Request<Streaming<LeaseKeepAliveRequest>>,
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let needs_leader = guard::needs_leader(request.metadata().as_ref());
-        let service = self.clone();
         let (metadata, _, requests) = request.into_parts();
+        let shared = Arc::new((self.clone(), metadata));
         let (stop, stopped) = (self.stop.clone(), self.stop.clone());
         let requests = requests.take_until(Box::pin(async move { stop.stopped().await }));
         let renewals = requests.map(move |request| {
-            let (service, metadata) = (service.clone(), metadata.clone());
-            async move { service.renew(&metadata, request?.id).await }
+            let shared = Arc::clone(&shared);
+            async move {
+                let (service, metadata) = &*shared;
+                service.renew(metadata, request?.id).await
+            }
         });
         // A stopping member answers the renewals that it has accepted. Then it ends the stream with an error, so that
         // the client connects to another member.

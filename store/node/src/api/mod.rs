@@ -39,18 +39,6 @@ mod watch;
 
 use std::sync::{Arc, OnceLock};
 
-use detcd_api::MESSAGE_BYTES_MAX;
-use detcd_api::etcdserverpb::auth_server::AuthServer;
-use detcd_api::etcdserverpb::cluster_server::ClusterServer;
-use detcd_api::etcdserverpb::kv_server::KvServer;
-use detcd_api::etcdserverpb::lease_server::LeaseServer;
-use detcd_api::etcdserverpb::maintenance_server::MaintenanceServer;
-use detcd_api::etcdserverpb::watch_server::WatchServer;
-use detcd_api::health::health_server::HealthServer;
-use detcd_api::v3electionpb::election_server::ElectionServer;
-use detcd_api::v3lockpb::lock_server::LockServer;
-use tonic::codec::CompressionEncoding;
-
 use self::answers::Front;
 use self::auth::AuthService;
 use self::call_metrics::CallMetrics;
@@ -101,16 +89,6 @@ pub fn answers<R: Runtime>(
     config: &Config,
     tasks: &Tasks<R>,
 ) -> Answers<R> {
-    macro_rules! sized {
-        ($server:ident, $service:expr) => {{
-            let server = $server::new($service)
-                .accept_compressed(CompressionEncoding::Gzip)
-                .send_compressed(CompressionEncoding::Gzip)
-                .max_encoding_message_size(MESSAGE_BYTES_MAX);
-            let replica = replica.clone();
-            move || server.clone().max_decoding_message_size(replica.config().message_bytes_max())
-        }};
-    }
     let reads = Arc::new(prefixes::Reads::default());
     let usage = prefixes::page(replica.clone(), watch.hub.clone(), Arc::clone(&reads));
     let pages = pages.with_page("/debug/prefixes", usage);
@@ -118,16 +96,17 @@ pub fn answers<R: Runtime>(
     let lease = LeaseService::new(replica.clone(), tasks.stop().clone());
     let parts = (kv.clone(), lease.clone(), watch.clone());
     let client = concurrency::Client::new(replica.clone(), parts, tasks.clone());
-    let services = Services::default()
-        .with(sized!(KvServer, kv))
-        .with(sized!(WatchServer, watch))
-        .with(sized!(LeaseServer, lease))
-        .with(sized!(ClusterServer, ClusterService::new(replica.clone())))
-        .with(sized!(MaintenanceServer, MaintenanceService::new(replica.clone())))
-        .with(sized!(HealthServer, HealthService))
-        .with(sized!(AuthServer, AuthService::new(replica.clone())))
-        .with(sized!(LockServer, LockService::new(client.clone())))
-        .with(sized!(ElectionServer, ElectionService::new(client)));
+    let services = Services(vec![
+        services::kv(kv),
+        services::watch(watch),
+        services::lease(lease),
+        services::cluster(ClusterService::new(replica.clone())),
+        services::maintenance(MaintenanceService::new(replica.clone())),
+        services::health(HealthService),
+        services::auth(AuthService::new(replica)),
+        services::lock(LockService::new(client.clone())),
+        services::election(ElectionService::new(client)),
+    ]);
     let front = Front {
         access: CorsPolicy::new(&config.cors, &config.host_whitelist),
         gateway: config.enable_grpc_gateway.then(Gateway::default),

@@ -19,7 +19,7 @@ pub struct Sizes {
     pub chunk_rows: usize,
     /// A chunk ends when its rows reach this size in bytes, even if it has fewer than `chunk_rows` rows.
     pub chunk_bytes: usize,
-    /// `--compaction-batch-limit`: maximum number of keys in one step of a compaction. 0 means `chunk_rows`.
+    /// `--compaction-batch-limit`: maximum number of rows that one step of a compaction removes. 0 means five chunks.
     pub compaction_rows: usize,
     /// `--compaction-sleep-interval`: pause between two compaction steps, so that a large compaction does not block
     /// other work.

@@ -23,6 +23,7 @@ use super::floods::Floods;
 use super::handler::{Answering, Handler};
 use super::preface_timeout::PrefaceTimeout;
 use super::server::ServerOptions;
+use super::write_buffer::WriteBuffer;
 use super::write_timeout::WriteTimeout;
 use super::{call, deadline};
 use crate::runtime::{Connection, Runtime};
@@ -104,8 +105,11 @@ const PARTING_TIME: Duration = Duration::from_secs(1);
 /// h2 closes a connection once it has reset this many streams, for example for malformed requests.
 const REFUSED_BY_HTTP2_MAX: usize = 100_000;
 
-fn builder<R: Runtime>(options: &ServerOptions) -> auto::Builder<Executor<R>> {
-    let mut builder = auto::Builder::new(Executor::<R>::default());
+fn builder<R: Runtime>(
+    options: &ServerOptions,
+    executor: Executor<R>,
+) -> auto::Builder<Executor<R>> {
+    let mut builder = auto::Builder::new(executor);
     builder
         .http1()
         .timer(Timer::<R>::default())
@@ -140,16 +144,16 @@ pub(super) async fn serve<R: Runtime>(
     stop: Stop,
     place: Place,
 ) {
-    let place = Arc::new(place);
-    let builder = builder::<R>(&options);
+    let (place, executor) = (Arc::new(place), Executor::<R>::default());
+    let builder = builder(&options, executor.clone());
     let connection = PrefaceTimeout::new(connection, Box::pin(R::sleep(options.opening_timeout)));
     let patience = options.write_timeout;
     let sleep = move || -> BoxFuture<'static, ()> { Box::pin(R::sleep(patience)) };
-    let connection = WriteTimeout::new(connection, sleep);
+    let buffer = WriteBuffer::new(Box::new(WriteTimeout::new(connection, sleep)));
     let begin = <R as AsyncRuntime>::Instant::now();
     let parting = || -> BoxFuture<'static, ()> { Box::pin(R::sleep(PARTING_TIME)) };
     let floods = Floods::new(options.ping_distance);
-    let connection = FloodGuard::new(connection, floods, move || begin.elapsed(), parting);
+    let connection = FloodGuard::new(buffer.clone(), floods, move || begin.elapsed(), parting);
     let secured = user.as_ref().map(|_| Secured);
     let user = user.filter(|CertificateUser(name)| !name.is_empty());
     let (shared, runtime) = (Arc::clone(&place), PhantomData);
@@ -167,7 +171,7 @@ pub(super) async fn serve<R: Runtime>(
     let mut stopped = pin!(stop.stopped());
     let mut given_up = pin!(given_up::<R>(&place, &options));
     let mut stopping = false;
-    let result = std::future::poll_fn(|context| {
+    let http = std::future::poll_fn(|context| {
         if !stopping && stopped.as_mut().poll(context).is_ready() {
             stopping = true;
             serving.as_mut().graceful_shutdown();
@@ -176,9 +180,9 @@ pub(super) async fn serve<R: Runtime>(
             return Poll::Ready(result);
         }
         given_up.as_mut().poll(context).map(Ok)
-    })
-    .await;
-    if let Err(error) = result {
+    });
+    let result = buffer.drive(pin!(http), || executor.tasks() > 1).await;
+    if let Err(error) = result.unwrap_or_else(|error| Err(error.into())) {
         tracing::debug!(%error, "connection ended");
     } else if let Some(protocol) = after_upgrade.take() {
         // On shutdown, give the upgraded protocol `PARTING_TIME` to finish its request and close cleanly.
@@ -186,8 +190,9 @@ pub(super) async fn serve<R: Runtime>(
             stop.stopped().await;
             R::sleep(PARTING_TIME).await;
         };
-        R::select2(parting, protocol).await;
+        R::select2(parting, buffer.drive(pin!(protocol), || false)).await;
     }
+    R::select2(buffer.drain(), R::sleep(PARTING_TIME)).await;
 }
 
 /// Resolves when an unused connection should be closed: it was evicted to make room for a new connection, or

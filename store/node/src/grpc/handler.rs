@@ -36,19 +36,17 @@ impl Handler {
         }))
     }
 
-    /// Answers only gRPC calls with the service, and refuses all other requests.
-    pub fn of_calls<S, B>(service: S) -> Self
-    where
-        S: Service<http::Request<Incoming>, Response = http::Response<B>, Error = Infallible>,
-        S: Clone + Send + Sync + 'static,
-        S::Future: Send + 'static,
-        B: http_body::Body<Data = Bytes> + Send + 'static,
-        B::Error: Into<tonic::codegen::StdError>,
-    {
-        let calls = Self::new(service);
+    pub(crate) fn from_fn(
+        answer: impl Fn(http::Request<Body>) -> Answering + Send + Sync + 'static,
+    ) -> Self {
+        Self(Arc::new(move |request| answer(request.map(Body::new))))
+    }
+
+    /// Passes gRPC calls to this handler, and refuses all other requests.
+    pub(crate) fn only_calls(self) -> Self {
         Self(Arc::new(move |request| {
             if call::is_call(&request) {
-                calls.answer(request)
+                self.answer(request)
             } else {
                 Box::pin(ready(Ok(call::refuse(&request))))
             }

@@ -13,9 +13,12 @@ mod flood_guard;
 mod floods;
 mod frames;
 mod handler;
+mod methods;
 mod pings;
 mod preface_timeout;
 mod server;
+mod unary;
+mod write_buffer;
 mod write_timeout;
 
 pub use call::{is_call, refuse};
@@ -28,4 +31,5 @@ pub use connection::{CertificateUser, Secured};
 pub use deadline::{TIMEOUT, timeout, within_deadline};
 pub use executor::{Executor, Timer};
 pub use handler::Handler;
+pub(crate) use methods::{MessageLimits, Methods, methods};
 pub use server::{Server, ServerOptions};

@@ -107,8 +107,7 @@ impl<R: Runtime> Lessor<R> {
     /// former leaders.
     async fn promote(&self, term: u64) -> Result<(), LeaderError> {
         let index = self.local.read_index_in_term(term).await?;
-        let applied = self.state.wait(|progress| progress.index >= index).await;
-        applied.map_err(|_stopped| LeaderError::Stopped)?;
+        self.state.applied(index).await;
         // Lock the expiry queue before reading the leases. Without the lock, a lease granted between the read and
         // `expiry.promote` would get no deadline and never expire.
         let mut expiry = self.deadlines.expiry();

@@ -110,8 +110,8 @@ impl<R: Runtime> Lessor<R> {
     /// Waits until this member has applied everything that was acknowledged before the call.
     async fn catch_up(&self, term: u64) -> Result<(), LeaderError> {
         let index = self.local.read_index_in_term(term).await?;
-        let applied = self.state.wait(|progress| progress.index >= index).await;
-        applied.map_err(|_stopped| LeaderError::Stopped)
+        self.state.applied(index).await;
+        Ok(())
     }
 
     /// Ensures that the renewal survives a change of the leader. Returns `None` if the lease was revoked meanwhile.

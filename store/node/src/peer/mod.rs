@@ -6,6 +6,8 @@
 
 mod addressee;
 mod receive_snapshot;
+mod routes;
 mod service;
 
+pub(crate) use self::routes::handler;
 pub use self::service::{PeerService, Served};

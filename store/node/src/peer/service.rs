@@ -21,9 +21,14 @@ use crate::reconfigure::{ChangeError, change_from_peer, refusal_to_peer};
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 
+/// Maximum number of unanswered commands of one stream. It exceeds the leader's limit on proposals, so an overloaded
+/// leader refuses commands instead of delaying them.
+const FORWARDED_MAX: usize = 8192;
+
 /// Serves other members of the cluster.
 ///
 /// The service starts before the member and refuses most requests until the member is ready.
+#[derive(Clone)]
 pub struct PeerService<R: Runtime> {
     member: Arc<OnceLock<Served<R>>>,
     pub(super) local_ids: Addressee,
@@ -87,13 +92,14 @@ impl<R: Runtime> PeerService<R> {
 #[tonic::async_trait]
 impl<R: Runtime> Peer for PeerService<R> {
     type AppendStream = BoxStream<'static, Result<peer::AppendResponse, Status>>;
+    type ForwardManyStream = BoxStream<'static, Result<peer::ForwardReply, Status>>;
 
     async fn append(
         &self,
         request: Request<Streaming<peer::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
         let member = self.member()?;
-        let (leader_contact, ids) = (member.replica.leader_contact().clone(), self.local_ids);
+        let (leader_contact, ids) = (member.replica.leader_contact().stream(), self.local_ids);
         let (meters, leader) = (member.replica.peer_meters().clone(), Arc::new(OnceLock::new()));
         let answered = leader.clone();
         let requests = request.into_inner().map(move |message| {
@@ -185,16 +191,30 @@ impl<R: Runtime> Peer for PeerService<R> {
             Ok(reply) => {
                 let answer = reply.answer.ok_or_else(|| missing("a command's answer"))?;
                 peer::ForwardReply {
+                    id: request.id,
                     index: reply.index,
                     result: Some(Reply::Outcome(convert::outcome_to_peer(&answer))),
                 }
             }
             Err(error) => peer::ForwardReply {
+                id: request.id,
                 index: 0,
                 result: Some(Reply::Error(codec::error_to_peer(&error).into())),
             },
         };
         self.reply(request.sender, reply)
+    }
+
+    async fn forward_many(
+        &self,
+        request: Request<Streaming<peer::ForwardRequest>>,
+    ) -> Result<Response<Self::ForwardManyStream>, Status> {
+        let service = Arc::new(self.clone());
+        let replies = request.into_inner().map(move |request| {
+            let service = Arc::clone(&service);
+            async move { service.forward(Request::new(request?)).await.map(Response::into_inner) }
+        });
+        Ok(Response::new(replies.buffer_unordered(FORWARDED_MAX).boxed()))
     }
 
     async fn lease_renew(

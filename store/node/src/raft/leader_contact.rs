@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use openraft_rt::{AsyncRuntime, Instant};
+use tokio::sync::Notify;
 
 use crate::runtime::Runtime;
 
@@ -17,11 +18,33 @@ pub struct LeaderContact<R: Runtime> {
     heard_ms: Arc<AtomicU64>,
     /// The highest term of any leader's message; 0 before the first message.
     term: Arc<AtomicU64>,
+    stream_ended: Arc<Notify>,
+}
+
+/// Represents a stream of append requests from a leader. Dropping it reports the end of the stream.
+#[derive(Debug)]
+pub struct LeaderStream<R: Runtime>(LeaderContact<R>);
+
+impl<R: Runtime> LeaderStream<R> {
+    pub fn heard(&self, term: u64) {
+        self.0.heard(term);
+    }
+}
+
+impl<R: Runtime> Drop for LeaderStream<R> {
+    fn drop(&mut self) {
+        self.0.stream_ended.notify_one();
+    }
 }
 
 impl<R: Runtime> Default for LeaderContact<R> {
     fn default() -> Self {
-        Self { begin: Instant::now(), heard_ms: Arc::default(), term: Arc::default() }
+        Self {
+            begin: Instant::now(),
+            heard_ms: Arc::default(),
+            term: Arc::default(),
+            stream_ended: Arc::default(),
+        }
     }
 }
 
@@ -43,6 +66,15 @@ impl<R: Runtime> LeaderContact<R> {
     pub fn silence(&self) -> Duration {
         let heard = self.heard_ms.load(Ordering::Relaxed);
         Duration::from_millis(self.now_ms().saturating_sub(heard))
+    }
+
+    pub fn stream(&self) -> LeaderStream<R> {
+        LeaderStream(self.clone())
+    }
+
+    /// Waits until a [`LeaderStream`] is dropped. Only one task may wait.
+    pub(crate) async fn stream_ended(&self) {
+        self.stream_ended.notified().await;
     }
 
     fn now_ms(&self) -> u64 {

@@ -44,7 +44,7 @@ use crate::runtime::Runtime;
 
 pub use applier::Applier;
 pub use election_timing::config;
-pub use leader_contact::LeaderContact;
+pub use leader_contact::{LeaderContact, LeaderStream};
 pub use leader_of::{leader_of, leads};
 pub(crate) use peer_meter::{PeerMeter, PeerMeters};
 pub use proposal::{Proposal, Reply};

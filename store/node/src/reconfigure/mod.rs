@@ -118,7 +118,7 @@ impl<R: Runtime> Reconfigurer<R> {
     async fn change_in_turn(&self, change: &Change) -> Result<u64, ChangeError> {
         let _turn = self.turn.lock().await;
         let confirmed = self.local.read_index().await?;
-        self.applied(confirmed).await?;
+        self.state.applied(confirmed).await;
         let settled = R::timeout(self.patience, self.settle()).await;
         settled.unwrap_or(Err(LeaderError::NoQuorum))?;
         if self.is_strict && change.depends_on_contacts() {
@@ -126,7 +126,7 @@ impl<R: Runtime> Reconfigurer<R> {
         }
         self.view()?.check(change)?;
         let index = self.commit(self.steps(change)).await?;
-        self.applied(index).await?;
+        self.state.applied(index).await;
         Ok(index)
     }
 
@@ -144,11 +144,6 @@ impl<R: Runtime> Reconfigurer<R> {
 
     fn contacts(&self) -> MutexGuard<'_, Connectivity<R>> {
         self.contacts.lock().expect("no panic happens under the lock")
-    }
-
-    async fn applied(&self, index: u64) -> Result<(), LeaderError> {
-        let applied = self.state.wait(|progress| progress.index >= index).await;
-        applied.map_err(|_stopped| LeaderError::Stopped)
     }
 
     /// Waits until no change is in progress. Completes a change that stopped halfway, even if an earlier leader began

@@ -35,6 +35,9 @@ impl<R: Runtime> Replica<R> {
 
     /// Waits for a leader for at most two election timeouts. etcd instead waits for the whole request timeout.
     pub(super) async fn await_leader(&self) -> Result<u64, Unavailable> {
+        if let Some(leader) = self.present_leader() {
+            return Ok(leader);
+        }
         let waiting = async {
             loop {
                 if let Some(leader) = self.present_leader() {
@@ -45,7 +48,7 @@ impl<R: Runtime> Replica<R> {
             }
         };
         let patience = 2 * self.config().election_timeout();
-        R::timeout(patience, waiting).await.map_err(|_elapsed| Unavailable::NoLeader)
+        Box::pin(R::timeout(patience, waiting)).await.map_err(|_elapsed| Unavailable::NoLeader)
     }
 
     /// The error for a request that timed out: `Timeout` if this member has a live leader, else `ConnectionLost` (E51).

@@ -30,7 +30,7 @@ pub(super) struct ReadIndex {
 }
 
 impl<R: Runtime> Replica<R> {
-    async fn leader_client(
+    pub(super) async fn leader_client(
         &self,
         leader: u64,
         purpose: Purpose,
@@ -45,14 +45,17 @@ impl<R: Runtime> Replica<R> {
         leader: u64,
         proposal: &Proposal,
     ) -> Result<Reply, LeaderError> {
-        let mut client = self.leader_client(leader, Purpose::Forward).await?;
         let request = peer::ForwardRequest {
+            id: 0,
             command: proposal.bytes().clone(),
             cluster_id: self.inner.cluster_id,
             recipient: leader,
             sender: self.inner.member_id,
         };
-        let reply = received(client.forward(request).await)?;
+        let reply = match self.inner.forward_stream.try_send(&request) {
+            Some(sent) => sent.reply().await.ok_or(LeaderError::LeadershipLost)?,
+            None => Box::pin(self.forward_alone(request)).await?,
+        };
         match reply.result {
             Some(forward_reply::Result::Outcome(outcome)) => {
                 let answer = convert::outcome_from_peer(outcome);
@@ -62,6 +65,14 @@ impl<R: Runtime> Replica<R> {
             Some(forward_reply::Result::Error(error)) => Err(codec::error_from_peer(error)),
             None => Err(LeaderError::LeadershipLost),
         }
+    }
+
+    async fn forward_alone(
+        &self,
+        request: peer::ForwardRequest,
+    ) -> Result<peer::ForwardReply, LeaderError> {
+        let mut client = self.leader_client(request.recipient, Purpose::Forward).await?;
+        received(client.forward(request).await)
     }
 
     /// Forwards a membership change and returns the log index at which the change is complete.
@@ -168,7 +179,7 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Waits until this member no longer follows `leader`.
-    async fn leads_no_more(&self, leader: u64) {
+    pub(super) async fn leads_no_more(&self, leader: u64) {
         let mut metrics = self.inner.raft.server_metrics();
         while leader_of(&metrics.borrow_and_update()) == Some(leader) {
             if metrics.changed().await.is_err() {

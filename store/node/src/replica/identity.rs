@@ -5,6 +5,7 @@
 
 use bytes::Bytes;
 use detcd_machine::{Auth, AuthRejection, Machine, Rejection, Requester};
+use futures_util::FutureExt;
 
 use super::Replica;
 use crate::auth::{Credential, Owner, Tokens};
@@ -37,13 +38,14 @@ impl<R: Runtime> Replica<R> {
             // between, the token belongs to the old user. The request then carries an outdated auth revision and is
             // refused, so it does not get the new user's permissions.
             let auth_revision = self.with_auth(Auth::revision);
-            let applied = self.inner.state.progress().index;
+            let applied = self.inner.state.applied_index();
             match self.inner.tokens.owner(token, applied) {
                 Owner::User(name) => return Ok(Requester::User { name, auth_revision }),
                 Owner::Requester(requester) => return Ok(requester),
                 Owner::Nobody => return Err(InvalidToken),
                 Owner::KnownAt(index) => {
-                    self.bounded(self.applied(index)).await.map_err(|_| InvalidToken)?;
+                    let applied = self.inner.state.applied(index).map(Ok);
+                    Box::pin(self.bounded(applied)).await.map_err(|_| InvalidToken)?;
                 }
             }
         }

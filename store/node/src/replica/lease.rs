@@ -11,7 +11,7 @@ impl<R: Runtime> Replica<R> {
         let asking = self.ask_leader(Twice::Harmless, |leader| async move {
             match leader {
                 Leader::This => self.inner.lessor.renew(id).await,
-                Leader::Other(leader) => self.remote_renew(leader, id).await,
+                Leader::Other(leader) => Box::pin(self.remote_renew(leader, id)).await,
             }
         });
         self.bounded(asking).await

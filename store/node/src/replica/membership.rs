@@ -2,6 +2,7 @@
 
 use detcd_api::peer;
 use detcd_machine::{Command, MemberAttributes, Requester};
+use futures_util::FutureExt;
 use openraft_rt::WatchReceiver;
 
 use super::ask_leader::{Leader, Twice};
@@ -96,7 +97,7 @@ impl<R: Runtime> Replica<R> {
         let limit = self.config().request_timeout();
         let index = R::timeout(limit, self.reconfigure_until_done(change)).await;
         let index = index.unwrap_or_else(|_elapsed| Err(self.too_late().into()))?;
-        self.bounded(self.applied(index)).await?;
+        self.bounded(self.inner.state.applied(index).map(Ok)).await?;
         Ok(self.members())
     }
 

@@ -6,7 +6,9 @@
 mod applied_membership;
 mod ask_leader;
 mod contact;
+mod failover;
 mod forward;
+mod forward_stream;
 mod hashes;
 mod identity;
 mod leaderless;
@@ -24,11 +26,11 @@ mod snapshot_file;
 mod versions;
 mod write;
 
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
-use std::{fmt, io};
 
+use futures_util::FutureExt;
 use openraft_rt::WatchReceiver;
 use tokio::sync::Semaphore;
 
@@ -44,6 +46,7 @@ use crate::runtime::Runtime;
 use crate::state::State;
 
 use self::applied_membership::AppliedMembership;
+use self::forward_stream::ForwardStream;
 use self::leaderless::Leaderless;
 use self::meter::ReplicaMeter;
 use self::settings::Settings;
@@ -75,6 +78,7 @@ struct Inner<R: Runtime> {
     reconfigurer: Reconfigurer<R>,
     leader_contact: LeaderContact<R>,
     leaderless: Leaderless,
+    forward_stream: ForwardStream,
     /// Readers on a follower that wait for the leader's read index.
     readers: Arc<Readers<Result<u64, LeaderError>>>,
     membership: AppliedMembership,
@@ -169,6 +173,7 @@ impl<R: Runtime> Replica<R> {
             settings: Settings::new(config),
             reconfigurer,
             leader_contact: LeaderContact::default(),
+            forward_stream: ForwardStream::default(),
             leaderless: Leaderless::default(),
             readers: Arc::default(),
             membership: AppliedMembership::default(),
@@ -239,7 +244,7 @@ impl<R: Runtime> Replica<R> {
         let metrics = self.inner.raft.metrics();
         let metrics = metrics.borrow_watched();
         let (db_size, db_size_in_use) = self.inner.state.storage().size();
-        let applied = self.inner.state.progress().index;
+        let applied = self.inner.state.applied_index();
         MemberStatus {
             leader: leader.unwrap_or(0),
             raft_index: metrics.local_committed.map_or(applied, |id| id.index).max(applied),
@@ -258,21 +263,13 @@ impl<R: Runtime> Replica<R> {
         metrics.membership_config.membership().get_node(&id).cloned()
     }
 
-    /// Waits until this member has applied the entry at `index`.
-    async fn applied(&self, index: u64) -> Result<(), Unavailable> {
-        self.inner
-            .state
-            .wait(|progress| progress.index >= index)
-            .await
-            .map_err(|_stopped: io::Error| Unavailable::Stopped)
-    }
-
     /// Fails a request that does not finish within the request timeout (G18).
-    async fn bounded<T>(
+    // An `async fn` would store `request` twice in its future.
+    fn bounded<T>(
         &self,
         request: impl Future<Output = Result<T, Unavailable>> + Send,
-    ) -> Result<T, Unavailable> {
-        let limit: Duration = self.config().request_timeout();
-        R::timeout(limit, request).await.unwrap_or_else(|_elapsed| Err(self.too_late()))
+    ) -> impl Future<Output = Result<T, Unavailable>> + Send {
+        let limited = R::timeout(self.config().request_timeout(), request);
+        limited.map(|result| result.unwrap_or_else(|_elapsed| Err(self.too_late())))
     }
 }

@@ -20,7 +20,7 @@ impl<R: Runtime> Replica<R> {
             return true;
         }
         let activate = Command::Alarm(AlarmCommand::Activate(self.no_space_alarm()));
-        let told = self.propose(Requester::Member, activate).await;
+        let told = Box::pin(self.propose(Requester::Member, activate)).await;
         if let Err(error @ (Unavailable::TooManyRequests | Unavailable::Stopped)) = told {
             tracing::warn!(%error, "failed to raise the NOSPACE alarm");
         }

@@ -36,7 +36,8 @@ impl<R: Runtime> Replica<R> {
     pub async fn read_barrier(&self) -> Result<(), Unavailable> {
         self.bounded(async {
             let index = self.read_index().await?;
-            self.applied(index).await
+            self.inner.state.applied(index).await;
+            Ok(())
         })
         .await
     }
@@ -79,7 +80,7 @@ impl<R: Runtime> Replica<R> {
             Some(answer) => Ok(answer),
             // Every attempt to read locally conflicted with a concurrent write, so propose the transaction through
             // Raft. It cannot conflict then, because log entries are applied one at a time.
-            None => Ok(self.propose(by.clone(), Command::Txn(txn)).await?),
+            None => Ok(Box::pin(self.propose(by.clone(), Command::Txn(txn))).await?),
         }
     }
 }

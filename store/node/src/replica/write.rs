@@ -40,7 +40,7 @@ impl<R: Runtime> Replica<R> {
             }
         });
         let reply = proposing.await?;
-        self.applied(reply.index).await?;
+        self.inner.state.applied(reply.index).await;
         Ok((reply.index, reply.answer.ok_or(Unavailable::LeaderChanged)?))
     }
 

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use detcd_machine::{Applied, Command, Machine, Requester, Revision, Row, Rows};
-use openraft_rt::WatchSender;
 
-use super::{Advanced, MembershipStep, Progress, State, Step};
+use super::{Advanced, MembershipStep, State, Step};
 use crate::runtime::Runtime;
 use crate::storage::{Error, Mark};
 use crate::wal::Position;
@@ -70,10 +69,7 @@ impl<R: Runtime> State<R> {
         let compacting = core.machine.compaction_pending();
         drop(core);
         publish(&applied);
-        self.progressed(|progress| {
-            progress.index = position.index;
-            progress.revision = applied.revision;
-        });
+        self.applied.raise(position.index);
         if compacting {
             self.compaction.notify_one();
         }
@@ -91,7 +87,7 @@ impl<R: Runtime> State<R> {
         self.storage.stage(core.mark.clone(), changes);
         let (revision, digest) = (core.machine.revision(), core.machine.digest());
         drop(core);
-        self.progressed(|progress| progress.index = position.index);
+        self.applied.raise(position.index);
         Advanced { position, revision, digest, applied: None }
     }
 
@@ -113,13 +109,10 @@ impl<R: Runtime> State<R> {
         let (machine, mark) = installed?;
         let position = mark.position;
         let (revision, digest) = (machine.revision(), machine.digest());
-        let compacted = machine.compact_revision();
         core.machine = machine;
         core.mark = mark;
         drop(core);
-        self.progressed(|progress| {
-            *progress = Progress { index: position.index, revision, compacted }
-        });
+        self.applied.raise(position.index);
         self.compaction.notify_one();
         Ok(Advanced { position, revision, digest, applied: None })
     }
@@ -130,13 +123,5 @@ impl<R: Runtime> State<R> {
     ) -> Result<(Machine, Mark), Error> {
         let mark = install.await?;
         Ok((self.storage.restore().await?, mark))
-    }
-
-    pub(super) fn progressed(&self, change: impl FnOnce(&mut Progress)) {
-        self.progress_sender().send_if_modified(|progress| {
-            let before = *progress;
-            change(progress);
-            *progress != before
-        });
     }
 }

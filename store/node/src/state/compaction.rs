@@ -1,58 +1,117 @@
 //! Removes compacted rows in bounded steps between applied entries. Rows that readers still need stay.
+//!
+//! The index is ordered by key, but the database is ordered by revision. Removing rows in the order of the index would
+//! rewrite a page for each row. So the revisions are first collected from the index, and then removed in sorted order.
+
+use detcd_machine::{Change, Machine, Revision};
 
 use super::State;
 use crate::config::Sizes;
 use crate::runtime::Runtime;
 
+/// Maximum number of revisions that are sorted together. They take 64 MB.
+const COLLECTED_MAX: usize = 4_000_000;
+/// Without `--compaction-batch-limit`, one step removes this many chunks of rows.
+const CHUNKS_PER_STEP: usize = 5;
+
+/// Rows that the index has dropped, but that are still in the database.
+#[derive(Default)]
+struct Garbage {
+    revisions: Vec<Revision>,
+    /// The change that marks the compaction as complete, if the pass over the index has ended.
+    completion: Option<Change>,
+}
+
 impl<R: Runtime> State<R> {
     /// Executes scheduled compactions until the member stops or its disk fails.
     pub async fn compact(&self) {
         loop {
-            loop {
-                if let Err(error) = self.settle_hashes().await {
-                    tracing::debug!(%error, "compaction stopped");
-                    return;
-                }
-                if !self.compact_step() {
-                    break;
-                }
-                R::sleep(self.sizes().compaction_pause).await;
+            if let Err(error) = self.settle_hashes().await {
+                tracing::debug!(%error, "compaction stopped");
+                return;
             }
-            self.compaction.notified().await;
+            let epoch = self.settled().await;
+            let garbage = self.collect(epoch).await;
+            self.remove(garbage, epoch).await;
+            let finished = |machine: &Machine| {
+                (!machine.compaction_pending()).then(|| machine.compact_revision())
+            };
+            match self.with_machine(finished).filter(|_| self.is_still(epoch)) {
+                Some(revision) => {
+                    self.compacted.raise(revision);
+                    self.compaction.notified().await;
+                }
+                None => R::sleep(self.sizes().compaction_pause).await,
+            }
         }
     }
 
-    /// Removes one batch of compacted rows. Returns whether more remain.
-    fn compact_step(&self) -> bool {
+    async fn collect(&self, epoch: u64) -> Garbage {
+        let mut garbage = Garbage::default();
+        while garbage.completion.is_none()
+            && garbage.revisions.len() < COLLECTED_MAX
+            && let Some(changes) = self.compact_index(epoch)
+        {
+            for change in changes {
+                match change {
+                    Change::Remove { revision } => garbage.revisions.push(revision),
+                    completion => garbage.completion = Some(completion),
+                }
+            }
+            R::yield_now().await;
+        }
+        garbage
+    }
+
+    /// Compacts the next chunk of the index. `None` if no work is left or the compaction must wait.
+    fn compact_index(&self, epoch: u64) -> Option<Vec<Change>> {
         let mut core = self.write_core();
-        if core.replacing || !core.machine.compaction_pending() {
-            return false;
-        }
-        if core.machine.hash_owed().is_some() {
-            // Another compaction was applied since `settle_hashes` ran. The hash of the key space at its revision needs
-            // the rows that would be removed here, so let the caller run `settle_hashes` again first.
-            return true;
-        }
         let pinned = self.oldest_pin();
-        let Sizes { compaction_rows, chunk_rows, .. } = self.sizes();
-        let rows = if compaction_rows == 0 { chunk_rows } else { compaction_rows };
-        let changes = core.machine.compact_step(rows, pinned);
-        if !changes.is_empty() {
+        // A hash is owed if another compaction was applied since `settle_hashes` ran. That hash needs the old rows.
+        let must_wait = core.machine.hash_owed().is_some()
+            || pinned.is_some_and(|pinned| core.machine.compaction_blocked(pinned));
+        let may_run = core.epoch == epoch && core.machine.compaction_pending() && !must_wait;
+        may_run.then(|| core.machine.compact_step(self.sizes().chunk_rows, pinned))
+    }
+
+    /// Removes the oldest rows first. After a crash, each key therefore still has a history without gaps.
+    async fn remove(&self, Garbage { mut revisions, completion }: Garbage, epoch: u64) {
+        let Sizes { compaction_rows, chunk_rows, compaction_pause, .. } = self.sizes();
+        let rows = if compaction_rows == 0 {
+            chunk_rows.saturating_mul(CHUNKS_PER_STEP)
+        } else {
+            compaction_rows
+        };
+        let sorted = R::blocking(move || {
+            revisions.sort_unstable();
+            revisions
+        });
+        let removals = sorted.await.into_iter().map(|revision| Change::Remove { revision });
+        let mut changes = removals.chain(completion).peekable();
+        while changes.peek().is_some() {
+            self.storage.room().await;
+            if !self.stage_removals(changes.by_ref().take(rows).collect(), epoch) {
+                return;
+            }
+            if changes.peek().is_some() {
+                R::sleep(compaction_pause).await;
+            }
+        }
+    }
+
+    /// Returns false, and stages nothing, if a snapshot has replaced the state of `epoch`.
+    fn stage_removals(&self, changes: Vec<Change>, epoch: u64) -> bool {
+        let core = self.read_core();
+        if core.epoch == epoch {
             self.meter.compacted(&changes, R::wall_clock());
             self.storage.stage(core.mark.clone(), changes);
         }
-        let pending = core.machine.compaction_pending();
-        let compacted = core.machine.compact_revision();
-        drop(core);
-        if !pending {
-            self.progressed(|progress| progress.compacted = progress.compacted.max(compacted));
-        }
-        pending
+        core.epoch == epoch
     }
 
     /// Waits until the removal of the rows before `revision` is durable.
     pub async fn compacted(&self, revision: i64) -> std::io::Result<()> {
-        self.wait(|progress| progress.compacted >= revision).await?;
+        self.compacted.reached(revision).await;
         self.storage.flush().await.map_err(std::io::Error::other)?;
         Ok(())
     }

@@ -13,17 +13,17 @@ mod hash;
 mod history;
 mod meter;
 mod read;
+mod watermark;
 
 use std::collections::BTreeMap;
-use std::io;
 use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_machine::{Applied, Machine, Outcome, Rejection};
-use openraft_rt::{Watch, WatchReceiver, WatchSender};
 use tokio::sync::Notify;
 
+use self::watermark::Watermark;
 use crate::config::Sizes;
 use crate::runtime::Runtime;
 use crate::storage::{self, Mark, Storage};
@@ -34,27 +34,17 @@ pub use history::StateHistory;
 pub(crate) use meter::StateMeter;
 pub use read::{RangeAnswer, ReadError};
 
-type Sender<R, T> = <<R as openraft_rt::AsyncRuntime>::Watch as Watch>::Sender<T>;
-type Receiver<R, T> = <<R as openraft_rt::AsyncRuntime>::Watch as Watch>::Receiver<T>;
-
 /// How often a waiting reader checks whether a snapshot installation has finished.
 const REPLACING_POLL: Duration = Duration::from_millis(10);
-
-/// How far this member has applied the log. Tasks can wait for progress with [`State::wait`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Progress {
-    pub index: u64,
-    pub revision: i64,
-    /// Compaction has removed the superseded rows up to this revision.
-    pub compacted: i64,
-}
 
 pub struct State<R: Runtime> {
     core: RwLock<Core>,
     storage: Storage<R>,
     /// Revisions that readers are using, with the number of readers. Compaction keeps the rows of these revisions.
     pins: Mutex<BTreeMap<i64, usize>>,
-    progress: Mutex<Sender<R, Progress>>,
+    applied: Watermark<u64>,
+    /// Compaction has removed the superseded rows up to this revision.
+    compacted: Watermark<i64>,
     compaction: Arc<Notify>,
     meter: StateMeter,
 }
@@ -75,17 +65,13 @@ impl<R: Runtime> State<R> {
     pub async fn restore(storage: Storage<R>) -> Result<Arc<Self>, storage::Error> {
         let machine = storage.restore().await?;
         let mark = storage.durable().unwrap_or_default();
-        let progress = Progress {
-            index: mark.position.index,
-            revision: machine.revision(),
-            compacted: machine.compact_revision(),
-        };
-        let (progress, _) = <R::Watch as Watch>::channel(progress);
+        let applied = Watermark::new(mark.position.index);
         Ok(Arc::new(Self {
             core: RwLock::new(Core { machine, mark, epoch: 0, replacing: false }),
             storage,
             pins: Mutex::default(),
-            progress: Mutex::new(progress),
+            applied,
+            compacted: Watermark::new(-1),
             compaction: Arc::new(Notify::new()),
             meter: StateMeter::default(),
         }))
@@ -128,28 +114,13 @@ impl<R: Runtime> State<R> {
         read(&core.machine, &core.mark)
     }
 
-    pub fn progress(&self) -> Progress {
-        *self.progress_sender().borrow_watched()
+    pub fn applied_index(&self) -> u64 {
+        self.applied.get()
     }
 
-    /// Waits until `reached` returns true. An error means that the member has stopped.
-    pub async fn wait(&self, reached: impl Fn(&Progress) -> bool) -> io::Result<()> {
-        if reached(&self.progress()) {
-            return Ok(());
-        }
-        let mut receiver: Receiver<R, Progress> = self.progress_sender().subscribe();
-        loop {
-            if reached(&receiver.borrow_and_update()) {
-                return Ok(());
-            }
-            if receiver.changed().await.is_err() {
-                return Err(io::ErrorKind::BrokenPipe.into());
-            }
-        }
-    }
-
-    fn progress_sender(&self) -> std::sync::MutexGuard<'_, Sender<R, Progress>> {
-        self.progress.lock().expect("no panic happens while the lock is held")
+    /// Waits until the entry at `index` is applied.
+    pub async fn applied(&self, index: u64) {
+        self.applied.reached(index).await;
     }
 
     /// Waits until no snapshot is being installed, and returns the current epoch. After reading, the caller must pass

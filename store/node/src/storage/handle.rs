@@ -103,16 +103,20 @@ impl<R: Runtime> Storage<R> {
     /// Applies backpressure: waits until the uncommitted changes fit within their size limit. Also returns after the
     /// storage has failed or stopped.
     pub async fn room(&self) {
+        let has_room =
+            || self.shared.state().queue.pending_bytes() <= self.shared.options.sizes.pending_bytes;
+        if has_room() {
+            return;
+        }
         let mut progress = self.shared.progress();
         loop {
             // Mark the watch channel as seen before checking the size, so that a commit after the check still wakes
             // `changed()` below.
-            let over = {
+            let is_running = {
                 let progress = progress.borrow_and_update();
                 progress.failed.is_none() && !progress.stopped
             };
-            let pending_bytes = self.shared.state().queue.pending_bytes();
-            if !over || pending_bytes <= self.shared.options.sizes.pending_bytes {
+            if !is_running || has_room() {
                 return;
             }
             if progress.changed().await.is_err() {

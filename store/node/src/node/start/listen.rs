@@ -4,15 +4,12 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use detcd_api::peer::peer_server::PeerServer;
-
 use crate::api::{self, Answers};
 use crate::config::{Config, Url};
-use crate::grpc::{Handler, Server, ServerOptions};
+use crate::grpc::{Server, ServerOptions};
 use crate::meter::Meter;
 use crate::node::{Clients, Environment, StartError};
-use crate::peer::{PeerService, Served};
-use crate::raft::peers::PEER_MESSAGE_BYTES_MAX;
+use crate::peer::{self, PeerService, Served};
 use crate::replica::Replica;
 use crate::runtime::Runtime;
 use crate::tasks::Tasks;
@@ -59,10 +56,7 @@ pub(super) async fn to_peers<R: Runtime>(
     served: Arc<OnceLock<Served<R>>>,
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
 ) -> Result<(), StartError> {
-    let service = PeerServer::new(PeerService::new(ids, is_founding, served))
-        .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
-        .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
-    let handler = Handler::of_calls(service);
+    let handler = peer::handler(PeerService::new(ids, is_founding, served));
     let options = ServerOptions {
         connections_max: PEER_CONNECTIONS_MAX,
         // Keep-alive pings detect a peer that died while it sent a snapshot, so that the partial snapshot is freed.
@@ -85,7 +79,7 @@ pub(super) async fn to_monitors<R: Runtime>(
     let pages = api::pages(replica.clone(), meters, environment.observer.clone());
     let options =
         ServerOptions { connections_max: PAGE_CONNECTIONS_MAX, ..ServerOptions::default() };
-    let (urls, handler) = (&config.listen_metrics_urls, Handler::new(pages.clone()));
+    let (urls, handler) = (&config.listen_metrics_urls, pages.handler());
     listen::<R>(environment, urls, Server::new(handler, options), (tls, tasks)).await?;
     Ok(pages)
 }
@@ -108,12 +102,12 @@ pub(super) async fn to_clients<R: Runtime>(
         concurrent_streams_max: config.max_concurrent_streams,
         ..keep_alive(config)
     };
-    let handler = Handler::new(answers.clone());
+    let handler = answers.handler();
     let mut server = Server::new(handler.clone(), options);
     if !config.listen_client_http_urls.is_empty() {
-        let http = server.with_handler(handler.without_calls());
+        let http = server.with_handler(handler.clone().without_calls());
         listen::<R>(environment, &config.listen_client_http_urls, http, (tls, tasks)).await?;
-        server = server.with_handler(Handler::of_calls(answers.clone()));
+        server = server.with_handler(handler.only_calls());
     }
     let addresses =
         listen::<R>(environment, &config.listen_client_urls, server, (tls, tasks)).await?;
