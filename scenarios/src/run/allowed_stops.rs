@@ -5,6 +5,9 @@
 
 use std::time::Duration;
 
+/// A time that is longer than any run.
+pub(super) const FOREVER: Duration = Duration::from_secs(86_400);
+
 #[derive(Debug, Clone, Copy)]
 struct Excuse {
     member: usize,

@@ -18,70 +18,68 @@ const FAULTS: usize = 5;
 const LIMIT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(50);
 
-impl Members {
-    /// Injects the faults and waits for discovery to complete. Does nothing in a cluster without discovery.
-    pub(super) async fn discover(&self, findings: &Findings) {
-        let Some(service) = self.cluster.discovery() else { return };
-        let mut dice = Dice::new(self.world.streams().source(Stream::Fault, "discovery"));
-        let founders: Vec<usize> = self.all().collect();
-        // Holding one founder back keeps discovery from completing before the first faults hit.
-        let late = *dice.pick(&founders);
-        self.kill(late);
-        service.prepared().await;
-        for fault in 0..2 * FAULTS {
-            if fault == FAULTS {
-                self.restart(late);
-            }
-            // A short pause hits the registration of a founder that has just started; a long one allows progress.
-            let micros_max = *dice.pick(&[10_000, 1_000_000]);
-            SimRuntime::sleep(Duration::from_micros(dice.between(0..=micros_max))).await;
-            let (founder, lasting) = (*dice.pick(&founders), dice.millis(1..=1_500));
-            match dice.below(4) {
-                0 => self.cut_from_service(founder, service.host(), lasting).await,
-                1 | 2 if self.is_up(founder) => {
-                    self.power_loss(founder);
-                    SimRuntime::sleep(lasting).await;
-                    self.restart(founder);
-                }
-                _ => self.interrupt_service(service.host(), lasting).await,
-            }
+/// Injects the faults and waits for discovery to complete. Does nothing in a cluster without discovery.
+pub(super) async fn discover(members: &Members, findings: &Findings) {
+    let Some(service) = members.cluster.discovery() else { return };
+    let mut dice = Dice::new(members.world.streams().source(Stream::Fault, "discovery"));
+    let founders: Vec<usize> = members.all().collect();
+    // Holding one founder back keeps discovery from completing before the first faults hit.
+    let late = *dice.pick(&founders);
+    members.processes.kill(late);
+    service.prepared().await;
+    for fault in 0..2 * FAULTS {
+        if fault == FAULTS {
+            members.processes.restart(late);
         }
-        self.end_discovery(service.host(), findings).await;
-    }
-
-    /// Waits until all founders have bootstrapped, then stops the discovery service: they must not need it again.
-    async fn end_discovery(&self, service: &Host, findings: &Findings) {
-        let healed = self.world.true_time();
-        while let Some(founder) = self.all().find(|founder| !self.status(*founder).has_begun) {
-            if self.world.true_time() > healed + LIMIT {
-                let limit = super::findings::seconds(LIMIT);
-                let text = format!("member {founder} did not discover its peers within {limit}");
-                findings.add_since(healed, "liveness: discovery", text);
-                break;
+        // A short pause hits the registration of a founder that has just started; a long one allows progress.
+        let micros_max = *dice.pick(&[10_000, 1_000_000]);
+        SimRuntime::sleep(Duration::from_micros(dice.between(0..=micros_max))).await;
+        let (founder, lasting) = (*dice.pick(&founders), dice.millis(1..=1_500));
+        match dice.below(4) {
+            0 => cut_from_service(members, founder, service.host(), lasting).await,
+            1 | 2 if members.is_up(founder) => {
+                members.processes.power_loss(founder);
+                SimRuntime::sleep(lasting).await;
+                members.processes.restart(founder);
             }
-            SimRuntime::sleep(POLL).await;
+            _ => interrupt_service(members, service.host(), lasting).await,
         }
-        service.power_loss();
     }
+    end_discovery(members, service.host(), findings).await;
+}
 
-    /// Drops the service's responses but not the founder's requests, so the founder cannot tell whether it registered.
-    async fn cut_from_service(&self, founder: usize, service: &Host, lasting: Duration) {
-        let text = format!("answers of the discovery service to {founder} are lost");
-        let fault = self.log.begin_incurable(Place::Network, text);
-        let (from, to) = (service.id(), self.host(founder).id());
-        self.network().cut(from, to);
-        SimRuntime::sleep(lasting).await;
-        self.network().reset_connections(from, to);
-        self.network().heal(from, to);
-        self.log.end(fault);
+/// Waits until all founders have bootstrapped, then stops the discovery service: they must not need it again.
+async fn end_discovery(members: &Members, service: &Host, findings: &Findings) {
+    let healed = members.world.true_time();
+    while let Some(founder) = members.all().find(|founder| !members.status(*founder).has_begun) {
+        if members.world.true_time() > healed + LIMIT {
+            let limit = super::findings::seconds(LIMIT);
+            let text = format!("member {founder} did not discover its peers within {limit}");
+            findings.add_since(healed, "liveness: discovery", text);
+            break;
+        }
+        SimRuntime::sleep(POLL).await;
     }
+    service.power_loss();
+}
 
-    async fn interrupt_service(&self, service: &Host, lasting: Duration) {
-        let text = "the discovery service has no power".to_owned();
-        let fault = self.log.begin_incurable(Place::Network, text);
-        service.power_loss();
-        SimRuntime::sleep(lasting).await;
-        service.restart();
-        self.log.end(fault);
-    }
+/// Drops the service's responses but not the founder's requests, so the founder cannot tell whether it registered.
+async fn cut_from_service(members: &Members, founder: usize, service: &Host, lasting: Duration) {
+    let text = format!("answers of the discovery service to {founder} are lost");
+    let fault = members.log.begin_incurable(Place::Network, text);
+    let (from, to) = (service.id(), members.host(founder).id());
+    members.network().cut(from, to);
+    SimRuntime::sleep(lasting).await;
+    members.network().reset_connections(from, to);
+    members.network().heal(from, to);
+    members.log.end(fault);
+}
+
+async fn interrupt_service(members: &Members, service: &Host, lasting: Duration) {
+    let text = "the discovery service has no power".to_owned();
+    let fault = members.log.begin_incurable(Place::Network, text);
+    service.power_loss();
+    SimRuntime::sleep(lasting).await;
+    service.restart();
+    members.log.end(fault);
 }

@@ -9,10 +9,9 @@ use std::time::Duration;
 
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
-use sim::cluster::Cluster;
 use sim::disk::{Aim, Call, Faults, Times};
 
-use super::fault_log::{FaultId, Outage, Place};
+use super::fault_log::{FaultId, Place};
 use super::members::Members;
 use crate::step::MachineFaultKind;
 
@@ -76,107 +75,89 @@ fn in_words(call: Call, files: &str) -> String {
     if files.is_empty() { call.to_string() } else { format!("{call} of {files}*") }
 }
 
-impl Members {
-    /// Registers a fault for the member's next call of this kind.
-    pub(super) fn arm(&self, member: usize, effect: Effect, call: Call, files: &str) {
-        let is_same =
-            |armed: &Armed| (armed.member, armed.effect, armed.call) == (member, effect, call);
-        if self.armed.lock().iter().any(is_same) {
-            self.steps.spares(format!("it waits for the next {call} of {member} already"));
+/// Registers a fault for the member's next call of this kind.
+pub(super) fn arm(members: &Members, member: usize, effect: Effect, call: Call, files: &str) {
+    let is_same =
+        |armed: &Armed| (armed.member, armed.effect, armed.call) == (member, effect, call);
+    if members.armed.lock().iter().any(is_same) {
+        members.steps.skip_current(format!("it waits for the next {call} of {member} already"));
+        return;
+    }
+    let words = in_words(call, files);
+    let text = match effect {
+        Effect::Fails => format!("the next {words} of {member} fails"),
+        Effect::LosesPower => format!("{member} loses its power in its next {words}"),
+    };
+    if effect == Effect::Fails {
+        members.may_stop(member, None);
+    }
+    members.host(member).disk().set_faults(|faults| {
+        effect.aims(faults).insert(call, Aim::next(files));
+    });
+    let at = members.world.true_time();
+    let fault = members.log.begin_curable(Place::Disk, Some(member), None, text);
+    let files = files.to_owned();
+    members.armed.lock().push(Armed { fault, member, effect, call, files, at });
+    let members = members.clone();
+    drop(SimRuntime::spawn(async move { await_call(&members, fault).await }));
+}
+
+/// Waits until a disk call triggers the fault, then ends the fault. For a power loss, also records the outage.
+async fn await_call(members: &Members, fault: FaultId) {
+    loop {
+        SimRuntime::sleep(POLL).await;
+        let armed = members.armed.lock().iter().find(|armed| armed.fault == fault).cloned();
+        let Some(armed) = armed else { return };
+        if standing(members, &armed) != Standing::Waits {
+            members.armed.lock().retain(|armed| armed.fault != fault);
+            settle(members, &armed);
             return;
         }
-        let words = in_words(call, files);
-        let text = match effect {
-            Effect::Fails => format!("the next {words} of {member} fails"),
-            Effect::LosesPower => format!("{member} loses its power in its next {words}"),
-        };
-        if effect == Effect::Fails {
-            self.may_stop(member, None);
-        }
-        self.host(member).disk().set_faults(|faults| {
-            effect.aims(faults).insert(call, Aim::next(files));
-        });
-        let at = self.world.true_time();
-        let fault = self.log.begin_curable(Place::Disk, Some(member), None, text);
-        let files = files.to_owned();
-        self.armed.lock().push(Armed { fault, member, effect, call, files, at });
-        let members = self.clone();
-        drop(SimRuntime::spawn(async move { members.await_call(fault).await }));
     }
+}
 
-    /// Waits until a disk call triggers the fault, then ends the fault. For a power loss, also records the outage.
-    async fn await_call(&self, fault: FaultId) {
-        loop {
-            SimRuntime::sleep(POLL).await;
-            let armed = self.armed.lock().iter().find(|armed| armed.fault == fault).cloned();
-            let Some(armed) = armed else { return };
-            if self.standing(&armed) != Standing::Waits {
-                self.armed.lock().retain(|armed| armed.fault != fault);
-                self.settle(&armed);
-                return;
+fn standing(members: &Members, armed: &Armed) -> Standing {
+    let mut standing = Standing::Gone;
+    members.host(armed.member).disk().set_faults(|faults| {
+        if let Some(aim) = armed.effect.aims(faults).get(&armed.call) {
+            let is_spent = aim.times == Times::Next(0);
+            standing = if is_spent { Standing::Struck } else { Standing::Waits };
+        }
+    });
+    standing
+}
+
+/// Ends all pending faults, and records for each whether a disk call triggered it.
+pub(super) fn disarm(members: &Members) {
+    let waiting = std::mem::take(&mut *members.armed.lock());
+    waiting.iter().for_each(|armed| settle(members, armed));
+}
+
+fn settle(members: &Members, armed: &Armed) {
+    let Armed { fault, member, effect, call, ref files, at } = *armed;
+    members.log.end(fault);
+    let (kind, words) = (effect.kind(), in_words(call, files));
+    let standing = standing(members, armed);
+    if standing != Standing::Struck {
+        match (effect, standing) {
+            // The call may have failed between the last poll and the loss of the disk.
+            (Effect::Fails, Standing::Gone) => {
+                members.allowed_stops.lock().limit(member, at, members.world.true_time())
             }
+            (Effect::Fails, _) => members.allowed_stops.lock().withdraw(member, at),
+            (Effect::LosesPower, _) => {}
         }
+        members
+            .steps
+            .count_skipped(kind, &format!("member {member} asked for no {words} any more"));
+        return;
     }
-
-    fn standing(&self, armed: &Armed) -> Standing {
-        let mut standing = Standing::Gone;
-        self.host(armed.member).disk().set_faults(|faults| {
-            if let Some(aim) = armed.effect.aims(faults).get(&armed.call) {
-                let is_spent = aim.times == Times::Next(0);
-                standing = if is_spent { Standing::Struck } else { Standing::Waits };
-            }
-        });
-        standing
-    }
-
-    /// Ends all pending faults, and records for each whether a disk call triggered it.
-    pub(super) fn disarm(&self) {
-        let waiting = std::mem::take(&mut *self.armed.lock());
-        waiting.iter().for_each(|armed| self.settle(armed));
-    }
-
-    fn settle(&self, armed: &Armed) {
-        let Armed { fault, member, effect, call, ref files, at } = *armed;
-        self.log.end(fault);
-        let (kind, words) = (effect.kind(), in_words(call, files));
-        let standing = self.standing(armed);
-        if standing != Standing::Struck {
-            match (effect, standing) {
-                // The call may have failed between the last poll and the loss of the disk.
-                (Effect::Fails, Standing::Gone) => {
-                    self.allowed_stops.lock().limit(member, at, self.world.true_time())
-                }
-                (Effect::Fails, _) => self.allowed_stops.lock().withdraw(member, at),
-                (Effect::LosesPower, _) => {}
-            }
-            self.steps.spares_kind(kind, &format!("member {member} asked for no {words} any more"));
-            return;
+    members.steps.count_executed(kind);
+    match effect {
+        Effect::Fails => {
+            let until = members.world.true_time() + NOTICE;
+            members.allowed_stops.lock().limit(member, at, until);
         }
-        self.steps.strikes(kind);
-        match effect {
-            Effect::Fails => {
-                let until = self.world.true_time() + NOTICE;
-                self.allowed_stops.lock().limit(member, at, until);
-            }
-            Effect::LosesPower => self.tell_power_loss(member, words),
-        }
-    }
-
-    /// Records a power loss during `call`. Each power loss is recorded once, even if several pending faults report it.
-    pub(super) fn tell_power_loss(&self, member: usize, call: String) {
-        let losses = || self.host(member).disk().counters().crashes;
-        if self.lock().losses_told.get(&member) == Some(&losses()) {
-            return;
-        }
-        let outage = Outage::PowerLossInCall { call };
-        if self.is_up(member) {
-            // The member has already been restarted after the power loss.
-            self.lock().crashes += 1;
-            self.log.note(&format!("{member}: {outage}"));
-        } else {
-            self.bring_down(member, outage, Cluster::power_loss);
-        }
-        let losses = losses();
-        self.lock().losses_told.insert(member, losses);
+        Effect::LosesPower => members.processes.record_power_loss(member, words),
     }
 }

@@ -88,7 +88,7 @@ pub(super) enum Slot {
 enum Hold {
     /// The fault ends when its target is repaired, for example when a member restarts.
     Place,
-    /// The fault ends by itself, or when `Members::cure` repairs all disks, clocks and links.
+    /// The fault ends by itself, or when `healing::cure` repairs all disks, clocks and links.
     Cure(Option<Slot>),
     /// The fault ends only by itself. Healing the cluster does not end it.
     Itself,

@@ -30,33 +30,31 @@ fn can_strike(strike: Strike, call: Call, files: &str) -> bool {
     strike.applies_to(call) && !has_room
 }
 
-impl Members {
-    /// How often each fault was injected into the disk calls of the members.
-    pub(super) fn sites(&self) -> Reached {
-        let mut reached = Reached::new();
-        for host in self.machines_once().values() {
-            for (site, times) in host.disk().strikes() {
-                *reached.entry(site.to_string()).or_default() += times;
-            }
+/// How often each fault was injected into the disk calls of the members.
+pub(super) fn injected_faults(members: &Members) -> Reached {
+    let mut reached = Reached::new();
+    for host in machines_once(members).values() {
+        for (site, times) in host.disk().strikes() {
+            *reached.entry(site.to_string()).or_default() += times;
         }
-        reached
     }
+    reached
+}
 
-    pub(super) fn calls(&self) -> Calls {
-        let mut calls = Calls::new();
-        for host in self.machines_once().values() {
-            for (call, times) in host.disk().calls() {
-                *calls.entry(call).or_default() += times;
-            }
+pub(super) fn calls(members: &Members) -> Calls {
+    let mut calls = Calls::new();
+    for host in machines_once(members).values() {
+        for (call, times) in host.disk().calls() {
+            *calls.entry(call).or_default() += times;
         }
-        calls
     }
+    calls
+}
 
-    /// The members' machines by name, each once. Several members may have used the same machine.
-    fn machines_once(&self) -> BTreeMap<String, sim::Host> {
-        let hosts = (1..=self.cluster.size()).map(|member| self.host(member));
-        hosts.map(|host| (host.name().to_owned(), host)).collect()
-    }
+/// The members' machines by name, each once. Several members may have used the same machine.
+fn machines_once(members: &Members) -> BTreeMap<String, sim::Host> {
+    let hosts = (1..=members.cluster.size()).map(|member| members.host(member));
+    hosts.map(|host| (host.name().to_owned(), host)).collect()
 }
 
 #[cfg(test)]

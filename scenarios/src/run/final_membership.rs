@@ -7,6 +7,7 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
 use super::liveness::Liveness;
+use super::roster;
 
 const POLL: Duration = Duration::from_millis(100);
 
@@ -60,7 +61,7 @@ impl Liveness {
             }
             SimRuntime::sleep(POLL).await;
         }
-        self.members.retire(member);
+        roster::retire(&self.members, member);
         Some(())
     }
 }

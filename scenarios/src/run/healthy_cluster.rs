@@ -38,17 +38,15 @@ pub(super) fn may_depose(action: &Action) -> bool {
     action.hurts() || matches!(action, Action::Membership(_))
 }
 
-impl Members {
-    /// Reports each election after `from` as a finding. The cluster must have been free of faults since then.
-    pub(super) fn check_leaders(&self, from: Duration, findings: &Findings) {
-        for (at, member, term) in elected_after(&self.records(), from) {
-            let message = format!(
-                "member {member} became leader in term {term}, although the cluster had been free of faults \
-                 for {}: a healthy cluster must keep its leader",
-                seconds(at.saturating_sub(from))
-            );
-            findings.add_at(at, "liveness: leader is kept", message);
-        }
+/// Reports each election after `from` as a finding. The cluster must have been free of faults since then.
+pub(super) fn check_leaders(members: &Members, from: Duration, findings: &Findings) {
+    for (at, member, term) in elected_after(&members.records(), from) {
+        let message = format!(
+            "member {member} became leader in term {term}, although the cluster had been free of faults \
+             for {}: a healthy cluster must keep its leader",
+            seconds(at.saturating_sub(from))
+        );
+        findings.add_at(at, "liveness: leader is kept", message);
     }
 }
 
@@ -93,7 +91,7 @@ impl Liveness {
         let until = self.world.true_time() + timeout * CALM;
         while self.world.true_time() < until {
             for member in self.members.serving() {
-                if self.members.is_learner(member) {
+                if self.members.roster.is_learner(member) {
                     continue;
                 }
                 let put = serving_put(&self.session);
@@ -110,7 +108,7 @@ impl Liveness {
                 SimRuntime::sleep(PACE).await;
             }
         }
-        self.members.check_leaders(from, &self.findings);
+        check_leaders(&self.members, from, &self.findings);
     }
 }
 

@@ -44,7 +44,7 @@ impl Liveness {
     fn all_excesses(&self, plan: &Plan) -> Vec<String> {
         let mut found = Vec::new();
         for member in self.members.serving() {
-            let Some(view) = self.members.cluster().look(member, 0) else { continue };
+            let Some(view) = self.members.cluster.look(member, 0) else { continue };
             for excess in excesses(&view, &plan.cluster, plan.has_leases()) {
                 found.push(format!("member {member}: {excess}, although the cluster is idle"));
             }

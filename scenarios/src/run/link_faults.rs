@@ -9,6 +9,7 @@ use sim::SimRuntime;
 use sim::network::HostId;
 
 use super::fault_log::Place;
+use super::healing;
 use super::links::Link;
 use super::steps::Steps;
 use crate::dice::Dice;
@@ -22,13 +23,13 @@ impl Steps {
         match fault {
             LinkFault::Partition(split, lasting) => self.partition(split, *lasting, dice).await,
             LinkFault::Cut(these, LinkEnd::Members(those), lasting) => {
-                for (one, other) in self.pairs(these, those, dice).await {
+                for (one, other) in self.selector.pairs(these, those, dice).await {
                     let link = Link::between(one, other);
                     self.cut(vec![link, link.reversed()], format!("cut {one} - {other}"), *lasting);
                 }
             }
             LinkFault::Cut(who, LinkEnd::Clients, lasting) => {
-                for member in self.members.resolve(who, dice).await {
+                for member in self.selector.resolve(who, dice).await {
                     self.cut(
                         vec![Link::to_clients(member)],
                         format!("{member} cut from clients"),
@@ -37,7 +38,7 @@ impl Steps {
                 }
             }
             LinkFault::OneWay(from, to, lasting) => {
-                for (from, to) in self.pairs(from, to, dice).await {
+                for (from, to) in self.selector.pairs(from, to, dice).await {
                     self.cut(
                         vec![Link::between(from, to)],
                         format!("cut {from} -> {to}"),
@@ -60,8 +61,8 @@ impl Steps {
     }
 
     async fn reset(&self, one: &LinkEnd, other: &LinkEnd, dice: &mut Dice) {
-        for link in self.both_ways(one, other, dice).await {
-            for (one, other) in self.members.machines(link) {
+        for link in self.selector.both_ways(one, other, dice).await {
+            for (one, other) in self.members.links.machines(link) {
                 self.members.network().reset_connections(one, other);
             }
             self.members.log.blink(Place::Network, format!("reset {}", link.words("-")));
@@ -71,11 +72,11 @@ impl Steps {
     /// Makes the existing connections half-open. The fault ends when one side has closed them.
     async fn half_open(&self, one: &LinkEnd, other: &LinkEnd, is_one_way: bool, dice: &mut Dice) {
         let links = match is_one_way {
-            true => self.links(one, other, dice).await,
-            false => self.both_ways(one, other, dice).await,
+            true => self.selector.links(one, other, dice).await,
+            false => self.selector.both_ways(one, other, dice).await,
         };
         for link in links {
-            let machines = self.members.machines(link);
+            let machines = self.members.links.machines(link);
             let mut silenced = 0;
             for (from, to) in &machines {
                 let back = || self.members.network().silence(*to, *from);
@@ -83,7 +84,7 @@ impl Steps {
                 silenced += if is_one_way { 0 } else { back() };
             }
             if silenced == 0 {
-                self.members.steps.spares("nothing was connected there".to_owned());
+                self.members.steps.skip_current("nothing was connected there".to_owned());
                 continue;
             }
             let text = format!("half-open {}", link.words(if is_one_way { "->" } else { "-" }));
@@ -109,7 +110,7 @@ impl Steps {
         lasting: Duration,
         dice: &mut Dice,
     ) {
-        let pairs = self.pairs(one, other, dice).await;
+        let pairs = self.selector.pairs(one, other, dice).await;
         let (members, over, world) = (self.members.clone(), self.over.clone(), self.world.clone());
         let end = world.true_time() + lasting;
         let flapping = |(one, other): &(usize, usize)| {
@@ -119,16 +120,16 @@ impl Steps {
         drop(SimRuntime::spawn(async move {
             while world.true_time() < end && !over.is_raised() {
                 for (one, other) in &pairs {
-                    members.cut(*one, *other);
-                    members.cut(*other, *one);
+                    members.links.cut(*one, *other);
+                    members.links.cut(*other, *one);
                 }
                 SimRuntime::sleep(every).await;
                 if over.is_raised() {
                     return;
                 }
                 for (one, other) in &pairs {
-                    members.heal(*one, *other);
-                    members.heal(*other, *one);
+                    members.links.heal(*one, *other);
+                    members.links.heal(*other, *one);
                 }
                 SimRuntime::sleep(every).await;
             }
@@ -150,11 +151,11 @@ impl Steps {
             Degradation::Bandwidth(_) => "narrow",
             Degradation::Clog => "clogged",
         };
-        for link in self.both_ways(one, other, dice).await {
+        for link in self.selector.both_ways(one, other, dice).await {
             let text = format!("{word} {} {how}", link.words("-"));
             let members = self.members.clone();
             if *how == Degradation::Clog {
-                members.clog(link, lasting);
+                members.links.clog(link, lasting);
                 let fault = members.log.begin_incurable(Place::Network, text);
                 drop(SimRuntime::spawn(async move {
                     SimRuntime::sleep(lasting).await;
@@ -163,12 +164,12 @@ impl Steps {
                 continue;
             }
             let fault = members.log.begin_curable(Place::Network, None, Some(link.slot()), text);
-            members.degrade_link(link, how);
+            members.links.degrade_link(link, how);
             drop(SimRuntime::spawn(async move {
                 SimRuntime::sleep(lasting).await;
                 // A newer fault may have replaced this fault.
                 if members.log.lasts(fault) {
-                    members.cure_link(link);
+                    members.links.cure_link(link);
                     members.log.end(fault);
                 }
             }));
@@ -189,8 +190,8 @@ impl Steps {
                     return;
                 }
                 for other in others(member) {
-                    members.cut(member, other);
-                    members.cut(other, member);
+                    members.links.cut(member, other);
+                    members.links.cut(other, member);
                 }
                 SimRuntime::sleep(every).await;
             }
@@ -199,13 +200,13 @@ impl Steps {
                     return;
                 }
                 for other in others(member) {
-                    members.heal(member, other);
-                    members.heal(other, member);
+                    members.links.heal(member, other);
+                    members.links.heal(other, member);
                 }
                 SimRuntime::sleep(every).await;
             }
             if !over.is_raised() {
-                members.heal_links();
+                healing::heal_links(&members);
                 members.log.end(fault);
             }
         }));

@@ -1,16 +1,15 @@
-//! Selects links, and changes their state and quality.
+//! Cuts, degrades and repairs the links among members and clients.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
+use sim::World;
+use sim::cluster::{ClientHost, Cluster};
 use sim::network::{HostId, LinkOptions};
 
 use super::fault_log::Slot;
-use super::members::Members;
-use super::steps::Steps;
-use crate::dice::Dice;
+use super::shared::Shared;
 use crate::speeds::half_open;
-use crate::step::{Degradation, LinkEnd, Who};
+use crate::step::Degradation;
 
 /// The links between two members, or between a member and all clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,56 +43,36 @@ impl Link {
     }
 }
 
-impl Steps {
-    /// All pairs of a member from `one` and a different member from `other`.
-    pub(super) async fn pairs(
-        &self,
-        one: &Who,
-        other: &Who,
-        dice: &mut Dice,
-    ) -> Vec<(usize, usize)> {
-        let ones = self.members.resolve(one, dice).await;
-        let others = self.members.resolve(other, dice).await;
-        let all = ones.iter().flat_map(|one| others.iter().map(move |other| (*one, *other)));
-        all.filter(|(one, other)| one != other).collect()
-    }
-
-    /// All links from one end to the other. If the ends overlap, a link occurs in both directions.
-    pub(super) async fn links(&self, one: &LinkEnd, other: &LinkEnd, dice: &mut Dice) -> Vec<Link> {
-        let ones = self.link_end(one, dice).await;
-        let others = self.link_end(other, dice).await;
-        let all = ones.iter().flat_map(|one| others.iter().map(|other| (*one, *other)));
-        let links = all.filter(|(one, other)| one != other);
-        links.map(|(one, other)| Link { one, other }).collect()
-    }
-
-    async fn link_end(&self, end: &LinkEnd, dice: &mut Dice) -> Vec<usize> {
-        match end {
-            LinkEnd::Members(who) => self.members.resolve(who, dice).await,
-            LinkEnd::Clients => vec![0],
-        }
-    }
-
-    /// Like [`Self::links`], but with each link only once.
-    pub(super) async fn both_ways(
-        &self,
-        one: &LinkEnd,
-        other: &LinkEnd,
-        dice: &mut Dice,
-    ) -> Vec<Link> {
-        let mut seen = BTreeSet::new();
-        let mut links = self.links(one, other, dice).await;
-        links.retain(|link| seen.insert(link.slot()));
-        links
-    }
+/// The controls of the links among members and clients. Clones share the list of clients.
+#[derive(Debug, Clone)]
+pub(super) struct Links {
+    world: World,
+    cluster: Cluster,
+    clients: Shared<Vec<HostId>>,
 }
 
-impl Members {
+impl Links {
+    pub(super) fn new(world: World, cluster: Cluster) -> Self {
+        Self { world, cluster, clients: Shared::default() }
+    }
+
+    /// Creates a machine for a client. Later faults of the links to clients also affect this machine.
+    pub(super) fn add_client(&self, name: &str) -> ClientHost {
+        let number = self.clients.lock().len() + 1;
+        let client = self.cluster.client(name, number);
+        self.clients.lock().push(client.host().id());
+        client
+    }
+
+    fn clients(&self) -> Vec<HostId> {
+        self.clients.lock().clone()
+    }
+
     /// Returns all pairs of a machine at one end and a machine at the other end.
     pub(super) fn machines(&self, link: Link) -> Vec<(HostId, HostId)> {
         let end = |end: usize| match end {
             0 => self.clients(),
-            member => vec![self.host(member).id()],
+            member => vec![self.cluster.host(member).id()],
         };
         let others = end(link.other);
         end(link.one)
@@ -125,13 +104,13 @@ impl Members {
             return self.heal(link.one, link.other);
         }
         for (member, client) in self.machines(link) {
-            self.network().heal(client, member);
-            self.network().heal(member, client);
+            self.world.network().heal(client, member);
+            self.world.network().heal(member, client);
         }
     }
 
-    pub(super) fn cut_clients(&self, member: usize) {
-        let (network, host) = (self.network(), self.host(member).id());
+    fn cut_clients(&self, member: usize) {
+        let (network, host) = (self.world.network(), self.cluster.host(member).id());
         for client in self.clients() {
             network.cut(client, host);
             network.cut(host, client);
@@ -158,8 +137,8 @@ impl Members {
     fn set_link(&self, link: Link, change: impl Fn(LinkOptions) -> LinkOptions) {
         for (one, other) in self.machines(link) {
             for (from, to) in [(one, other), (other, one)] {
-                let healthy = self.network().healthy_link(from, to);
-                self.network().set_link(from, to, change(healthy));
+                let healthy = self.world.network().healthy_link(from, to);
+                self.world.network().set_link(from, to, change(healthy));
             }
         }
     }
@@ -167,8 +146,8 @@ impl Members {
     /// Holds back all messages in both directions for a while.
     pub(super) fn clog(&self, link: Link, lasting: Duration) {
         for (one, other) in self.machines(link) {
-            self.network().clog(one, other, lasting);
-            self.network().clog(other, one, lasting);
+            self.world.network().clog(one, other, lasting);
+            self.world.network().clog(other, one, lasting);
         }
     }
 

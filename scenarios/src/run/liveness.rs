@@ -11,6 +11,7 @@ use sim::{SimRuntime, World};
 use super::findings::{Findings, seconds};
 use super::members::Members;
 use super::membership_changes::Changes;
+use super::recoverable;
 use super::steps::serving_put;
 use crate::plan::Plan;
 use crate::workload::{Operator, Progress, Session, StopSign};
@@ -96,14 +97,14 @@ impl Liveness {
         for member in
             self.healed.iter().filter(|member| !self.members.status(**member).is_removed())
         {
-            self.members.restart(*member);
+            self.members.processes.restart(*member);
         }
     }
 
     /// Writes through a member, and then makes a linearizable read.
     pub(super) async fn serves(&mut self, member: usize, deadline: Duration) -> Option<()> {
         // A learner accepts no writes, and only serializable reads.
-        let is_learner = self.members.is_learner(member);
+        let is_learner = self.members.roster.is_learner(member);
         let mut is_written = is_learner;
         while self.world.true_time() < deadline {
             self.restart();
@@ -228,7 +229,7 @@ impl Liveness {
 
     pub(super) fn missed<T>(&self, name: &str, what: String) -> Option<T> {
         let healed = self.healed.iter().copied().collect();
-        let shown = match self.members.could_recover(&healed) {
+        let shown = match recoverable::could_recover(&self.members, &healed) {
             Ok(why) => format!("recovery was possible: {why}"),
             Err(why) => format!("recovery may have been impossible: {why}"),
         };

@@ -8,9 +8,14 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::disk::{Faults, Stall};
 
-use super::disk_call_faults::Effect;
+use super::allowed_stops::FOREVER;
+use super::data_corruption;
+use super::disk_call_faults::{self, Effect};
 use super::fault_log::{Place, Slot};
 use super::members::Members;
+use super::misdirected_writes;
+use super::power_loss_in_write;
+use super::quorum;
 use super::steps::Steps;
 use crate::dice::Dice;
 use crate::step::{MachineFault, Who};
@@ -26,50 +31,52 @@ impl Steps {
         let members = &self.members;
         if destroys_data(fault) && !self.changes.is_idle() {
             // The quorum of the next membership may depend on this disk, even if the current quorum does not.
-            members.steps.spares(CHANGING.to_owned());
+            members.steps.skip_current(CHANGING.to_owned());
             return;
         }
         let asked_at = self.world.true_time();
         let mut losing_power = Vec::new();
-        for member in members.resolve(who, dice).await {
+        for member in self.selector.resolve(who, dice).await {
             match fault {
-                MachineFault::Kill => members.kill(member),
-                MachineFault::PowerLoss => members.power_loss(member),
+                MachineFault::Kill => members.processes.kill(member),
+                MachineFault::PowerLoss => members.processes.power_loss(member),
                 MachineFault::PowerLossInWrite => {
-                    losing_power.extend(members.arm_power_loss(member, dice));
+                    losing_power.extend(power_loss_in_write::arm_power_loss(members, member, dice));
                 }
-                MachineFault::Pause { lasting } => members.pause_for(member, *lasting),
+                MachineFault::Pause { lasting } => members.processes.pause_for(member, *lasting),
                 MachineFault::RestartLoop { every, lasting } => {
                     self.restart_loop(member, *every, asked_at + *lasting);
                 }
                 MachineFault::StallDisk { files, lasting } => {
-                    members.stall_disk(member, files, *lasting);
+                    stall_disk(members, member, files, *lasting);
                 }
                 MachineFault::LoseDisk => {
-                    if members.can_spare(member) {
-                        members.lose_disk(member);
+                    if quorum::can_spare(members, member) {
+                        lose_disk(members, member);
                     } else {
-                        members.steps.spares(format!("member {member} is needed first"));
+                        members.steps.skip_current(format!("member {member} is needed first"));
                     }
                 }
                 // A member that has not joined yet gets a new disk later.
                 _ if !members.cluster.is_here(member) => {
-                    members.steps.spares(format!("member {member} is not there"));
+                    members.steps.skip_current(format!("member {member} is not there"));
                 }
                 MachineFault::SlowDisk { times, lasting } => {
-                    members.slow_disk(member, *times, *lasting);
+                    slow_disk(members, member, *times, *lasting);
                 }
-                MachineFault::FillDisk { lasting } => members.fill_disk(member, *lasting),
+                MachineFault::FillDisk { lasting } => fill_disk(members, member, *lasting),
                 MachineFault::FailDisk { call, files } => {
-                    members.arm(member, Effect::Fails, *call, files);
+                    disk_call_faults::arm(members, member, Effect::Fails, *call, files);
                 }
                 MachineFault::PowerLossIn { call, files } => {
-                    members.arm(member, Effect::LosesPower, *call, files);
+                    disk_call_faults::arm(members, member, Effect::LosesPower, *call, files);
                 }
                 MachineFault::Damage { damage, files } => {
-                    members.damage(member, *damage, files, dice);
+                    data_corruption::damage(members, member, *damage, files, dice);
                 }
-                MachineFault::MisdirectWrite { files } => members.misdirect_write(member, files),
+                MachineFault::MisdirectWrite { files } => {
+                    misdirected_writes::misdirect_write(members, member, files)
+                }
                 MachineFault::Drift { ppm } => {
                     members.host(member).set_clock_drift(*ppm);
                     let text = format!("clock of {member} drifts by {ppm} ppm");
@@ -84,20 +91,20 @@ impl Steps {
             }
         }
         if *fault == MachineFault::PowerLossInWrite {
-            members.await_power_losses(losing_power).await;
+            power_loss_in_write::await_power_losses(members, losing_power).await;
         }
     }
 
     /// Kills and restarts a member repeatedly, until the time `end`.
     fn restart_loop(&self, member: usize, every: Duration, end: Duration) {
         if !self.members.is_up(member) {
-            self.members.steps.spares(format!("member {member} is down already"));
+            self.members.steps.skip_current(format!("member {member} is down already"));
             return;
         }
         let (members, over, world) = (self.members.clone(), self.over.clone(), self.world.clone());
         let text = format!("restart loop of {member}");
         let fault = members.log.begin_curable(Place::Process, None, None, text);
-        members.kill(member);
+        members.processes.kill(member);
         drop(SimRuntime::spawn(async move {
             let is_over = || world.true_time() >= end || over.is_raised();
             let is_here = || members.cluster.is_here(member);
@@ -106,7 +113,7 @@ impl Steps {
                 if over.is_raised() || !is_here() {
                     break;
                 }
-                members.restart(member);
+                members.processes.restart(member);
                 if is_over() {
                     break;
                 }
@@ -116,7 +123,7 @@ impl Steps {
                 }
                 // The member may have stopped for another reason.
                 if members.is_up(member) {
-                    members.kill(member);
+                    members.processes.kill(member);
                 }
             }
             members.log.end(fault);
@@ -131,57 +138,55 @@ fn destroys_data(fault: &MachineFault) -> bool {
     )
 }
 
-impl Members {
-    fn pause_for(&self, member: usize, lasting: Duration) {
-        let Some(ticket) = self.pause(member) else { return };
-        let members = self.clone();
-        drop(SimRuntime::spawn(async move {
-            SimRuntime::sleep(lasting).await;
-            members.resume_from(member, ticket);
-        }));
-    }
+fn stall_disk(members: &Members, member: usize, files: &str, lasting: Duration) {
+    let files_text = if files.is_empty() { "all files" } else { files };
+    let text = format!("disk of {member} stalls: {files_text}");
+    let stall = |faults: &mut Faults, stall| faults.sync_stalls = stall;
+    let values = (Stall::new(lasting, files), Stall::default());
+    disk_for(members, member, Slot::Stall(member), text, lasting, stall, values);
+}
 
-    fn stall_disk(&self, member: usize, files: &str, lasting: Duration) {
-        let files_text = if files.is_empty() { "all files" } else { files };
-        let text = format!("disk of {member} stalls: {files_text}");
-        let stall = |faults: &mut Faults, stall| faults.sync_stalls = stall;
-        let values = (Stall::new(lasting, files), Stall::default());
-        self.disk_for(member, Slot::Stall(member), text, lasting, stall, values);
-    }
+fn slow_disk(members: &Members, member: usize, times: u32, lasting: Duration) {
+    let text = format!("disk of {member} is {times} times slower");
+    let slow = |faults: &mut Faults, times| faults.slowdown = times;
+    disk_for(members, member, Slot::Slowness(member), text, lasting, slow, (times, 0));
+}
 
-    fn slow_disk(&self, member: usize, times: u32, lasting: Duration) {
-        let text = format!("disk of {member} is {times} times slower");
-        let slow = |faults: &mut Faults, times| faults.slowdown = times;
-        self.disk_for(member, Slot::Slowness(member), text, lasting, slow, (times, 0));
-    }
+fn fill_disk(members: &Members, member: usize, lasting: Duration) {
+    let text = format!("disk of {member} is full");
+    members.may_stop(member, Some(lasting + NOTICE));
+    let fill = |faults: &mut Faults, bytes| faults.capacity_bytes = bytes;
+    disk_for(members, member, Slot::Room(member), text, lasting, fill, (Some(0), None));
+}
 
-    fn fill_disk(&self, member: usize, lasting: Duration) {
-        let text = format!("disk of {member} is full");
-        self.may_stop(member, Some(lasting + NOTICE));
-        let fill = |faults: &mut Faults, bytes| faults.capacity_bytes = bytes;
-        self.disk_for(member, Slot::Room(member), text, lasting, fill, (Some(0), None));
-    }
+/// Changes a property of a disk for a limited time.
+fn disk_for<T: Send + 'static>(
+    members: &Members,
+    member: usize,
+    slot: Slot,
+    text: String,
+    lasting: Duration,
+    set: fn(&mut Faults, T),
+    (ailing, well): (T, T),
+) {
+    members.host(member).disk().set_faults_for(lasting, |faults| set(faults, ailing));
+    let fault = members.log.begin_curable(Place::Disk, Some(member), Some(slot), text);
+    let members = members.clone();
+    drop(SimRuntime::spawn(async move {
+        SimRuntime::sleep(lasting).await;
+        // A newer fault may have replaced this fault, or the member may have a new disk.
+        if members.log.lasts(fault) {
+            members.host(member).disk().set_faults(|faults| set(faults, well));
+            members.log.end(fault);
+        }
+    }));
+}
 
-    /// Changes a property of a disk for a limited time.
-    fn disk_for<T: Send + 'static>(
-        &self,
-        member: usize,
-        slot: Slot,
-        text: String,
-        lasting: Duration,
-        set: fn(&mut Faults, T),
-        (ailing, well): (T, T),
-    ) {
-        self.host(member).disk().set_faults_for(lasting, |faults| set(faults, ailing));
-        let fault = self.log.begin_curable(Place::Disk, Some(member), Some(slot), text);
-        let members = self.clone();
-        drop(SimRuntime::spawn(async move {
-            SimRuntime::sleep(lasting).await;
-            // A newer fault may have replaced this fault, or the member may have a new disk.
-            if members.log.lasts(fault) {
-                members.host(member).disk().set_faults(|faults| set(faults, well));
-                members.log.end(fault);
-            }
-        }));
+/// Kills a member and erases its disk. Does nothing if the member has not joined or was removed.
+pub(super) fn lose_disk(members: &Members, member: usize) {
+    if members.cluster.is_here(member) {
+        members.processes.kill_and_erase_disk(member);
+        // A restarted member may stop at once, because it must not join the cluster with an empty disk.
+        members.may_stop(member, Some(FOREVER));
     }
 }

@@ -30,7 +30,7 @@ impl Steps {
     /// Sends a request to all selected members in parallel, and returns before they respond.
     pub(super) async fn upkeep(&self, who: &Who, upkeep: Upkeep, dice: &mut Dice) {
         let Some(desk) = &self.desk else { return };
-        let members = self.members.resolve(who, dice).await;
+        let members = self.selector.resolve(who, dice).await;
         let known = desk.recorder.knowledge(|known| (known.compacted, known.revision));
         let revision = revision_to_hash(known, dice);
         for member in members {
@@ -46,8 +46,8 @@ impl Steps {
                     Upkeep::RaiseCorrupt => operator.raise_corrupt().await,
                 };
                 match is_done {
-                    true => members.steps.strikes(upkeep),
-                    false => members.steps.spares_kind(upkeep, "nobody said that it is done"),
+                    true => members.steps.count_executed(upkeep),
+                    false => members.steps.count_skipped(upkeep, "nobody said that it is done"),
                 }
             }));
         }
@@ -57,7 +57,7 @@ impl Steps {
     pub(super) fn fill(&self, puts: u64) {
         let Some(desk) = &self.desk else { return };
         let (mut session, keys) = (desk.session(), self.keys);
-        let members = self.members.endpoints().clone();
+        let members = self.members.endpoints.clone();
         drop(SimRuntime::spawn(async move { fill(&mut session, &members, keys, puts).await }));
     }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::Member;
+use detcd_node::observer::Observation;
 use openraft_rt::AsyncRuntime;
 use sim::cluster::Newcomer;
 use sim::random::Stream;
@@ -17,7 +18,10 @@ use sim::{SimRuntime, World};
 
 use super::findings::{Findings, seconds};
 use super::members::Members;
+use super::quorum;
+use super::roster;
 use crate::dice::Dice;
+use crate::step::MembershipChangeKind;
 use crate::workload::{Ask, Asked, Operator, StopSign};
 
 /// Pause before the next attempt.
@@ -50,6 +54,19 @@ pub(super) enum Order {
     Promote(usize),
     /// Moves the leadership to this member.
     MoveLeader(usize),
+}
+
+impl Order {
+    fn kind(&self) -> MembershipChangeKind {
+        match self {
+            Self::Add { is_learner: true, .. } => MembershipChangeKind::AddLearner,
+            Self::Add { .. } => MembershipChangeKind::AddMember,
+            Self::Remove(_) => MembershipChangeKind::RemoveMember,
+            Self::Replace { .. } => MembershipChangeKind::ReplaceMember,
+            Self::Promote(_) => MembershipChangeKind::Promote,
+            Self::MoveLeader(_) => MembershipChangeKind::MoveLeader,
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,7 +112,9 @@ impl Changes {
         let orders = std::mem::take(&mut inner.orders);
         inner.is_over = true;
         drop(inner);
-        orders.iter().for_each(|order| self.members.dropped(order));
+        for order in orders {
+            self.members.steps.count_skipped(order.kind(), "the operator did not come to it");
+        }
     }
 
     /// Whether a refused change can never succeed: the learner to promote is down with a lost or damaged disk, or the
@@ -206,7 +225,13 @@ impl Working {
             Order::Promote(member) => self.promote(*member).await,
             Order::MoveLeader(member) => self.move_leader(*member).await,
         };
-        self.changes.members.ordered(order, end == Some(End::Done));
+        let members = &self.changes.members;
+        if end == Some(End::Done) {
+            members.roster.count_change();
+            members.steps.count_executed(order.kind());
+        } else {
+            members.steps.count_skipped(order.kind(), "it was refused, or not known to be done");
+        }
         tracing::info!(target: "scenario", ?order, ?end, "the operator ends");
     }
 
@@ -217,8 +242,8 @@ impl Working {
         if let Ok(members) = &end
             && let Some(id) = added(members, newcomer)
         {
-            self.changes.members.join(newcomer, id);
-            self.changes.members.set_learner(newcomer.member, is_learner);
+            roster::join(&self.changes.members, newcomer, id);
+            self.changes.members.roster.set_learner(newcomer.member, is_learner);
             return Some(End::Done);
         }
         Some(End::Refused)
@@ -227,7 +252,7 @@ impl Working {
     async fn remove(&mut self, member: usize) -> Option<End> {
         let Some(id) = self.changes.members.id(member) else { return Some(End::Refused) };
         // Losing more members than the cluster tolerates destroys committed data, so no later result could be correct.
-        if !self.changes.members.can_let_go(member) {
+        if !quorum::can_let_go(&self.changes.members, member) {
             return Some(End::Refused);
         }
         let is_gone = |members: &[Member]| members.iter().all(|listed| listed.id != id);
@@ -250,11 +275,11 @@ impl Working {
     ) -> Option<End> {
         match self.remove(member).await {
             Some(End::Done) => {
-                self.changes.members.changed();
+                self.changes.members.roster.count_change();
                 self.add(newcomer, is_learner).await
             }
             other => {
-                self.changes.members.keep(newcomer.member);
+                self.changes.members.roster.cancel_replacement(newcomer.member);
                 other
             }
         }
@@ -265,12 +290,12 @@ impl Working {
     fn say_farewell(&self, member: usize) {
         let members = self.changes.members.clone();
         if !members.status(member).has_begun || members.disks.is_lost(member) {
-            members.retire(member);
+            roster::retire(&members, member);
             return;
         }
         drop(SimRuntime::spawn(async move {
             SimRuntime::sleep(FAREWELL).await;
-            members.endpoints().remove(member);
+            members.endpoints.remove(member);
         }));
     }
 
@@ -282,7 +307,7 @@ impl Working {
         if end.is_err() {
             return Some(End::Refused);
         }
-        self.changes.members.set_learner(member, false);
+        self.changes.members.roster.set_learner(member, false);
         Some(End::Done)
     }
 
@@ -297,7 +322,7 @@ impl Working {
             let asked_at = self.changes.world.true_time();
             match self.operator.ask(leader, &Ask::MoveLeader(id)).await {
                 Asked::Done(_) => {
-                    if !self.changes.members.has_led(member, asked_at) && leader != member {
+                    if !has_led(&self.changes.members, member, asked_at) && leader != member {
                         let text = format!(
                             "member {leader} acknowledged a leadership transfer requested at {}, \
                              but member {member} did not become leader",
@@ -326,7 +351,7 @@ impl Working {
         // The time when the last request with an unknown outcome ended.
         let mut open_since: Option<Duration> = None;
         while !self.stop.is_raised() {
-            let via = self.changes.members.endpoints().pick(&mut self.dice);
+            let via = self.changes.members.endpoints.pick(&mut self.dice);
             let asked = self.operator.ask(via, ask).await;
             let is_acknowledged = matches!(asked, Asked::Done(_));
             match asked {
@@ -374,8 +399,8 @@ impl Working {
     }
 
     async fn list(&mut self) -> Option<Vec<Member>> {
-        for _ in 0..2 * self.changes.members.endpoints().count().max(1) {
-            let via = self.changes.members.endpoints().pick(&mut self.dice);
+        for _ in 0..2 * self.changes.members.endpoints.count().max(1) {
+            let via = self.changes.members.endpoints.pick(&mut self.dice);
             if let Some(members) = self.operator.list(via).await {
                 return Some(members);
             }
@@ -386,7 +411,7 @@ impl Working {
 
     fn note(&self, members: &[Member]) {
         let urls = members.iter().map(|member| member.peer_ur_ls.clone()).collect();
-        self.changes.members.note_members(urls);
+        self.changes.members.cluster.note_members(urls);
         self.changes.lock().expected = Some(by_id(members));
     }
 }
@@ -420,4 +445,12 @@ fn added(members: &[Member], newcomer: &Newcomer) -> Option<u64> {
 
 fn by_id(members: &[Member]) -> BTreeMap<u64, bool> {
     members.iter().map(|member| (member.id, member.is_learner)).collect()
+}
+
+/// Whether the member became leader at or after `since`.
+fn has_led(members: &Members, member: usize, since: Duration) -> bool {
+    members.records().iter().rev().take_while(|record| record.time >= since).any(|record| {
+        let leads = matches!(record.observation, Observation::Role { is_leader: true, .. });
+        record.member == member && leads
+    })
 }

@@ -15,13 +15,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use detcd_node::observer::Observation;
+use sim::Host;
 use sim::cluster::Record;
 use sim::disk::{Aim, Astray};
 
+use super::allowed_stops::FOREVER;
 use super::data_corruption::LOG;
 use super::fault_log::{FaultId, Place};
 use super::findings::seconds;
 use super::members::Members;
+use super::quorum;
 use crate::step::MachineFaultKind;
 
 const KIND: MachineFaultKind = MachineFaultKind::MisdirectWrite;
@@ -38,96 +41,79 @@ pub(super) struct Aimed {
 
 /// What a log reveals about misdirected writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Shown {
+pub(super) enum LogState {
     /// Nothing is missing.
-    Well,
+    Intact,
     /// Later durable data proves that a write is missing.
-    Hole,
+    DetectableGap,
     /// The last write is missing, which the log cannot reveal.
-    Nothing,
+    UndetectableLoss,
 }
 
-impl Members {
-    /// Misdirects the member's next write to a file whose name pattern starts with `files`. Empty means any file.
-    pub(super) fn misdirect_write(&self, member: usize, files: &str) {
-        if self.aimed.lock().iter().any(|aimed| aimed.member == member) {
-            self.steps.spares(format!("the next write of {member} goes astray already"));
-            return;
-        }
-        if !self.disks.is_damaged(member) && !self.can_spare(member) {
-            self.steps.spares(format!("member {member} is needed first"));
-            return;
-        }
-        self.may_stop(member, Some(self.forever()));
-        let host = self.host(member);
-        let disk = host.disk();
-        let before = disk.counters().writes_astray;
-        disk.set_faults(|faults| faults.write_misdirected = Aim::next(files));
-        let whose = if files.is_empty() { "any file".to_owned() } else { format!("{files}*") };
-        let text = format!("the next write of {member} to {whose} goes astray");
-        let at = self.world.true_time();
-        let fault = self.log.begin_curable(Place::Disk, Some(member), None, text);
-        self.disks.misdirect(member);
-        self.aimed.lock().push(Aimed { member, at, fault, before });
+/// Misdirects the member's next write to a file whose name pattern starts with `files`. Empty means any file.
+pub(super) fn misdirect_write(members: &Members, member: usize, files: &str) {
+    if members.aimed.lock().iter().any(|aimed| aimed.member == member) {
+        members.steps.skip_current(format!("the next write of {member} goes astray already"));
+        return;
     }
+    if !members.disks.is_damaged(member) && !quorum::can_spare(members, member) {
+        members.steps.skip_current(format!("member {member} is needed first"));
+        return;
+    }
+    members.may_stop(member, Some(FOREVER));
+    let host = members.host(member);
+    let disk = host.disk();
+    let before = disk.counters().writes_astray;
+    disk.set_faults(|faults| faults.write_misdirected = Aim::next(files));
+    let whose = if files.is_empty() { "any file".to_owned() } else { format!("{files}*") };
+    let text = format!("the next write of {member} to {whose} goes astray");
+    let at = members.world.true_time();
+    let fault = members.log.begin_curable(Place::Disk, Some(member), None, text);
+    members.disks.misdirect(member);
+    members.aimed.lock().push(Aimed { member, at, fault, before });
+}
 
-    /// Ends all pending misdirections, and records for each whether a write triggered it. If none did, the fault caused
-    /// no damage.
-    pub(super) fn settle_writes(&self) {
-        let aimed = std::mem::take(&mut *self.aimed.lock());
-        for Aimed { member, at, fault, before } in aimed {
-            self.log.end(fault);
-            let is_old_disk = self.cluster.is_here(member) && !self.disks.is_lost(member);
-            if self.host(member).disk().counters().writes_astray > before {
-                self.steps.strikes(KIND);
-            } else {
-                self.steps
-                    .spares_kind(KIND, &format!("member {member} wrote no such file any more"));
-                if is_old_disk {
-                    self.disks.was_not_misdirected(member);
-                    self.allowed_stops.lock().withdraw(member, at);
-                }
+/// Ends all pending misdirections, and records for each whether a write triggered it. If none did, the fault caused
+/// no damage.
+pub(super) fn settle_writes(members: &Members) {
+    let aimed = std::mem::take(&mut *members.aimed.lock());
+    for Aimed { member, at, fault, before } in aimed {
+        members.log.end(fault);
+        let is_old_disk = members.cluster.is_here(member) && !members.disks.is_lost(member);
+        if members.host(member).disk().counters().writes_astray > before {
+            members.steps.count_executed(KIND);
+        } else {
+            members
+                .steps
+                .count_skipped(KIND, &format!("member {member} wrote no such file any more"));
+            if is_old_disk {
+                members.disks.was_not_misdirected(member);
+                members.allowed_stops.lock().withdraw(member, at);
             }
         }
     }
+}
 
-    /// Whether the member would restart with less data than it acknowledged, and could not detect this.
-    pub(super) fn hides_loss(&self, member: usize) -> bool {
-        self.shown(member) == Shown::Nothing
-    }
+/// Returns the time and a message for each member that started despite a gap in its log.
+pub(super) fn undetected(members: &Members) -> Vec<(Duration, String)> {
+    forbidden_starts(&members.disks.all_that_must_refuse(), &members.records())
+}
 
-    /// Records that the member is not restarted.
-    pub(super) fn leave_down(&self, member: usize) {
-        self.disks.leave_down(member);
-        self.log.note(&format!("{member} stays down: the last write to its log went astray"));
+/// Determines what the log on the host's disk reveals about misdirected writes.
+pub(super) fn log_state(host: &Host) -> LogState {
+    let disk = host.disk();
+    let astray = disk.astray();
+    if astray.is_empty() {
+        return LogState::Intact;
     }
-
-    /// If the member's log has a detectable gap, records that its current start must fail. Call this after a restart.
-    pub(super) fn expect_refusal(&self, member: usize) {
-        if self.shown(member) == Shown::Hole {
-            let incarnation = self.status(member).starts;
-            self.disks.must_refuse(member, incarnation);
-        }
-    }
-
-    /// Returns the time and a message for each member that started despite a gap in its log.
-    pub(super) fn undetected(&self) -> Vec<(Duration, String)> {
-        came_up(&self.disks.all_that_must_refuse(), &self.records())
-    }
-
-    fn shown(&self, member: usize) -> Shown {
-        let host = self.host(member);
-        let disk = host.disk();
-        let astray = disk.astray();
-        if astray.is_empty() {
-            return Shown::Well;
-        }
-        judge(&astray, &disk.durable_names())
-    }
+    judge(&astray, &disk.durable_names())
 }
 
 /// Returns the time and a message for each start that succeeded although `must_refuse` lists it.
-fn came_up(must_refuse: &BTreeSet<(usize, u64)>, records: &[Record]) -> Vec<(Duration, String)> {
+fn forbidden_starts(
+    must_refuse: &BTreeSet<(usize, u64)>,
+    records: &[Record],
+) -> Vec<(Duration, String)> {
     let must_not = |record: &&Record| {
         matches!(record.observation, Observation::Started { .. })
             && must_refuse.contains(&(record.member, record.incarnation))
@@ -147,25 +133,25 @@ fn came_up(must_refuse: &BTreeSet<(usize, u64)>, records: &[Record]) -> Vec<(Dur
 /// Determines whether a member can detect the misdirected writes in its log. A later log file proves a loss, because
 /// each file records where its predecessor ends. Only files with durable names count, because others may not exist
 /// after a power loss.
-fn judge(astray: &[Astray], durable_names: &[String]) -> Shown {
+fn judge(astray: &[Astray], durable_names: &[String]) -> LogState {
     let is_proven = |stray: &Astray, file: &str| {
         let is_later = |name: &&String| name.starts_with(LOG) && name.as_str() > file;
         let is_whole = |name: &&String| !name.ends_with(".tmp");
         stray.is_followed || durable_names.iter().filter(is_whole).any(|name| is_later(&name))
     };
-    let mut shown = Shown::Well;
+    let mut state = LogState::Intact;
     for stray in astray {
         let Some(file) = stray.file.as_deref().filter(|file| file.starts_with(LOG)) else {
             continue;
         };
         if !is_proven(stray, file) {
-            return Shown::Nothing;
+            return LogState::UndetectableLoss;
         }
         if stray.is_missing {
-            shown = Shown::Hole;
+            state = LogState::DetectableGap;
         }
     }
-    shown
+    state
 }
 
 #[cfg(test)]
@@ -179,13 +165,17 @@ mod tests {
     #[test]
     fn a_log_shows_what_is_missing_only_by_what_follows() {
         let names = ["state.redb", "wal-1.log", "wal-2.log.tmp"].map(str::to_owned);
-        let shown = |stray| judge(&[stray], &names);
-        assert_eq!(shown(astray(Some("wal-1.log"), true, false)), Shown::Nothing);
-        assert_eq!(shown(astray(Some("wal-1.log"), true, true)), Shown::Hole);
-        assert_eq!(shown(astray(Some("wal-0.log"), true, false)), Shown::Hole, "a later file");
-        assert_eq!(shown(astray(Some("wal-1.log"), false, true)), Shown::Well, "it was there");
-        assert_eq!(shown(astray(None, true, false)), Shown::Well, "the file is gone");
-        assert_eq!(shown(astray(Some("state.redb"), true, false)), Shown::Well, "no log");
+        let state = |stray| judge(&[stray], &names);
+        assert_eq!(state(astray(Some("wal-1.log"), true, false)), LogState::UndetectableLoss);
+        assert_eq!(state(astray(Some("wal-1.log"), true, true)), LogState::DetectableGap);
+        assert_eq!(
+            state(astray(Some("wal-0.log"), true, false)),
+            LogState::DetectableGap,
+            "a later file"
+        );
+        assert_eq!(state(astray(Some("wal-1.log"), false, true)), LogState::Intact, "it was there");
+        assert_eq!(state(astray(None, true, false)), LogState::Intact, "the file is gone");
+        assert_eq!(state(astray(Some("state.redb"), true, false)), LogState::Intact, "no log");
     }
 
     #[test]
@@ -206,16 +196,16 @@ mod tests {
             witness: None,
         };
         let records = [record(1, 2, 0), record(2, 3, 1), record(3, 2, 1), record(4, 2, 2)];
-        let found = came_up(&BTreeSet::from([(2, 1)]), &records);
+        let found = forbidden_starts(&BTreeSet::from([(2, 1)]), &records);
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].0, Duration::from_secs(3));
         assert!(found[0].1.starts_with("member 2 started at 3.000 s, "), "{found:?}");
-        assert!(came_up(&BTreeSet::new(), &records).is_empty());
+        assert!(forbidden_starts(&BTreeSet::new(), &records).is_empty());
     }
 
     #[test]
     fn one_that_shows_nothing_is_enough() {
         let one = |is_followed| astray(Some("wal-1.log"), true, is_followed);
-        assert_eq!(judge(&[one(true), one(false)], &[]), Shown::Nothing);
+        assert_eq!(judge(&[one(true), one(false)], &[]), LogState::UndetectableLoss);
     }
 }

@@ -11,6 +11,7 @@
 mod allowed_stops;
 mod attribution;
 mod clock_offsets;
+mod cluster_config;
 mod data_corruption;
 mod discovery;
 mod disk_call_faults;
@@ -39,6 +40,7 @@ mod panic_verdict;
 mod partitions;
 mod phases;
 mod power_loss_in_write;
+mod processes;
 mod quorum;
 mod quorum_recovery;
 mod rare_states;

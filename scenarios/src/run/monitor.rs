@@ -87,7 +87,7 @@ impl Monitor {
     fn look(&mut self) {
         let fresh = self.waiting.len();
         let waiting = &mut self.waiting;
-        self.records += self.members.cluster().observed().look_from(self.records, |records| {
+        self.records += self.members.cluster.observed().look_from(self.records, |records| {
             for record in records {
                 member_events::tell(record, &|_| None, waiting);
             }
@@ -145,7 +145,7 @@ impl Monitor {
         let names = |id| self.members.number(id);
         let clients = self.recorder.events_from(0);
         let faults = self.members.log.from(0);
-        self.members.cluster().observed().look_from(0, |records| {
+        self.members.cluster.observed().look_from(0, |records| {
             History::from(member_events::merge(&names, records, &faults, clients))
         })
     }

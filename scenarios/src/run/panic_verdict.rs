@@ -12,12 +12,18 @@ use crate::panics::{Judged, is_of_harness, is_of_member};
 /// Classifies a panic by the location in its message.
 pub(super) fn judge(panic: &Panic, members: &Members) -> Judged {
     let Panic { machine, at, message } = panic;
-    let member = members.on_machine(machine);
+    let member = on_machine(members, machine);
     let who = member.map_or(machine.clone(), |member| format!("member {member}"));
     Judged {
         is_finding: is_of_member(message) || (member.is_some() && !is_of_harness(message)),
         message: format!("{who} panicked at {}: {message}", seconds(*at)),
     }
+}
+
+/// The member that uses the machine with this name, or the last member that used it.
+fn on_machine(members: &Members, name: &str) -> Option<usize> {
+    let mut numbers = members.cluster.members().chain((1..=members.cluster.size()).rev());
+    numbers.find(|member| members.cluster.host(*member).name() == name)
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ impl Steps {
     /// Cuts `links` as one fault. After `lasting`, heals the links that no other active cut includes.
     pub(super) fn cut(&self, links: Vec<Link>, text: String, lasting: Option<Duration>) {
         let (members, cuts, over) = (self.members.clone(), self.cuts.clone(), self.over.clone());
-        links.iter().for_each(|link| members.cut_link(*link));
+        links.iter().for_each(|link| members.links.cut_link(*link));
         let fault = members.log.begin(Place::Network, None, text);
         cuts.lock().extend(links.iter().map(|link| (fault, *link)));
         let Some(lasting) = lasting else { return };
@@ -29,7 +29,7 @@ impl Steps {
             let mut cuts = cuts.lock();
             cuts.retain(|(fault, _)| members.log.lasts(*fault));
             let is_free = |link: &Link| cuts.iter().all(|(_, held)| held != link);
-            links.into_iter().filter(is_free).for_each(|link| members.heal_link(link));
+            links.into_iter().filter(is_free).for_each(|link| members.links.heal_link(link));
         }));
     }
 
@@ -66,7 +66,7 @@ impl Steps {
 
     /// Splits the members into two groups. The first has `size` members: the one that `who` selects, and random others.
     async fn two_groups(&self, who: &Who, size: usize, dice: &mut Dice) -> Vec<BTreeSet<usize>> {
-        let chosen = self.members.resolve(who, dice).await.first().copied();
+        let chosen = self.selector.resolve(who, dice).await.first().copied();
         let mut rest: Vec<usize> = self.members.all().collect();
         let mut group = BTreeSet::new();
         if let Some(chosen) = chosen {

@@ -14,19 +14,23 @@ use sim::network::NetworkOptions;
 use sim::trace::{Digest, Recording};
 use sim::{SimRuntime, Trace, World};
 
+use super::discovery;
 use super::fault_log::FaultRecord;
-use super::fault_sites::Calls;
+use super::fault_sites::{self, Calls};
 use super::findings::{Findings, seconds};
+use super::healing;
 use super::judge;
 use super::liveness::Liveness;
 use super::maintenance::Desk;
 use super::member_events;
 use super::members::Members;
 use super::membership_changes::Changes;
+use super::misdirected_writes;
 use super::monitor::Monitor;
 use super::panic_verdict;
 use super::quorum_recovery;
 use super::rare_states::{self, Reached};
+use super::selection::Selector;
 use super::step_counts::{Spared, Struck};
 use super::steps::Steps;
 use crate::dice::Dice;
@@ -147,7 +151,7 @@ impl Run {
     }
 
     pub fn cluster(&self) -> &Cluster {
-        self.members.cluster()
+        &self.members.cluster
     }
 
     pub(super) async fn run(self) -> Ran {
@@ -183,7 +187,7 @@ impl Run {
     }
 
     async fn phases(&self) {
-        self.members.discover(&self.findings).await;
+        discovery::discover(&self.members, &self.findings).await;
         if self.first_leader().await && self.users_are_set_up().await {
             if self.plan.resizes_cluster() {
                 SimRuntime::sleep(WARM_UP).await;
@@ -200,7 +204,7 @@ impl Run {
             let mut dice = quorum_recovery::dice(&self.world);
             let core = self.core(&mut dice);
             match &core {
-                Some(core) => self.members.heal_core(core, &mut dice),
+                Some(core) => quorum_recovery::heal_core(&self.members, core, &mut dice),
                 None => self.heal(),
             }
             clients.stop().await;
@@ -230,11 +234,11 @@ impl Run {
         if !self.changes.is_idle() {
             return None;
         }
-        self.members.choose_core(dice)
+        quorum_recovery::choose_core(&self.members, dice)
     }
 
     pub fn heal(&self) {
-        self.members.heal_everything();
+        healing::heal_everything(&self.members);
         self.recorder.healed();
     }
 
@@ -266,7 +270,7 @@ impl Run {
         Crew {
             machine: |name: &str| self.machine(name),
             recorder: self.recorder.clone(),
-            members: self.members.endpoints().clone(),
+            members: self.members.endpoints.clone(),
             workload: self.plan.workload.clone(),
             version: Version::NEWEST,
         }
@@ -278,7 +282,7 @@ impl Run {
             return true;
         }
         let mut session = Session::new(self.machine("set-up"), &self.recorder);
-        let is_done = set_up(&mut session, self.members.endpoints(), users).await;
+        let is_done = set_up(&mut session, &self.members.endpoints, users).await;
         if !is_done {
             let message = "adding users failed, although no fault was injected".to_owned();
             self.findings.add("liveness: users", message);
@@ -314,6 +318,7 @@ impl Run {
             world: self.world.clone(),
             members: self.members.clone(),
             changes: self.changes.clone(),
+            selector: Selector::new(self.members.clone()),
             sessions: (0..needed).map(session).collect(),
             keys: self.plan.workload.keys,
             findings: self.findings.clone(),
@@ -353,7 +358,7 @@ impl Run {
                 self.findings.add_at(record.time, "member failure", message);
             }
         }
-        for (at, message) in self.members.undetected() {
+        for (at, message) in misdirected_writes::undetected(&self.members) {
             self.findings.add_at(at, "undetected damage", message);
         }
         let faults = self.members.log.from(0);
@@ -362,13 +367,13 @@ impl Run {
             operations: 0,
             acknowledged: tally.acknowledged,
             unknown: tally.unknown,
-            crashes: self.members.crashes(),
-            elections: self.members.elections(),
+            crashes: self.members.processes.crashes(),
+            elections: self.cluster().observed().elections(),
             resumed_watches: tally.resumed,
-            installed_snapshots: self.members.installed_snapshots(),
+            installed_snapshots: self.cluster().observed().snapshots_installed(),
             faults: faults.len() as u64,
             watch_events: tally.watch_events,
-            changes: self.members.changes(),
+            changes: self.members.roster.changes(),
             expired_leases: 0,
             locks: tally.locks,
             upkeep: tally.upkeep,
@@ -388,12 +393,12 @@ impl Run {
         let counts = Counts { expired_leases, compactions, ..counts };
         let findings = self.findings.list();
         let mut reached = rare_states::look(&records, &faults, &events);
-        reached.extend(self.members.sites());
+        reached.extend(fault_sites::injected_faults(&self.members));
         Ran {
             struck: self.members.steps.struck(),
             spared: self.members.steps.spared(),
             reached,
-            calls: self.members.calls(),
+            calls: fault_sites::calls(&self.members),
             history: History::from(events),
             counts,
             digest: self.world.trace().digest(),
@@ -404,7 +409,9 @@ impl Run {
             findings,
             left_down: self.members.disks.left_down(),
             faults,
-            members: self.members.everyone().map(|member| self.members.status(member)).collect(),
+            members: (1..=self.cluster().size())
+                .map(|member| self.members.status(member))
+                .collect(),
         }
     }
 }

@@ -20,41 +20,43 @@ const OPERATION: RangeInclusive<u64> = 1..=16;
 const PATIENCE: Duration = Duration::from_millis(300);
 const POLL: Duration = Duration::from_millis(1);
 
-impl Members {
-    /// Schedules a power loss for a running member during one of its next disk operations. Returns the member and the
-    /// number of its earlier power losses.
-    pub(super) fn arm_power_loss(&self, member: usize, dice: &mut Dice) -> Option<(usize, u64)> {
-        if !self.is_up(member) {
-            return None;
-        }
-        let before = self.power_losses(member);
-        self.host(member).disk().power_loss_at(dice.between(OPERATION));
-        Some((member, before))
+/// Schedules a power loss for a running member during one of its next disk operations. Returns the member and the
+/// number of its earlier power losses.
+pub(super) fn arm_power_loss(
+    members: &Members,
+    member: usize,
+    dice: &mut Dice,
+) -> Option<(usize, u64)> {
+    if !members.is_up(member) {
+        return None;
     }
+    let before = power_losses(members, member);
+    members.host(member).disk().power_loss_at(dice.between(OPERATION));
+    Some((member, before))
+}
 
-    /// Waits until the scheduled power losses of these members have happened.
-    pub(super) async fn await_power_losses(&self, mut waiting: Vec<(usize, u64)>) {
-        let polls = PATIENCE.as_millis() / POLL.as_millis();
-        for _ in 0..polls {
-            SimRuntime::sleep(POLL).await;
-            waiting.retain(|(member, before)| {
-                let is_up = self.is_up(*member);
-                // The member may also have stopped by itself, without a power loss.
-                if !is_up && self.power_losses(*member) > *before {
-                    self.tell_power_loss(*member, "a write".to_owned());
-                }
-                is_up
-            });
-            if waiting.is_empty() {
-                return;
+/// Waits until the scheduled power losses of these members have happened.
+pub(super) async fn await_power_losses(members: &Members, mut waiting: Vec<(usize, u64)>) {
+    let polls = PATIENCE.as_millis() / POLL.as_millis();
+    for _ in 0..polls {
+        SimRuntime::sleep(POLL).await;
+        waiting.retain(|(member, before)| {
+            let is_up = members.is_up(*member);
+            // The member may also have stopped by itself, without a power loss.
+            if !is_up && power_losses(members, *member) > *before {
+                members.processes.record_power_loss(*member, "a write".to_owned());
             }
-        }
-        for (member, _) in waiting {
-            self.power_loss(member);
+            is_up
+        });
+        if waiting.is_empty() {
+            return;
         }
     }
+    for (member, _) in waiting {
+        members.processes.power_loss(member);
+    }
+}
 
-    fn power_losses(&self, member: usize) -> u64 {
-        self.host(member).disk().counters().crashes
-    }
+fn power_losses(members: &Members, member: usize) -> u64 {
+    members.host(member).disk().counters().crashes
 }

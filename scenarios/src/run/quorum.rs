@@ -29,76 +29,78 @@ impl ReportedMembership {
     }
 }
 
-impl Members {
-    /// The newest membership that each intact member reported. For a stopped member, the last two memberships count,
-    /// because the end of the member's log may be lost.
-    pub(super) fn reported_memberships(&self) -> Vec<ReportedMembership> {
-        let serving = self.serving();
-        let mut told: BTreeMap<usize, Vec<ReportedMembership>> = BTreeMap::new();
-        for record in self.records() {
-            if let Observation::Membership { index, voters, learners } = &record.observation
-                && serving.contains(&record.member)
-            {
-                let one = self.named(*index, voters, learners);
-                told.entry(record.member).or_default().push(one);
-            }
+/// The newest membership that each intact member reported. For a stopped member, the last two memberships count,
+/// because the end of the member's log may be lost.
+pub(super) fn reported_memberships(members: &Members) -> Vec<ReportedMembership> {
+    let serving = members.serving();
+    let mut told: BTreeMap<usize, Vec<ReportedMembership>> = BTreeMap::new();
+    for record in members.records() {
+        if let Observation::Membership { index, voters, learners } = &record.observation
+            && serving.contains(&record.member)
+        {
+            let one = named(members, *index, voters, learners);
+            told.entry(record.member).or_default().push(one);
         }
-        let may_be_in_force = |(member, mut told): (usize, Vec<ReportedMembership>)| {
-            let kept = if self.is_up(member) { 1 } else { 2 };
-            told.split_off(told.len().saturating_sub(kept))
-        };
-        told.into_iter().flat_map(may_be_in_force).collect()
     }
+    let may_be_in_force = |(member, mut told): (usize, Vec<ReportedMembership>)| {
+        let kept = if members.is_up(member) { 1 } else { 2 };
+        told.split_off(told.len().saturating_sub(kept))
+    };
+    told.into_iter().flat_map(may_be_in_force).collect()
+}
 
-    /// Translates IDs to member numbers. If an ID is unknown, the result has no voters, so no set of members counts as
-    /// its quorum.
-    fn named(&self, index: u64, voters: &[Vec<u64>], learners: &[u64]) -> ReportedMembership {
-        let set = |ids: &[u64]| ids.iter().map(|id| self.number(*id)).collect();
-        let all = (voters.iter().map(|ids| set(ids)).collect(), set(learners));
-        let (voters, learners) = match all {
-            (Some(voters), Some(learners)) => (voters, learners),
-            _ => (Vec::new(), BTreeSet::new()),
-        };
-        ReportedMembership { index, voters, learners }
-    }
+/// Translates IDs to member numbers. If an ID is unknown, the result has no voters, so no set of members counts as
+/// its quorum.
+fn named(
+    members: &Members,
+    index: u64,
+    voters: &[Vec<u64>],
+    learners: &[u64],
+) -> ReportedMembership {
+    let set = |ids: &[u64]| ids.iter().map(|id| members.number(*id)).collect();
+    let all = (voters.iter().map(|ids| set(ids)).collect(), set(learners));
+    let (voters, learners) = match all {
+        (Some(voters), Some(learners)) => (voters, learners),
+        _ => (Vec::new(), BTreeSet::new()),
+    };
+    ReportedMembership { index, voters, learners }
+}
 
-    /// Whether a quorum of the voters would still have intact data if this member lost its disk. The voters are those
-    /// of the leader's latest membership. False if there is no leader.
-    pub(super) fn can_spare(&self, member: usize) -> bool {
-        let Some(leader) = self.leader() else { return false };
-        let records = self.records();
-        let newest =
-            records.iter().rev().filter(|record| record.member == leader).find_map(|it| match &it
-                .observation
-            {
-                Observation::Membership { voters, .. } => Some(voters),
-                _ => None,
-            });
-        let number = |id: &u64| self.number(*id).unwrap_or_default();
-        newest.is_some_and(|sets| {
-            !sets.is_empty() && sets.iter().all(|set| self.is_held(set.iter().map(number), member))
-        })
-    }
+/// Whether a quorum of the voters would still have intact data if this member lost its disk. The voters are those
+/// of the leader's latest membership. False if there is no leader.
+pub(super) fn can_spare(members: &Members, member: usize) -> bool {
+    let Some(leader) = members.leader() else { return false };
+    let records = members.records();
+    let newest = records.iter().rev().filter(|record| record.member == leader).find_map(|it| {
+        match &it.observation {
+            Observation::Membership { voters, .. } => Some(voters),
+            _ => None,
+        }
+    });
+    let number = |id: &u64| members.number(*id).unwrap_or_default();
+    newest.is_some_and(|sets| {
+        !sets.is_empty() && sets.iter().all(|set| is_held(members, set.iter().map(number), member))
+    })
+}
 
-    /// Whether a quorum of the remaining voters would have intact data if this member were removed. This must hold for
-    /// every membership that may be in force.
-    pub(super) fn can_let_go(&self, member: usize) -> bool {
-        self.reported_memberships().iter().flat_map(|told| &told.voters).all(|set| {
-            let left = set.iter().copied().filter(|voter| *voter != member);
-            set.len() <= 1 || self.is_held(left, member)
-        })
-    }
+/// Whether a quorum of the remaining voters would have intact data if this member were removed. This must hold for
+/// every membership that may be in force.
+pub(super) fn can_let_go(members: &Members, member: usize) -> bool {
+    reported_memberships(members).iter().flat_map(|told| &told.voters).all(|set| {
+        let left = set.iter().copied().filter(|voter| *voter != member);
+        set.len() <= 1 || is_held(members, left, member)
+    })
+}
 
-    /// Whether more than half of these voters have intact data. The member `without` counts as a voter without data.
-    fn is_held(&self, voters: impl Iterator<Item = usize> + Clone, without: usize) -> bool {
-        let is_kept = |voter: &usize| {
-            *voter > 0
-                && *voter != without
-                && !self.disks.is_lost(*voter)
-                && !self.disks.is_damaged(*voter)
-        };
-        voters.clone().filter(is_kept).count() > voters.count() / 2
-    }
+/// Whether more than half of these voters have intact data. The member `without` counts as a voter without data.
+fn is_held(members: &Members, voters: impl Iterator<Item = usize> + Clone, without: usize) -> bool {
+    let is_kept = |voter: &usize| {
+        *voter > 0
+            && *voter != without
+            && !members.disks.is_lost(*voter)
+            && !members.disks.is_damaged(*voter)
+    };
+    voters.clone().filter(is_kept).count() > voters.count() / 2
 }
 
 #[cfg(test)]

@@ -10,9 +10,11 @@ use std::time::Duration;
 use sim::random::Stream;
 
 use super::fault_log::Place;
+use super::healing;
 use super::liveness::Liveness;
 use super::members::Members;
-use super::quorum::ReportedMembership;
+use super::quorum::{self, ReportedMembership};
+use super::recoverable;
 use crate::dice::Dice;
 
 /// The state of a member outside the core.
@@ -61,44 +63,44 @@ fn choose(
     Some(core)
 }
 
-impl Members {
-    /// Selects the core: a quorum of every membership that may be in force, and often more members. Returns `None` if
-    /// no core is possible, or if the core would contain all members.
-    pub(super) fn choose_core(&self, dice: &mut Dice) -> Option<BTreeSet<usize>> {
-        let core = choose(&self.reported_memberships(), &self.serving(), &mut |of| dice.index(of))?;
-        (core.len() < self.count()).then_some(core)
-    }
+/// Selects the core: a quorum of every membership that may be in force, and often more members. Returns `None` if
+/// no core is possible, or if the core would contain all members.
+pub(super) fn choose_core(members: &Members, dice: &mut Dice) -> Option<BTreeSet<usize>> {
+    let core = choose(&quorum::reported_memberships(members), &members.serving(), &mut |of| {
+        dice.index(of)
+    })?;
+    (core.len() < members.count()).then_some(core)
+}
 
-    /// Heals the core completely. Stops every other member, or cuts it off from the core in one or both directions.
-    pub(super) fn heal_core(&self, core: &BTreeSet<usize>, dice: &mut Dice) {
-        self.heal_links();
-        self.cure();
-        for member in core {
-            self.resume(*member);
-            self.restart(*member);
-        }
-        for outsider in self.all().filter(|member| !core.contains(member)) {
-            let outside = *dice.pick(&OUTSIDE);
-            let (hears, is_heard) = match outside {
-                Outside::Down => {
-                    self.kill(outsider);
-                    continue;
-                }
-                Outside::Cut => (false, false),
-                Outside::Deaf => (false, true),
-                Outside::Mute => (true, false),
-            };
-            for member in core {
-                if !hears {
-                    self.cut(*member, outsider);
-                }
-                if !is_heard {
-                    self.cut(outsider, *member);
-                }
+/// Heals the core completely. Stops every other member, or cuts it off from the core in one or both directions.
+pub(super) fn heal_core(members: &Members, core: &BTreeSet<usize>, dice: &mut Dice) {
+    healing::heal_links(members);
+    healing::cure(members);
+    for member in core {
+        members.processes.resume(*member);
+        members.processes.restart(*member);
+    }
+    for outsider in members.all().filter(|member| !core.contains(member)) {
+        let outside = *dice.pick(&OUTSIDE);
+        let (hears, is_heard) = match outside {
+            Outside::Down => {
+                members.processes.kill(outsider);
+                continue;
             }
-            let text = format!("{outsider} outside the core: {outside:?}");
-            self.log.begin(Place::Network, None, text);
+            Outside::Cut => (false, false),
+            Outside::Deaf => (false, true),
+            Outside::Mute => (true, false),
+        };
+        for member in core {
+            if !hears {
+                members.links.cut(*member, outsider);
+            }
+            if !is_heard {
+                members.links.cut(outsider, *member);
+            }
         }
+        let text = format!("{outsider} outside the core: {outside:?}");
+        members.log.begin(Place::Network, None, text);
     }
 }
 
@@ -108,7 +110,7 @@ impl Liveness {
         let deadline = self.ask();
         let back = self.core_is_back(core, deadline).await;
         if back.is_none() {
-            let message = match self.members.could_recover(core) {
+            let message = match recoverable::could_recover(&self.members, core) {
                 Ok(why) => format!("the healed quorum {core:?} should have recovered: {why}"),
                 Err(why) => {
                     format!(

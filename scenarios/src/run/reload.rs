@@ -11,12 +11,12 @@ use crate::step::{OtherKind, Reload, Who};
 impl Steps {
     /// Starts the reloads in the background, so that the next fault can interrupt them.
     pub(super) async fn reload(&self, who: &Who, reload: Reload, dice: &mut Dice) {
-        for member in self.members.resolve(who, dice).await {
+        for member in self.selector.resolve(who, dice).await {
             let (members, findings) = (self.members.clone(), self.findings.clone());
             drop(SimRuntime::spawn(async move {
                 let outcome = members.cluster.reload(member, |config| edit(config, reload)).await;
                 match outcome {
-                    None => members.steps.spares_kind(OtherKind::Reload, "the member was down"),
+                    None => members.steps.count_skipped(OtherKind::Reload, "the member was down"),
                     Some(Ok(())) if reload.is_broken => {
                         findings.add("reload", format!("member {member} accepted broken settings"));
                     }
@@ -24,7 +24,7 @@ impl Steps {
                         let text = format!("member {member} refused valid settings: {problems:?}");
                         findings.add("reload", text);
                     }
-                    Some(_) => members.steps.strikes(OtherKind::Reload),
+                    Some(_) => members.steps.count_executed(OtherKind::Reload),
                 }
             }));
         }

@@ -107,7 +107,7 @@ impl Liveness {
     }
 
     fn weigh(&self) -> BTreeMap<usize, Weight> {
-        let cluster = self.members.cluster();
+        let cluster = &self.members.cluster;
         let weight = |member| {
             let memory = cluster.host(member).live_bytes()?;
             Some((member, Weight { memory, disk: cluster.disk_bytes(member) }))

@@ -41,12 +41,12 @@ impl StepCounts {
     }
 
     /// Counts an executed step.
-    pub(super) fn strikes(&self, kind: impl Into<StepKind>) {
+    pub(super) fn count_executed(&self, kind: impl Into<StepKind>) {
         *self.counts.lock().struck.entry(kind.into()).or_default() += 1;
     }
 
     /// Counts an omitted step.
-    pub(super) fn spares_kind(&self, kind: impl Into<StepKind>, reason: &str) {
+    pub(super) fn count_skipped(&self, kind: impl Into<StepKind>, reason: &str) {
         let kind = kind.into();
         let mut counts = self.counts.lock();
         *counts.spared.entry(kind).or_default().entry(reason.to_owned()).or_default() += 1;
@@ -55,7 +55,7 @@ impl StepCounts {
     }
 
     /// Records why the current step does not affect a member.
-    pub(super) fn spares(&self, reason: String) {
+    pub(super) fn skip_current(&self, reason: String) {
         self.counts.lock().reason = Some(reason);
     }
 
@@ -72,12 +72,12 @@ impl StepCounts {
         }
         let (kind, reason) = (action.kind(), self.counts.lock().reason.take());
         match reason {
-            _ if has_hit => self.strikes(kind),
-            Some(reason) => self.spares_kind(kind, &reason),
+            _ if has_hit => self.count_executed(kind),
+            Some(reason) => self.count_skipped(kind, &reason),
             // The result becomes known later and is counted then.
             None if action.is_told_later() => {}
-            None if action.hurts() => self.spares_kind(kind, "it changed nothing"),
-            None => self.strikes(kind),
+            None if action.hurts() => self.count_skipped(kind, "it changed nothing"),
+            None => self.count_executed(kind),
         }
     }
 }

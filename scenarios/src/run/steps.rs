@@ -8,12 +8,14 @@ use sim::{SimRuntime, World};
 
 use super::fault_log::FaultId;
 use super::findings::{Findings, seconds};
-use super::healthy_cluster::{may_depose, settling_time};
+use super::healing;
+use super::healthy_cluster::{self, may_depose, settling_time};
 use super::links::Link;
 use super::maintenance::Desk;
 use super::members::Members;
 use super::membership_changes::Changes;
 use super::schedule::{Moment, moments};
+use super::selection::Selector;
 use super::shared::Shared;
 use crate::dice::Dice;
 use crate::plan::Plan;
@@ -26,6 +28,7 @@ pub(super) const SERVING_PATIENCE: Duration = Duration::from_millis(500);
 pub struct Steps {
     pub(super) world: World,
     pub(super) members: Members,
+    pub(super) selector: Selector,
     pub(super) changes: Changes,
     /// Sessions for the steps that send requests.
     pub(super) sessions: Vec<Session>,
@@ -48,7 +51,7 @@ impl Steps {
         for Moment { at, step, mut dice } in moments(&self.world.streams(), &plan.steps) {
             self.sleep_until(start + at).await;
             if is_calm && may_depose(&step.action) {
-                self.members.check_leaders(settled, &self.findings);
+                healthy_cluster::check_leaders(&self.members, settled, &self.findings);
                 is_calm = false;
             }
             self.members.steps.begin_step();
@@ -59,7 +62,7 @@ impl Steps {
         }
         self.sleep_until(start + plan.duration).await;
         if is_calm {
-            self.members.check_leaders(settled, &self.findings);
+            healthy_cluster::check_leaders(&self.members, settled, &self.findings);
         }
         self.over.raise();
     }
@@ -76,20 +79,20 @@ impl Steps {
             Action::Membership(change) => self.membership(change, dice).await,
             Action::Upkeep(who, upkeep) => self.upkeep(who, *upkeep, dice).await,
             Action::Restart(who) => {
-                for member in self.members.resolve(who, dice).await {
-                    self.members.restart(member);
+                for member in self.selector.resolve(who, dice).await {
+                    self.members.processes.restart(member);
                 }
             }
             Action::Reload(who, reload) => self.reload(who, *reload, dice).await,
-            Action::Heal => self.members.heal_links(),
+            Action::Heal => healing::heal_links(&self.members),
             Action::Compact { keep } => self.compact(*keep).await,
             Action::Burst { puts, bytes } => self.burst(*puts, *bytes),
             Action::GrantLeases { leases, ttl } => self.grant_leases(*leases, *ttl),
             Action::Fill(puts) => self.fill(*puts),
             Action::Empty => self.empty(),
             Action::Remember(who, name) => {
-                if let Some(member) = self.members.resolve(who, dice).await.first() {
-                    self.members.remember(name, *member);
+                if let Some(member) = self.selector.resolve(who, dice).await.first() {
+                    self.selector.remember(name, *member);
                 }
             }
             Action::Serves { via, within } => self.serves(via.as_ref(), *within, dice).await,
@@ -109,13 +112,13 @@ impl Steps {
                 let patience = Duration::from_secs(2);
                 if session.call(member, request, patience).await.is_some() {
                     recorder.knowledge(|known| known.compacted = known.compacted.max(revision));
-                    members.steps.strikes(OtherKind::Compact);
+                    members.steps.count_executed(OtherKind::Compact);
                 } else {
-                    members.steps.spares_kind(OtherKind::Compact, "nobody said that it is done");
+                    members.steps.count_skipped(OtherKind::Compact, "nobody said that it is done");
                 }
             }));
         } else {
-            self.members.steps.spares("there was nothing to compact".to_owned());
+            self.members.steps.skip_current("there was nothing to compact".to_owned());
         }
     }
 
@@ -124,7 +127,7 @@ impl Steps {
         let share = leases.div_ceil(GRANTERS as u64);
         for _ in 0..GRANTERS {
             let Some(mut session) = self.sessions.pop() else { return };
-            let members = self.members.endpoints().clone();
+            let members = self.members.endpoints.clone();
             drop(SimRuntime::spawn(async move {
                 grant_many(&mut session, &members, share, ttl).await;
             }));
@@ -136,7 +139,7 @@ impl Steps {
         const LANES: u64 = 4;
         for _ in 0..LANES {
             let Some(mut session) = self.sessions.pop() else { return };
-            let (members, keys) = (self.members.endpoints().clone(), self.keys);
+            let (members, keys) = (self.members.endpoints.clone(), self.keys);
             let share = puts.div_ceil(LANES);
             drop(SimRuntime::spawn(async move {
                 burst(&mut session, &members, keys, (share, bytes)).await;
@@ -147,7 +150,7 @@ impl Steps {
     /// Starts a background check that a write is acknowledged within the time `within`.
     async fn serves(&mut self, via: Option<&Who>, within: Duration, dice: &mut Dice) {
         let (via, named) = match via {
-            Some(who) => (self.members.resolve(who, dice).await, format!("`{who}`")),
+            Some(who) => (self.selector.resolve(who, dice).await, format!("`{who}`")),
             None => (self.members.all().collect(), "any member".to_owned()),
         };
         if via.is_empty() {
