@@ -7,8 +7,8 @@ use std::process::Command;
 
 use super::{MutantError, Result, file, first_line};
 
-/// Makes `copy` contain exactly the files of `tree` that git does not ignore.
-pub(super) fn make_like(tree: &Path, copy: &Path) -> Result<()> {
+/// Makes `copy` contain exactly the files of `tree` that git does not ignore. Returns their relative paths.
+pub(super) fn make_like(tree: &Path, copy: &Path) -> Result<Vec<PathBuf>> {
     let listing = Command::new("git")
         .args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"])
         .current_dir(tree)
@@ -27,7 +27,8 @@ pub(super) fn make_like(tree: &Path, copy: &Path) -> Result<()> {
     for name in &wanted {
         copy_if_different(&tree.join(name), &copy.join(name))?;
     }
-    remove_others(copy, copy, &wanted)
+    remove_others(copy, copy, &wanted)?;
+    Ok(wanted.into_iter().collect())
 }
 
 pub(super) fn copy_folder(from: &Path, to: &Path) -> Result<()> {
@@ -39,38 +40,6 @@ pub(super) fn copy_folder(from: &Path, to: &Path) -> Result<()> {
             copy_folder(&path, &target)?;
         } else {
             copy_if_different(&path, &target)?;
-        }
-    }
-    Ok(())
-}
-
-/// Hard-links compiled dependencies into another target folder, where Cargo accepts them as up to date. Cargo rebuilds
-/// the files that cannot be linked. Does nothing if the target folder exists.
-pub(super) fn lend_dependencies(built: &Path, target: &Path) -> Result<()> {
-    if target.exists() {
-        return Ok(());
-    }
-    for folder in ["deps", "build"] {
-        link_folder(&built.join(folder), &target.join(folder))?;
-    }
-    // Cargo changes these files in place, so they are copied.
-    let fingerprints = built.join(".fingerprint");
-    if fingerprints.is_dir() {
-        copy_folder(&fingerprints, &target.join(".fingerprint"))?;
-    }
-    Ok(())
-}
-
-fn link_folder(from: &Path, to: &Path) -> Result<()> {
-    let Ok(entries) = fs::read_dir(from) else { return Ok(()) };
-    fs::create_dir_all(to).map_err(|error| file(to, error))?;
-    for path in entries.flatten().map(|entry| entry.path()) {
-        let target = to.join(path.file_name().unwrap_or_default());
-        if path.is_dir() {
-            link_folder(&path, &target)?;
-        } else if fs::hard_link(&path, &target).is_err() {
-            // Hard links cannot cross file systems.
-            continue;
         }
     }
     Ok(())

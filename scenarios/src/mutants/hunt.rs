@@ -116,9 +116,7 @@ impl Workshop {
             let last = said.lines().rev().find(|line| !line.trim().is_empty());
             let last = last.unwrap_or("nothing");
             let (path, status) = (records.display(), ran.status);
-            MutantError::Records(format!(
-                "{path}: {source}; {status}, and the last it said is: {last}"
-            ))
+            MutantError::Records(format!("{path}: {source}; {status}, last message: {last}"))
         })?;
         let campaign: Campaign = serde_json::from_slice(&json)
             .map_err(|error| MutantError::Records(error.to_string()))?;

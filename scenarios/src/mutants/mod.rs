@@ -11,6 +11,7 @@
 //! The copy of the tree is outside the workspace. Only changed files are written, so that the next mutant compiles
 //! quickly.
 
+mod build_cache;
 mod compile_check;
 mod copy;
 mod hunt;
@@ -34,6 +35,11 @@ use crate::campaign;
 /// The campaigns for one mutant start this many seeds apart.
 const CAMPAIGN_SEEDS: u64 = 1 << 20;
 
+/// Selects the simulator with the features that `cargo test --workspace` enables. With other features, Cargo would
+/// compile most dependencies again. Cargo includes the features of dev-dependencies only if a test is selected, so this
+/// list names a small test that depends on no mutated package.
+const CARGO_TARGETS: [&str; 5] = ["--workspace", "--bin", "scenarios", "--test", "srv_records"];
+
 #[derive(Debug, thiserror::Error)]
 pub enum MutantError {
     #[error("{path}: {source}")]
@@ -46,7 +52,7 @@ pub enum MutantError {
     Unknown { name: String, folder: PathBuf },
     #[error("the source of openraft cannot be found: {0}")]
     Upstream(String),
-    #[error("another `mutants` of this tree is at work; it has {lock}")]
+    #[error("another `mutants` command is running in this tree and holds {lock}")]
     Busy { lock: PathBuf },
     #[error("a campaign of the mutant left no records that can be read: {0}")]
     Records(String),
@@ -97,7 +103,7 @@ impl Workshop {
         tree.hash(&mut hasher);
         // The path must stay the same, or Cargo rebuilds everything.
         let copy = env::temp_dir().join(format!("detcd-mutants-{:016x}", hasher.finish()));
-        let target = tree.join("target").join("mutants");
+        let target = tree.join("target").join("mutant-builds");
         let path = copy.with_extension("lock");
         let lock = fs::File::create(&path).map_err(|source| file(&path, source))?;
         match lock.try_lock() {
@@ -169,11 +175,8 @@ impl Workshop {
 
     /// Synchronises the copy with the tree, and adds the source of openraft if necessary.
     fn fresh(&self, with_upstream: bool) -> Result<()> {
-        copy::lend_dependencies(
-            &self.tree.join("target").join("debug"),
-            &self.target.join("debug"),
-        )?;
-        copy::make_like(&self.tree, &self.copy)?;
+        let sources = copy::make_like(&self.tree, &self.copy)?;
+        build_cache::seed(&self.tree, &self.copy, &sources, &self.target)?;
         if with_upstream {
             openraft_source::copy(&self.upstream()?, &self.copy)?;
             openraft_source::take(&self.copy)?;
@@ -190,9 +193,8 @@ impl Workshop {
 
     /// Runs `cargo build` or `cargo check` in the copy and returns the first error.
     fn cargo(&self, command: &str) -> Result<Option<String>> {
-        let program = ["-p", "scenarios", "--bin", "scenarios"];
         let mut arguments = vec![command, "-q", "--message-format", "short"];
-        arguments.extend(program);
+        arguments.extend(CARGO_TARGETS);
         let built = self.run("cargo", &arguments)?;
         Ok((!built.status.success()).then(|| first_error(&built)))
     }

@@ -72,7 +72,7 @@ impl Row {
     }
 
     fn is_of(&self, trial: &Trial) -> bool {
-        (self.first, self.campaigns) == (trial.first, trial.campaigns)
+        *trial == Trial { first: self.first, seeds: self.seeds_max, campaigns: self.campaigns }
     }
 
     fn cells(&self) -> String {
@@ -124,7 +124,7 @@ impl Scoreboard {
         Ok(Self { resumes: true, ..Self::open(folder)? })
     }
 
-    /// The latest killed or survived row for this mutant, first seed and campaign count. Always `None` unless resuming.
+    /// The latest killed or survived row for this mutant and exactly these seeds. Always `None` unless resuming.
     pub fn known(&self, mutant: &Mutant, trial: &Trial) -> Option<&Row> {
         let mut rows = self.rows.iter().rev().filter(|_| self.resumes);
         rows.find(|row| row.mutant == mutant.name && row.is_of(trial) && row.is_tried)

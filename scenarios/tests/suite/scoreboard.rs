@@ -63,6 +63,7 @@ fn a_row_is_there_once_it_is_added_and_is_not_tried_again() {
     assert_eq!(board.known(one, &TRIAL).map(|row| &row.seeds[..]), Some(&[4, 1, 9][..]));
     assert!(board.known(two, &TRIAL).is_none(), "it was not built");
     assert!(board.known(one, &Trial { first: 8, ..TRIAL }).is_none());
+    assert!(board.known(one, &Trial { seeds: 5, ..TRIAL }).is_none());
     assert!(board.known(one, &Trial { campaigns: 4, ..TRIAL }).is_none());
     board.add(row(three, &Fate::Survived(Vec::new())), &TRIAL).unwrap();
     board.add(row(two, &killed(&[2])), &TRIAL).unwrap();
