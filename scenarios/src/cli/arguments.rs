@@ -198,7 +198,7 @@ pub(super) enum Command {
         /// The first seed, or a string to hash into one, such as a commit ID [default: 0].
         #[arg(long, value_name = "REV")]
         base_seed: Option<String>,
-        /// Skip mutants that have a result in the report folder for the same `--base-seed`, `--seeds` and `--campaigns`.
+        /// Skip mutants with a result in the report folder for the same `--base-seed`, `--seeds` and `--campaigns`.
         #[arg(long, conflicts_with = "check")]
         resume: bool,
         /// Only check that each patch applies and passes `cargo check`.

@@ -64,20 +64,20 @@ mod tests {
     }
 
     #[test]
-    fn a_reason_that_holds_once_is_kept_while_one_lasts() {
+    fn a_time_limited_permission_is_used_before_a_single_use_permission() {
         let mut excuses = AllowedStops::default();
         excuses.add(1, at(2), None);
         excuses.add(1, at(3), Some(at(5)));
-        assert!(!excuses.take(1, at(1)), "nothing has happened yet");
-        assert!(!excuses.take(2, at(4)), "another's disk");
+        assert!(!excuses.take(1, at(1)), "no permission has begun");
+        assert!(!excuses.take(2, at(4)), "member 2 has no permission");
         assert!(excuses.take(1, at(4)));
-        assert!(excuses.take(1, at(5)), "it still lasts");
-        assert!(excuses.take(1, at(6)), "once");
-        assert!(!excuses.take(1, at(6)), "and no more");
+        assert!(excuses.take(1, at(5)), "the time-limited permission includes its end");
+        assert!(excuses.take(1, at(6)), "the single-use permission is still unused");
+        assert!(!excuses.take(1, at(6)), "the single-use permission is consumed");
     }
 
     #[test]
-    fn a_reason_that_was_limited_does_not_hide_what_comes_later() {
+    fn an_expired_permission_allows_no_stop() {
         let mut excuses = AllowedStops::default();
         excuses.add(1, at(2), None);
         excuses.limit(2, at(2), at(3));
@@ -87,17 +87,17 @@ mod tests {
         excuses.add(1, at(11), None);
         assert!(excuses.take(1, at(12)));
         excuses.limit(1, at(11), at(20));
-        assert!(!excuses.take(1, at(13)), "it was used up");
+        assert!(!excuses.take(1, at(13)), "a limit does not restore a consumed permission");
     }
 
     #[test]
-    fn a_reason_that_is_withdrawn_is_none() {
+    fn a_withdrawn_permission_allows_no_stop() {
         let mut excuses = AllowedStops::default();
         excuses.add(1, at(2), Some(at(9)));
         excuses.add(1, at(3), Some(at(9)));
         excuses.withdraw(1, at(3));
         excuses.withdraw(2, at(2));
-        assert!(excuses.take(1, at(4)), "the other holds");
+        assert!(excuses.take(1, at(4)), "the first permission remains");
         excuses.withdraw(1, at(2));
         assert!(!excuses.take(1, at(4)));
     }

@@ -63,7 +63,7 @@ impl Alike {
     }
 }
 
-/// Sets `op` in all applied entries among `events`, which are sorted by time.
+/// Sets `op` in each `Applied` event to the client operation that created the entry. `events` must be sorted by time.
 pub(super) fn attribute(records: &[Record], events: &mut Vec<Event>) {
     let history = History::from(std::mem::take(events));
     let ops = ops(records, &history);
@@ -103,6 +103,7 @@ fn by_command(history: &History) -> HashMap<Vec<u8>, Alike> {
     }
     by_command
 }
+
 /// An applied entry, as first reported.
 struct Entry {
     revision: i64,
@@ -186,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn of_requests_that_are_alike_the_answered_one_keeps_its_revision() {
+    fn an_acknowledged_request_gets_the_revision_in_its_response() {
         let records = [deleted(1, 2), deleted(2, 3)];
         let clients =
             vec![invoke(1, 500), lost(1, 5_000), invoke(2, 600), answered(2, 1_500, 2, 1)];
@@ -194,28 +195,28 @@ mod tests {
     }
 
     #[test]
-    fn of_unknown_ones_the_first_called_comes_first() {
+    fn equal_requests_with_unknown_outcomes_are_assigned_in_call_order() {
         let records = [deleted(1, 2), deleted(2, 3)];
         let clients = vec![invoke(1, 500), lost(1, 900), invoke(2, 1_700), lost(2, 5_000)];
         assert_eq!(attributed(&records, clients), [Some(1), Some(2)]);
     }
 
     #[test]
-    fn an_answer_that_nothing_was_deleted_makes_no_revision() {
+    fn a_request_that_deleted_nothing_gets_no_revision() {
         let records = [deleted(1, 2)];
         let clients = vec![invoke(1, 500), lost(1, 900), invoke(2, 600), answered(2, 1_500, 2, 0)];
         assert_eq!(attributed(&records, clients), [Some(1)]);
     }
 
     #[test]
-    fn a_request_that_is_applied_again_is_named_again() {
+    fn a_request_that_is_applied_twice_gets_both_entries() {
         let records = [deleted(1, 2), deleted(2, 3)];
         let clients = vec![invoke(1, 500), answered(1, 1_500, 2, 1)];
         assert_eq!(attributed(&records, clients), [Some(1), Some(1)]);
     }
 
     #[test]
-    fn an_entry_that_made_no_revision_names_nobody() {
+    fn an_entry_without_a_new_revision_gets_no_operation() {
         let records = [deleted(1, 2), deleted(2, 2)];
         let clients = vec![invoke(1, 500), lost(1, 900), invoke(2, 600), lost(2, 900)];
         assert_eq!(attributed(&records, clients), [Some(1), None]);

@@ -39,7 +39,7 @@ pub(super) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     };
     let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
     config.member.snapshot_count = plan.snapshot_count;
-    // Few entries remain after a snapshot, so that followers need snapshots.
+    // The log keeps few entries after a snapshot, so that a lagging follower often needs the leader's snapshot.
     config.member.snapshot_catchup_entries = (plan.snapshot_count / 4).max(1);
     config.member.election_timeout_ms = millis(plan.election_timeout);
     config.member.heartbeat_interval_ms = millis(plan.heartbeat);

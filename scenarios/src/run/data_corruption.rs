@@ -15,7 +15,7 @@ use super::quorum;
 use crate::dice::Dice;
 use crate::step::Damage;
 
-/// The prefix of log files, whose names sort by age.
+/// The name prefix of write-ahead log files. Sorting their names puts the newest file last.
 pub(super) const LOG: &str = "wal-";
 const SECTOR_BYTES: usize = 512;
 
@@ -27,7 +27,7 @@ pub(super) fn damage(
     dice: &mut Dice,
 ) {
     if !members.disks.is_damaged(member) && !quorum::can_spare(members, member) {
-        members.steps.skip_current(format!("member {member} is needed first"));
+        members.steps.skip_current(format!("the quorum may need the data of member {member}"));
         return;
     }
     let host = members.host(member);
@@ -45,7 +45,9 @@ pub(super) fn damage(
         .filter(|(at, name)| name.starts_with(files) && Some(*at) != newest && length(name) > 0);
     let meant: Vec<&String> = meant.map(|(_, name)| name).collect();
     if meant.is_empty() {
-        members.steps.skip_current(format!("member {member} has no such file that is old enough"));
+        members.steps.skip_current(format!(
+            "member {member} has no matching file with durable data, apart from its newest log file"
+        ));
         return;
     }
     let name = dice.pick(&meant).as_str();
@@ -69,7 +71,7 @@ pub(super) fn damage(
             let others: Vec<usize> =
                 (0..sectors).filter(|from| sector(*from) != sector(to)).collect();
             if others.is_empty() {
-                members.steps.skip_current(format!("all sectors of {name} are alike"));
+                members.steps.skip_current(format!("all sectors of {name} have the same content"));
                 return;
             }
             let from = *dice.pick(&others);

@@ -23,7 +23,7 @@ pub(super) async fn discover(members: &Members, findings: &Findings) {
     let Some(service) = members.cluster.discovery() else { return };
     let mut dice = Dice::new(members.world.streams().source(Stream::Fault, "discovery"));
     let founders: Vec<usize> = members.all().collect();
-    // Holding one founder back keeps discovery from completing before the first faults hit.
+    // One founder starts late, so that discovery cannot complete before the first faults.
     let late = *dice.pick(&founders);
     members.processes.kill(late);
     service.prepared().await;
@@ -65,7 +65,7 @@ async fn end_discovery(members: &Members, service: &Host, findings: &Findings) {
 
 /// Drops the service's responses but not the founder's requests, so the founder cannot tell whether it registered.
 async fn cut_from_service(members: &Members, founder: usize, service: &Host, lasting: Duration) {
-    let text = format!("answers of the discovery service to {founder} are lost");
+    let text = format!("responses of the discovery service to member {founder} are lost");
     let fault = members.log.begin_incurable(Place::Network, text);
     let (from, to) = (service.id(), members.host(founder).id());
     members.network().cut(from, to);

@@ -80,13 +80,15 @@ pub(super) fn arm(members: &Members, member: usize, effect: Effect, call: Call, 
     let is_same =
         |armed: &Armed| (armed.member, armed.effect, armed.call) == (member, effect, call);
     if members.armed.lock().iter().any(is_same) {
-        members.steps.skip_current(format!("it waits for the next {call} of {member} already"));
+        members.steps.skip_current(format!(
+            "a fault is already pending for the next {call} of member {member}"
+        ));
         return;
     }
     let words = in_words(call, files);
     let text = match effect {
-        Effect::Fails => format!("the next {words} of {member} fails"),
-        Effect::LosesPower => format!("{member} loses its power in its next {words}"),
+        Effect::Fails => format!("the next {words} fails on member {member}"),
+        Effect::LosesPower => format!("member {member} loses power during its next {words}"),
     };
     if effect == Effect::Fails {
         members.may_stop(member, None);
@@ -140,16 +142,17 @@ fn settle(members: &Members, armed: &Armed) {
     let standing = standing(members, armed);
     if standing != Standing::Struck {
         match (effect, standing) {
-            // The call may have failed between the last poll and the loss of the disk.
+            // The disk was replaced, but the call may have failed just before that. So a stop up to now stays allowed.
             (Effect::Fails, Standing::Gone) => {
                 members.allowed_stops.lock().limit(member, at, members.world.true_time())
             }
             (Effect::Fails, _) => members.allowed_stops.lock().withdraw(member, at),
             (Effect::LosesPower, _) => {}
         }
-        members
-            .steps
-            .count_skipped(kind, &format!("member {member} asked for no {words} any more"));
+        members.steps.count_skipped(
+            kind,
+            &format!("member {member} made no further matching disk call ({words})"),
+        );
         return;
     }
     members.steps.count_executed(kind);

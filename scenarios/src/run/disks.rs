@@ -47,7 +47,7 @@ impl Disks {
         self.0.lock().misdirected.remove(&member);
     }
 
-    /// Records that this incarnation of the member must refuse to start, because its log has a gap.
+    /// Records that the member's start with the number `incarnation` must fail, because its log has a gap.
     pub(super) fn must_refuse(&self, member: usize, incarnation: u64) {
         self.0.lock().must_refuse.insert((member, incarnation));
     }
@@ -62,7 +62,7 @@ impl Disks {
         self.0.lock().left_down.insert(member);
     }
 
-    /// The number of members that were not restarted.
+    /// The number of members that stay down because they cannot detect that their logs lost data.
     pub(super) fn left_down(&self) -> u64 {
         self.0.lock().left_down.len() as u64
     }

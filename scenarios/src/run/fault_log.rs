@@ -8,7 +8,7 @@ use sim::World;
 
 use super::shared::Shared;
 
-/// The kind of target that a fault hits. The timeline has a lane for each kind.
+/// The kind of target that a fault hits. The timeline on the report page has a lane for each kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Place {
     /// Links between hosts.
@@ -67,7 +67,7 @@ impl FaultRecord {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FaultId(usize);
 
-/// A property that only one fault can change at a time. A new fault ends the previous one.
+/// A property of a disk, clock or link. A new fault of the same property ends the previous fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Slot {
     /// The delay of a member's syncs.
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_put_right_ends_only_what_lasts_until_then() {
+    fn a_repair_ends_only_the_faults_that_it_covers() {
         let mut chronicle = Chronicle::default();
         chronicle.begin(fault(1, Place::Network, None));
         chronicle.begin_curable(fault(2, Place::Network, None), Some(Slot::Link(1, 2)));
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn each_ends_by_itself_and_but_once() {
+    fn faults_end_independently_and_keep_their_first_end_time() {
         let mut chronicle = Chronicle::default();
         let one = chronicle.begin_curable(fault(1, Place::Disk, Some(1)), None);
         let other = chronicle.begin_curable(fault(1, Place::Disk, Some(1)), None);
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_of_a_slot_ends_the_one_before() {
+    fn a_new_fault_ends_the_previous_fault_of_the_same_property() {
         let mut chronicle = Chronicle::default();
         let slow = |member| Some(Slot::Slowness(member));
         let first = chronicle.begin_curable(fault(1, Place::Disk, Some(1)), slow(1));

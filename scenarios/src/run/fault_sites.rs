@@ -68,7 +68,7 @@ mod tests {
     /// If the store makes a new kind of disk call, this test fails until [`places`] lists it. Otherwise, no fault would
     /// ever be injected into the new call.
     #[test]
-    fn every_call_that_members_make_is_named_and_they_make_all_of_these() {
+    fn members_make_exactly_the_listed_disk_calls() {
         let text = "# A test.\nmembers 3\nsnapshot-count 20\nclients 4\npace 5ms\nduration 12s\n\
                     at 1s burst 400\nat 2s cut 3 from 1\nat 2s cut 3 from 2\nat 3s burst 400\nat 4s defragment 1\n\
                     at 5s heal\nat 6s power-loss all\nat 6500ms restart all\nat 8s power-loss-in leader create\n\
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn there_are_sixty_sites_or_more_and_no_two_are_called_the_same() {
+    fn there_are_at_least_sixty_fault_sites_with_unique_names() {
         let all = sites();
         assert!(all.len() >= 60, "{}: {all:?}", all.len());
         assert_eq!(all.iter().collect::<BTreeSet<_>>().len(), all.len());

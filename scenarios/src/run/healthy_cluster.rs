@@ -20,7 +20,7 @@ use crate::step::Action;
 
 /// How long the cluster may take to agree on a stable leader, in election timeouts.
 const SETTLING: u32 = 5;
-/// The length of the idle period, and of the period with writes after it, in election timeouts.
+/// How long `calm` leaves the cluster idle, and how long it then writes, in election timeouts.
 const CALM: u32 = 5;
 /// Log segments up to this size count as small: a few entries fill them.
 const SMALL_SEGMENT_BYTES: u64 = 8 << 10;
@@ -81,7 +81,8 @@ impl Liveness {
         }
         let settled = self.asked_from + settling_time(&plan.cluster);
         self.world.until(settled.max(self.world.true_time())).await;
-        // A disk error that was injected into a stalled call stops its member only when the stall ends.
+        // A member may have stopped after healing, because a stalled disk call returns its injected error only when the
+        // stall ends. Such a member must be restarted.
         if self.members.serving().into_iter().any(|member| !self.members.is_up(member)) {
             self.restart();
             SimRuntime::sleep(settling_time(&plan.cluster)).await;
@@ -123,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_first_word_of_a_new_leader_counts() {
+    fn only_the_first_leader_report_of_a_term_counts_as_an_election() {
         let records = [
             role(1, 1, 1, true),
             role(5, 1, 1, true),

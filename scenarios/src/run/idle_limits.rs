@@ -12,10 +12,11 @@ use sim::SimRuntime;
 use super::liveness::Liveness;
 use crate::plan::{ClusterPlan, Plan};
 
-/// The number of extra log entries that are tolerated, because snapshots are slightly late and purges follow snapshots.
+/// The number of log entries that a member may keep beyond its configured limit. The log keeps growing while the member
+/// builds a snapshot and then purges the log.
 const LOG_SLACK: u64 = 500;
-/// How long a member may exceed a limit. A leader delays purging until its attempt to replicate to an unreachable
-/// member times out; this covers one attempt plus the backoff before it.
+/// How long an idle member may keep too much data. A leader purges its log only after its attempt to replicate to an
+/// unreachable member has timed out. This time covers one such attempt and the backoff before it.
 const PATIENCE: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(100);
 /// The maximum number of queued bytes per watch stream: the queue's limit plus one revision. A queue may stay full if
@@ -56,14 +57,14 @@ impl Liveness {
 fn excesses(view: &View, plan: &ClusterPlan, leases_are_over: bool) -> Vec<String> {
     let purged = view.log_purged.unwrap_or(0);
     let kept = view.raft.last.unwrap_or(0).saturating_sub(purged);
-    // `snapshot_count / 4` catch-up entries survive a purge. Entries being replicated during a snapshot are purged only
-    // with the next one, hence the factor 2.
+    // A purge keeps `snapshot_count / 4` entries for slow followers. Entries that are being replicated during a
+    // snapshot are purged only after the next snapshot, so the log may also hold two snapshot intervals.
     let allowed = 2 * plan.snapshot_count + plan.snapshot_count / 4 + LOG_SLACK;
     let mut excesses = Vec::new();
     if kept > allowed {
         excesses.push(format!("its log keeps {kept} entries, at most {allowed} are allowed"));
     }
-    // Raft requests each purge only once, so the log never catches up after a missed purge.
+    // Raft requests each purge only once. If the log store misses a purge, the entries stay on the disk.
     if let Some(of_raft) = view.raft.purged.filter(|of_raft| purged < *of_raft) {
         excesses.push(format!("its log is purged up to {purged}, but Raft requested {of_raft}"));
     }

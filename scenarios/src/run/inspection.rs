@@ -77,7 +77,8 @@ pub fn inspect(
         let run = Run::boot(world.clone(), plan, &options);
         let cluster = run.cluster().clone();
         {
-            // A pending timer changes the order in which other timers with equal deadlines fire.
+            // The timer for `at` is set only after all earlier events. Setting it at the start would change the run,
+            // because a pending timer affects the order in which other timers with equal deadlines fire.
             let moment = async {
                 world.trace().reaches(earlier).await;
                 world.until(at).await;
@@ -95,7 +96,7 @@ pub fn inspect(
         let everyone = 1..=cluster.size();
         let numbers: Vec<usize> =
             everyone.filter(|member| only.is_none_or(|only| only == *member)).collect();
-        // All disks are copied at the same moment, because reading them takes simulated time.
+        // Reading a disk takes simulated time, in which the members keep writing. So all disks are copied first.
         let copies: Vec<[DiskCopy; 2]> = numbers
             .iter()
             .map(|member| {
@@ -132,7 +133,7 @@ fn events_before(plan: Plan, seed: u64, at: Duration) -> u64 {
 
 /// The state of a member without the content of its disk.
 fn look(cluster: &Cluster, number: usize) -> Member {
-    let unread = || Err("nobody has read it".to_owned());
+    let unread = || Err("the disk has not been read".to_owned());
     Member {
         number,
         id: cluster.id(number),

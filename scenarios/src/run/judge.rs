@@ -103,7 +103,8 @@ pub(super) fn micros(time: Duration) -> Micros {
 
 /// The reasons why a run without violations is inconclusive.
 pub fn doubts(plan: &Plan, ran: &Ran, report: &Report) -> Vec<Finding> {
-    // Faults may block all activity in a swarm run, so activity is required only of the campaign as a whole.
+    // The faults of a random run may block all requests. So checkers that saw too little do not make such a run
+    // inconclusive; only the campaign as a whole must show enough activity.
     let verdicts = if is_random(plan) { &[] } else { report.verdicts.as_slice() };
     let mut doubts: Vec<Finding> = verdicts
         .iter()
@@ -135,7 +136,7 @@ fn is_random(plan: &Plan) -> bool {
 fn idle<'a>(plan: &'a Plan, ran: &'a Ran) -> impl Iterator<Item = String> + 'a {
     let hurting = plan.steps.iter().map(|step| &step.action).filter(|action| action.hurts());
     let kinds: BTreeSet<StepKind> = hurting.map(Action::kind).collect();
-    // Random steps may have no effect for a good reason, but the steps of a script must have one.
+    // A random plan may skip a kind of fault if the reason was recorded. In a script, each kind must take effect.
     let may_be_spared = is_random(plan);
     kinds.into_iter().filter_map(move |kind| {
         let reasons = ran.spared.get(&kind);
@@ -156,7 +157,7 @@ fn spared(ran: &Ran) -> impl Iterator<Item = (String, String)> {
             .iter()
             .map(|(reason, times)| format!("{reason} ({})", reports::grouped(*times)))
             .collect();
-        (format!("spared: {kind}"), words.join("; "))
+        (format!("skipped: {kind}"), words.join("; "))
     })
 }
 
@@ -178,8 +179,8 @@ fn statistics(ran: &Ran, report: &Report) -> Vec<(String, String)> {
         ("installed snapshots", ran.counts.installed_snapshots),
         ("expired leases", ran.counts.expired_leases),
         ("locks", ran.counts.locks),
-        ("leaders that observers were told of", leaders.count() as u64),
-        ("answers to operators", ran.counts.upkeep),
+        ("leaders reported to election observers", leaders.count() as u64),
+        ("answered maintenance requests", ran.counts.upkeep),
     ];
     let word = |verdict: &checker::Verdict| match verdict {
         checker::Verdict::Pass => "pass".to_owned(),

@@ -84,7 +84,7 @@ impl Steps {
                 silenced += if is_one_way { 0 } else { back() };
             }
             if silenced == 0 {
-                self.members.steps.skip_current("nothing was connected there".to_owned());
+                self.members.steps.skip_current("the link had no open connection".to_owned());
                 continue;
             }
             let text = format!("half-open {}", link.words(if is_one_way { "->" } else { "-" }));
@@ -147,8 +147,8 @@ impl Steps {
     ) {
         let word = match how {
             Degradation::Delay(_) => "delayed",
-            Degradation::Loss(_) => "lost",
-            Degradation::Bandwidth(_) => "narrow",
+            Degradation::Loss(_) => "packet loss",
+            Degradation::Bandwidth(_) => "throttled",
             Degradation::Clog => "clogged",
         };
         for link in self.selector.both_ways(one, other, dice).await {

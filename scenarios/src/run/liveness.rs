@@ -1,6 +1,6 @@
-//! Checks after healing: the cluster must serve, converge, and complete its watches.
+//! Checks that the healed cluster serves requests, that its members converge, and that watches receive all events.
 //!
-//! Each check has its own deadline in simulated time and its own name.
+//! Each check has a deadline in simulated time, and reports a missed deadline under its own name.
 
 use std::time::Duration;
 
@@ -174,7 +174,8 @@ impl Liveness {
         }
     }
 
-    /// The number of writes until no watch starts in the future. On slow machines, they take longer than the recovery.
+    /// The number of writes needed to reach the highest revision that a watch waits for. On slow machines, these writes
+    /// take longer than the recovery, so the caller extends the deadline.
     fn awaited_writes(&self, progress: &Progress) -> u32 {
         let newest = self.session.recorder().knowledge(|knowledge| knowledge.revision);
         let furthest = progress.behind(i64::MAX).into_iter().map(|(_, next)| next).max();

@@ -54,12 +54,17 @@ impl Steps {
                     if quorum::can_spare(members, member) {
                         lose_disk(members, member);
                     } else {
-                        members.steps.skip_current(format!("member {member} is needed first"));
+                        members.steps.skip_current(format!(
+                            "the quorum may need the data of member {member}"
+                        ));
                     }
                 }
-                // A member that has not joined yet gets a new disk later.
+                // The faults below need a current member. A joining member gets a new disk, which would discard the
+                // fault.
                 _ if !members.cluster.is_here(member) => {
-                    members.steps.skip_current(format!("member {member} is not there"));
+                    members
+                        .steps
+                        .skip_current(format!("member {member} has not joined or was removed"));
                 }
                 MachineFault::SlowDisk { times, lasting } => {
                     slow_disk(members, member, *times, *lasting);
@@ -98,7 +103,7 @@ impl Steps {
     /// Kills and restarts a member repeatedly, until the time `end`.
     fn restart_loop(&self, member: usize, every: Duration, end: Duration) {
         if !self.members.is_up(member) {
-            self.members.steps.skip_current(format!("member {member} is down already"));
+            self.members.steps.skip_current(format!("member {member} was already down"));
             return;
         }
         let (members, over, world) = (self.members.clone(), self.over.clone(), self.world.clone());
@@ -159,7 +164,7 @@ fn fill_disk(members: &Members, member: usize, lasting: Duration) {
     disk_for(members, member, Slot::Room(member), text, lasting, fill, (Some(0), None));
 }
 
-/// Changes a property of a disk for a limited time.
+/// Sets a property of a disk to the value `ailing`, and back to `well` after `lasting`.
 fn disk_for<T: Send + 'static>(
     members: &Members,
     member: usize,

@@ -12,8 +12,8 @@ use crate::workload::{Caretaker, Login, Machine, Recorder, Session, fill};
 /// The time limit of each attempt to delete all keys.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(5);
 
-/// The client machine for maintenance requests. It exists only if the plan has such requests, because an extra machine
-/// would change the seed's random draws.
+/// The client machine for maintenance requests. It is created only if the plan has such requests, because an extra
+/// machine changes the random draws of a run.
 pub(super) struct Desk {
     pub(super) machine: Machine,
     pub(super) recorder: Recorder,
@@ -47,7 +47,9 @@ impl Steps {
                 };
                 match is_done {
                     true => members.steps.count_executed(upkeep),
-                    false => members.steps.count_skipped(upkeep, "nobody said that it is done"),
+                    false => {
+                        members.steps.count_skipped(upkeep, "the request was not acknowledged")
+                    }
                 }
             }));
         }

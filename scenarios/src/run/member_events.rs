@@ -207,7 +207,7 @@ fn state(record: &Record) -> Option<Event> {
 }
 
 fn micros(time: Duration) -> Micros {
-    u64::try_from(time.as_micros()).expect("a run takes less than an age")
+    u64::try_from(time.as_micros()).expect("the simulated time fits in 64 bits")
 }
 
 #[cfg(test)]
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_told_of_in_the_words_of_histories_and_nothing_is_added() {
+    fn member_reports_become_the_matching_history_facts() {
         let appended = Observation::Appended { from: 6, from_term: 1, last: 7, last_term: 2 };
         let told = [
             record(900, role(0, false, false)),
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_disk_shows_is_told_before_what_the_member_says() {
+    fn a_disk_problem_precedes_the_report_that_it_affects() {
         let started = Observation::Started {
             applied: 3,
             last_log: 7,
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_member_restores_or_installs_is_what_it_has_applied() {
+    fn a_restored_or_installed_state_counts_as_applied() {
         let (index, term, revision, digest) = (7, 2, 3, 9);
         let tap = |time| Applied { time, member: 1, index, term, revision, digest, op: None };
         let told = [
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn the_entry_that_founds_the_cluster_is_no_entry_to_checkers() {
+    fn the_bootstrap_entry_produces_no_fact() {
         assert_eq!(facts(&[record(5, applied(0, 0, 1))]), vec![]);
     }
 }

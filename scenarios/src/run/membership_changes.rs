@@ -113,7 +113,9 @@ impl Changes {
         inner.is_over = true;
         drop(inner);
         for order in orders {
-            self.members.steps.count_skipped(order.kind(), "the operator did not come to it");
+            self.members
+                .steps
+                .count_skipped(order.kind(), "the change was still queued when the faults ended");
         }
     }
 
@@ -215,7 +217,7 @@ struct Working {
 
 impl Working {
     async fn carry_out(&mut self, order: &Order) {
-        tracing::info!(target: "scenario", ?order, "the operator begins");
+        tracing::info!(target: "scenario", ?order, "membership change started");
         let end = match order {
             Order::Add { newcomer, is_learner } => self.add(newcomer, *is_learner).await,
             Order::Remove(member) => self.remove(*member).await,
@@ -230,9 +232,11 @@ impl Working {
             members.roster.count_change();
             members.steps.count_executed(order.kind());
         } else {
-            members.steps.count_skipped(order.kind(), "it was refused, or not known to be done");
+            members
+                .steps
+                .count_skipped(order.kind(), "the change was refused, or its outcome is unknown");
         }
-        tracing::info!(target: "scenario", ?order, ?end, "the operator ends");
+        tracing::info!(target: "scenario", ?order, ?end, "membership change ended");
     }
 
     async fn add(&mut self, newcomer: &Newcomer, is_learner: bool) -> Option<End> {
@@ -251,7 +255,8 @@ impl Working {
 
     async fn remove(&mut self, member: usize) -> Option<End> {
         let Some(id) = self.changes.members.id(member) else { return Some(End::Refused) };
-        // Losing more members than the cluster tolerates destroys committed data, so no later result could be correct.
+        // The removal is skipped unless a quorum of the remaining voters has intact data. Without such a quorum, even a
+        // correct store could lose committed writes.
         if !quorum::can_let_go(&self.changes.members, member) {
             return Some(End::Refused);
         }
@@ -357,7 +362,7 @@ impl Working {
             match asked {
                 Asked::Done(_) => {}
                 Asked::Unknown => open_since = Some(self.changes.world.true_time()),
-                // An earlier attempt may have succeeded.
+                // These errors may mean that an earlier attempt succeeded. The member list below shows whether it did.
                 Asked::Refused(
                     Error::PeerURLExist | Error::MemberNotFound | Error::MemberNotLearner,
                 ) => {}

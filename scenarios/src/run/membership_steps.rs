@@ -23,7 +23,7 @@ impl Steps {
                     if self.members.roster.has_successor(member) {
                         self.members
                             .steps
-                            .skip_current(format!("member {member} is being replaced already"));
+                            .skip_current(format!("member {member} is already being replaced"));
                         continue;
                     }
                     self.changes.order(Order::Remove(member));
@@ -31,10 +31,12 @@ impl Steps {
             }
             MembershipChange::Replace(who) => {
                 for member in self.selector.resolve(who, dice).await {
-                    // Losing more disks than the cluster tolerates destroys committed data, so no later result could be
-                    // correct.
+                    // A replacement erases the member's disk. If the quorum needs that disk, even a correct store could
+                    // lose committed writes.
                     if !self.changes.is_idle() || !quorum::can_spare(&self.members, member) {
-                        self.members.steps.skip_current(format!("member {member} is needed first"));
+                        self.members.steps.skip_current(format!(
+                            "the quorum may need the data of member {member}"
+                        ));
                         continue;
                     }
                     machine_faults::lose_disk(&self.members, member);

@@ -35,7 +35,7 @@ pub(super) struct Aimed {
     member: usize,
     at: Duration,
     fault: FaultId,
-    /// The disk's `writes_astray` counter when the fault was armed.
+    /// How many writes the disk had misdirected before this fault was registered.
     before: u64,
 }
 
@@ -53,11 +53,13 @@ pub(super) enum LogState {
 /// Misdirects the member's next write to a file whose name pattern starts with `files`. Empty means any file.
 pub(super) fn misdirect_write(members: &Members, member: usize, files: &str) {
     if members.aimed.lock().iter().any(|aimed| aimed.member == member) {
-        members.steps.skip_current(format!("the next write of {member} goes astray already"));
+        members
+            .steps
+            .skip_current(format!("a misdirected write is already pending on member {member}"));
         return;
     }
     if !members.disks.is_damaged(member) && !quorum::can_spare(members, member) {
-        members.steps.skip_current(format!("member {member} is needed first"));
+        members.steps.skip_current(format!("the quorum may need the data of member {member}"));
         return;
     }
     members.may_stop(member, Some(FOREVER));
@@ -66,7 +68,7 @@ pub(super) fn misdirect_write(members: &Members, member: usize, files: &str) {
     let before = disk.counters().writes_astray;
     disk.set_faults(|faults| faults.write_misdirected = Aim::next(files));
     let whose = if files.is_empty() { "any file".to_owned() } else { format!("{files}*") };
-    let text = format!("the next write of {member} to {whose} goes astray");
+    let text = format!("the next write of member {member} to {whose} is misdirected");
     let at = members.world.true_time();
     let fault = members.log.begin_curable(Place::Disk, Some(member), None, text);
     members.disks.misdirect(member);
@@ -83,9 +85,10 @@ pub(super) fn settle_writes(members: &Members) {
         if members.host(member).disk().counters().writes_astray > before {
             members.steps.count_executed(KIND);
         } else {
-            members
-                .steps
-                .count_skipped(KIND, &format!("member {member} wrote no such file any more"));
+            members.steps.count_skipped(
+                KIND,
+                &format!("member {member} made no further write to a matching file"),
+            );
             if is_old_disk {
                 members.disks.was_not_misdirected(member);
                 members.allowed_stops.lock().withdraw(member, at);
@@ -163,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_shows_what_is_missing_only_by_what_follows() {
+    fn a_missing_log_write_is_detectable_only_if_durable_data_follows() {
         let names = ["state.redb", "wal-1.log", "wal-2.log.tmp"].map(str::to_owned);
         let state = |stray| judge(&[stray], &names);
         assert_eq!(state(astray(Some("wal-1.log"), true, false)), LogState::UndetectableLoss);
@@ -171,15 +174,23 @@ mod tests {
         assert_eq!(
             state(astray(Some("wal-0.log"), true, false)),
             LogState::DetectableGap,
-            "a later file"
+            "a later file proves the gap"
         );
-        assert_eq!(state(astray(Some("wal-1.log"), false, true)), LogState::Intact, "it was there");
+        assert_eq!(
+            state(astray(Some("wal-1.log"), false, true)),
+            LogState::Intact,
+            "no data is missing"
+        );
         assert_eq!(state(astray(None, true, false)), LogState::Intact, "the file is gone");
-        assert_eq!(state(astray(Some("state.redb"), true, false)), LogState::Intact, "no log");
+        assert_eq!(
+            state(astray(Some("state.redb"), true, false)),
+            LogState::Intact,
+            "the file is not a log"
+        );
     }
 
     #[test]
-    fn who_comes_up_and_must_not_is_told_with_the_time() {
+    fn a_start_despite_a_gap_is_reported_with_its_time() {
         let record = |seconds, member, incarnation| Record {
             time: Duration::from_secs(seconds),
             member,
@@ -204,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_shows_nothing_is_enough() {
+    fn an_undetectable_loss_takes_precedence_over_a_detectable_gap() {
         let one = |is_followed| astray(Some("wal-1.log"), true, is_followed);
         assert_eq!(judge(&[one(true), one(false)], &[]), LogState::UndetectableLoss);
     }

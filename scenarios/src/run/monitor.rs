@@ -2,10 +2,9 @@
 //!
 //! If a run continued for long after a violation, the end would only show that members disagree, and not the cause.
 //!
-//! Simple rules are checked immediately. Other checks need the order of all writes, and run whenever the history has
-//! doubled. A run therefore lasts at most twice as long as the time until the violation, and all checks together cost
-//! at most twice as much as the last check. After healing, the run ends soon, so the final judgement replaces these
-//! checks.
+//! Simple rules are checked immediately. The other checks need the whole history, and run whenever its length has
+//! doubled. So the history grows to at most twice its length at the violation, and all checks together cost at most
+//! twice as much as the last one. These checks stop after healing, because the final verdict follows soon.
 
 use std::time::Duration;
 
@@ -103,7 +102,7 @@ impl Monitor {
                 Event::Applied(tap) => &mut tap.member,
                 _ => continue,
             };
-            let number = usize::try_from(*member).expect("members are few");
+            let number = usize::try_from(*member).expect("a member number fits in usize");
             *member = self.members.id(number).unwrap_or(*member);
         }
         let clients = self.recorder.events_from(self.clients);

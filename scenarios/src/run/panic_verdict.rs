@@ -39,7 +39,7 @@ mod tests {
     use crate::run::phases::{Options, Ran, Run};
     use crate::script;
 
-    const SCRIPT: &str = "# Nothing is done to anybody.\nmembers 3\nclients 2\nduration 10s\n";
+    const SCRIPT: &str = "# A run without faults.\nmembers 3\nclients 2\nduration 10s\n";
 
     /// Runs `end` after a second on the machine of a member or a client.
     fn run(is_member: bool, end: fn()) -> (Slot, Option<Ran>) {
@@ -51,7 +51,7 @@ mod tests {
                 inside.enter();
                 let world = World::new(Trace::default(), NetworkOptions::default());
                 let options = Options { panics: Some(inside), ..Options::default() };
-                let plan = script::parse("quiet", SCRIPT).expect("it is a script");
+                let plan = script::parse("quiet", SCRIPT).expect("the script is valid");
                 let run = Run::boot(world.clone(), plan, &options);
                 let client = || world.host("somebody", "10.1.1.1");
                 let host = if is_member { run.cluster().host(2) } else { client() };
@@ -72,24 +72,24 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_on_the_machine_of_a_member_ends_the_run_with_all_that_was_seen() {
+    fn a_member_panic_ends_the_run_and_keeps_the_history() {
         let (_, ran) = run(true, library);
-        let ran = ran.expect("the run has an end of its own");
+        let ran = ran.expect("the run returns a result");
         let [finding] = &ran.findings[..] else { panic!("{:?}", ran.findings) };
         assert_eq!(finding.checker, MEMBER_PANIC);
         assert!(finding.message.starts_with("member 2 panicked at 1."), "{finding:?}");
-        assert!(finding.message.contains("bytes.rs:"), "the place is told: {finding:?}");
-        assert!(ran.simulated < Duration::from_millis(1_100), "it ends at once");
-        assert!(ran.is_cut_off && ran.counts.acknowledged > 0, "what came before is kept");
+        assert!(finding.message.contains("bytes.rs:"), "the location is missing: {finding:?}");
+        assert!(ran.simulated < Duration::from_millis(1_100), "the panic ends the run at once");
+        assert!(ran.is_cut_off && ran.counts.acknowledged > 0, "earlier operations are kept");
     }
 
     #[test]
-    fn a_panic_that_somebody_caught_before_is_not_the_one_that_is_judged() {
+    fn an_earlier_caught_panic_is_ignored() {
         let (_, ran) = run(true, || {
             drop(catch_unwind(|| panic!("the harness has a bug that does no harm")));
             library();
         });
-        let ran = ran.expect("the run has an end of its own");
+        let ran = ran.expect("the run returns a result");
         assert!(ran.findings[0].message.contains("bytes.rs:"), "{:?}", ran.findings);
     }
 
@@ -97,8 +97,8 @@ mod tests {
     fn a_panic_of_the_harness_is_no_finding_on_any_machine() {
         for (is_member, end) in [(true, (|| panic!("a bug")) as fn()), (false, library)] {
             let (slot, ran) = run(is_member, end);
-            assert!(ran.is_none(), "the run shows nothing");
-            let judged = slot.judged().expect("the run has looked at it");
+            assert!(ran.is_none(), "the run must not return a result");
+            let judged = slot.judged().expect("the panic was classified");
             assert!(matches!(judged, Judged { is_finding: false, .. }), "{judged:?}");
         }
     }

@@ -42,13 +42,13 @@ use crate::workload::{
 };
 use sim::cluster::{Cluster, Status};
 
-/// The time limit for the first election and for recovery. The unit is an election timeout plus the time of a slow
-/// request.
+/// The time limit for the first election and for recovery, in election timeouts. On slow machines, each timeout is
+/// extended by the duration of a slow request.
 const ELECTION_TIMEOUTS: u32 = 10;
 /// Additional time for the recovery of a healed cluster.
 const LIVENESS_LIMIT: Duration = Duration::from_secs(20);
-/// A new cluster refuses to add or remove members for five seconds. Without this wait, early changes would be delayed
-/// past the faults meant to overlap them.
+/// The wait before the first step of a plan that adds or removes members. A new cluster refuses such changes for five
+/// seconds, so they would miss the faults that the plan schedules at the same time.
 const WARM_UP: Duration = Duration::from_secs(5);
 
 /// What a run records.
@@ -229,7 +229,7 @@ impl Run {
         }
     }
 
-    /// The members that are healed first. `None` during a membership change, which may need the other members.
+    /// Chooses the quorum that is healed first. Returns `None` during a membership change, which may need all members.
     fn core(&self, dice: &mut Dice) -> Option<BTreeSet<usize>> {
         if !self.changes.is_idle() {
             return None;

@@ -1,8 +1,8 @@
 //! Injects power losses during disk operations.
 //!
-//! The simulation executes a write and the following sync in one step. Between two steps, a power loss finds either all
-//! of the data durable or nothing written. Only a power loss within a step leaves torn batches, files without names,
-//! and databases between two states.
+//! The simulation executes a write and the following sync without running another task. So an ordinary power loss finds
+//! the data either durable or not yet written. Only a power loss inside a disk operation leaves torn log batches, files
+//! without directory entries, and partly committed databases.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;

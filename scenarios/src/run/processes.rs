@@ -54,7 +54,7 @@ impl Processes {
         if self.cluster.is_up(member) {
             self.bring_down(member, outage, how);
         } else {
-            self.steps.skip_current(format!("member {member} was down already"));
+            self.steps.skip_current(format!("member {member} was already down"));
         }
     }
 
@@ -93,8 +93,8 @@ impl Processes {
         self.log.begin_outage(member, Outage::DiskLoss);
     }
 
-    /// Restarts a stopped member. Two kinds stay down: a sole founder that lost its disk, which would bootstrap a new
-    /// cluster (as etcd does) and must be replaced; and a member whose log lost data undetectably.
+    /// Restarts a stopped member, with two exceptions. The only initial member stays down after a disk loss, because it
+    /// would bootstrap a new cluster, as in etcd. A member also stays down if it cannot detect that its log lost data.
     pub(super) fn restart(&self, member: usize) {
         let is_lone_founder = self.cluster.founders() == 1 && member == 1;
         if is_lone_founder && self.disks.is_lost(member) {
@@ -106,7 +106,9 @@ impl Processes {
         let host = self.cluster.host(member);
         if log_state(&host) == LogState::UndetectableLoss {
             self.disks.leave_down(member);
-            self.log.note(&format!("{member} stays down: the last write to its log went astray"));
+            self.log.note(&format!(
+                "member {member} stays down: the last write to its log was misdirected"
+            ));
             return;
         }
         self.cluster.restart(member);
@@ -128,7 +130,7 @@ impl Processes {
     /// Pauses a member and returns a ticket that identifies this pause.
     fn pause(&self, member: usize) -> Option<u64> {
         if !self.cluster.is_up(member) || self.state.lock().paused.contains_key(&member) {
-            self.steps.skip_current(format!("member {member} stood still already"));
+            self.steps.skip_current(format!("member {member} was already paused or down"));
             return None;
         }
         self.cluster.host(member).pause();

@@ -126,11 +126,11 @@ pub(super) mod tests {
         assert!(!holds(&[1, 4], &told(&[&[1, 2, 3]], &[])));
         assert!(!holds(&[1, 2], &told(&[&[1, 2, 3], &[1, 4, 5]], &[])));
         assert!(holds(&[1, 2, 4], &told(&[&[1, 2, 3], &[1, 4, 5]], &[])));
-        assert!(!holds(&[1], &told(&[], &[])), "nobody knows who has a vote");
+        assert!(!holds(&[1], &told(&[], &[])), "the voters are unknown");
     }
 
     #[test]
-    fn a_learner_that_is_left_out_may_be_given_its_vote_meanwhile() {
+    fn a_core_must_remain_a_quorum_if_an_outside_learner_is_promoted() {
         assert!(!holds(&[1, 2], &told(&[&[1, 2, 3]], &[4])));
         assert!(holds(&[1, 2, 4], &told(&[&[1, 2, 3]], &[4])));
         assert!(holds(&[1, 2, 3], &told(&[&[1, 2, 3]], &[4])));

@@ -17,7 +17,7 @@ use super::quorum::{self, ReportedMembership};
 use super::recoverable;
 use crate::dice::Dice;
 
-/// The state of a member outside the core.
+/// The fault that a member keeps while only a quorum of other members (the core) is healed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Outside {
     /// The process is down.
@@ -63,8 +63,8 @@ fn choose(
     Some(core)
 }
 
-/// Selects the core: a quorum of every membership that may be in force, and often more members. Returns `None` if
-/// no core is possible, or if the core would contain all members.
+/// Selects the members to heal first. They include a quorum of every membership that may be in force. Returns `None` if
+/// there is no such set, or if the selected set contains all members.
 pub(super) fn choose_core(members: &Members, dice: &mut Dice) -> Option<BTreeSet<usize>> {
     let core = choose(&quorum::reported_memberships(members), &members.serving(), &mut |of| {
         dice.index(of)
@@ -72,7 +72,7 @@ pub(super) fn choose_core(members: &Members, dice: &mut Dice) -> Option<BTreeSet
     (core.len() < members.count()).then_some(core)
 }
 
-/// Heals the core completely. Stops every other member, or cuts it off from the core in one or both directions.
+/// Heals the members in `core`. Stops every other member, or cuts it off from them in one or both directions.
 pub(super) fn heal_core(members: &Members, core: &BTreeSet<usize>, dice: &mut Dice) {
     healing::heal_links(members);
     healing::cure(members);
@@ -82,14 +82,14 @@ pub(super) fn heal_core(members: &Members, core: &BTreeSet<usize>, dice: &mut Di
     }
     for outsider in members.all().filter(|member| !core.contains(member)) {
         let outside = *dice.pick(&OUTSIDE);
-        let (hears, is_heard) = match outside {
+        let (hears, is_heard, effect) = match outside {
             Outside::Down => {
                 members.processes.kill(outsider);
                 continue;
             }
-            Outside::Cut => (false, false),
-            Outside::Deaf => (false, true),
-            Outside::Mute => (true, false),
+            Outside::Cut => (false, false, "is cut off from"),
+            Outside::Deaf => (false, true, "cannot receive from"),
+            Outside::Mute => (true, false, "cannot send to"),
         };
         for member in core {
             if !hears {
@@ -99,13 +99,14 @@ pub(super) fn heal_core(members: &Members, core: &BTreeSet<usize>, dice: &mut Di
                 members.links.cut(outsider, *member);
             }
         }
-        let text = format!("{outsider} outside the core: {outside:?}");
+        let text = format!("member {outsider} {effect} the healed quorum");
         members.log.begin(Place::Network, None, text);
     }
 }
 
 impl Liveness {
-    /// Checks that each member of the core serves requests, and that these members reach the same state.
+    /// Checks that each member of the healed quorum `core` serves requests, and that these members reach the same
+    /// state.
     pub(super) async fn core(&mut self, core: &BTreeSet<usize>) -> Option<()> {
         let deadline = self.ask();
         let back = self.core_is_back(core, deadline).await;
@@ -118,7 +119,7 @@ impl Liveness {
                     )
                 }
             };
-            self.findings.add_since(self.asked_from, "liveness: core", message);
+            self.findings.add_since(self.asked_from, "liveness: quorum", message);
         }
         back
     }
@@ -134,7 +135,7 @@ impl Liveness {
     }
 }
 
-/// The random stream that selects the core.
+/// The random stream that selects the quorum to heal first.
 pub(super) fn dice(world: &sim::World) -> Dice {
     Dice::new(world.streams().source(Stream::Fault, "core"))
 }
@@ -145,7 +146,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_core_is_a_quorum_and_all_sizes_come() {
+    fn every_core_is_a_quorum_and_every_possible_size_is_drawn() {
         let told = [told(&[&[1, 2, 3, 4, 5]], &[]), told(&[&[1, 2, 3, 4, 5], &[2, 3, 4]], &[6])];
         let mut sizes = BTreeSet::new();
         for seed in 0..200_usize {
@@ -156,11 +157,11 @@ mod tests {
             };
             let core = choose(&told, &[1, 2, 3, 4, 6], &mut dice).expect("four of five serve");
             assert!(told.iter().all(|told| told.is_held_by(&core)), "{core:?}");
-            assert!(!core.contains(&5), "it does not serve");
+            assert!(!core.contains(&5), "member 5 does not serve");
             sizes.insert(core.len());
         }
         assert_eq!(sizes.into_iter().collect::<Vec<_>>(), [4, 5]);
         assert_eq!(choose(&told, &[1, 2], &mut |_| 0), None);
-        assert_eq!(choose(&[], &[1, 2, 3], &mut |_| 0), None, "nobody knows who has a vote");
+        assert_eq!(choose(&[], &[1, 2, 3], &mut |_| 0), None, "the voters are unknown");
     }
 }

@@ -42,29 +42,28 @@ pub const RARE_STATES: [&str; 22] = [
     LEASE_ENDED_AFTER_ELECTION,
 ];
 
-const TWO_LEADERS: &str = "two members took themselves for leader";
-const CAME_BACK_TO_LEAD: &str = "a leader was started anew and led again before any other";
-const NO_LEADER_IN_TERM: &str = "votes of a term made no leader";
-const ELECTED_IN_CHANGE: &str =
-    "a leader was elected while a change of the membership was half done";
-const CHANGE_TAKEN_OVER: &str = "a change of the membership was completed by another leader";
-const TAIL_CUT: &str = "a tail that conflicts was cut from a log";
+const TWO_LEADERS: &str = "two members considered themselves leader at the same time";
+const CAME_BACK_TO_LEAD: &str = "a leader restarted and won the next election";
+const NO_LEADER_IN_TERM: &str = "an election ended without a leader";
+const ELECTED_IN_CHANGE: &str = "a leader was elected during joint consensus";
+const CHANGE_TAKEN_OVER: &str = "a membership change was completed by another leader";
+const TAIL_CUT: &str = "conflicting entries were truncated from a log";
 const TORN_TAIL: &str = "a torn tail was found in a log";
-const REPLAYED: &str = "a restart replayed entries that the database had not";
-const NOTHING_TO_REPLAY: &str = "a restart found everything of the log in the database";
-const SNAPSHOT_OVER_STATE: &str = "a snapshot replaced a state";
-const SNAPSHOT_TO_NEWCOMER: &str = "a snapshot was the first that a member got";
+const REPLAYED: &str = "a restart replayed entries that were missing from the database";
+const NOTHING_TO_REPLAY: &str = "a restart had no entries to replay";
+const SNAPSHOT_OVER_STATE: &str = "a snapshot replaced a member's existing state";
+const SNAPSHOT_TO_NEWCOMER: &str = "a member installed a snapshot before it had applied any entry";
 const ALL_DOWN: &str = "all members were down at once";
 const ANSWERED_UNDER_NETWORK_FAULT: &str = "an operation was answered under a network fault";
 pub(super) const UNKNOWN_TOOK_EFFECT: &str = "a write of unknown outcome took effect";
 pub(super) const UNKNOWN_DID_NOT: &str = "a write of unknown outcome did not take effect";
 const COMPACTED_READ: &str = "a revision was refused as compacted";
-const FUTURE_READ: &str = "a revision was refused as not yet there";
-const LEASE_NOT_FOUND: &str = "a lease was not found any more";
+const FUTURE_READ: &str = "a request for a future revision was refused";
+const LEASE_NOT_FOUND: &str = "a request named a lease that did not exist";
 const WATCH_COMPACTED: &str = "a watch was ended by a compaction";
-const WATCH_MOVED: &str = "a watch went on at another member";
-const WATCH_IN_FRAGMENTS: &str = "an answer to a watch came in fragments";
-const LEASE_ENDED_AFTER_ELECTION: &str = "a lease ran out within two seconds of an election";
+const WATCH_MOVED: &str = "a watch resumed on another member";
+const WATCH_IN_FRAGMENTS: &str = "a watch response was fragmented";
+const LEASE_ENDED_AFTER_ELECTION: &str = "a lease expired within two seconds of an election";
 
 /// A lease that expires within this time after an election counts for [`LEASE_ENDED_AFTER_ELECTION`].
 const AFTER_ELECTION: Duration = Duration::from_secs(2);
@@ -122,7 +121,7 @@ struct Looking {
     terms: BTreeMap<u64, Term>,
     /// Members that believe they are the leader.
     leading: BTreeSet<usize>,
-    /// The last elected leader, as `(member, incarnation)`.
+    /// The last elected leader, and the number of its process start (incarnation).
     last_leader: Option<(usize, u64)>,
     /// When leaders were elected, in chronological order.
     elections: Vec<Duration>,
@@ -175,7 +174,8 @@ impl Looking {
             Observation::Membership { voters, .. } => {
                 let leader = self.last_leader.map(|(leader, _)| leader);
                 if voters.len() > 1 {
-                    // A restarted member reports the joint membership again; keeps the leader from the first report.
+                    // A restarted member reports the joint membership again. Only its first report shows which leader
+                    // began the change.
                     self.joint.entry(member).or_insert(leader);
                 } else if let Some(began_by) = self.joint.remove(&member)
                     && began_by != leader
@@ -322,12 +322,12 @@ mod tests {
     }
 
     #[test]
-    fn names_are_different() {
+    fn rare_states_have_unique_names() {
         assert_eq!(BTreeSet::from(RARE_STATES).len(), RARE_STATES.len());
     }
 
     #[test]
-    fn a_quiet_run_reaches_nothing() {
+    fn a_run_without_faults_reaches_no_rare_state() {
         let records = [
             record(0, 1, 0, started(0, 0, 0)),
             record(1, 1, 0, Observation::Voted { term: 1, candidate: 1 }),
@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn what_members_tell_is_understood() {
+    fn rare_states_are_recognised_in_member_reports() {
         let records = [
             record(0, 1, 0, leads(1, true)),
             record(5, 1, 1, started(4, 9, 12)),
@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_was_ended_takes_itself_for_nothing() {
+    fn a_paused_leader_counts_as_a_second_leader_but_a_killed_one_does_not() {
         let records = [record(0, 1, 0, leads(1, true)), record(9, 2, 0, leads(2, true))];
         let fault = |outage| FaultRecord {
             from: Duration::from_millis(5),
@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn who_completes_a_change_of_another_is_told() {
+    fn a_membership_change_completed_by_another_leader_is_counted() {
         let membership = |sets: usize| Observation::Membership {
             index: 5,
             voters: vec![vec![1, 2, 3]; sets],
@@ -391,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn everybody_down_is_told_once_for_each_time() {
+    fn an_outage_of_all_members_is_counted_once() {
         let fault = |member, from, to| FaultRecord {
             from: Duration::from_millis(from),
             to: Some(Duration::from_millis(to)),

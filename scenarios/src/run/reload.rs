@@ -39,7 +39,7 @@ fn edit(config: &mut Config, reload: Reload) {
         config.auto_compaction = Retention::Period(period);
     }
     if reload.is_broken && config.peer_tls.has_certificate() {
-        // A missing key file passes config validation, so the reload fails at a later stage.
+        // A missing key file passes the validation of the settings. The reload fails only when it reads the TLS files.
         config.peer_tls.key_file = "/missing.key".to_owned();
     } else if reload.is_broken {
         config.max_request_bytes = usize::MAX;

@@ -24,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// The wait after a compaction. It is long enough for a snapshot, the purge of the log, and the database commit.
 const REST: Duration = Duration::from_secs(3);
 
-/// Memory allowance in bytes for one write's value and index entry. Granted once for the history and once for the log.
+/// The bytes of memory that one write may use in the key history. Its log entry may use the same amount again.
 const MEMORY_PER_WRITE: u64 = 4 * VALUE_BYTES as u64;
 /// How many bytes of memory growth are tolerated between two idle moments. Buffers and tables grow in steps.
 const MEMORY_SLACK: u64 = 256 << 10;
@@ -48,7 +48,7 @@ impl Liveness {
         let logged = writes.min(2 * plan.snapshot_count + plan.snapshot_count / 2);
         let begin = self.world.true_time();
         for _ in 0..2 {
-            // These warm-up rounds fill the bounded caches.
+            // Two warm-up rounds fill the caches, so that the measured round does not count their growth as a leak.
             if !self.overwrite(writes).await || !self.rest().await {
                 self.findings.add_since(begin, CHECKER, "writes fail in the healed cluster".into());
                 return;

@@ -53,7 +53,6 @@ impl Roster {
         self.0.lock().successors.remove(&newcomer);
     }
 
-    /// Counts a completed membership change.
     pub(super) fn count_change(&self) {
         self.0.lock().changes += 1;
     }
@@ -69,7 +68,7 @@ pub(super) fn join(members: &Members, newcomer: &Newcomer, id: u64) {
     let member = newcomer.member;
     members.cluster.join(newcomer, id);
     members.endpoints.add(member);
-    members.log.note(&format!("{member} joins"));
+    members.log.note(&format!("member {member} joins"));
 }
 
 /// Records that the cluster removed a member. From now on, nothing is expected of this member.
@@ -80,6 +79,6 @@ pub(super) fn retire(members: &Members, member: usize) {
         members.endpoints.remove(member);
         members.roster.set_learner(member, false);
         members.log.end_place(Place::Process, Some(member));
-        members.log.note(&format!("{member} is gone"));
+        members.log.note(&format!("member {member} was removed"));
     }
 }

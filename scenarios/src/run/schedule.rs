@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_that_come_and_go_change_nothing_about_the_others() {
+    fn adding_or_removing_a_step_keeps_the_draws_of_other_steps() {
         let lines = [
             "at 1s..3s kill any",
             "at 2s..4s kill any",
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_lines_and_other_seeds_decide_for_themselves() {
+    fn repeated_steps_and_different_seeds_get_different_draws() {
         let lines = ["at 1s..9s kill any", "at 1s..9s kill any"];
         assert_eq!(decisions(7, &lines).len(), 2);
         assert!(decisions(7, &lines).is_disjoint(&decisions(8, &lines)));

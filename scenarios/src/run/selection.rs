@@ -40,19 +40,19 @@ impl Selector {
         if matches!(who, Who::Except(_, one) if matches!(**one, Who::Leader | Who::Named(_)))
             && spared.is_empty()
         {
-            // Without a leader, `all except leader` must not hit everyone.
+            // The member to exclude is unknown. Selecting no member keeps `all except leader` from hitting all members.
             meant.clear();
         }
         if !matches!(plain, Who::All | Who::Followers | Who::Learner) {
             self.singled_out.lock().extend(&meant);
         }
         if meant.is_empty() {
-            self.members.steps.skip_current(format!("there was no `{who}`"));
+            self.members.steps.skip_current(format!("no member matched `{who}`"));
         }
         meant
     }
 
-    /// Random choices avoid the `spared` members.
+    /// Resolves a selection without `except`. Random selections never pick a member in `spared`.
     async fn meant(&self, who: &Who, spared: &[usize], dice: &mut Dice) -> Vec<usize> {
         match who {
             Who::Member(member) => {

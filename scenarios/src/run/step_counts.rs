@@ -1,4 +1,4 @@
-//! Counts the executed and the omitted steps of a run by kind, and records why steps were omitted.
+//! Counts the executed and the skipped steps of a run by kind, and records why steps were skipped.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,10 @@ use crate::step::{Action, StepKind};
 
 /// How often each kind of step was executed.
 pub type Struck = BTreeMap<StepKind, u64>;
-/// For each kind of step: why steps were omitted, and how often for each reason.
+/// For each kind of step: why steps were skipped, and how often for each reason.
 pub type Spared = BTreeMap<StepKind, BTreeMap<String, u64>>;
 
-/// Counts executed (`struck`) and omitted (`spared`) steps. Clones share the counts.
+/// Counts executed (`struck`) and skipped (`spared`) steps. Clones share the counts.
 #[derive(Debug, Clone)]
 pub(super) struct StepCounts {
     log: FaultLog,
@@ -27,7 +27,7 @@ struct Counts {
 }
 
 impl StepCounts {
-    /// Creates empty counts. Each omitted step will be logged to `log`.
+    /// Creates empty counts. Each skipped step will be logged to `log`.
     pub(super) fn new(log: FaultLog) -> Self {
         Self { log, counts: Shared::default() }
     }
@@ -40,18 +40,16 @@ impl StepCounts {
         self.counts.lock().spared.clone()
     }
 
-    /// Counts an executed step.
     pub(super) fn count_executed(&self, kind: impl Into<StepKind>) {
         *self.counts.lock().struck.entry(kind.into()).or_default() += 1;
     }
 
-    /// Counts an omitted step.
     pub(super) fn count_skipped(&self, kind: impl Into<StepKind>, reason: &str) {
         let kind = kind.into();
         let mut counts = self.counts.lock();
         *counts.spared.entry(kind).or_default().entry(reason.to_owned()).or_default() += 1;
         drop(counts);
-        self.log.note(&format!("no {kind}: {reason}"));
+        self.log.note(&format!("skipped {kind}: {reason}"));
     }
 
     /// Records why the current step does not affect a member.
@@ -64,7 +62,7 @@ impl StepCounts {
         self.counts.lock().reason = None;
     }
 
-    /// Counts the step as executed or omitted. Call this after each step. `has_hit` says whether the step injected a
+    /// Counts the step as executed or skipped. Call this after each step. `has_hit` says whether the step injected a
     /// fault.
     pub(super) fn end_step(&self, action: &Action, has_hit: bool) {
         if !action.is_class() {
@@ -74,9 +72,9 @@ impl StepCounts {
         match reason {
             _ if has_hit => self.count_executed(kind),
             Some(reason) => self.count_skipped(kind, &reason),
-            // The result becomes known later and is counted then.
+            // The step continues in the background, and is counted when its result is known.
             None if action.is_told_later() => {}
-            None if action.hurts() => self.count_skipped(kind, "it changed nothing"),
+            None if action.hurts() => self.count_skipped(kind, "the step changed nothing"),
             None => self.count_executed(kind),
         }
     }
@@ -96,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn links_that_ail_are_told_from_their_beginning_to_their_end() {
+    fn link_faults_are_recorded_with_their_start_and_end() {
         let ran = ran("at 1s delay all - all by 5ms..20ms for 1s\n\
                        at 2500ms bandwidth 1 - clients 50000 bytes per second for 1m");
         let network: Vec<_> =
@@ -105,24 +103,24 @@ mod tests {
         // Timers are never early, and late by less than a millisecond.
         let millis = |at: usize| lasted(at).map(|lasted| lasted.as_millis());
         assert_eq!((0..3).map(millis).collect::<Vec<_>>(), [Some(1_000); 3]);
-        assert_eq!(network[3].text, "narrow 1 - clients 50000 bytes per second");
-        let cured = lasted(3).expect("healing cures it");
+        assert_eq!(network[3].text, "throttled 1 - clients 50000 bytes per second");
+        let cured = lasted(3).expect("healing ends the bandwidth limit");
         assert!(cured > Duration::from_secs(1) && cured < Duration::from_secs(30), "{cured:?}");
         assert!(ran.reached.contains_key("an operation was answered under a network fault"));
         assert_eq!((ran.struck["delay"], ran.struck["bandwidth"]), (1, 1));
     }
 
     #[test]
-    fn who_is_spared_is_told_and_no_fault() {
+    fn a_skipped_step_records_its_reason_and_no_fault() {
         let ran = ran("at 1s kill 1\nat 1500ms kill 1\nat 2s lose-disk 2\nat 3s lose-disk 3");
         assert_eq!((ran.struck["kill"], ran.struck["lose-disk"]), (1, 1));
-        assert_eq!(ran.spared["kill"]["member 1 was down already"], 1);
-        assert_eq!(ran.spared["lose-disk"]["member 3 is needed first"], 1);
-        assert!(ran.faults.iter().all(|fault| !fault.text.contains("needed")));
+        assert_eq!(ran.spared["kill"]["member 1 was already down"], 1);
+        assert_eq!(ran.spared["lose-disk"]["the quorum may need the data of member 3"], 1);
+        assert!(ran.faults.iter().all(|fault| !fault.text.contains("may need")));
     }
 
     #[test]
-    fn changes_and_requests_count_when_they_are_done_and_are_no_faults() {
+    fn completed_membership_changes_and_requests_count_as_steps_but_not_as_faults() {
         let ran =
             ran("at 1s add-member\nat 2s compact\nat 2s hash all\nat 3s move-leader follower");
         let done = ["add-member", "compact", "hash", "move-leader"];
@@ -130,12 +128,12 @@ mod tests {
         assert!(missing.is_empty(), "{missing:?}: {:?}", ran.spared);
         let told: Vec<_> = ran.faults.iter().map(|fault| &fault.text).collect();
         let core_only =
-            told.iter().all(|text| text.contains("outside the core") || *text == "killed");
+            told.iter().all(|text| text.contains("the healed quorum") || *text == "killed");
         assert!(core_only, "{told:?}");
     }
 
     #[test]
-    fn a_disk_that_was_to_fail_counts_only_if_it_did() {
+    fn fail_disk_counts_as_executed_only_if_a_call_failed() {
         let ran = ran("at 1s fail-disk leader sync\nat 3s kill 1\nat 3s fail-disk 1 read");
         assert_eq!(ran.struck["fail-disk"] + ran.spared.get("fail-disk").map_or(0, count), 2);
         assert!(ran.struck["fail-disk"] >= 1, "a leader syncs");

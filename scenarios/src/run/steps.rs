@@ -114,7 +114,9 @@ impl Steps {
                     recorder.knowledge(|known| known.compacted = known.compacted.max(revision));
                     members.steps.count_executed(OtherKind::Compact);
                 } else {
-                    members.steps.count_skipped(OtherKind::Compact, "nobody said that it is done");
+                    members
+                        .steps
+                        .count_skipped(OtherKind::Compact, "the request was not acknowledged");
                 }
             }));
         } else {

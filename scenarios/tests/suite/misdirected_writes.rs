@@ -54,7 +54,7 @@ fn a_write_that_never_came_shows_nothing() {
     assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", run.findings);
     let told = run.findings.iter().any(|finding| {
         finding.message.contains("`misdirect-write` had no effect")
-            && finding.message.contains("wrote no such file")
+            && finding.message.contains("made no further write")
     });
     assert!(told, "{:?}", run.findings);
 }
@@ -65,5 +65,5 @@ fn no_more_members_are_hit_than_a_quorum_can_spare() {
     let ran = simulate(&plan(hits), 7, &Options::default());
     assert_eq!(ran.struck.get("misdirect-write"), Some(&1));
     let reasons = &ran.spared["misdirect-write"];
-    assert!(reasons.keys().all(|reason| reason.ends_with("is needed first")), "{reasons:?}");
+    assert!(reasons.keys().all(|reason| reason.starts_with("the quorum may need")), "{reasons:?}");
 }
