@@ -30,33 +30,31 @@ fn can_strike(strike: Strike, call: Call, files: &str) -> bool {
     strike.applies_to(call) && !has_room
 }
 
-impl Members {
-    /// How often each fault was injected into the disk calls of the members.
-    pub(super) fn sites(&self) -> Reached {
-        let mut reached = Reached::new();
-        for host in self.machines_once().values() {
-            for (site, times) in host.disk().strikes() {
-                *reached.entry(site.to_string()).or_default() += times;
-            }
+/// How often each fault was injected into the disk calls of the members.
+pub(super) fn injected_faults(members: &Members) -> Reached {
+    let mut reached = Reached::new();
+    for host in machines_once(members).values() {
+        for (site, times) in host.disk().strikes() {
+            *reached.entry(site.to_string()).or_default() += times;
         }
-        reached
     }
+    reached
+}
 
-    pub(super) fn calls(&self) -> Calls {
-        let mut calls = Calls::new();
-        for host in self.machines_once().values() {
-            for (call, times) in host.disk().calls() {
-                *calls.entry(call).or_default() += times;
-            }
+pub(super) fn calls(members: &Members) -> Calls {
+    let mut calls = Calls::new();
+    for host in machines_once(members).values() {
+        for (call, times) in host.disk().calls() {
+            *calls.entry(call).or_default() += times;
         }
-        calls
     }
+    calls
+}
 
-    /// The members' machines by name, each once. Several members may have used the same machine.
-    fn machines_once(&self) -> BTreeMap<String, sim::Host> {
-        let hosts = (1..=self.cluster.size()).map(|member| self.host(member));
-        hosts.map(|host| (host.name().to_owned(), host)).collect()
-    }
+/// The members' machines by name, each once. Several members may have used the same machine.
+fn machines_once(members: &Members) -> BTreeMap<String, sim::Host> {
+    let hosts = (1..=members.cluster.size()).map(|member| members.host(member));
+    hosts.map(|host| (host.name().to_owned(), host)).collect()
 }
 
 #[cfg(test)]
@@ -70,7 +68,7 @@ mod tests {
     /// If the store makes a new kind of disk call, this test fails until [`places`] lists it. Otherwise, no fault would
     /// ever be injected into the new call.
     #[test]
-    fn every_call_that_members_make_is_named_and_they_make_all_of_these() {
+    fn members_make_exactly_the_listed_disk_calls() {
         let text = "# A test.\nmembers 3\nsnapshot-count 20\nclients 4\npace 5ms\nduration 12s\n\
                     at 1s burst 400\nat 2s cut 3 from 1\nat 2s cut 3 from 2\nat 3s burst 400\nat 4s defragment 1\n\
                     at 5s heal\nat 6s power-loss all\nat 6500ms restart all\nat 8s power-loss-in leader create\n\
@@ -87,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn there_are_sixty_sites_or_more_and_no_two_are_called_the_same() {
+    fn there_are_at_least_sixty_fault_sites_with_unique_names() {
         let all = sites();
         assert!(all.len() >= 60, "{}: {all:?}", all.len());
         assert_eq!(all.iter().collect::<BTreeSet<_>>().len(), all.len());

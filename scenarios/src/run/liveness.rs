@@ -1,6 +1,6 @@
-//! Checks after healing: the cluster must serve, converge, and complete its watches.
+//! Checks that the healed cluster serves requests, that its members converge, and that watches receive all events.
 //!
-//! Each check has its own deadline in simulated time and its own name.
+//! Each check has a deadline in simulated time, and reports a missed deadline under its own name.
 
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use sim::{SimRuntime, World};
 use super::findings::{Findings, seconds};
 use super::members::Members;
 use super::membership_changes::Changes;
+use super::recoverable;
 use super::steps::serving_put;
 use crate::plan::Plan;
 use crate::workload::{Operator, Progress, Session, StopSign};
@@ -96,14 +97,14 @@ impl Liveness {
         for member in
             self.healed.iter().filter(|member| !self.members.status(**member).is_removed())
         {
-            self.members.restart(*member);
+            self.members.processes.restart(*member);
         }
     }
 
     /// Writes through a member, and then makes a linearizable read.
     pub(super) async fn serves(&mut self, member: usize, deadline: Duration) -> Option<()> {
         // A learner accepts no writes, and only serializable reads.
-        let is_learner = self.members.is_learner(member);
+        let is_learner = self.members.roster.is_learner(member);
         let mut is_written = is_learner;
         while self.world.true_time() < deadline {
             self.restart();
@@ -173,7 +174,8 @@ impl Liveness {
         }
     }
 
-    /// The number of writes until no watch starts in the future. On slow machines, they take longer than the recovery.
+    /// The number of writes needed to reach the highest revision that a watch waits for. On slow machines, these writes
+    /// take longer than the recovery, so the caller extends the deadline.
     fn awaited_writes(&self, progress: &Progress) -> u32 {
         let newest = self.session.recorder().knowledge(|knowledge| knowledge.revision);
         let furthest = progress.behind(i64::MAX).into_iter().map(|(_, next)| next).max();
@@ -228,7 +230,7 @@ impl Liveness {
 
     pub(super) fn missed<T>(&self, name: &str, what: String) -> Option<T> {
         let healed = self.healed.iter().copied().collect();
-        let shown = match self.members.could_recover(&healed) {
+        let shown = match recoverable::could_recover(&self.members, &healed) {
             Ok(why) => format!("recovery was possible: {why}"),
             Err(why) => format!("recovery may have been impossible: {why}"),
         };

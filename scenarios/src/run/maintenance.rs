@@ -12,8 +12,8 @@ use crate::workload::{Caretaker, Login, Machine, Recorder, Session, fill};
 /// The time limit of each attempt to delete all keys.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(5);
 
-/// The client machine for maintenance requests. It exists only if the plan has such requests, because an extra machine
-/// would change the seed's random draws.
+/// The client machine for maintenance requests. It is created only if the plan has such requests, because an extra
+/// machine changes the random draws of a run.
 pub(super) struct Desk {
     pub(super) machine: Machine,
     pub(super) recorder: Recorder,
@@ -30,7 +30,7 @@ impl Steps {
     /// Sends a request to all selected members in parallel, and returns before they respond.
     pub(super) async fn upkeep(&self, who: &Who, upkeep: Upkeep, dice: &mut Dice) {
         let Some(desk) = &self.desk else { return };
-        let members = self.members.resolve(who, dice).await;
+        let members = self.selector.resolve(who, dice).await;
         let known = desk.recorder.knowledge(|known| (known.compacted, known.revision));
         let revision = revision_to_hash(known, dice);
         for member in members {
@@ -46,8 +46,10 @@ impl Steps {
                     Upkeep::RaiseCorrupt => operator.raise_corrupt().await,
                 };
                 match is_done {
-                    true => members.steps.strikes(upkeep),
-                    false => members.steps.spares_kind(upkeep, "nobody said that it is done"),
+                    true => members.steps.count_executed(upkeep),
+                    false => {
+                        members.steps.count_skipped(upkeep, "the request was not acknowledged")
+                    }
                 }
             }));
         }
@@ -57,7 +59,7 @@ impl Steps {
     pub(super) fn fill(&self, puts: u64) {
         let Some(desk) = &self.desk else { return };
         let (mut session, keys) = (desk.session(), self.keys);
-        let members = self.members.endpoints().clone();
+        let members = self.members.endpoints.clone();
         drop(SimRuntime::spawn(async move { fill(&mut session, &members, keys, puts).await }));
     }
 
