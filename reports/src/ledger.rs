@@ -34,7 +34,7 @@ mod tests {
     use super::Ledger;
 
     #[test]
-    fn counts_are_added_and_of_limits_the_largest_counts() {
+    fn adding_ledgers_sums_counts_and_keeps_the_largest_limits() {
         let ledger = |kills, drift| Ledger {
             counts: [("kills".to_owned(), kills)].into(),
             limits: [("drift".to_owned(), drift)].into(),

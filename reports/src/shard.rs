@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shard_is_one_of_those_there_are() {
+    fn only_well_formed_shards_in_range_are_parsed() {
         assert_eq!("0/1".parse(), Ok(Shard::WHOLE));
         assert_eq!("3/4".parse::<Shard>().map(|shard| shard.to_string()), Ok("3/4".to_owned()));
         for text in ["4/4", "0/0", "9/1"] {

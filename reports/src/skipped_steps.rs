@@ -58,7 +58,7 @@ mod tests {
     use super::general;
 
     #[test]
-    fn reasons_that_differ_in_who_it_was_are_one() {
+    fn numbers_in_reasons_are_replaced_by_n() {
         assert_eq!(general("member 12 was down already"), "member N was down already");
         assert_eq!(general("it changed nothing"), "it changed nothing");
     }

@@ -151,7 +151,7 @@ mod tests {
     use super::{grouped, seconds};
 
     #[test]
-    fn thousands_stand_apart() {
+    fn numbers_get_thousands_separators() {
         assert_eq!(grouped(0), "0");
         assert_eq!(grouped(999), "999");
         assert_eq!(grouped(1_000), "1,000");

@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn columns_stand_under_each_other() {
+    fn wrapped_columns_stay_aligned() {
         let lines = [["", "one", "two"], ["*", "a b c d e", "f"], ["", "", "g"]];
         let lines = lines.map(|line| line.map(str::to_owned).to_vec());
         let mut out = String::new();

@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_near_stays_and_the_rest_is_counted() {
+    fn trimming_keeps_shapes_near_the_finding_and_counts_the_rest() {
         let mut story = story();
         story.trim();
         let size = serde_json::to_vec(&story).unwrap().len();
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_covered_goes_before_what_is_far() {
+    fn hidden_shapes_are_trimmed_before_distant_ones() {
         let mut story = story();
         story.trim_to(500_000);
         // Operations are 1 ms apart and a pixel covers about 17 ms. Outside the window around the finding, only one
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_story_that_has_room_stays_as_it_is() {
+    fn a_story_within_the_limits_is_not_trimmed() {
         let mut story = story();
         story.timeline.lanes[1].bars.truncate(9);
         story.log = vec!["1.000 something".to_owned(); 100];

@@ -146,7 +146,7 @@ mod tests {
     use super::{is_of_harness, is_of_member};
 
     #[test]
-    fn the_place_tells_whose_code_panicked() {
+    fn the_location_attributes_a_panic_to_a_member_or_the_harness() {
         let said = |place: &str| format!("no such entry, see store/ ({place})");
         let published = "/r/src/index.crates.io-1/openraft-0.10.0/src/core/x.rs:1:2";
         for place in ["store/node/src/wal/mod.rs:7:9", "openraft/src/engine/x.rs:1:2", published] {

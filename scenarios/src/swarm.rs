@@ -165,7 +165,7 @@ mod tests {
     use crate::script::parse;
 
     #[test]
-    fn a_seed_always_gives_the_same_plan_and_others_give_others() {
+    fn the_seed_determines_the_plan() {
         assert_eq!(plan(7), plan(7));
         assert_ne!(plan(7), plan(8));
     }

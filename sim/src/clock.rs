@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn days_are_scaled_as_exactly_as_moments() {
+    fn scaling_is_exact_for_short_and_long_durations() {
         for nanos in [0, 1, 999_999, 1 << 44, 86_400_000_000_000 * 365, (1 << 60) + 7] {
             for (times, per) in [(MILLION + 7, MILLION), (500_001, MILLION), (MILLION, 1_499_999)] {
                 for rest in [0, per - 1] {

@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn sending_to_nobody_is_an_error_that_gives_the_value_back() {
+    fn sending_without_receivers_fails_and_returns_the_value() {
         let (sender, receiver) = SimWatch::channel(0);
         drop(receiver);
         assert_eq!(sender.send(7), Err(SendError(7)));

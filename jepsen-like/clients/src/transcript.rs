@@ -300,7 +300,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn anything_within_a_line_is_wild_and_nothing_else() {
+    fn the_wildcard_matches_only_within_a_line() {
         assert!(matches("a {*}, c\n", "a b, c\n"));
         assert!(matches("a {*}", "a b"));
         assert!(!matches("a {*}, c\n", "a b\nb, c\n"));

@@ -115,7 +115,7 @@ async fn transactions_compare_branch_and_nest() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_compacted_cannot_be_read_or_watched() {
+async fn compacted_revisions_cannot_be_read_or_watched() {
     with_clusters(async |_, mut client| {
         for value in ["1", "2", "3"] {
             client.put("k", value, None).await.unwrap();
@@ -142,7 +142,7 @@ async fn what_is_compacted_cannot_be_read_or_watched() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_tells_puts_and_deletions_with_what_was_there_before() {
+async fn a_watch_reports_puts_and_deletions_with_prev_kv() {
     with_clusters(async |cluster, mut client| {
         let options = WatchOptions::new().with_prefix().with_prev_key();
         let mut stream = client.watch("w/", Some(options)).await.unwrap();
@@ -178,7 +178,7 @@ async fn a_watch_tells_puts_and_deletions_with_what_was_there_before() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn members_and_status_are_told() {
+async fn members_and_status_are_reported() {
     with_clusters(async |cluster, mut client| {
         let size = cluster.members.len();
         let members = eventually("all members by name", async || {

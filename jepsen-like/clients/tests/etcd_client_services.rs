@@ -18,7 +18,7 @@ fn message(error: Error) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leases_are_granted_kept_looked_at_and_revoked() {
+async fn leases_are_granted_renewed_queried_and_revoked() {
     let (_cluster, mut client) = cluster(3).await;
     let granted = client.lease_grant(60, None).await.unwrap();
     let lease = granted.id();
@@ -155,7 +155,7 @@ async fn users_do_what_their_roles_permit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn upkeep_is_answered() {
+async fn hashes_alarms_and_snapshots_work() {
     let (_cluster, mut client) = cluster(1).await;
     client.put("k", "1", None).await.unwrap();
     let member = client.status().await.unwrap().header().unwrap().member_id();

@@ -26,7 +26,7 @@ async fn a_cluster_changes_its_members_and_its_leader_as_etcd_does() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_that_names_no_revision_tells_what_comes_after_it() {
+async fn a_watch_without_a_start_revision_reports_later_writes() {
     // `etcdctl` does not show when the watch is ready, so the test writes the key until the watch reports an event
     // (contract S31).
     let Some(etcdctl) = Etcdctl::find() else { return };

@@ -8,12 +8,12 @@ use clients::{daemon_binary, load};
 use tokio::process::Command;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_python_client_finds_what_it_knows_of_etcd() {
+async fn the_python_grpc_client_works() {
     assert_steps("etcd3_client.py", 6).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_python_client_for_the_gateway_finds_what_it_knows_of_etcd() {
+async fn the_python_gateway_client_works() {
     assert_steps("etcd3gw_client.py", 4).await;
 }
 

@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_one_side_has_is_a_difference() {
+    fn a_field_in_only_one_response_is_a_difference() {
         let with = RangeResponse { header: Some(ResponseHeader::default()), ..Default::default() };
         let without = RangeResponse { count: 2, ..Default::default() };
         let found = differences(&of(&with), &of(&without));

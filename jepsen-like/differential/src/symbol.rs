@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_says_what_it_stands_for() {
+    fn placeholders_round_trip_and_literals_are_not_placeholders() {
         for symbol in
             [Symbol::Current(0), Symbol::Current(-3), Symbol::Compacted(7), Symbol::Lease(2)]
         {

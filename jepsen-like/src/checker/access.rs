@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_permission_holds_from_its_answer_to_the_call_of_its_end() {
+    fn a_permission_holds_from_its_acknowledged_grant_until_its_revocation_is_called() {
         for (call, end, is_admitted, guarantee) in [
             (1, 5, true, Some("NOT_ADMITTED_UNPERMITTED")),
             (1, 5, false, None),
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_at_the_same_time_leave_both_possible() {
+    fn concurrent_grant_and_revocation_allow_both_outcomes() {
         let mut story = Story::default();
         story.change(1, true, 10, Some(30));
         story.change(2, false, 20, Some(40));
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_admitted_says_little_before_anybody_was_permitted() {
+    fn only_denials_are_inconclusive_after_enough_permission_changes() {
         // Without an acknowledged permission change, it is normal that every request is denied.
         let mut story = Story::default();
         for op in 0..OPERATIONS_TELLING as u64 {

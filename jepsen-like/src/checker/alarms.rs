@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn what_frees_space_is_not_refused_for_want_of_it() {
+    fn a_nospace_alarm_must_not_refuse_deletions() {
         let delete = |kind| {
             let request = Request::DeleteRange(DeleteRangeRequest::default());
             let error = Refusal::from(kind);

@@ -46,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn members_that_hash_the_same_agree() {
+    fn hashes_of_the_same_revision_range_must_match() {
         assert_eq!(
             told(&[(1, -1, 9, 5), (2, -1, 9, 5), (1, 4, 9, 6), (3, -1, 8, 7)]),
             Verdict::Pass
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_does_not_change_its_mind() {
+    fn two_different_hashes_from_one_member_are_a_violation() {
         assert!(told(&[(1, 4, 9, 6), (1, 4, 9, 7)]).violation().is_some());
     }
 }

@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn it_speaks_at_the_event_that_is_wrong_and_not_later() {
+    fn a_state_mismatch_is_reported_immediately() {
         let mut online = Online::default();
         for event in [applied(1, 7, 70), applied(2, 7, 70), applied(1, 8, 80)] {
             online.look(&event);
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn it_speaks_when_progress_goes_back() {
+    fn a_decreasing_progress_revision_is_reported() {
         let mut online = Online::default();
         let line =
             |time, record| Event::Watch(WatchLine { time, watch: 7, client: 1, member: 1, record });

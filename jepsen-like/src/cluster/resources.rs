@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn this_process_uses_something() {
+    fn the_usage_of_the_current_process_is_nonzero() {
         let usage =
             Usage::of(std::process::id(), &std::env::temp_dir(), 0).expect("this process exists");
         assert!(usage.memory > 0 && usage.descriptors > 0 && usage.threads > 0, "{usage:?}");

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 
-use super::growth::Limits;
+use super::resource_limits::Limits;
 use crate::cluster::{Server, which};
 use crate::faults::{Abilities, Schedule, draw};
 

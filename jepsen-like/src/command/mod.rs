@@ -1,10 +1,10 @@
 //! The `jepsen-like` command: tests a cluster of real processes under load and faults, and writes a report.
 
 mod arguments;
-mod growth;
 mod judge;
 mod known_etcd_bugs;
 mod page;
+mod resource_limits;
 mod run;
 mod samples;
 mod signals;

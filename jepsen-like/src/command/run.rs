@@ -13,7 +13,7 @@ use super::arguments::Settings;
 use super::judge::{Judged, judge};
 use super::samples::Samples;
 use super::signals::Signals;
-use super::{complain, growth, page, say};
+use super::{complain, page, resource_limits, say};
 use crate::cluster::{Cluster, Incident};
 use crate::faults::{Fault, Injector};
 use crate::tcp::TcpWorld;
@@ -120,7 +120,11 @@ pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
     // `finish` drops the cluster, which kills all members and removes their data.
     let mut ran = run.finish();
     if settings.is_soak {
-        ran.findings.extend(growth::judge(&ran.samples, settings.members, &settings.limits));
+        ran.findings.extend(resource_limits::judge(
+            &ran.samples,
+            settings.members,
+            &settings.limits,
+        ));
     }
     page::write(settings, &ran)
 }

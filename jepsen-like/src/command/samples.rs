@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use reports::{Chart, ChartLine};
 
-use super::growth::Limits;
+use super::resource_limits::Limits;
 use crate::cluster::{Cluster, Usage};
 
 /// Maximum number of samples in a run of any length.

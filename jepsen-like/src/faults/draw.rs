@@ -85,7 +85,7 @@ mod tests {
     const HOUR: Duration = Duration::from_secs(3_600);
 
     #[test]
-    fn a_seed_gives_one_schedule_that_can_be_written_down() {
+    fn a_schedule_is_deterministic_and_round_trips_as_text() {
         let abilities = Abilities { members: 3, has_tracer: true, veteran: None };
         let schedule = draw(7, &abilities, HOUR);
         assert_eq!(schedule, draw(7, &abilities, HOUR));
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_is_spared_what_it_cannot_have() {
+    fn impossible_or_excluded_faults_are_not_drawn() {
         let alone = Abilities { members: 1, has_tracer: false, veteran: None };
         let kinds = ["kill", "kill-all", "terminate", "pause"];
         let schedule = draw(1, &alone, HOUR);
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_has_two_ends() {
+    fn link_faults_name_two_different_members() {
         let abilities = Abilities { members: 3, has_tracer: false, veteran: None };
         for step in draw(3, &abilities, 4 * HOUR).steps {
             if let Fault::Cut(one, other) | Fault::OneWay(one, other) = step.fault {

@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_one_way_cut_leaves_the_way_back() {
+    fn a_one_way_cut_keeps_the_reverse_direction_open() {
         let faults = [Fault::OneWay(1, 2), Fault::Isolate(3)];
         let is_cut = |from, to| link(faults.iter(), from, to).is_cut;
         assert!(is_cut(1, 2) && !is_cut(2, 1));

@@ -151,7 +151,7 @@ at 12s full-disk 3 after 9 for 9s
 ";
 
     #[test]
-    fn what_is_printed_is_read_back() {
+    fn a_script_round_trips() {
         let schedule: Schedule = SCRIPT.parse().expect("the script is valid");
         assert_eq!(schedule.to_string(), SCRIPT);
         assert_eq!((schedule.steps.len(), schedule.highest_member()), (12, 3));

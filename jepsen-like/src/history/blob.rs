@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_one_is_shown_by_its_beginning_and_written_whole() {
+    fn a_long_blob_is_displayed_truncated_but_serialized_in_full() {
         let shown = |bytes: Vec<u8>| Blob::from(bytes).to_string();
         assert_eq!(shown(vec![b'a'; 48]), "a".repeat(48));
         assert_eq!(shown(vec![b'a'; 4096]), format!("{}... (4096 bytes)", "a".repeat(48)));
@@ -165,7 +165,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_blob_survives_the_file(bytes: Vec<u8>) {
+        fn every_blob_round_trips_through_json(bytes: Vec<u8>) {
             let blob = Blob::from(bytes);
             let written = serde_json::to_string(&blob).unwrap();
             prop_assert_eq!(serde_json::from_str::<Blob>(&written).unwrap(), blob);

@@ -58,7 +58,7 @@ mod tests {
     use super::Endpoints;
 
     #[test]
-    fn whoever_comes_is_asked_and_whoever_goes_is_not() {
+    fn rotation_includes_added_members_and_skips_removed_ones() {
         let endpoints = Endpoints::new(1..=3);
         assert_eq!([1, 2, 3].map(|member| endpoints.after(member)), [2, 3, 1]);
         endpoints.add(4);

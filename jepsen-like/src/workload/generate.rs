@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_of_a_mix_comes_and_no_other() {
+    fn exactly_the_request_types_of_the_mix_are_generated() {
         let kinds: BTreeSet<u8> = requests(&Mix::MIXED, 2_000)
             .iter()
             .map(|request| match request {

@@ -11,9 +11,9 @@ use super::convert;
 use super::election_calls::elect;
 use super::lease_calls;
 use super::login::{Caller, Login, Token, authenticate, client};
+use super::range_stream;
 use super::recorder::Recorder;
 use super::refusal::{End, end_of, unsettled};
-use super::stream;
 use super::version::Version;
 use super::world::{Channel, WINDOW_BYTES, World};
 use crate::history::{
@@ -249,9 +249,9 @@ async fn send<C: Channel>(
         Request::Range(request)
             if version.has_range_stream()
                 && op.is_multiple_of(STREAMED_ONE_IN)
-                && stream::can_be(request) =>
+                && range_stream::can_be(request) =>
         {
-            let response = stream::range(&client, convert::range(request)).await?;
+            let response = range_stream::range(&client, convert::range(request)).await?;
             Response::Range(convert::range_response(response))
         }
         Request::Range(request) => {

@@ -73,7 +73,7 @@ fn linearizable_histories_pass() {
 }
 
 #[test]
-fn other_histories_are_violations() {
+fn non_linearizable_histories_are_violations() {
     for name in ["etcd_000.log", "etcd_012.log", "etcd_060.log", "etcd_086.log"] {
         let verdict = verdict(name);
         let violation = verdict.violation().unwrap_or_else(|| panic!("{name}: {verdict:?}"));

@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gap_in_the_numbers_is_a_gap_in_the_line_and_a_peak_stays() {
+    fn downsampling_keeps_gaps_and_peaks() {
         let mut points: Vec<(u64, Option<f64>)> = (0..5_000).map(|at| (at, Some(1.0))).collect();
         points[777].1 = Some(9.0);
         points[2_000..2_100].iter_mut().for_each(|point| point.1 = None);

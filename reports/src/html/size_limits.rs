@@ -74,7 +74,7 @@ mod tests {
     use crate::html::Escaped;
 
     #[test]
-    fn what_is_cut_fits_once_it_is_escaped() {
+    fn truncated_text_fits_the_limit_after_escaping() {
         for text in
             ["plain words", "\"\"\"\"\"\"\"\"\"\"\"\"", "a\u{0}\u{1b}<&'", "\u{20AC}\u{20AC}"]
         {
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn who_wants_little_leaves_the_rest() {
+    fn unused_shares_go_to_larger_parts() {
         assert_eq!(shares(&[10, 2, 100], 60), [10, 2, 48]);
         assert_eq!(shares(&[100, 100], 60), [30, 30]);
         assert_eq!(shares(&[], 60), [0; 0]);

@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_last_row_bars_are_counted() {
+    fn bars_without_a_free_row_are_counted() {
         let all: Vec<_> = (0..ROWS_MAX + 3).map(|_| 0.0..1.0).chain([2.0..3.0]).collect();
         let stack = Stack::of(&all);
         assert_eq!((stack.height, stack.without()), (ROWS_MAX, 3));

@@ -162,7 +162,7 @@ fn every_requirement_has_a_test_or_a_reason() {
 }
 
 #[test]
-fn every_deliberate_breakage_stands_at_its_row() {
+fn every_mutant_patch_is_listed_in_its_row() {
     let rows: Vec<Row> = rows().into_iter().filter(|row| row.table == BREAKAGES).collect();
     let patches = fs::read_dir(repository().join("scenarios/mutants")).unwrap();
     let names = patches.map(|entry| entry.unwrap().file_name().into_string().unwrap());

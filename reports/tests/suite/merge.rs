@@ -69,7 +69,7 @@ fn read(paths: &[&Path]) -> Vec<(PathBuf, Results)> {
 }
 
 #[test]
-fn a_merged_campaign_names_the_command_of_the_whole() {
+fn the_merged_command_omits_shard_options() {
     let folder = folder("command");
     let path = folder.join("one.jsonl");
     let shard = Shard::new(0, 2).unwrap();
@@ -110,7 +110,7 @@ fn shards_make_the_campaign_that_one_process_would_have_made() {
 }
 
 #[test]
-fn a_shard_that_is_missing_or_was_stopped_is_a_floor_that_is_missed() {
+fn a_missing_or_unfinished_shard_fails_the_completion_floor() {
     let folder = folder("missing");
     let (one, two) = (folder.join("one.jsonl"), folder.join("two.jsonl"));
     write(&one, &origin(Shard::new(0, 2).unwrap()), &[0, 2, 4], true);
@@ -123,7 +123,7 @@ fn a_shard_that_is_missing_or_was_stopped_is_a_floor_that_is_missed() {
 }
 
 #[test]
-fn a_process_that_was_killed_leaves_all_but_its_last_line() {
+fn an_incomplete_last_line_is_ignored() {
     let path = folder("killed").join("results.jsonl");
     write(&path, &origin(Shard::WHOLE), &[0, 1, 2], false);
     let whole = fs::read(&path).unwrap();
@@ -137,7 +137,7 @@ fn a_process_that_was_killed_leaves_all_but_its_last_line() {
 }
 
 #[test]
-fn results_of_a_program_that_kept_no_accounts_are_read() {
+fn results_without_a_ledger_are_readable() {
     let path = folder("old").join("results.jsonl");
     write(&path, &origin(Shard::WHOLE), &[0, 1], true);
     let text = fs::read_to_string(&path).unwrap();
@@ -158,7 +158,7 @@ fn results_of_a_program_that_kept_no_accounts_are_read() {
 }
 
 #[test]
-fn what_a_killed_process_found_is_set_aside_and_what_ended_is_replaced() {
+fn unfinished_results_are_renamed_and_finished_ones_overwritten() {
     let folder = folder("aside");
     let path = folder.join("results-0-of-2.jsonl");
     let again = || ResultsWriter::create(&path, &origin(Shard::WHOLE)).unwrap();
@@ -205,7 +205,7 @@ fn files_that_do_not_belong_together_are_refused() {
 
 /// The same binary runs in two checkouts, so its results files may name different commits. They must still merge.
 #[test]
-fn one_program_in_two_folders_is_one_campaign() {
+fn results_of_one_binary_merge_despite_different_commits() {
     let folder = folder("folders");
     let (one, two) = (folder.join("one.jsonl"), folder.join("two.jsonl"));
     let ran_at = |commit: &str| {
@@ -227,7 +227,7 @@ fn one_program_in_two_folders_is_one_campaign() {
 }
 
 #[test]
-fn a_seed_that_went_two_ways_is_refused() {
+fn a_seed_with_two_event_hashes_is_refused() {
     let folder = folder("two-ways");
     let (one, two) = (folder.join("one.jsonl"), folder.join("two.jsonl"));
     write(&one, &origin(Shard::WHOLE), &[0, 1], true);
@@ -238,7 +238,7 @@ fn a_seed_that_went_two_ways_is_refused() {
 }
 
 #[test]
-fn a_file_of_something_else_is_refused_with_the_line() {
+fn a_malformed_file_is_refused_with_the_line_number() {
     let path = folder("else").join("results.jsonl");
     write(&path, &origin(Shard::WHOLE), &[0], true);
     let good = fs::read_to_string(&path).unwrap();

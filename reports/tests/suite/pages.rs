@@ -190,7 +190,7 @@ fn the_index_links_the_failures_that_have_a_page() {
 }
 
 #[test]
-fn what_was_never_reached_stands_first() {
+fn unreached_coverage_items_are_listed_first() {
     let page = index_page(&campaign());
     let place = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text} is missing"));
     assert!(place("two &lt;leaders&gt;") < place("<td>kill "));
@@ -218,7 +218,7 @@ fn the_page_of_a_failure_leads_with_verdict_and_replay() {
 }
 
 #[test]
-fn the_text_stands_alone() {
+fn the_text_report_contains_verdict_replay_events_and_members() {
     let campaign = campaign();
     let scenario = &campaign.scenarios[0];
     let text = failure_text(&campaign, scenario, &scenario.runs[1]);
@@ -244,7 +244,7 @@ fn the_text_stands_alone() {
 }
 
 #[test]
-fn junit_counts_by_its_own_words() {
+fn verdicts_map_to_junit_failures_errors_and_skips() {
     let xml = junit(&campaign());
     assert!(xml.contains("tests=\"4\" failures=\"1\" errors=\"1\" skipped=\"1\""));
 }
@@ -274,7 +274,7 @@ fn records_survive_json() {
 
 /// Faults that overlap in one lane are drawn in separate rows, so that all are visible.
 #[test]
-fn faults_that_overlap_lie_under_each_other() {
+fn overlapping_faults_are_drawn_in_separate_rows() {
     let mut campaign = campaign();
     let bar = |from_us, to_us, text: &str| Bar {
         from_us,
@@ -302,7 +302,7 @@ fn faults_that_overlap_lie_under_each_other() {
 }
 
 #[test]
-fn the_index_sums_up_what_was_done_in_all_runs() {
+fn the_index_sums_the_faults_of_all_runs() {
     let page = index_page(&campaign());
     let row = |what, runs, times| {
         format!(
@@ -316,7 +316,7 @@ fn the_index_sums_up_what_was_done_in_all_runs() {
 
 /// Some findings, such as a lack of availability, have no single event as evidence. The page shows their time instead.
 #[test]
-fn a_finding_with_a_time_tells_it() {
+fn reports_show_the_time_of_a_finding() {
     let mut campaign = campaign();
     let run = &mut campaign.scenarios[0].runs[1];
     run.findings[0].when = Some(When { began_us: 2_000_000, noticed_us: 5_010_000 });
@@ -396,7 +396,7 @@ fn the_index_sums_up_which_steps_did_nothing() {
 }
 
 #[test]
-fn of_very_many_failures_those_with_a_page_are_listed() {
+fn a_truncated_failure_list_keeps_runs_with_a_page() {
     let mut campaign = campaign();
     let runs = &mut campaign.scenarios[0].runs;
     let failed = runs[3].clone();

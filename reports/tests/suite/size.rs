@@ -122,7 +122,7 @@ fn a_page_is_smaller_than_a_megabyte_whatever_happened() {
 }
 
 #[test]
-fn what_there_is_no_room_for_is_counted() {
+fn omitted_content_is_counted_on_the_page() {
     let page = page_of(&large_run());
     for what in [
         "further findings",
@@ -138,7 +138,7 @@ fn what_there_is_no_room_for_is_counted() {
 }
 
 #[test]
-fn witnesses_are_drawn_before_all_else() {
+fn evidence_is_kept_when_a_page_is_truncated() {
     let page = page_of(&large_run());
     // Each shape is drawn twice: in the timeline of the whole run, and in the detail around the finding.
     let witnesses = page.matches("<rect class=\"witness\"").count();
@@ -148,7 +148,7 @@ fn witnesses_are_drawn_before_all_else() {
 }
 
 #[test]
-fn of_a_run_that_is_small_nothing_is_left_out() {
+fn a_small_run_is_shown_in_full() {
     let mut run = large_run();
     run.findings.truncate(1);
     run.findings[0].details.truncate(2);

@@ -21,7 +21,7 @@ mod tests {
     use super::base_seed;
 
     #[test]
-    fn a_name_has_its_seeds_for_ever() {
+    fn the_base_seed_of_a_name_is_stable() {
         assert_eq!(base_seed("12"), 12);
         assert_eq!(base_seed(""), 0xe4_4fd0_bfc1);
         assert_ne!(base_seed("9f1783e"), base_seed("9f1783f"));

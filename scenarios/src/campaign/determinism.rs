@@ -68,7 +68,7 @@ mod tests {
     use crate::campaign::{Details, run_one};
 
     #[test]
-    fn a_run_that_goes_another_way_is_an_error_of_the_harness_and_named() {
+    fn a_rerun_with_different_events_is_a_harness_error() {
         let subject = crate::campaign::find("single-member").unwrap();
         let mut run = run_one(&subject, 3, &Details::default());
         confirm(&subject, &mut run);

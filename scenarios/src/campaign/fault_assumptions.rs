@@ -169,7 +169,7 @@ mod tests {
     use crate::script::parse;
 
     #[test]
-    fn the_accounts_count_members_and_not_steps() {
+    fn outages_are_counted_per_member_and_not_per_step() {
         let script = "# A test.\nmembers 3\nduration 14s\nat 1s power-loss all\n\
                       at 1500ms restart all\nat 4s replace-member 2\nat 10s kill all\n\
                       at 10500ms restart all\nat 11s burst 100\nat 11s power-loss-in-write leader\n\

@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_at_all_is_no_pass() {
+    fn a_campaign_without_runs_is_inconclusive() {
         assert_eq!(verdict_of(&[]), Verdict::Inconclusive);
     }
 
@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn a_floor_that_is_missed_is_no_pass() {
+    fn a_missed_minimum_count_is_inconclusive() {
         let floor = |reached| vec![Floor { name: String::new(), reached, needed: 2 }];
         assert_eq!(verdict(&campaign(&[(Verdict::Pass, 9)], floor(2))), Verdict::Pass);
         assert_eq!(verdict(&campaign(&[(Verdict::Pass, 9)], floor(1))), Verdict::Inconclusive);

@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn of_many_failures_the_first_that_end_keep_their_story_and_all_are_in_order() {
+    fn results_are_ordered_and_only_the_first_finished_failures_keep_details() {
         let settings = Settings {
             title: String::new(),
             command: String::new(),

@@ -53,12 +53,12 @@ mod tests {
     }
 
     #[test]
-    fn no_task_is_no_trouble() {
+    fn an_empty_task_list_returns_no_results() {
         for_each(4, std::iter::empty::<u8>(), |_| (), |_, ()| panic!("there is no task"));
     }
 
     #[test]
-    fn an_endless_list_ends_when_a_result_says_so_and_nothing_taken_is_lost() {
+    fn stopping_an_infinite_iterator_loses_no_started_task() {
         let enough = AtomicBool::new(false);
         let tasks = (0_usize..).take_while(|_| !enough.load(Ordering::Relaxed));
         let mut numbers = Vec::new();

@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_run_thought_of_a_panic_counts_and_else_its_place() {
+    fn a_panic_is_classified_by_location_unless_the_run_classified_it() {
         let fails = |judged: Option<Judged>| {
             let slot = Slot::default();
             judged.into_iter().for_each(|judged| slot.judge(judged));

@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_few_of_each_and_one_of_each_once_there_are_many() {
+    fn each_scenario_keeps_only_one_story_after_the_total_limit() {
         let mut quota = StoryQuota::default();
         let mut kept = |scenario: usize| (0..9).filter(|_| quota.admits(scenario)).count();
         assert_eq!(kept(3), OF_ONE_MAX);

@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_begins_after_the_end() {
+    fn only_the_minimum_number_of_seeds_starts_after_the_deadline() {
         let late = |at_least| {
             let until = Some(Until { end: Some(Instant::now()), at_least });
             [batch(0..2), Batch { until, ..batch(0..u64::MAX) }]

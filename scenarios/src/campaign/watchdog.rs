@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_does_not_end_is_named_and_others_are_not() {
+    fn a_stuck_run_is_reported_by_name() {
         let (sender, receiver) = mpsc::channel();
         *LOST.lock().unwrap() = Some(sender);
         let watchdog = Watchdog::new(Patience { limit: Duration::from_millis(1), lost });

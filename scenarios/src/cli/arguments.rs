@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_also_called_a_node_and_a_seed_of_the_swarm_needs_no_name() {
+    fn inspect_accepts_the_node_alias_and_a_bare_seed() {
         for words in ["inspect swarm:7 --at 2s --member 3", "inspect 7 --at 2s --node 3"] {
             let words = std::iter::once("").chain(words.split(' '));
             let Some(Command::Inspect { run, member, .. }) =
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn the_job_for_a_fleet_says_what_is_understood() {
+    fn the_kubernetes_job_has_valid_arguments_and_a_matching_volume() {
         let job = include_str!("../../fleet/job.yaml");
         let line = job.lines().find_map(|line| line.trim().strip_prefix("args: ")).unwrap();
         let count = job.lines().find_map(|line| line.trim().strip_prefix("completions: ")).unwrap();

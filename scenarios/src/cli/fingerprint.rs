@@ -37,7 +37,7 @@ mod tests {
     use super::{DIGITS, fingerprint, hash};
 
     #[test]
-    fn a_program_has_one_fingerprint_and_another_has_another() {
+    fn the_fingerprint_is_stable_and_depends_on_the_content() {
         let own = fingerprint().expect("the test binary is readable");
         assert_eq!(own.len(), DIGITS);
         assert_eq!(fingerprint(), Some(own.clone()));

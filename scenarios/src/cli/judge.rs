@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_tells_its_run_by_its_name() {
+    fn the_run_is_derived_from_the_file_name() {
         let run = |path: &str| by_file_name(Path::new(path)).map(|run| (run.scenario, run.seed));
         assert_eq!(run("a/b/kill-leader-12.jsonl"), Some(("kill-leader".to_owned(), 12)));
         assert_eq!(run("swarm.jsonl"), None);

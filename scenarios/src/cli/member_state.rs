@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use detcd_node::raft::standing::Standing;
+use detcd_node::raft::raft_status::Standing;
 use detcd_node::watch::{End, KeyRange, Watching};
 use detcd_node::window::View;
 use reports::grouped;

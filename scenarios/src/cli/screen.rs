@@ -212,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_status_says_how_long_it_takes_where_that_is_known() {
+    fn the_status_shows_the_remaining_time_if_known() {
         let progress = |all, seconds: Option<u64>| Progress {
             done: 1_000,
             all,

@@ -14,10 +14,10 @@
 mod build_cache;
 mod compile_check;
 mod copy;
-mod hunt;
 mod openraft_source;
 mod patch;
 mod scoreboard;
+mod seed_search;
 
 use std::env;
 use std::fs;
@@ -27,9 +27,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 pub use self::compile_check::Misfit;
-pub use self::hunt::{Kill, Passed};
 pub use self::patch::Mutant;
 pub use self::scoreboard::{Row, Scoreboard, median};
+pub use self::seed_search::{Kill, Passed};
 use crate::campaign;
 
 /// The distance between the first seeds of a mutant's campaigns, so that their seed ranges do not overlap.

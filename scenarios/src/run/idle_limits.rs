@@ -83,7 +83,7 @@ fn excesses(view: &View, plan: &ClusterPlan, leases_are_over: bool) -> Vec<Strin
 mod tests {
     use std::collections::BTreeSet;
 
-    use detcd_node::raft::standing::{Role, Standing};
+    use detcd_node::raft::raft_status::{Role, Standing};
 
     use super::*;
 

@@ -84,7 +84,7 @@ fn links_have_two_ends() {
 }
 
 #[test]
-fn machines_and_links_may_work_but_badly() {
+fn disk_clock_and_link_degradations_are_parsed() {
     let text = "at 1s slow-disk leader 20 times for 2s\nat 1s fail-disk 1 sync\nat 1s fill-disk 2 for 1s\n\
                 at 1s drift 3 -100\nat 1s step-clock all 50\nat 1s delay 1 - 2 by 5ms..9ms for 1s\n\
                 at 1s lose 1 - all 20 percent for 1s\nat 1s clog 1 - 3 for 1s\nat 1s swizzle every 1s\n\
@@ -158,7 +158,7 @@ fn clients_are_an_end_of_links() {
 }
 
 #[test]
-fn writes_go_astray_in_files_of_a_name_or_in_any() {
+fn misdirect_write_takes_an_optional_file_prefix() {
     let text = "at 1s misdirect-write leader\nat 2s misdirect-write 2 files wal";
     let hit = |who, files: &str| {
         Action::Machine(who, MachineFault::MisdirectWrite { files: files.into() })
@@ -200,7 +200,7 @@ fn a_moment_may_be_a_range() {
 }
 
 #[test]
-fn floors_count_by_name() {
+fn a_minimum_count_names_its_counter() {
     let plan = plan("check resumed-watches >= 3");
     assert_eq!(plan.floors[0].counter, Counter::ResumedWatches);
     assert_eq!(plan.floors[0].at_least, 3);
@@ -252,7 +252,7 @@ fn errors_name_the_line_and_the_word() {
 }
 
 #[test]
-fn what_no_cluster_would_start_with_is_refused() {
+fn invalid_cluster_settings_are_refused() {
     let cases = [
         (
             "election-timeout 0s",
@@ -282,7 +282,7 @@ fn what_no_cluster_would_start_with_is_refused() {
 }
 
 #[test]
-fn what_no_run_would_come_to_the_end_of_is_refused() {
+fn out_of_range_durations_and_counts_are_refused() {
     let cases = [
         ("duration 999999999s", "line 2: `999999999s` is more than 3600s"),
         ("duration 0s", "line 2: 0s is less than 1ms"),
@@ -312,7 +312,7 @@ fn a_setting_is_given_once() {
 }
 
 #[test]
-fn a_script_says_what_it_shows() {
+fn a_script_needs_a_description() {
     let error = parse("test", "members 3\n").expect_err("it is refused");
     assert_eq!(error.to_string(), "line 1: the first comment must say what the scenario shows");
 }

@@ -60,7 +60,7 @@ fn send(signal: &str, child: &Child) {
 }
 
 #[test]
-fn a_campaign_that_is_asked_to_stop_tells_of_what_it_did() {
+fn a_campaign_stopped_by_a_signal_writes_its_report() {
     for signal in ["-INT", "-TERM"] {
         let folder = folder(&format!("stopped{signal}"));
         let child = under_way(&folder, &MANY);
@@ -75,7 +75,7 @@ fn a_campaign_that_is_asked_to_stop_tells_of_what_it_did() {
 }
 
 #[test]
-fn a_soak_without_end_ends_well_when_it_is_stopped() {
+fn an_unlimited_soak_counts_as_complete_after_a_signal() {
     let folder = folder("soak");
     let child = under_way(&folder, &["soak", "--base-seed", "0"]);
     send("-TERM", &child);
@@ -89,7 +89,7 @@ fn a_soak_without_end_ends_well_when_it_is_stopped() {
 }
 
 #[test]
-fn what_a_killed_campaign_found_outlives_what_is_run_after_it() {
+fn later_commands_keep_the_results_of_a_killed_campaign() {
     let folder = folder("killed");
     let mut child = under_way(&folder, &MANY);
     child.kill().expect("it runs");

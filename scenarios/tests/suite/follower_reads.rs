@@ -34,13 +34,13 @@ fn rounds(members: usize) -> (usize, usize) {
 }
 
 #[test]
-fn a_leader_of_three_believes_the_follower_that_asks() {
+fn a_follower_read_needs_no_quorum_round_with_three_members() {
     let (answered, confirmed) = rounds(3);
     assert!(answered > 50 && confirmed == 0, "{confirmed} of {answered}");
 }
 
 #[test]
-fn a_leader_of_five_asks_others_as_well() {
+fn a_follower_read_needs_a_quorum_round_with_five_members() {
     let (answered, confirmed) = rounds(5);
     assert!(answered > 50 && confirmed == answered, "{confirmed} of {answered}");
 }

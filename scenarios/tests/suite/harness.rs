@@ -45,7 +45,7 @@ fn h1_a_run_that_must_fail_fails() {
 }
 
 #[test]
-fn a_promise_about_nobody_is_told() {
+fn check_serves_fails_if_it_selects_no_member() {
     let run = run(plan("members 3\nduration 4s\nat 2s check serves through learner within 1s\n"));
     assert_eq!(run.verdict, Verdict::Violation, "{:?}", found(&run));
     let [(checker, message)] = found(&run)[..] else { panic!("{:?}", found(&run)) };
@@ -54,13 +54,13 @@ fn a_promise_about_nobody_is_told() {
 }
 
 #[test]
-fn the_same_run_without_its_reason_to_fail_passes() {
+fn a_run_with_a_harmless_fault_passes() {
     let run = run(plan(QUIET));
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", found(&run));
 }
 
 #[test]
-fn h4_a_run_in_which_too_little_happens_shows_nothing() {
+fn h4_a_run_below_a_minimum_count_is_inconclusive() {
     let mut plan = plan(QUIET);
     plan.floors.push(Floor { counter: Counter::Crashes, at_least: 1 });
     let run = run(plan);
@@ -70,7 +70,7 @@ fn h4_a_run_in_which_too_little_happens_shows_nothing() {
 }
 
 #[test]
-fn h5_a_fault_that_hits_nobody_shows_nothing() {
+fn h5_a_fault_that_affects_no_member_is_inconclusive() {
     // The cluster has no learner, so `kill learner` affects no member.
     let run = run(plan(&format!("{QUIET}at 2s kill learner\n")));
     assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", found(&run));
@@ -78,7 +78,7 @@ fn h5_a_fault_that_hits_nobody_shows_nothing() {
 }
 
 #[test]
-fn what_is_done_to_a_member_that_is_gone_hits_nobody() {
+fn a_fault_for_a_replaced_member_does_not_hit_its_replacement() {
     // Member 2's replacement reuses its machine, so `fill-disk 2` must not hit the replacement.
     let script = "members 3\nclients 2\nduration 12s\nat 1s lose-disk 2\nat 2s replace-member 2\n\
                   at 8s fill-disk 2 for 2s\nat 8s burst 50\n";
@@ -107,7 +107,7 @@ fn no_disk_is_damaged_while_the_membership_is_changed() {
 /// The harness uses the reported membership to decide which disks it may damage without losing a quorum. If a restarted
 /// member reported a wrong membership, the harness would damage disks that the cluster needs.
 #[test]
-fn who_starts_again_tells_of_its_membership() {
+fn a_restarted_member_reports_its_membership() {
     let script = "members 3\nduration 4s\nat 1s power-loss all\nat 1500ms restart all\n";
     let ran = simulate(&plan(script), 7, &Options::default());
     let mut starts = BTreeMap::new();

@@ -7,7 +7,7 @@ use scenarios::panics::Slot;
 use scenarios::run::{Options, inspect, simulate};
 
 #[test]
-fn looking_changes_nothing_before_the_moment() {
+fn inspection_does_not_change_earlier_events() {
     let plan = find("power-loss-all").expect("it is in the library").plan(3);
     let options = Options { is_recorded: true, ..Options::default() };
     let whole = simulate(&plan, 3, &options).recording.events;
@@ -24,7 +24,7 @@ fn looking_changes_nothing_before_the_moment() {
 }
 
 #[test]
-fn what_is_durable_is_what_a_member_told_and_no_more_than_it_sees() {
+fn the_durable_log_covers_the_reported_index_and_is_within_the_current_log() {
     let plan = find("power-loss-all").expect("it is in the library").plan(3);
     let mut ahead = 0;
     for millis in (1_000..2_000).step_by(250) {

@@ -75,7 +75,7 @@ fn behind(last: LogId, by: u64) -> LogId {
 }
 
 #[test]
-fn a_run_tells_whatever_an_invariant_looks_at() {
+fn a_run_reports_every_fact_that_the_invariants_need() {
     assert_eq!(raft::check(history()), Verdict::Pass);
     let kind = |fact: &Fact| match fact {
         Fact::Started { vote: None, .. } => "started",
@@ -134,7 +134,7 @@ fn a_run_tells_whatever_an_invariant_looks_at() {
 }
 
 #[test]
-fn what_is_committed_is_not_made_up_of_what_is_applied() {
+fn commits_are_reported_independently_of_applied_entries() {
     let is_apart = |(_, member, fact): &(usize, MemberId, &Fact)| {
         let Fact::Committed { last } = fact else { return false };
         !facts().any(|(_, other, fact)| {

@@ -1,11 +1,11 @@
 //! All integration tests, in one binary because linking against the store is slow.
 
-mod beginnings;
 mod command;
 mod determinism;
 mod fixed_seeds;
 mod follower_reads;
 mod harness;
+mod history_prefixes;
 mod inspect;
 mod invariants;
 mod language;

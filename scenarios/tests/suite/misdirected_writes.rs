@@ -38,7 +38,7 @@ fn a_log_with_a_hole_is_refused() {
 }
 
 #[test]
-fn what_was_acknowledged_is_kept_by_the_others_and_the_accounts_tell() {
+fn a_misdirected_write_is_counted_and_loses_no_acknowledged_data() {
     let plan = plan("at 1s misdirect-write hit files wal\n");
     let run = run_one(&Subject::Script(plan), 7, &Details::default());
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", run.findings);
@@ -48,7 +48,7 @@ fn what_was_acknowledged_is_kept_by_the_others_and_the_accounts_tell() {
 }
 
 #[test]
-fn a_write_that_never_came_shows_nothing() {
+fn a_misdirection_that_hits_no_write_is_inconclusive() {
     let plan = plan("at 1s misdirect-write hit files nobody-writes-this\n");
     let run = run_one(&Subject::Script(plan), 7, &Details::default());
     assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", run.findings);

@@ -40,7 +40,7 @@ fn row(mutant: &Mutant, fate: &Fate) -> Row {
 }
 
 #[test]
-fn a_row_is_there_once_it_is_added_and_is_not_tried_again() {
+fn results_are_saved_at_once_and_reused_when_resuming() {
     let folder = folder("rows");
     let all = mutants();
     let [one, two, three] = &all[..] else { panic!("there are {}", all.len()) };

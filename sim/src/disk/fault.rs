@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::disk::call::Call;
-use crate::disk::site::files_like;
+use crate::disk::fault_sites::files_like;
 
 /// How often a fault happens.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

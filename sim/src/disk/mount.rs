@@ -9,7 +9,7 @@ use crate::disk::SECTOR_BYTES;
 use crate::disk::call::Call;
 use crate::disk::device::Shared;
 use crate::disk::directory::FileId;
-use crate::disk::site::{Place, Strike};
+use crate::disk::fault_sites::{Place, Strike};
 use crate::disk::state::{State, eio};
 use crate::memory::uncharged;
 use crate::trace::Value;

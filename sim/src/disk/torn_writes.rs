@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_synced_is_at_risk_and_what_is_alike_is_not() {
+    fn only_unsynced_bytes_that_changed_are_at_risk() {
         let mut image = Image::default();
         image.write(0, &[1; 1024]);
         assert_eq!(image.at_risk(1024), Some(0));
@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_failed_sync_gave_up_stays_readable_but_never_becomes_durable() {
+    fn data_of_a_failed_sync_stays_readable_but_never_becomes_durable() {
         let mut image = Image::default();
         image.write(0, &[1; 1024]);
         image.sync();

@@ -97,7 +97,7 @@ fn cluster_survives_the_power_loss_of_its_leader_and_replays() {
 /// Member 2's log syncs succeed without making data durable. The simulator must notice this when it compares the
 /// member's durability reports with its disk.
 #[test]
-fn a_disk_whose_syncs_lie_is_seen_through() {
+fn syncs_without_effect_are_detected() {
     let (sound, lying) = sim::run(11, || async {
         let world = World::new(Trace::default(), NetworkOptions::default());
         let cluster = Cluster::boot(&world, &ClusterConfig::default());

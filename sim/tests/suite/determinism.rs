@@ -192,7 +192,7 @@ impl BuildHasher for AmbientOrder {
 }
 
 #[test]
-fn a_seed_gives_the_same_run_on_any_thread_and_others_do_not() {
+fn a_seed_gives_the_same_run_on_any_thread_and_different_seeds_differ() {
     let mut digests = HashSet::new();
     for seed in 0..4 {
         let runs: Vec<_> = std::thread::scope(|scope| {

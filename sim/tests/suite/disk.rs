@@ -33,7 +33,7 @@ fn prepared(disk: &SimDisk) -> Arc<dyn File> {
 }
 
 #[test]
-fn what_was_synced_survives_and_the_rest_may() {
+fn any_subset_of_unsynced_sectors_may_survive_a_power_loss() {
     let mut survived = [0; 8];
     for seed in 0..200 {
         let disk = disk(seed);
@@ -82,7 +82,7 @@ fn a_removed_file_lives_as_long_as_its_handle() {
 }
 
 #[test]
-fn a_failed_sync_loses_what_was_pending_for_good() {
+fn data_of_a_failed_sync_is_lost_despite_a_later_sync() {
     let disk = disk(1);
     let file = prepared(&disk);
     disk.set_faults(|faults| drop(faults.fails.insert(Call::Sync, Aim::next(""))));
@@ -151,7 +151,7 @@ fn sectors_break_bits_flip_and_writes_go_astray() {
 }
 
 #[test]
-fn a_write_that_went_astray_is_remembered_with_what_follows_it() {
+fn a_misdirected_write_records_whether_later_data_was_synced() {
     let disk = disk(1);
     let file = prepared(&disk);
     let astray = || disk.astray().into_iter().next_back().expect("a write went astray");
@@ -202,7 +202,7 @@ fn a_write_that_went_astray_is_remembered_with_what_follows_it() {
 }
 
 #[test]
-fn what_lies_in_one_sector_is_put_over_another_for_good() {
+fn misplacing_a_sector_durably_overwrites_the_target() {
     let disk = disk(1);
     let file = prepared(&disk);
     file.write_at(0, &[[1; 512], [2; 512], [3; 512]].concat()).unwrap();
@@ -262,7 +262,7 @@ fn power_is_lost_in_the_chosen_call_of_the_chosen_files() {
 }
 
 #[test]
-fn every_call_fails_when_it_is_to_and_changes_nothing() {
+fn every_call_can_be_made_to_fail_without_effect() {
     for call in Call::ALL {
         let disk = disk(1);
         let file = prepared(&disk);
@@ -294,7 +294,7 @@ fn every_call_fails_when_it_is_to_and_changes_nothing() {
 }
 
 #[test]
-fn what_is_called_and_what_strikes_is_counted_for_each_kind_of_file() {
+fn calls_and_faults_are_counted_by_file_name_pattern() {
     let disk = disk(1);
     let mount = disk.mount();
     for number in 0..3 {
@@ -350,7 +350,7 @@ fn counters_count() {
 }
 
 #[test]
-fn input_and_output_takes_time_one_after_the_other() {
+fn concurrent_disk_operations_are_served_sequentially() {
     for seed in 0..20 {
         run(seed, || async {
             let world = World::new(Trace::default(), NetworkOptions::default());
@@ -374,7 +374,7 @@ fn input_and_output_takes_time_one_after_the_other() {
 }
 
 #[test]
-fn a_stall_of_some_files_holds_up_nobody_else() {
+fn a_stalled_file_does_not_delay_other_files() {
     for seed in 0..20 {
         run(seed, || async {
             let world = World::new(Trace::default(), NetworkOptions::default());

@@ -258,7 +258,7 @@ async fn streamed(host: &Host, asks_for_progress: bool, read_max: usize) -> (usi
 }
 
 #[test]
-fn what_is_left_of_a_request_goes_when_its_answer_has_ended_or_nobody_reads_it() {
+fn the_request_stream_is_dropped_when_the_response_ends_or_is_dropped() {
     run(1, || async {
         let (_world, _server, client) = world(&Trace::default());
         R::sleep(SECOND).await;
@@ -272,7 +272,7 @@ fn what_is_left_of_a_request_goes_when_its_answer_has_ended_or_nobody_reads_it()
 }
 
 #[test]
-fn an_idle_connection_is_not_asked_for_signs_of_life_and_a_used_one_is() {
+fn keep_alive_pings_are_sent_only_during_requests() {
     run(1, || async {
         let (_world, server, client) = world(&Trace::default());
         R::sleep(SECOND).await;
@@ -295,7 +295,7 @@ fn an_idle_connection_is_not_asked_for_signs_of_life_and_a_used_one_is() {
 }
 
 #[test]
-fn a_connection_that_takes_no_more_requests_is_closed_while_an_answer_still_comes() {
+fn a_draining_connection_counts_as_closed_but_keeps_its_open_streams() {
     run(1, || async {
         let (_world, _server, client) = world(&Trace::default());
         R::sleep(SECOND).await;

@@ -68,7 +68,7 @@ async fn enable(host: &ClientHost) {
 }
 
 #[test]
-fn g80_every_member_knows_a_token_until_the_clock_ends_it_or_users_change() {
+fn g80_every_member_accepts_a_jwt_until_it_expires_or_the_auth_revision_changes() {
     run(1, || async {
         let world = World::new(Trace::default(), NetworkOptions::default());
         let jwt = JwtOptions {

@@ -80,7 +80,7 @@ async fn torn_apart(seed: u64) -> (Cluster, ClientHost, usize) {
 }
 
 #[test]
-fn whoever_requires_a_leader_is_told_at_once_and_others_soon() {
+fn without_a_leader_hasleader_requests_fail_at_once_and_other_requests_soon() {
     run(1, || async {
         let (cluster, host, leader) = torn_apart(1).await;
         let members: Vec<usize> = cluster.members().collect();
@@ -174,7 +174,7 @@ fn a_watch_that_requires_a_leader_ends_without_one_and_others_stay() {
 }
 
 #[test]
-fn a_request_that_nobody_answers_ends_in_time() {
+fn a_put_to_an_isolated_leader_fails_within_the_request_timeout() {
     run(3, || async {
         let world = World::new(Trace::default(), NetworkOptions::default());
         let cluster = Cluster::boot(&world, &ClusterConfig::default());
@@ -218,7 +218,7 @@ async fn status(client: &ClientHost, member: usize) -> (u64, Vec<String>) {
 }
 
 #[test]
-fn who_hears_nothing_from_a_leader_or_a_quorum_reports_no_leader() {
+fn an_isolated_member_reports_no_leader() {
     run(3, || async {
         let world = World::new(Trace::default(), NetworkOptions::default());
         let cluster = Cluster::boot(&world, &ClusterConfig::default());

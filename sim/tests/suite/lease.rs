@@ -128,7 +128,7 @@ where
 }
 
 #[test]
-fn lease_that_is_kept_alive_outlives_its_leaders_and_ends_soon_after() {
+fn a_lease_survives_leader_changes_and_expires_after_renewals_stop() {
     for seed in 0..6 {
         run(seed, move |asker, cluster| async move {
             asker.grant(7).await;
@@ -154,7 +154,7 @@ fn lease_that_is_kept_alive_outlives_its_leaders_and_ends_soon_after() {
 }
 
 #[test]
-fn new_leader_gives_a_lease_its_time_anew_and_no_more() {
+fn a_new_leader_extends_a_lease_by_at_most_its_ttl() {
     for seed in 0..4 {
         run(seed, move |asker, cluster| async move {
             asker.grant(7).await;

@@ -1,14 +1,14 @@
 //! All integration tests, in one binary because linking against the store is slow.
 
+mod bootstrap;
 mod cluster;
 mod compaction;
-mod crowd;
 mod determinism;
 mod disk;
 mod elections;
 mod floods;
-mod founding;
 mod grpc;
+mod idle_connections;
 mod jwt;
 mod leaderless;
 mod lease;

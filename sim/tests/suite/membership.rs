@@ -75,21 +75,21 @@ fn add_while_one_is_gone(seed: u64, end: Ending) {
 }
 
 #[test]
-fn nobody_is_added_from_the_moment_that_a_member_is_killed() {
+fn member_add_is_refused_as_soon_as_a_member_is_killed() {
     for seed in 0..4 {
         add_while_one_is_gone(seed, |cluster, member| cluster.kill(member));
     }
 }
 
 #[test]
-fn nobody_is_added_from_the_moment_that_a_member_falls_silent() {
+fn member_add_is_refused_as_soon_as_a_member_loses_power() {
     for seed in 0..4 {
         add_while_one_is_gone(seed, |cluster, member| cluster.power_loss(member));
     }
 }
 
 #[test]
-fn nobody_is_added_from_the_moment_that_a_new_leader_loses_a_follower() {
+fn member_add_is_refused_as_soon_as_a_new_leader_loses_a_follower() {
     // A new leader counts a follower as available as soon as the follower has answered. If that follower is killed
     // right after the election, the leader must still refuse `MemberAdd`.
     for seed in 0..4 {

@@ -61,7 +61,7 @@ fn simulate<F: Future<Output = ()> + 'static>(test: fn(Pair) -> F) {
 }
 
 #[test]
-fn bytes_arrive_in_order_after_the_latency_and_end_with_the_end() {
+fn bytes_arrive_in_order_and_shutdown_closes_one_direction() {
     simulate(|pair| async move {
         let (mut client, mut server) = pair.connect().await;
         let begin = SimInstant::now();
@@ -218,7 +218,7 @@ fn a_reset_reaches_both_ends_and_a_writer_that_is_held_back() {
 }
 
 #[test]
-fn the_peers_of_a_killed_process_are_told() {
+fn the_peers_of_a_killed_process_see_eof_and_then_a_reset() {
     simulate(|pair| async move {
         let (mut client, mut server) = pair.connect().await;
         client.write_all(b"x").await.unwrap();
@@ -309,7 +309,7 @@ async fn send_words(mut stream: Connection, mut source: Source, count: u32) {
 }
 
 #[test]
-fn what_arrives_is_what_was_sent_whatever_happens_to_the_links() {
+fn data_arrives_intact_under_random_link_faults() {
     for seed in 0..30 {
         run(seed, || async {
             let pair = Pair::new();
@@ -357,7 +357,7 @@ fn what_arrives_is_what_was_sent_whatever_happens_to_the_links() {
 }
 
 #[test]
-fn a_connection_that_was_forgotten_is_silent_until_an_end_gives_it_up() {
+fn a_half_open_connection_drops_data_until_one_end_closes_it() {
     simulate(|pair| async move {
         let listener = pair.listen().await;
         let mut client = pair.client.network().connect("server:2379").await.expect("it listens");
@@ -386,7 +386,7 @@ fn a_connection_that_was_forgotten_is_silent_until_an_end_gives_it_up() {
 }
 
 #[test]
-fn who_gives_up_silent_connections_leaves_the_others_alone() {
+fn resetting_half_open_connections_spares_healthy_connections() {
     simulate(|pair| async move {
         let listener = pair.listen().await;
         let network = pair.world.network();
@@ -407,7 +407,7 @@ fn who_gives_up_silent_connections_leaves_the_others_alone() {
 }
 
 #[test]
-fn what_waits_for_a_narrow_link_leaves_when_it_becomes_wide() {
+fn queued_data_is_sent_when_the_bandwidth_limit_is_lifted() {
     simulate(|pair| async move {
         let (mut client, mut server) = pair.connect().await;
         let network = pair.world.network();

@@ -58,14 +58,14 @@ fn pinging(distance: Duration, has_stream: bool) -> (Option<usize>, Vec<u8>) {
 }
 
 #[test]
-fn g96_pings_at_a_distance_are_answered() {
+fn g96_pings_at_the_allowed_interval_are_answered() {
     let (ended, told) = pinging(6 * SECOND, true);
     assert_eq!(ended, None);
     assert_eq!(told, frame(PING, 1, 0, &[7; 8]), "the last ping is acknowledged");
 }
 
 #[test]
-fn g96_who_pings_too_often_is_told_to_calm_down() {
+fn g96_a_client_that_pings_too_often_is_disconnected() {
     for (distance, has_stream) in [(4 * SECOND, true), (60 * SECOND, false)] {
         let (ended, told) = pinging(distance, has_stream);
         assert!(ended.is_some_and(|pings| (3..8).contains(&pings)), "{ended:?} pings");

@@ -88,7 +88,7 @@ fn panicking(is_kept: bool) -> std::thread::Result<(Option<Panic>, usize)> {
 }
 
 #[test]
-fn a_panic_on_a_machine_ends_the_run_or_is_kept() {
+fn a_panic_on_a_machine_ends_the_run_unless_panics_are_caught() {
     let (kept, answer) = panicking(true).expect("the run goes on");
     let Panic { machine, at, message } = kept.expect("there was one");
     assert_eq!((machine.as_str(), message.as_str(), answer), ("n1", "the first", 7));
@@ -98,7 +98,7 @@ fn a_panic_on_a_machine_ends_the_run_or_is_kept() {
 }
 
 #[test]
-fn a_panic_of_the_world_itself_ends_the_run_although_those_of_machines_are_kept() {
+fn a_panic_outside_machines_always_ends_the_run() {
     let told = catch_unwind(|| {
         run(3, || async {
             let world = World::new(Trace::default(), NetworkOptions::default());
@@ -112,7 +112,7 @@ fn a_panic_of_the_world_itself_ends_the_run_although_those_of_machines_are_kept(
 }
 
 #[test]
-fn a_paused_process_stands_still_and_goes_on() {
+fn a_paused_process_makes_no_progress_until_resumed() {
     run(1, || async {
         let (host, ticks) = (host(), Arc::new(AtomicU32::new(0)));
         let count = Arc::clone(&ticks);
@@ -189,7 +189,7 @@ fn blocking_work_of_a_killed_process_is_not_done_later() {
 }
 
 #[test]
-fn a_disk_that_stalled_before_its_machine_was_started_again_holds_nothing_up() {
+fn an_earlier_disk_stall_does_not_delay_a_restarted_process() {
     for seed in 0..20 {
         run(seed, move || async move {
             let host = host();

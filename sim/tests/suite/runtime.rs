@@ -154,7 +154,7 @@ fn blocking_work_is_done_although_nobody_waits_for_it() {
 }
 
 #[test]
-fn nothing_of_a_run_outlives_it() {
+fn all_tasks_are_dropped_at_the_end_of_a_run() {
     /// Waits forever. The task itself owns the channel that holds its waker, so it keeps itself alive.
     async fn wait(held: Arc<()>) {
         let (_keep, mut never) = tokio::sync::mpsc::channel::<()>(1);

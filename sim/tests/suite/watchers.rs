@@ -94,6 +94,6 @@ fn a_hundred_thousand_watchers_on_one_stream_receive_every_event_in_order() {
 }
 
 #[test]
-fn thousands_of_streams_are_told_everything_in_order() {
+fn thousands_of_streams_receive_every_event_in_order() {
     told(3_000, 1);
 }

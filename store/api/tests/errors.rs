@@ -11,7 +11,7 @@ use tonic::{Code, Status};
 const TABLE: &str = include_str!("errors.txt");
 
 #[test]
-fn every_row_with_a_fixed_text_is_there_in_order() {
+fn errors_match_the_expected_codes_and_texts_in_order() {
     let rows: Vec<_> = TABLE.lines().collect();
     assert_eq!(rows.len(), 76);
     assert_eq!(Error::ALL.len(), rows.len());
@@ -24,7 +24,7 @@ fn every_row_with_a_fixed_text_is_there_in_order() {
 }
 
 #[test]
-fn rows_are_named_once_and_only_the_variable_ones_are_absent() {
+fn the_table_omits_only_errors_with_variable_text() {
     let named: BTreeSet<u32> =
         TABLE.lines().map(|row| row[1..].split_once(' ').unwrap().0.parse().unwrap()).collect();
     let absent: Vec<u32> = (1..=78).filter(|row| !named.contains(row)).collect();
@@ -50,7 +50,7 @@ fn codes_that_differ_from_the_declared_ones_are_those_seen_on_the_wire() {
 }
 
 #[test]
-fn a_reason_without_a_status_names_its_code() {
+fn a_cancel_reason_includes_the_grpc_code() {
     assert_eq!(
         Error::PermissionDenied.with_code_in_text(),
         "rpc error: code = PermissionDenied desc = etcdserver: permission denied"

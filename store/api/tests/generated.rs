@@ -18,7 +18,7 @@ const PROTOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/proto");
 const COMMITTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/generated");
 
 #[test]
-fn generated_code_is_what_the_protos_say() {
+fn generated_code_matches_the_proto_files() {
     let fresh = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("generated");
     if fresh.exists() {
         fs::remove_dir_all(&fresh).unwrap();

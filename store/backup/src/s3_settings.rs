@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn values_that_fit_no_request_are_refused() {
+    fn invalid_header_values_and_urls_are_rejected() {
         assert!(problem(false, &[ENDPOINT, (ID.0, "a\nb"), SECRET]).unwrap().contains(ID.0));
         for url in ["127.0.0.1:9000", "http://", "http://127.0.0.1:99999", "http://127.0.0.1/a b"] {
             assert!(

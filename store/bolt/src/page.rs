@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_meta_survives_its_encoding_and_no_flipped_bit() {
+    fn a_meta_page_round_trips_and_corruption_is_detected() {
         let meta = Meta { page_bytes: 4096, root: 7, free_list: 2, end: 9, transaction: 3 };
         let bytes = meta.encode();
         assert_eq!(Meta::decode(&bytes), Ok(meta));

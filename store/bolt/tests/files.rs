@@ -93,7 +93,7 @@ proptest! {
     }
 
     #[test]
-    fn damage_is_an_error_or_invisible_but_never_a_panic(
+    fn reading_a_damaged_file_never_panics(
         content in content(),
         damage in prop::collection::vec((any::<u32>(), any::<u8>()), 1..30),
         cut in any::<Option<u32>>(),
@@ -153,7 +153,7 @@ fn a_value_larger_than_many_pages_is_read_back() {
 }
 
 #[test]
-fn either_meta_page_will_do() {
+fn one_valid_meta_page_is_enough() {
     let content = numbered(10, b"v");
     let file = write(&content);
     for page in [0, 1] {
@@ -168,7 +168,7 @@ fn either_meta_page_will_do() {
 }
 
 #[test]
-fn a_tree_that_goes_round_in_circles_ends() {
+fn a_cycle_in_the_tree_is_an_error() {
     let content = numbered(10_000, b"value");
     let mut file = write(&content);
     // Creates cycles: every child pointer of a branch page is set to that page itself.

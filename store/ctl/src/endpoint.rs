@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_socket_has_a_path_and_the_name_of_its_file() {
+    fn a_unix_socket_uses_its_file_name_as_server_name() {
         for (text, path, security, name) in [
             ("unix:///run/etcd.sock", "/run/etcd.sock", Security::ByFlags, "etcd.sock"),
             ("unix://localhost:1234", "localhost:1234", Security::ByFlags, "localhost"),

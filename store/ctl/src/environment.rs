@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_variable_says_stands_before_the_arguments() {
+    fn variables_become_flags_before_the_arguments() {
         let variables = [
             ("ETCDCTL_WRITE_OUT", "json"),
             ("ETCDCTL_ENDPOINTS", "a:1,b:2"),
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flag_and_its_variable_are_one_too_many() {
+    fn setting_both_a_flag_and_its_variable_is_an_error() {
         for (flag, name) in [
             ("--endpoints=c:3", "ETCDCTL_ENDPOINTS"),
             ("--endpoints", "ETCDCTL_ENDPOINTS"),
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn switches_have_the_values_of_go() {
+    fn boolean_flags_accept_go_spellings() {
         let hex = |value| {
             let variables = [("ETCDCTL_HEX", value), ("ETCDCTL_INSECURE_TRANSPORT", value)];
             let global = Cli::from_arguments(merge(&["get", "a"], &variables)?)?.global;

@@ -33,7 +33,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_closed_pipe_is_a_success() {
+    fn a_broken_pipe_exits_with_0_and_other_write_errors_with_1() {
         let code = |kind| write(&mut Broken(kind), b"text").unwrap_err().code;
         assert_eq!(code(ErrorKind::BrokenPipe), 0);
         assert_eq!(code(ErrorKind::StorageFull), 1);

@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_time_left_follows_from_the_time_so_far() {
+    fn the_remaining_time_is_estimated_from_the_elapsed_time() {
         let at = |done, seconds| line("saving", done, 200, Duration::from_secs(seconds));
         assert_eq!(at(0, 5), "saving: [--------------------] 0 %");
         assert_eq!(at(50, 0), "saving: [#####---------------] 25 %");

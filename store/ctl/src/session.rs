@@ -16,8 +16,8 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::cli::Global;
 use crate::failure::{Failure, TIME_IS_UP};
-use crate::inspection::InspectedChannel;
 use crate::login::Login;
+use crate::message_limits::InspectedChannel;
 use crate::transport::Transport;
 
 /// Pause between two attempts to reach an endpoint.
@@ -315,7 +315,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lost_connection_is_no_wrong_password() {
+    fn a_lost_connection_does_not_count_as_a_rejected_login() {
         let lost = Status::unknown("Service was not ready: HTTP/2: broken pipe");
         assert!(!login_failure(lost).is_of_connection());
         assert!(login_failure(Error::AuthFailed.into()).is_of_connection());

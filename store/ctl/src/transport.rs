@@ -20,7 +20,7 @@ use tokio_rustls::client::TlsStream;
 use crate::cli::Global;
 use crate::endpoint::{Address, Endpoint, Security};
 use crate::failure::Failure;
-use crate::inspection::Inspection;
+use crate::message_limits::Inspection;
 use crate::tls::{self, Files};
 
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);

@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn what_makes_no_sense_is_refused_with_its_line() {
+    fn a_malformed_line_is_rejected_and_quoted_in_the_error() {
         let refused = parse(["bad("]).unwrap_err();
         let text = "malformed comparison: bad(; got bad(\"\")  \"\"";
         assert_eq!((refused.text.as_deref(), refused.code), (Some(text), 3));

@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_for_people_has_columns() {
+    fn the_console_format_has_tab_separated_columns() {
         let line = logged(Format::Console, log);
         let columns: Vec<&str> = line.trim_end().split('\t').collect();
         assert_eq!(

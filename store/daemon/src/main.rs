@@ -12,6 +12,7 @@ mod log_file;
 mod log_format;
 mod log_rotation;
 mod logging;
+mod no_fsync;
 mod profiles;
 mod proxy;
 mod reload;
@@ -22,7 +23,6 @@ mod srv;
 mod startup;
 mod systemd;
 mod traces;
-mod unsynced;
 
 use std::ffi::c_int;
 use std::io::{self, Write as _};
@@ -41,10 +41,10 @@ use detcd_node::version;
 use self::audit::AuditLog;
 use self::data_dir::DataDir;
 use self::logging::Log;
+use self::no_fsync::Unsynced;
 use self::reload::Reloads;
 use self::settings::{Refusal, Settings, Task};
 use self::signals::{EndSignal, STOP_LIMIT};
-use self::unsynced::Unsynced;
 
 /// Uses mimalloc, because after a large read glibc's allocator keeps most of the freed memory
 /// instead of returning it to the operating system.

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn without_space_only_what_takes_space_is_refused() {
+    fn a_nospace_alarm_refuses_only_commands_that_need_space() {
         let alarms = with(&[AlarmKind::NoSpace]);
         let put = || TxnOp::Put(Put::default());
         let nested = TxnOp::Txn(Txn { failure: vec![put()], ..Txn::default() });

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_do_not_run_together() {
+    fn field_boundaries_affect_the_digest() {
         assert_ne!(of(&[b"ab", b"c"]), of(&[b"a", b"bc"]));
         assert_ne!(of(&[b"", b"a"]), of(&[b"a", b""]));
         assert_ne!(of(&[b"a"]), of(&[b"a\0"]));

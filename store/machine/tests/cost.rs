@@ -48,14 +48,14 @@ fn chunks(machine: &Machine, store: &Store, range: &Range) -> Vec<Chunk> {
 }
 
 #[test]
-fn deleted_keys_cost_a_range_at_the_current_revision_nothing() {
+fn a_range_at_the_current_revision_skips_deleted_keys() {
     let (machine, store) = graveyard();
     let chunks = chunks(&machine, &store, &all());
     assert!(matches!(chunks[..], [Chunk::Rows(_), Chunk::Done]), "{chunks:?}");
 }
 
 #[test]
-fn counting_walks_neither_now_nor_a_moment_ago() {
+fn counting_at_the_current_or_a_recent_revision_scans_no_keys() {
     let (machine, store) = graveyard();
     let oldest = machine.revision() - 1;
     for (revision, count) in [(0, 1), (oldest, KEYS), (oldest - 1, KEYS - 1)] {
@@ -67,7 +67,7 @@ fn counting_walks_neither_now_nor_a_moment_ago() {
 }
 
 #[test]
-fn page_costs_its_own_length() {
+fn a_limited_range_visits_only_limit_plus_one_keys() {
     let (machine, store) = graveyard();
     let revision = machine.revision() - 1;
     let range = Range { revision, limit: 5, ..all() };

@@ -68,7 +68,7 @@ fn put(buffer: &Buffer, key_length: usize) -> Put {
 }
 
 #[test]
-fn what_stays_of_a_command_shares_no_memory_with_it() {
+fn applied_commands_do_not_keep_the_request_buffer_alive() {
     let buffer = Buffer::new();
     let lease = LeaseCommand::Grant(LeaseGrant { id: 7, ttl: 60 });
     let role = || "role".to_owned();

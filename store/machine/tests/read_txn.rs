@@ -43,7 +43,7 @@ fn read(key: &'static str, revision: i64) -> TxnOp {
 }
 
 #[test]
-fn read_only_txn_shows_what_apply_shows_and_changes_nothing() {
+fn read_txn_returns_the_same_result_as_apply_and_changes_nothing() {
     let (mut machine, rows) = two_keys();
     let compare = Compare {
         key: "a".into(),

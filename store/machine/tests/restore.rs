@@ -45,14 +45,14 @@ fn restore(rows: &[(Revision, Row)]) -> Result<Machine, RestoreError> {
 }
 
 #[test]
-fn nothing_kept_is_an_empty_store() {
+fn restoring_without_data_gives_an_empty_store() {
     let machine = Restorer::new([]).unwrap().finish().unwrap();
     assert_eq!((machine.revision(), machine.compact_revision()), (1, -1));
     assert_eq!(machine.digest(), Machine::new().digest());
 }
 
 #[test]
-fn what_compaction_leaves_of_a_history_is_taken() {
+fn a_partly_compacted_history_is_accepted() {
     assert!(restore(&[(at(4), value(4, 2, 3)), (at(5), value(5, 2, 4))]).is_ok());
     assert!(restore(&[(at(4), tombstone()), (at(5), value(5, 5, 1))]).is_ok());
     assert!(restore(&[(at(4), value(4, 2, 3)), (at(5), tombstone())]).is_ok());
@@ -133,7 +133,7 @@ fn lease_of_k(machine: &Machine, store: &Store) -> i64 {
 }
 
 #[test]
-fn put_detaches_the_lease_unless_it_ignores_it() {
+fn put_detaches_the_lease_unless_ignore_lease_is_set() {
     let (mut machine, mut store) = leased();
     assert_eq!(lease_of_k(&machine, &store), 7);
     let keeping = Put { key: "k".into(), ignore_lease: true, ..Put::default() };
@@ -166,7 +166,7 @@ fn comparison_sees_the_attached_lease() {
 }
 
 #[test]
-fn key_with_a_lease_that_was_not_kept_is_refused() {
+fn key_with_an_unknown_lease_is_refused() {
     let row = Row::Value(Arc::new(KeyValue {
         key: "k".into(),
         create_revision: 4,

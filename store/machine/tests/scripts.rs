@@ -245,7 +245,7 @@ fn scripts() -> Vec<PathBuf> {
 }
 
 #[test]
-fn scripts_come_to_what_they_say() {
+fn scripts_produce_their_expected_output() {
     let scripts = scripts();
     assert!(scripts.len() >= 8, "{} scripts", scripts.len());
     let mut differing = Vec::new();

@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_dates() {
+    fn unix_times_are_formatted_as_utc_dates() {
         for (seconds, text) in [
             (0, "1970-01-01T00:00:00.000007Z"),
             (951_782_400, "2000-02-29T00:00:00.000007Z"),

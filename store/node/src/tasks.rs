@@ -102,7 +102,7 @@ mod tests {
     const LONG: Duration = Duration::from_secs(60);
 
     #[tokio::test]
-    async fn the_end_waits_for_tasks_and_for_those_that_they_start() {
+    async fn end_waits_for_tasks_and_their_child_tasks() {
         let tasks = Tasks::<TokioRuntime>::default();
         assert!(tasks.end(LONG).await, "an empty task group ends at once");
         let tasks = Tasks::<TokioRuntime>::default();
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_task_that_does_not_end_is_left_behind() {
+    async fn end_times_out_if_a_task_keeps_running() {
         let tasks = Tasks::<TokioRuntime>::default();
         tasks.spawn(std::future::pending());
         assert!(!tasks.end(Duration::ZERO).await);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use detcd_machine::LiveKey;
 
 use crate::raft::Raft;
-use crate::raft::standing::Standing;
+use crate::raft::raft_status::Standing;
 use crate::runtime::Runtime;
 use crate::state::State;
 use crate::wal;

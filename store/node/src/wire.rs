@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_permission_comes_back_and_an_unknown_kind_is_none() {
+    fn a_permission_round_trips_and_an_unknown_kind_is_refused() {
         for kind in [PermissionKind::Read, PermissionKind::Write, PermissionKind::ReadWrite] {
             let given = Permission { kind, key: "k".into(), range_end: "l".into() };
             assert_eq!(permission_from(permission(&given)), Some(given));

@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn short_names_are_searched_for_first() {
+    fn names_below_ndots_try_the_search_domains_first() {
         let resolver =
             Resolver::configured(b"nameserver 192.0.2.1\nnonsense\nsearch x y\noptions ndots:2\n");
         assert_eq!(resolver.servers, ["192.0.2.1:53".parse().unwrap()]);

@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_is_judged_when_it_is_answered_by_what_was_known_when_it_was_called() {
+    fn a_read_must_see_the_revisions_known_before_its_call() {
         let mut real_time = RealTime::default();
         put(&mut real_time, 1, (10, 20), 2);
         read(&mut real_time, 2, 25);

@@ -61,7 +61,7 @@ fn three() -> Fact {
 }
 
 #[test]
-fn an_orderly_life_is_legal() {
+fn a_correct_raft_history_is_legal() {
     told(&[
         (1, Fact::Started { term: 0, vote: None, last_log: id(0, 0), applied: 0 }),
         (1, three()),
@@ -94,12 +94,12 @@ fn an_orderly_life_is_legal() {
 }
 
 #[test]
-fn two_leaders_in_a_term_are_told() {
+fn two_leaders_in_a_term_are_reported() {
     breaks(&[(1, leads(3)), (2, leads(3))], "ELECTION_SAFETY", &["term 3", "member 1"]);
 }
 
 #[test]
-fn two_votes_in_a_term_are_told() {
+fn two_votes_in_a_term_are_reported() {
     let vote = |candidate| voted(2, candidate);
     breaks(
         &[
@@ -114,7 +114,7 @@ fn two_votes_in_a_term_are_told() {
 }
 
 #[test]
-fn a_candidate_that_voted_for_somebody_else_is_told() {
+fn a_candidate_that_voted_for_somebody_else_is_reported() {
     let stands = |term| Fact::Role { role: Role::Candidate, term };
     told(&[(1, voted(2, 1)), (1, stands(2)), (1, leads(2))]).is_legal();
     told(&[(1, stands(2)), (1, Fact::Stopped), (1, voted(2, 3))]).is_legal();
@@ -127,7 +127,7 @@ fn a_candidate_that_voted_for_somebody_else_is_told() {
 }
 
 #[test]
-fn a_term_that_goes_back_is_told() {
+fn a_term_that_goes_back_is_reported() {
     breaks(&[(1, follows(4)), (1, follows(3))], "MONOTONIC_TERM", &["from 4 to 3"]);
     let restart = Fact::Started { term: 1, vote: None, last_log: id(0, 0), applied: 0 };
     breaks(
@@ -138,7 +138,7 @@ fn a_term_that_goes_back_is_told() {
 }
 
 #[test]
-fn a_role_that_is_told_late_is_no_term_that_goes_back() {
+fn a_late_role_report_is_not_a_term_regression() {
     told(&[(1, leads(2)), (1, voted(3, 2)), (1, follows(2)), (1, follows(3))]).is_legal();
     let restart = Fact::Started { term: 2, vote: None, last_log: id(0, 0), applied: 0 };
     // A member may report its role in a term before that term is durable, so it may restart in an older term.
@@ -147,7 +147,7 @@ fn a_role_that_is_told_late_is_no_term_that_goes_back() {
 }
 
 #[test]
-fn a_vote_that_goes_back_is_told() {
+fn a_vote_that_goes_back_is_reported() {
     let legal = |before, after| told(&[(1, before), (1, Fact::Stopped), (1, after)]).is_legal();
     legal(voted(2, 3), starts(2, 3, false, 0));
     legal(voted(2, 3), starts(2, 1, true, 0));
@@ -165,13 +165,13 @@ fn a_vote_that_goes_back_is_told() {
 }
 
 #[test]
-fn two_leaders_whom_others_acknowledge_are_told() {
+fn two_leaders_whom_others_acknowledge_are_reported() {
     let facts = [(1, acknowledged(3, 1)), (2, acknowledged(3, 2))];
     breaks(&facts, "ELECTION_SAFETY", &["it leads term 3", "member 1"]);
 }
 
 #[test]
-fn a_snapshot_that_goes_back_is_told() {
+fn a_snapshot_that_goes_back_is_reported() {
     let life = |facts: &[Fact]| -> Vec<(MemberId, Fact)> {
         let before = [applied(1, 9, 0), snapshot(7, false), Fact::Stopped];
         before.iter().chain(facts).map(|fact| (1, fact.clone())).collect()
@@ -187,14 +187,14 @@ fn a_snapshot_that_goes_back_is_told() {
 }
 
 #[test]
-fn what_is_said_to_be_durable_and_is_not_is_told() {
+fn a_false_durability_claim_is_reported() {
     let at_risk = Fact::AtRisk { last: id(2, 5), file: "wal-1".to_owned(), from: 1_536 };
     let words = ["member 1", "index 5 of term 2", "wal-1 from byte 1536"];
     breaks(&[(1, at_risk), (1, durable(2, 5))], "DURABLE_BYTES", &words);
 }
 
 #[test]
-fn a_read_by_a_leader_that_was_superseded_is_told() {
+fn a_read_by_a_leader_that_was_superseded_is_reported() {
     let granted = |term, index| Fact::ReadGranted { last: id(term, index) };
     let old = || (1, committed(2, 5));
     let begun = || (1, Fact::ReadBegun);
@@ -236,7 +236,7 @@ fn a_read_by_a_leader_that_was_superseded_is_told() {
 }
 
 #[test]
-fn indexes_that_go_back_are_told() {
+fn indexes_that_go_back_are_reported() {
     breaks(&[(1, committed(1, 4)), (1, committed(1, 3))], "MONOTONIC_COMMIT", &["from 4 to 3"]);
     breaks(
         &[(1, applied(1, 4, 0)), (1, applied(1, 4, 0))],
@@ -246,14 +246,14 @@ fn indexes_that_go_back_are_told() {
 }
 
 #[test]
-fn logs_that_differ_are_told() {
+fn logs_that_differ_are_reported() {
     breaks(&[(1, applied(1, 4, 7)), (2, applied(2, 4, 7))], "LOG_MATCHING", &["index 4", "term 2"]);
     breaks(&[(1, applied(1, 4, 7)), (2, applied(1, 4, 8))], "STATE_MACHINE_SAFETY", &["index 4"]);
     breaks(&[(1, committed(1, 4)), (2, committed(2, 4))], "COMMITTED_IMMUTABLE", &["index 4"]);
 }
 
 #[test]
-fn a_committed_entry_that_leaves_a_disk_is_told() {
+fn a_committed_entry_lost_from_a_log_is_reported() {
     let life =
         |after: Fact| [(2, durable(3, 9)), (1, committed(3, 7)), (2, Fact::Stopped), (2, after)];
     let restart =
@@ -291,7 +291,7 @@ fn a_lost_disk_is_accepted_only_after_the_other_voters_committed_in_a_later_term
 }
 
 #[test]
-fn a_commit_without_a_durable_quorum_is_told() {
+fn a_commit_without_a_durable_quorum_is_reported() {
     breaks(
         &[
             (1, three()),
@@ -318,7 +318,7 @@ fn a_joint_membership_needs_both_quorums() {
 }
 
 #[test]
-fn a_leader_without_committed_entries_is_told() {
+fn a_leader_without_committed_entries_is_reported() {
     breaks(
         &[
             (1, committed(1, 6)),
@@ -331,7 +331,7 @@ fn a_leader_without_committed_entries_is_told() {
 }
 
 #[test]
-fn a_state_out_of_order_is_told() {
+fn a_state_out_of_order_is_reported() {
     breaks(&[(1, committed(1, 3)), (1, applied(1, 4, 0))], "STATE_ORDERING", &["applied index 4"]);
     let ahead = [applied(1, 4, 0), snapshot(9, false), applied(1, 5, 0)].map(|fact| (1, fact));
     breaks(&ahead, "STATE_ORDERING", &["index 9", "only 4"]);

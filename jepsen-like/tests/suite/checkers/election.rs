@@ -102,7 +102,7 @@ fn leaders_in_order_are_fine_on_every_stream() {
 }
 
 #[test]
-fn a_leader_of_before_or_one_twice_is_noticed() {
+fn an_earlier_or_repeated_leader_is_reported() {
     for lease in [0x1, 0x2] {
         let (mut tale, [first, second, _]) = story();
         tale.told(1, 0x2, second, "");

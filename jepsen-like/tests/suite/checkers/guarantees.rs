@@ -7,8 +7,8 @@ use jepsen_like::history::History;
 
 use crate::checkers::support::story::{Story, done, found, get, kv, put};
 use crate::checkers::{
-    consensus, election, ends, lease, local_reads, lock, membership, strict_serializability,
-    upkeep, watch,
+    consensus, durability_and_convergence, election, lease, lock, maintenance_and_access,
+    membership, serializable_reads, strict_serializability, watch,
 };
 
 /// A history that breaks one guarantee.
@@ -39,19 +39,19 @@ fn falsified() -> Vec<Falsified> {
         Story::default().ok(put("k", "1"), done(2)).ok(put("k", "2"), done(3)).ok(get("k"), stale);
     let all = of("strict_serializability", stories(strict_serializability::falsified()))
         .chain(of("strict_serializability", vec![("LEASE_KEYS", lease::lease_keys())]))
-        .chain(of("serializable_read", stories(local_reads::falsified())))
+        .chain(of("serializable_read", stories(serializable_reads::falsified())))
         .chain(of("watch", stories(watch::falsified())))
-        .chain(of("durability", stories(vec![("LOST", ends::lost())])))
-        .chain(of("convergence", stories(ends::diverged())))
+        .chain(of("durability", stories(vec![("LOST", durability_and_convergence::lost())])))
+        .chain(of("convergence", stories(durability_and_convergence::diverged())))
         .chain(of("raft", stories(consensus::falsified())))
         .chain(of("raft", stories(membership::falsified())))
         .chain(of("lease", lease::falsified()))
         .chain(of("lock", lock::falsified()))
         .chain(of("election", election::falsified()))
-        .chain(of("hashes", stories(vec![("SAME_HASH", upkeep::hashes())])))
-        .chain(of("snapshots", stories(vec![("SAME_STATE", upkeep::snapshots())])))
-        .chain(of("alarms", stories(upkeep::alarms())))
-        .chain(of("access", upkeep::access()))
+        .chain(of("hashes", stories(vec![("SAME_HASH", maintenance_and_access::hashes())])))
+        .chain(of("snapshots", stories(vec![("SAME_STATE", maintenance_and_access::snapshots())])))
+        .chain(of("alarms", stories(maintenance_and_access::alarms())))
+        .chain(of("access", maintenance_and_access::access()))
         .chain(of("linearizability", stories(vec![("LINEARIZABLE", stale)])));
     all.collect()
 }
@@ -68,7 +68,7 @@ impl Falsified {
 }
 
 #[test]
-fn no_guarantee_is_without_a_history_that_breaks_it() {
+fn every_guarantee_has_a_history_that_violates_it() {
     let falsified = falsified();
     for (checker, guarantees) in GUARANTEES {
         for (guarantee, rule) in *guarantees {
@@ -81,7 +81,7 @@ fn no_guarantee_is_without_a_history_that_breaks_it() {
 }
 
 #[test]
-fn what_is_told_wrong_breaks_the_guarantee_that_it_is_meant_for_and_no_other() {
+fn each_faulty_history_violates_only_its_intended_guarantee() {
     for falsified in falsified() {
         let Falsified { checker, guarantee, .. } = falsified;
         let violations = falsified.violations();

@@ -181,7 +181,7 @@ fn lease_that_was_kept_alive_may_not_expire_before_its_time_by_the_fastest_clock
 }
 
 #[test]
-fn lease_that_a_client_ends_may_end_at_any_time() {
+fn a_revoked_lease_may_end_before_its_ttl() {
     let mut tale = Tale::default();
     tale.grant(0, 7, 5, 1);
     tale.put(SECOND, "a", 7, 2);
@@ -193,7 +193,7 @@ fn lease_that_a_client_ends_may_end_at_any_time() {
 }
 
 #[test]
-fn lease_that_nobody_renews_must_end_once_the_cluster_is_well() {
+fn an_unrenewed_lease_must_expire_after_faults_end() {
     for (ended, expected) in [(Some(20), None), (Some(29), lease("LATE")), (None, lease("LATE"))] {
         let mut tale = Tale::default().led();
         tale.grant(0, 7, 5, 1);
@@ -207,7 +207,7 @@ fn lease_that_nobody_renews_must_end_once_the_cluster_is_well() {
 }
 
 #[test]
-fn what_is_gone_is_not_renewed_and_what_lives_is() {
+fn renewal_returns_the_granted_ttl_exactly_while_the_lease_exists() {
     let mut gone = Tale::default();
     gone.grant(0, 7, 5, 1);
     gone.line(6 * SECOND, 1, 7, LeaseChange::Expired);
@@ -258,7 +258,7 @@ fn keys_may_not_outlive_their_lease_nor_be_attached_to_one_that_is_gone() {
 }
 
 #[test]
-fn what_is_left_only_shrinks_while_nobody_renews() {
+fn time_to_live_must_report_a_shrinking_ttl_and_the_attached_keys() {
     let mut grows = Tale::default().led();
     grows.grant(100, 7, 5, 1);
     grows.time_to_live(2 * SECOND, 7, 3, None);
@@ -276,7 +276,7 @@ fn what_is_left_only_shrinks_while_nobody_renews() {
 }
 
 #[test]
-fn lease_that_lives_is_not_said_not_to_exist() {
+fn lease_not_found_for_a_live_lease_is_a_violation() {
     for (at, expected) in [(2, lease("REFUSAL")), (7, None)] {
         let mut tale = Tale::default();
         tale.grant(0, 7, 5, 1);
@@ -306,7 +306,7 @@ fn lease_that_nobody_granted_is_not_listed() {
 }
 
 #[test]
-fn without_a_look_inside_the_end_of_a_lease_is_where_its_keys_went() {
+fn without_member_reports_expiry_is_inferred_from_deleted_keys() {
     let mut tale = Tale::default();
     tale.grant(0, 7, 5, 1);
     tale.put(SECOND, "a", 7, 2);
@@ -319,7 +319,7 @@ fn without_a_look_inside_the_end_of_a_lease_is_where_its_keys_went() {
 }
 
 #[test]
-fn without_taps_a_client_that_stops_waiting_for_a_lock_does_not_end_its_lease() {
+fn without_member_reports_a_client_that_stops_waiting_for_a_lock_does_not_end_its_lease() {
     let mut tale = Tale::default();
     tale.grant(0, 7, 5, 1);
     tale.op += 1;
@@ -336,7 +336,7 @@ fn without_taps_a_client_that_stops_waiting_for_a_lock_does_not_end_its_lease() 
 }
 
 #[test]
-fn without_taps_the_order_of_events_shows_which_write_deleted_the_keys() {
+fn without_member_reports_the_order_of_events_shows_which_write_deleted_the_keys() {
     let mut tale = Tale::default();
     tale.grant(0, 7, 5, 1);
     tale.put(SECOND, "a", 7, 2);

@@ -126,7 +126,7 @@ fn lock_goes_from_one_owner_to_the_next() {
 }
 
 #[test]
-fn lock_is_lost_with_the_lease_and_nobody_needs_to_give_it_back() {
+fn lease_expiry_releases_the_lock() {
     let mut tale = Tale::new();
     let first = tale.wants(7);
     tale.owns(first, 7);
@@ -139,7 +139,7 @@ fn lock_is_lost_with_the_lease_and_nobody_needs_to_give_it_back() {
 
 /// The response that grants a lock may arrive after the lease has expired and another client has acquired the lock.
 #[test]
-fn an_answer_that_comes_late_tells_of_its_own_revision() {
+fn a_delayed_lock_response_is_checked_at_its_header_revision() {
     let mut tale = Tale::new();
     let first = tale.wants(7);
     let at = tale.revision;
@@ -151,7 +151,7 @@ fn an_answer_that_comes_late_tells_of_its_own_revision() {
 }
 
 #[test]
-fn who_comes_later_does_not_own_the_lock_of_somebody_else() {
+fn granting_a_held_lock_is_a_violation() {
     let mut tale = Tale::new();
     let first = tale.wants(7);
     tale.owns(first, 7);
@@ -163,7 +163,7 @@ fn who_comes_later_does_not_own_the_lock_of_somebody_else() {
 }
 
 #[test]
-fn writes_under_a_lock_do_not_go_back_to_an_earlier_owner() {
+fn a_write_with_an_old_fencing_token_is_a_violation() {
     let mut tale = Tale::new();
     let first = tale.wants(7);
     tale.owns(first, 7);
@@ -177,7 +177,7 @@ fn writes_under_a_lock_do_not_go_back_to_an_earlier_owner() {
 }
 
 #[test]
-fn who_gave_up_takes_its_key_away() {
+fn an_abandoned_lock_request_may_delete_its_key() {
     let mut tale = Tale::new();
     let first = tale.wants(7);
     tale.owns(first, 7);

@@ -106,7 +106,7 @@ fn a_joint_configuration_commits_with_both_quorums() {
 }
 
 #[test]
-fn what_was_committed_before_a_change_may_be_told_after_it() {
+fn a_commit_under_the_old_configuration_may_be_reported_after_a_change() {
     let mut facts = each(&[1, 2], &durable(4));
     facts.extend(each(&[3, 4, 5], &durable(0)));
     facts.push((1, configuration(5, &[&[1, 2, 3], &[1, 4, 5]], &[])));
@@ -115,7 +115,7 @@ fn what_was_committed_before_a_change_may_be_told_after_it() {
 }
 
 #[test]
-fn a_change_that_is_cut_off_is_in_force_no_longer() {
+fn a_truncated_configuration_no_longer_applies() {
     // The joint configuration at index 5 is truncated, so a majority of the old voters may commit again. Keeping the
     // truncated configuration in force would be wrong (seeded bug R15).
     let mut facts = each(&[1, 2, 3], &durable(6));
@@ -154,14 +154,14 @@ fn a_joint_configuration_elects_with_both_quorums() {
 }
 
 #[test]
-fn who_has_no_vote_does_not_lead() {
+fn a_learner_must_not_become_leader() {
     let mut facts = each(&[1, 2, 3, 4], &configuration(0, &[&[1, 2, 3]], &[4]));
     facts.push((4, leads(2)));
     told(&facts).breaks("raft", "ELECTED_BY_QUORUM", &["has no vote itself"]);
 }
 
 #[test]
-fn who_is_let_go_leads_until_it_knows_that_it_is_committed() {
+fn a_removed_member_may_lead_until_it_knows_its_removal_is_committed() {
     let elect = |since: &[Fact], voters: &[MemberId]| {
         let everybody = [1, 2, 3, 4];
         let mut facts = each(&everybody, &configuration(0, &[&everybody], &[]));
@@ -192,7 +192,7 @@ fn who_is_let_go_leads_until_it_knows_that_it_is_committed() {
 }
 
 #[test]
-fn members_that_tell_nothing_of_their_votes_or_disks_prove_nothing() {
+fn members_without_reports_are_assumed_to_vote_and_store_entries() {
     let mut facts = each(&[1, 2, 3], &configuration(0, &[&[1, 2, 3]], &[]));
     facts.extend([(1, leads(2)), (1, durable(3)), (1, committed(3))]);
     told(&facts).is_legal();
@@ -211,7 +211,7 @@ fn a_configuration_is_the_same_for_everybody() {
 }
 
 #[test]
-fn a_change_whose_quorums_need_not_meet_is_told() {
+fn a_change_with_disjoint_quorums_is_reported() {
     let step = |voters: &[&[MemberId]]| {
         after_three([(1, committed(3)), (1, configuration(4, voters, &[])), (1, committed(4))])
     };
@@ -222,7 +222,7 @@ fn a_change_whose_quorums_need_not_meet_is_told() {
 }
 
 #[test]
-fn who_was_removed_stays_removed() {
+fn a_removed_member_id_must_not_return() {
     // The id of a removed member is never used again (contract G65).
     let mut facts = replaced();
     facts.push((1, configuration(8, &[&[1, 3, 4]], &[2])));

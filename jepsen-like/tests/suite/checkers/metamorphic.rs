@@ -213,7 +213,7 @@ proptest! {
     }
 
     #[test]
-    fn answers_may_be_forgotten(shape in watched_shapes(), which: u64) {
+    fn replacing_responses_by_unknown_outcomes_stays_legal(shape in watched_shapes(), which: u64) {
         let (mut history, _) = generate(shape);
         let mut draw = Draw(which);
         for event in &mut history.events {

@@ -6,13 +6,13 @@ mod size;
 mod support;
 
 mod consensus;
+mod durability_and_convergence;
 mod election;
-mod ends;
 mod guarantees;
 mod lease;
-mod local_reads;
 mod lock;
+mod maintenance_and_access;
 mod membership;
+mod serializable_reads;
 mod strict_serializability;
-mod upkeep;
 mod watch;

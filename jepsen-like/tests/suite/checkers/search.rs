@@ -64,7 +64,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn both_checks_agree(history in tiny(), disturbance: u64) {
+    fn the_revision_based_checker_agrees_with_exhaustive_search(history in tiny(), disturbance: u64) {
         let mut history = history;
         disturb(&mut history, &mut Draw(disturbance));
         let operations = history.operations();

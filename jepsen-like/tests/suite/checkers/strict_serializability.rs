@@ -181,7 +181,7 @@ fn candidates_are_tried_until_the_answers_agree() {
 }
 
 #[test]
-fn answers_that_no_candidate_explains_are_told() {
+fn answers_that_no_candidate_explains_are_reported() {
     story()
         .unknown(put("a", "1"))
         .unknown(put("b", "2"))
@@ -192,7 +192,7 @@ fn answers_that_no_candidate_explains_are_told() {
 }
 
 #[test]
-fn a_wrong_field_of_an_answer_is_told() {
+fn a_wrong_field_of_an_answer_is_reported() {
     story()
         .ok(put("k", "1"), done(2))
         .ok(get("k"), found(2, vec![kv("k", "1", [2, 2, 2])]))
@@ -224,7 +224,7 @@ fn txn(revision: i64, succeeded: bool, response: Response) -> Response {
 }
 
 #[test]
-fn a_lost_update_is_told() {
+fn a_lost_update_is_reported() {
     let begin = || story().ok(put("k", "1"), done(2)).ok(cas("k", 2, "2"), txn(3, true, done(3)));
     let newest = found(3, vec![kv("k", "2", [3, 2, 2])]);
     begin().ok(cas("k", 2, "3"), txn(3, false, newest)).is_legal();
@@ -275,7 +275,7 @@ fn errors_must_have_been_right_at_some_moment() {
 }
 
 #[test]
-fn a_kept_value_has_no_key_after_the_deletion_beside_it() {
+fn ignore_value_may_fail_after_a_deletion_in_the_same_transaction() {
     // A transaction deletes an open-ended range, and then puts a key of this range with `ignore_value`. The key no
     // longer exists, so "key not found" is legal (found by the `swarm` simulation, seed 6011863).
     let Request::Put(mut keep) = put("k", "") else { unreachable!() };
@@ -291,7 +291,7 @@ fn a_kept_value_has_no_key_after_the_deletion_beside_it() {
 }
 
 #[test]
-fn a_kept_value_needs_its_key_at_some_moment() {
+fn ignore_value_may_fail_only_if_the_key_was_missing() {
     let keep = || {
         let Request::Put(mut keep) = put("k", "") else { unreachable!() };
         keep.ignore_value = true;
@@ -311,7 +311,7 @@ fn a_kept_value_needs_its_key_at_some_moment() {
 }
 
 #[test]
-fn members_tell_which_operation_made_a_revision() {
+fn applied_entries_identify_the_writer_of_a_revision() {
     let tap = |op| Applied {
         time: 50,
         member: 1,
@@ -352,13 +352,13 @@ fn keys_may_vanish_with_their_lease() {
 }
 
 #[test]
-fn an_answer_of_another_kind_is_told() {
+fn an_answer_of_another_kind_is_reported() {
     story().ok(get("k"), done(2)).breaks(CHECKER, "ANSWER", &["another kind"]);
     story().ok(get_all(), deleted(1, 0)).breaks(CHECKER, "ANSWER", &["another kind"]);
 }
 
 #[test]
-fn an_answer_to_an_invalid_request_is_told() {
+fn an_answer_to_an_invalid_request_is_reported() {
     story().ok(put("", "1"), done(2)).breaks(CHECKER, "REFUSAL", &["key is not provided"]);
 }
 

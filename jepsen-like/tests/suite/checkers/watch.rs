@@ -86,7 +86,7 @@ fn a_missing_first_event_is_not_resumable() {
 }
 
 #[test]
-fn a_resume_that_steps_over_an_event_is_told() {
+fn a_resume_that_steps_over_an_event_is_reported() {
     let resumed_at = |start| {
         begin().events(1, 5, vec![a2()]).watch(1, broken()).watch(1, resumed(start)).events(
             1,
@@ -99,7 +99,7 @@ fn a_resume_that_steps_over_an_event_is_told() {
 }
 
 #[test]
-fn events_out_of_order_are_told() {
+fn events_out_of_order_are_reported() {
     begin().events(1, 5, vec![a2()]).events(1, 5, vec![a4()]).events(1, 5, vec![b3()]).breaks(
         CHECKER,
         "ORDERED",
@@ -132,7 +132,7 @@ fn an_event_before_the_start_is_filtered_wrongly() {
 }
 
 #[test]
-fn an_event_that_is_filtered_out_is_told() {
+fn an_event_that_is_filtered_out_is_reported() {
     let only = |filter| {
         Story::default().ok(put("a", "1"), done(2)).watch(
             1,
@@ -158,7 +158,7 @@ fn an_event_that_is_filtered_out_is_told() {
 }
 
 #[test]
-fn progress_before_the_events_is_no_bookmark() {
+fn progress_before_the_events_violates_bookmarkable() {
     begin().events(1, 5, vec![a2()]).watch(1, progress(3)).breaks(
         CHECKER,
         "BOOKMARKABLE",
@@ -167,7 +167,7 @@ fn progress_before_the_events_is_no_bookmark() {
 }
 
 #[test]
-fn progress_that_goes_back_is_no_bookmark() {
+fn progress_that_goes_back_violates_bookmarkable() {
     begin()
         .events(1, 5, vec![a2(), b3(), a4(), a5()])
         .watch(1, progress(5))
@@ -176,7 +176,7 @@ fn progress_that_goes_back_is_no_bookmark() {
 }
 
 #[test]
-fn a_header_below_its_events_is_no_bookmark() {
+fn a_header_below_its_events_violates_bookmarkable() {
     begin().events(1, 1, vec![a2()]).breaks(
         CHECKER,
         "BOOKMARKABLE",
@@ -185,7 +185,7 @@ fn a_header_below_its_events_is_no_bookmark() {
 }
 
 #[test]
-fn a_wrong_field_is_told() {
+fn a_wrong_field_is_reported() {
     begin().events(1, 5, vec![put_event(kv("a", "1", [2, 2, 9]))]).breaks(
         CHECKER,
         "FIELDS",
@@ -217,7 +217,7 @@ fn a_revision_before_its_writer_was_called_is_a_phantom() {
 }
 
 #[test]
-fn events_before_the_confirmation_are_told() {
+fn events_before_the_confirmation_are_reported() {
     Story::default().ok(put("a", "1"), done(2)).events(1, 2, vec![a2()]).breaks(
         CHECKER,
         "CREATED_FIRST",
@@ -226,7 +226,7 @@ fn events_before_the_confirmation_are_told() {
 }
 
 #[test]
-fn a_second_confirmation_is_told() {
+fn a_second_confirmation_is_reported() {
     begin().watch_all(1, 0, 5).breaks(CHECKER, "CREATED_FIRST", &["confirmed twice"]);
 }
 
@@ -250,7 +250,7 @@ fn with_prev_kv(prev_kv: Option<jepsen_like::history::KeyValue>) -> Story {
 }
 
 #[test]
-fn the_key_before_is_the_one_before() {
+fn prev_kv_must_match_the_previous_state() {
     with_prev_kv(Some(kv("a", "1", [2, 2, 1]))).is_legal();
     with_prev_kv(Some(kv("a", "3", [4, 2, 2]))).breaks(
         CHECKER,
@@ -261,13 +261,13 @@ fn the_key_before_is_the_one_before() {
 }
 
 #[test]
-fn who_does_not_ask_for_the_key_before_gets_none() {
+fn an_unrequested_prev_kv_is_a_violation() {
     let event = KvEvent { prev_kv: Some(kv("a", "1", [2, 2, 1])), ..a4() };
     begin().events(1, 5, vec![a2(), b3(), event]).breaks(CHECKER, "PREV_KV", &["was nothing"]);
 }
 
 #[test]
-fn the_key_before_may_be_missing_once_compacted() {
+fn prev_kv_may_be_missing_after_compaction() {
     let event = KvEvent { prev_kv: None, ..a4() };
     begin()
         .ok(compact(4), compacted(5))
@@ -289,7 +289,7 @@ fn the_key_before_may_be_missing_once_compacted() {
 }
 
 #[test]
-fn a_compaction_ends_only_watches_that_need_what_is_gone() {
+fn compaction_may_cancel_only_watches_that_need_compacted_revisions() {
     let at = |start: i64| begin().ok(compact(4), compacted(5)).watch_all(2, start, 5);
     at(3).watch(2, canceled(4)).is_legal();
     at(4).watch(2, canceled(4)).breaks(
@@ -302,7 +302,7 @@ fn a_compaction_ends_only_watches_that_need_what_is_gone() {
 }
 
 #[test]
-fn nothing_comes_after_the_end() {
+fn an_event_after_cancellation_is_a_violation() {
     let end = WatchRecord::Canceled { compact_revision: 0, reason: String::new(), asked: true };
     begin().watch(1, end.clone()).is_legal();
     begin().watch(1, end).events(1, 5, vec![a2()]).breaks(CHECKER, "CANCEL", &["after the end"]);
@@ -373,7 +373,7 @@ mod transactions {
 }
 
 #[test]
-fn what_was_known_long_before_the_end_must_have_come() {
+fn events_older_than_the_grace_period_must_be_delivered() {
     let run = |events: Vec<KvEvent>| {
         let told = begin().events(1, 5, vec![a2(), b3()]).healed();
         let told = if events.is_empty() { told } else { told.events(1, 5, events) };
@@ -435,7 +435,7 @@ fn a_transaction_may_put_a_key_and_delete_it() {
 }
 
 #[test]
-fn what_its_transaction_deleted_may_be_missing_once_compacted() {
+fn a_put_deleted_by_its_own_transaction_may_be_missing_after_compaction() {
     // Revision 2 puts and deletes `a`, and is then compacted. A watch that starts at revision 2 may miss the put, but
     // must get the deletion (found by the `swarm` simulation, seed 9704081).
     let gone = || delete_event("a", 2);
@@ -450,7 +450,7 @@ fn what_its_transaction_deleted_may_be_missing_once_compacted() {
 }
 
 #[test]
-fn what_compaction_may_take_can_come_after_the_answer_before_it() {
+fn an_event_that_compaction_may_remove_can_still_follow_a_progress_notification() {
     let gone = delete_event("a", 2);
     let before = WatchRecord::Progress { revision: 1 };
     put_and_delete()
@@ -461,7 +461,7 @@ fn what_compaction_may_take_can_come_after_the_answer_before_it() {
 }
 
 #[test]
-fn progress_needs_no_event_that_compaction_took() {
+fn progress_may_skip_an_event_removed_by_compaction() {
     let filters = vec![WatchFilter::NoDelete];
     let created = WatchRecord::Created {
         key: "a".into(),

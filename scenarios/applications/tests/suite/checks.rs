@@ -31,7 +31,7 @@ fn always_sees_every_update_and_its_page_lasts_until_the_test_passes() {
 }
 
 #[test]
-fn sometimes_needs_one_moment() {
+fn a_sometimes_check_must_hold_at_least_once() {
     let test = small("sometimes").program("lamp", blink).sometimes("on", |is_on| *is_on);
     fails(test.sometimes("never", |_| false), FailureKind::Sometimes, "never");
 }

@@ -64,7 +64,7 @@ fn each_fault_of_a_program_has_its_symptoms() {
 }
 
 #[test]
-fn a_script_must_do_what_it_says() {
+fn an_ineffective_step_or_a_missed_minimum_is_inconclusive() {
     for (script, message) in [
         ("at 500ms restart a", "had no effect"),
         ("at 500ms kill learner", "had no effect"),

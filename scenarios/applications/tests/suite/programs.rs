@@ -46,7 +46,7 @@ fn errors_and_panics_of_any_task_fail_the_test() {
 }
 
 #[test]
-fn what_is_not_simulated_names_its_replacement() {
+fn unsupported_tokio_calls_fail_with_advice() {
     let test = small::<()>("socket").program("a", |_| async {
         tokio::net::TcpListener::bind("127.0.0.1:0").await?;
         Ok(())

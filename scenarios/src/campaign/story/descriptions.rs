@@ -142,7 +142,7 @@ mod tests {
     use super::{LETTERS_MAX, clip};
 
     #[test]
-    fn a_long_text_is_shown_by_its_beginning() {
+    fn a_long_text_is_truncated() {
         assert_eq!(clip("short"), "short");
         let clipped = clip(&"\u{20AC}".repeat(LETTERS_MAX + 1));
         assert_eq!(clipped.chars().count(), LETTERS_MAX + 3);

@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn witnesses_have_their_rows_whatever_else_happened() {
+    fn evidence_gets_rows_before_all_other_events() {
         let mut moments: Vec<Moment> =
             (0..500).map(|at| moment(at, Actor::Faults, Weight::Turn)).collect();
         moments.extend((1_000..1_040).map(|at| moment(at, Actor::Client(7), Weight::Witness)));
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_of_the_room_goes_to_what_explains_most_and_then_to_what_is_near() {
+    fn remaining_rows_are_chosen_by_weight_and_then_by_distance() {
         let mut moments = vec![moment(1_000_000, Actor::Client(7), Weight::Witness)];
         moments.push(moment(900_000, Actor::Faults, Weight::Turn));
         let ticks = (0..400).map(|at| moment(999_000 + at, Actor::Member(1), Weight::Tick));
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_happens_at_one_time_shares_a_row() {
+    fn simultaneous_events_share_a_row() {
         let mut moments = vec![
             moment(5, Actor::Client(7), Weight::Witness),
             moment(5, Actor::Faults, Weight::Turn),
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_that_lasts_is_near_to_whatever_happens_in_it() {
+    fn a_long_fault_gets_a_row_if_evidence_falls_within_it() {
         let fault = Moment { until: 90_000_000, ..moment(11_000_000, Actor::Faults, Weight::Turn) };
         let witness = |at| moment(at, Actor::Client(7), Weight::Witness);
         let count = |first| plot(&[witness(first), fault.clone(), witness(80_000_000)]).0.len();
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn of_what_came_after_the_witnesses_little_is_told() {
+    fn events_after_the_evidence_have_a_shorter_time_window() {
         let at = |at| {
             let witness = moment(10_000_000, Actor::Client(7), Weight::Witness);
             plot(&[witness, moment(at, Actor::Member(1), Weight::Turn)]).0.len()

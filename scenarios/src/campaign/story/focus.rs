@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn the_focus_is_where_it_was_noticed_and_begins_before() {
+    fn the_focus_covers_the_time_before_the_failure_was_noticed() {
         let focus = |began_us, noticed_us| {
             let found = Some(When { began_us, noticed_us });
             focus(&judged(finding(), Vec::new()), found, 60 * SECOND).expect("it was found")
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn witnesses_are_looked_at_from_near_and_what_has_no_time_at_the_end() {
+    fn the_focus_surrounds_the_evidence_or_defaults_to_the_end_of_the_run() {
         let found = When { began_us: 5 * SECOND, noticed_us: 6 * SECOND };
         let times = vec![found.began_us, found.noticed_us];
         let near = focus(&judged(finding(), times), Some(found), 60 * SECOND);

@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_what_it_told_last() {
+    fn the_role_follows_the_latest_report_of_the_member() {
         let running = Status::default();
         let role = |facts, status: &Status| heard(facts).role(status);
         let follows = || vec![started(1), Fact::Role { role: Role::Follower, term: 1 }];
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn the_log_ends_where_its_last_entry_was_told_and_a_vote_outlives_a_restart() {
+    fn the_highest_reported_log_id_is_shown_and_a_vote_survives_a_restart() {
         let at = |term, index| LogId { term, index };
         let told = heard(vec![
             started(4),

@@ -58,7 +58,7 @@ mod tests {
     use crate::script::parse;
 
     #[test]
-    fn a_run_is_told_by_its_witnesses_its_members_and_its_faults() {
+    fn the_report_shows_evidence_members_and_faults() {
         let script = "# A test.\nmembers 3\nduration 3s\nat 1s kill leader\nat 2s restart all\n";
         let plan = parse("story", script).expect("it is a script");
         let ran = simulate(&plan, 7, &Options::default());
@@ -98,7 +98,7 @@ mod tests {
     /// A failed `check serves` cites no client operation. The report must still show the time of the check in detail,
     /// not the end of the run.
     #[test]
-    fn what_the_run_finds_is_told_at_its_time_and_not_at_the_end() {
+    fn the_report_focuses_on_the_time_of_a_missed_deadline() {
         let script = "# A test.\nmembers 3\nduration 12s\nat 2s kill all\n\
                       at 2500ms check serves within 1s\nat 6s restart all\n";
         let plan = parse("story", script).expect("it is a script");

@@ -374,7 +374,7 @@ mod tests {
     use crate::run::{Outage, Place};
 
     #[test]
-    fn a_moment_is_as_far_as_the_nearest_witness() {
+    fn distance_is_measured_to_the_nearest_anchor() {
         let moment = |at, until| Moment {
             at,
             until,
@@ -391,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn that_somebody_leads_matters_until_it_does_not() {
+    fn an_election_event_lasts_until_the_leadership_ends() {
         let (mut leads, mut moments) = (BTreeMap::new(), Vec::new());
         for (time, role) in [(1, Role::Leader), (5, Role::Follower), (9, Role::Leader)] {
             let fact = Fact::Role { role, term: time };
@@ -405,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn that_a_member_starts_again_is_told_by_the_member() {
+    fn a_pause_has_an_end_event_but_a_kill_does_not() {
         let fault = |outage, text: &str| FaultRecord {
             from: std::time::Duration::from_secs(1),
             to: Some(std::time::Duration::from_secs(2)),

@@ -300,14 +300,14 @@ mod tests {
     }
 
     #[test]
-    fn a_lane_is_called_after_its_clients_and_first_of_all_after_witnesses() {
+    fn a_lane_name_lists_clients_with_evidence_first() {
         assert_eq!(names(&[3, 5].into(), &BTreeSet::new()), "client 3, 5");
         let many = (1..=30).collect();
         assert_eq!(names(&many, &[14].into()), "client 14, 1, 2, ..");
     }
 
     #[test]
-    fn of_many_lanes_those_with_a_witness_stay() {
+    fn lanes_with_evidence_are_kept_first() {
         let lane = |number: u64, tone| Lane {
             group: LaneGroup::Watch,
             name: number.to_string(),

@@ -10,8 +10,8 @@ use detcd_api::etcdserverpb::{
 use detcd_node::runtime::tokio::TokioRuntime;
 use openraft_rt::{AsyncRuntime as _, Instant as _};
 
+use super::benchmark::{Benchmark, Tally, Workload, sessions};
 use super::lease_session::Interrupts;
-use super::measure::{Benchmark, Tally, Workload, sessions};
 use super::memory;
 use crate::cli::{Check, CheckDatascale, CheckPerf, Global};
 use crate::duration::Moment;

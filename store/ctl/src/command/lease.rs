@@ -9,7 +9,7 @@ use detcd_api::etcdserverpb::{
 use serde::Serialize;
 
 use super::ids;
-use super::renewal::Renewal;
+use super::lease_keep_alive::Renewal;
 use crate::cli::{Global, KeepAlive, Lease};
 use crate::failure::Failure;
 use crate::print::{Header, Ids, Report, Style, encode_base64, header, header_fields, quoted};

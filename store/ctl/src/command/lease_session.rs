@@ -5,7 +5,7 @@ use openraft_rt::Instant as _;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tonic::{Response, Status};
 
-use super::renewal::Renewal;
+use super::lease_keep_alive::Renewal;
 use crate::duration::Moment;
 use crate::failure::Failure;
 use crate::session::{Session, is_transient, repeated};

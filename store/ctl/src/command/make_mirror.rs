@@ -20,8 +20,8 @@ use super::ids;
 use crate::cli::{Global, MakeMirror};
 use crate::failure::Failure;
 use crate::key_range::KeyRange;
+use crate::resumable_watch::Watching;
 use crate::session::{Session, Unanswered};
-use crate::watching::Watching;
 
 /// Interval at which the number of mirrored keys is printed.
 const REPORT_PAUSE: Duration = Duration::from_secs(30);

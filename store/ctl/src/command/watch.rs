@@ -14,8 +14,8 @@ use crate::cli::{Global, Watch};
 use crate::failure::Failure;
 use crate::key_range::KeyRange;
 use crate::print::{Answer, Style, quoted};
+use crate::resumable_watch::Watching;
 use crate::session::Session;
-use crate::watching::Watching;
 
 /// Builds the create request. The key range comes from the arguments, or from `ETCDCTL_WATCH_KEY` and
 /// `ETCDCTL_WATCH_RANGE_END`.

@@ -15,8 +15,8 @@ use crate::cli::{Cli, Command, Global, Watch};
 use crate::failure::Failure;
 use crate::go_text::words;
 use crate::print::Style;
+use crate::resumable_watch::{Requests, Watching};
 use crate::session::Session;
-use crate::watching::{Requests, Watching};
 
 /// The responses of a watch, each paired with the command to run for its events.
 type Responses = BoxStream<'static, (Vec<OsString>, Result<WatchResponse, Failure>)>;

@@ -46,7 +46,7 @@ mod tests {
     use super::version;
 
     #[test]
-    fn versions_have_two_numbers_and_begin_with_3_5() {
+    fn a_target_version_is_major_minor_and_at_least_3_5() {
         assert_eq!(version("3.6"), Ok((3, 6)));
         for (text, expected) in [
             ("3", "wrong target version format, expected \"X.Y\", got \"3\""),

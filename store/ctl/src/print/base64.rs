@@ -21,7 +21,7 @@ mod tests {
     use super::encode;
 
     #[test]
-    fn the_examples_of_the_standard_hold() {
+    fn encoding_matches_the_rfc_4648_test_vectors() {
         let expected = ["", "Zg==", "Zm8=", "Zm9v", "Zm9vYg==", "Zm9vYmE=", "Zm9vYmFy"];
         for (length, expected) in expected.into_iter().enumerate() {
             assert_eq!(encode(&b"foobar"[..length]), expected);

@@ -158,7 +158,7 @@ async fn a_refused_import_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn concurrent_writes_are_neither_overwritten_nor_mixed_in() {
+async fn import_stops_at_a_concurrent_write_and_diff_ignores_it() {
     let store = Fixture::start("import-race").await;
     let import = ["import", &store.file("in", &numbered(30)), "--max-txn-ops=20"];
     let (_, text) = disturbed(&store, &import, "put /n/025 theirs").await;
@@ -170,7 +170,7 @@ async fn concurrent_writes_are_neither_overwritten_nor_mixed_in() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_failed_export_cannot_prune_the_keys_that_it_lacks() {
+async fn import_rejects_the_file_of_a_failed_export() {
     let store = Fixture::start("export-failed").await;
     let yaml = format!("/n/: {}\n{}", "v".repeat(70_000), numbered(20));
     store.run_all(&[&format!("import {}", store.file("in", &yaml)), "put other v"]).await;

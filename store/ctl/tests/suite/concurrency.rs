@@ -116,7 +116,7 @@ impl World {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_runs_under_a_lock_and_its_end_is_that_of_the_tool() {
+async fn lock_runs_a_command_and_returns_its_exit_code() {
     let world = World::new("lock").await;
     let file = world.data_dir.join("told");
     let script = format!("echo $ETCD_LOCK_KEY $ETCD_LOCK_REV > {}; exit 3", file.display());
@@ -134,7 +134,7 @@ async fn a_command_runs_under_a_lock_and_its_end_is_that_of_the_tool() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lock_is_shown_and_kept_from_others() {
+async fn lock_prints_its_key_and_blocks_other_clients() {
     let world = World::new("kept").await;
     let (first, holding) = world.start(&["lock", "job", "--ttl", "10"]);
     let shown = first.until(|text| text.ends_with("\n\n")).await;
@@ -165,7 +165,7 @@ async fn a_lock_is_kept_when_the_member_restarts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leaders_are_elected_and_told() {
+async fn elect_prints_each_new_leader() {
     let world = World::new("elect").await;
     let (first, leading) = world.start(&["elect", "e", "one"]);
     let elected = first.until(|text| text.ends_with("one\n")).await;

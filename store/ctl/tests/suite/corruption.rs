@@ -108,7 +108,7 @@ impl Members {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_compaction_shows_which_member_differs_and_it_does_not_start_again() {
+async fn a_corrupt_member_fails_the_compact_hash_check_and_the_initial_check() {
     let mut members = Members::start("compared", |config| {
         config.compact_hash_check = true;
         config.compact_hash_check_time = Duration::from_millis(100);
@@ -134,7 +134,7 @@ async fn a_compaction_shows_which_member_differs_and_it_does_not_start_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_leader_compares_the_newest_data_regularly() {
+async fn the_periodic_hash_check_raises_a_corrupt_alarm() {
     let change = |config: &mut Config| config.corrupt_check_time = Duration::from_millis(100);
     let members = Members::start("regularly", change).await;
     assert_eq!(members.alarms().await[0].kind, AlarmKind::Corrupt);

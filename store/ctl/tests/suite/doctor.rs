@@ -74,7 +74,7 @@ async fn alarms_and_foreign_endpoints_fail() {
 }
 
 #[tokio::test]
-async fn the_certificate_of_a_server_is_dated() {
+async fn expiring_and_expired_server_certificates_are_reported() {
     let files = Fixture::start("doctor-files").await;
     let key = KeyPair::generate().unwrap();
     let issue = |hours: u64| {

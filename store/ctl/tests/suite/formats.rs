@@ -92,7 +92,7 @@ async fn newer_commands_have_the_formats_of_etcdctl_as_well() {
 }
 
 #[tokio::test]
-async fn misuse_is_told_in_etcdctls_words() {
+async fn invalid_flag_values_give_etcdctls_error_messages() {
     for (line, text) in [
         (
             &["get", "foo", "--rev=zz"][..],

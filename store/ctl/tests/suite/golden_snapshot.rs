@@ -48,7 +48,7 @@ impl Restored {
 }
 
 #[tokio::test]
-async fn a_restored_member_tells_what_etcd_told() {
+async fn a_restored_member_returns_the_same_data_as_etcd() {
     let told: Value = from_str(TOLD).unwrap();
     let restored = Restored::start().await;
 

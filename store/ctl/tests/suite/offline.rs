@@ -28,7 +28,7 @@ async fn restore(file: &str, to: &Path, more: &[&str]) -> Result<String, String>
 
 /// Covers `snapshot status` (C53) and `hashkv` (C54).
 #[tokio::test]
-async fn a_snapshot_of_etcd_is_told_as_by_etcd() {
+async fn snapshot_status_and_hashkv_match_etcdutl() {
     let status = async |format| run(&["snapshot", "status", SNAPSHOT, "-w", format]).await.unwrap();
     assert_eq!(status("simple").await, "2dd4a426, 207, 93, 262 kB, 3.6.0\n");
     assert_eq!(
@@ -68,7 +68,7 @@ async fn a_member_starts_from_a_snapshot_of_etcd() {
 }
 
 #[tokio::test]
-async fn revisions_can_be_left_out() {
+async fn restore_bumps_the_revision_and_marks_it_compacted() {
     let to = directory("bumped");
     let refused = restore(SNAPSHOT, &to, &["--bump-revision", "1000"]).await.unwrap_err();
     assert_eq!(refused, "--mark-compacted required if --revision-bump > 0");

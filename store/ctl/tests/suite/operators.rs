@@ -163,7 +163,7 @@ async fn misuse_is_refused_as_etcdctl_refuses_it() {
 }
 
 #[test]
-fn permissions_are_taken_back_in_etcdctls_words() {
+fn revoke_permission_prints_etcdctls_messages() {
     let Command::Role(Role::RevokePermission(given)) = cli("role revoke-permission r a c").command
     else {
         panic!("parsed as the wrong command")

@@ -142,7 +142,7 @@ async fn client_and_server_verify_each_other() {
 
 /// Each command fails before it connects, so the test needs no server.
 #[tokio::test]
-async fn unusable_files_are_named() {
+async fn errors_name_the_unusable_tls_file() {
     let folder = member::directory("tls-files");
     std::fs::create_dir_all(&folder).unwrap();
     let files = Files { folder: folder.clone() };

@@ -161,7 +161,7 @@ fn misuse_is_refused_as_etcdctl_refuses_it() {
 
 /// Flags may come before or after the command, and boolean flags accept `=true` and `=false` (C1).
 #[test]
-fn flags_stand_anywhere_and_switches_may_be_spelled_out() {
+fn flags_work_in_any_position_and_booleans_accept_values() {
     let one = cli("--endpoints=a:1,b:2 get /var/ --keys-only=true --prefix=false").unwrap();
     let other = cli("get --keys-only /var/ --endpoints a:1,b:2").unwrap();
     assert_eq!(one, other);
@@ -173,7 +173,7 @@ fn flags_stand_anywhere_and_switches_may_be_spelled_out() {
 }
 
 #[test]
-fn what_is_not_there_is_said_not_to_be() {
+fn unknown_commands_and_flags_are_reported() {
     let unknown = cli("nonsense").unwrap_err();
     assert_eq!(
         unknown.text.unwrap(),

@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_in_the_folder_of_etcd_stays_there() {
+    fn etcds_wal_folder_is_not_moved_if_it_is_the_wal_dir() {
         let member = member("own-log");
         write(&member.join("wal/wal-1.log"), 0);
         set_aside(&member, Some(&member.join(WAL))).unwrap();

@@ -16,7 +16,7 @@ use super::http;
 const PAGE_HEADERS: &str = "origin: http://page\r\ncontent-type: text/plain\r\n";
 
 #[tokio::test]
-async fn a_web_page_can_call_no_method() {
+async fn browser_requests_cannot_call_grpc_methods() {
     let scratch = Scratch::new();
     let member = member(&scratch);
     member.start();

@@ -105,7 +105,7 @@ async fn clients_cannot_use_up_the_file_descriptors() {
 }
 
 #[tokio::test]
-async fn the_usual_soft_limit_of_files_is_no_limit_of_clients() {
+async fn a_low_soft_descriptor_limit_does_not_limit_connections() {
     let scratch = Scratch::new();
     let mut member = member(&scratch);
     member.ulimit = Some("-Sn 64");

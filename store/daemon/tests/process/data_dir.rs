@@ -68,7 +68,7 @@ async fn an_etcd_directory_is_taken_over_and_its_files_stay() {
 }
 
 #[tokio::test]
-async fn an_etcd_log_elsewhere_must_be_named() {
+async fn takeover_needs_wal_dir_if_etcds_wal_is_elsewhere() {
     let scratch = Scratch::new();
     let mut member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
     let (folder, elsewhere) = (member.data_dir.join("member"), scratch.path().join("wal"));
@@ -83,7 +83,7 @@ async fn an_etcd_log_elsewhere_must_be_named() {
 }
 
 #[tokio::test]
-async fn f3_the_log_lies_where_the_flag_says_and_a_member_without_it_does_not_start() {
+async fn f3_the_wal_is_in_wal_dir_and_a_wrong_wal_dir_prevents_startup() {
     let scratch = Scratch::new();
     let mut member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
     let wal_dir = scratch.path().join("fast/wal");
@@ -125,7 +125,7 @@ async fn f3_the_log_lies_where_the_flag_says_and_a_member_without_it_does_not_st
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn k9_one_member_with_its_data_can_go_on_alone() {
+async fn k9_force_new_cluster_keeps_the_data_in_a_single_member_cluster() {
     let mut cluster = Cluster::start(BINARY.as_ref(), 3);
     load::leader::<Typed>(&cluster).await;
     let mut client = connected(&cluster.members[0]).await;

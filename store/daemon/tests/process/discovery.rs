@@ -57,7 +57,7 @@ async fn the_first_members_found_the_cluster_and_restart_without_the_service() {
 }
 
 #[tokio::test]
-async fn mistakes_in_the_registry_are_named() {
+async fn invalid_discovery_keys_give_specific_errors() {
     let scratch = Scratch::new();
     let service = started(&scratch, &[]);
     let client = connected(&service).await;

@@ -102,7 +102,7 @@ async fn a_process_reports_its_resources() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_beyond_the_kept_log_receives_a_snapshot_which_both_sides_count() {
+async fn a_snapshot_for_a_lagging_member_is_counted_by_sender_and_receiver() {
     let mut cluster = Cluster::plan(BINARY.as_ref(), 3);
     for member in &mut cluster.members {
         member

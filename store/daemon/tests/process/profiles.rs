@@ -31,7 +31,7 @@ async fn only_client_urls_serve_profiles_and_only_if_enabled() {
 }
 
 #[tokio::test]
-async fn one_bounded_profile_runs_until_its_client_leaves() {
+async fn only_one_profile_runs_and_a_disconnect_cancels_it() {
     let scratch = Scratch::new();
     let member = started(&scratch, &["--enable-pprof"]);
     logged(&member, READY, 1).await;

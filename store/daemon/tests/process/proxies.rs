@@ -53,7 +53,7 @@ async fn both_proxies_discover_their_endpoints_and_end_by_sigterm() {
 }
 
 #[tokio::test]
-async fn the_grpc_proxy_leaves_a_frozen_member() {
+async fn the_grpc_proxy_fails_over_from_a_frozen_member() {
     let clusters = [(); 2].map(|()| Cluster::start(BINARY.as_ref(), 1));
     let [first, second] = clusters.each_ref().map(|cluster| &cluster.members[0]);
     http::until_healthy(first.client_port).await;

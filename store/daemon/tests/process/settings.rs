@@ -32,7 +32,7 @@ fn start_service(command: &mut Command, folder: &Path) -> Running {
 }
 
 #[test]
-fn a_service_with_an_environment_file_is_ready_and_has_its_data_there() {
+fn a_service_configured_by_variables_becomes_ready_and_uses_etcd_data_dir() {
     // A systemd service that is configured only through `ETCD_*` variables starts and reports readiness (S62, S63).
     let scratch = Scratch::new();
     let url = |port: u16| format!("http://127.0.0.1:{port}");

@@ -127,7 +127,7 @@ async fn a_name_that_is_not_in_the_initial_cluster_is_refused_with_etcds_text() 
 }
 
 #[tokio::test]
-async fn a_member_with_data_is_who_its_data_says_whatever_the_flags_say() {
+async fn a_restarted_member_keeps_its_id_and_ignores_the_initial_flags() {
     // After the first start, the member reads its identity from the data directory and ignores the
     // `--initial-*` flags (K2).
     let scratch = Scratch::new();
@@ -149,7 +149,7 @@ async fn a_member_with_data_is_who_its_data_says_whatever_the_flags_say() {
 }
 
 #[tokio::test]
-async fn a_founder_that_has_lost_its_disk_does_not_begin_anew() {
+async fn a_founder_that_lost_its_disk_refuses_to_bootstrap_again() {
     // Without its data, a founding member cannot bootstrap the cluster a second time (K1, K2).
     let cluster = Cluster::start(BINARY.as_ref(), 3);
     load::leader::<Typed>(&cluster).await;
@@ -165,7 +165,7 @@ async fn a_founder_that_has_lost_its_disk_does_not_begin_anew() {
 }
 
 #[tokio::test]
-async fn a_port_in_use_is_named() {
+async fn the_error_for_a_port_in_use_names_the_url() {
     for peers in [false, true] {
         let scratch = Scratch::new();
         let member = member(&scratch);

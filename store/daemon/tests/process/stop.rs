@@ -11,7 +11,7 @@ use super::load::{self, Client};
 use super::{BINARY, typed::Typed};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_is_terminated_hands_over() {
+async fn a_leader_transfers_leadership_on_sigterm() {
     let mut cluster = Cluster::plan(BINARY.as_ref(), 3);
     for member in &mut cluster.members {
         // The timeout is so long that no follower starts an election on its own during the test.
@@ -59,7 +59,7 @@ async fn a_member_that_is_terminated_keeps_its_data() {
 }
 
 #[tokio::test]
-async fn each_signal_ends_the_process_as_if_it_was_not_handled() {
+async fn sigterm_and_sigint_are_reraised_after_shutdown() {
     for (name, number) in [("TERM", 15), ("INT", 2)] {
         let scratch = Scratch::new();
         let member = Member::new(BINARY.as_ref(), scratch.path(), "alone");

@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_that_touch_cover_what_neither_covers_alone() {
+    fn adjacent_permissions_cover_a_range_that_spans_both() {
         let permits = permits(&[("c", "e"), ("a", "c"), ("x", "")]);
         assert!(reads(&permits, "a", "e"));
         assert!(reads(&permits, "b", "d"));
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_range_without_an_end_covers_one() {
+    fn an_open_ended_range_needs_an_open_ended_permission() {
         let permits = permits(&[("m", "\0"), ("p", "q")]);
         assert!(reads(&permits, "m", "\0"));
         assert!(reads(&permits, "z", "\0"));

@@ -151,7 +151,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn name_survives_its_encoding(key in arbitrary_key()) {
+        fn meta_key_survives_its_encoding(key in arbitrary_key()) {
             let decoded = MetaKey::decode(&key.encode());
             prop_assert_eq!(decoded, Ok(key));
         }
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn damaged_names_are_refused() {
+    fn damaged_meta_keys_are_refused() {
         assert_eq!(MetaKey::decode(b""), Err(DecodeError::Short { offset: 0, missing: 1 }));
         assert_eq!(MetaKey::decode(&[99]), Err(DecodeError::Tag { tag: 99 }));
         assert_eq!(MetaKey::decode(&[REVISION, 0]), Err(DecodeError::Long { offset: 1 }));

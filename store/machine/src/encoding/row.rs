@@ -200,7 +200,7 @@ mod tests {
         }
 
         #[test]
-        fn every_cut_and_every_longer_row_is_refused(row in arbitrary_row()) {
+        fn truncated_rows_and_trailing_bytes_are_refused(row in arbitrary_row()) {
             let mut bytes = row.encode();
             for length in 0..bytes.len() {
                 let cut = Bytes::copy_from_slice(&bytes[..length]);

@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn forgotten_changes_are_not_guessed() {
+    fn growth_is_unknown_once_changes_are_evicted() {
         let mut recent = Recent::since(1);
         for revision in 2..=i64::try_from(CHANGES_MAX).unwrap() + 3 {
             recent.born(revision, b"k");

@@ -13,8 +13,8 @@ use tonic::body::Body;
 use tonic::{Code, Status};
 
 use super::call_metrics::{CallMetrics, Place, place};
-use super::messages::Messages;
-use super::slow;
+use super::message_counter::Messages;
+use super::slow_requests;
 use crate::observer::{EndCall, Observer};
 use crate::runtime::Runtime;
 
@@ -127,7 +127,7 @@ impl<R: Runtime> Drop for Call<R> {
         let is_slow = duration > self.calls.patience;
         if self.calls.is_unary(self.place) && (is_slow || tracing::enabled!(tracing::Level::DEBUG))
         {
-            slow::log(&slow::Ended {
+            slow_requests::log(&slow_requests::Ended {
                 path: self.place.path(),
                 started: R::wall_clock().saturating_sub(duration),
                 duration,

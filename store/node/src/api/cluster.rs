@@ -9,7 +9,7 @@ use detcd_api::etcdserverpb::{
 };
 use tonic::{Request, Response, Status};
 
-use super::{header, status};
+use super::{error_mapping, header};
 use crate::config::{Url, added_member_id};
 use crate::reconfigure::Change;
 use crate::replica::{self, Replica};
@@ -43,7 +43,7 @@ impl<R: Runtime> Cluster for ClusterService<R> {
         request: Request<MemberListRequest>,
     ) -> Result<Response<MemberListResponse>, Status> {
         if request.into_inner().linearizable {
-            self.replica.read_barrier().await.map_err(status::unavailable)?;
+            self.replica.read_barrier().await.map_err(error_mapping::unavailable)?;
         }
         let header = header::without_revision(&self.replica);
         Ok(Response::new(MemberListResponse { header, members: members(self.replica.members()) }))
@@ -98,7 +98,7 @@ impl<R: Runtime> Cluster for ClusterService<R> {
 impl<R: Runtime> ClusterService<R> {
     async fn change(&self, change: Change) -> Result<Vec<Member>, Status> {
         let changed = self.replica.reconfigure(change).await;
-        Ok(members(changed.map_err(status::membership)?))
+        Ok(members(changed.map_err(error_mapping::membership)?))
     }
 }
 

@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_meet_is_allowed() {
+    fn operations_that_do_not_conflict_are_allowed() {
         for ops in [
             vec![txn(&[put("k")], &[put("k")])],
             vec![txn(&[put("k")], &[delete("k", "")])],

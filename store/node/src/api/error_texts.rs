@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_library_refuses_is_refused_in_etcds_words() {
+    fn tonic_errors_get_etcds_texts() {
         for (code, said, expected) in [
             (
                 Code::OutOfRange,
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn etcds_own_words_stay() {
+    fn etcd_errors_are_not_reworded() {
         use detcd_api::Error;
         for error in [Error::FutureRev, Error::NoSpace, Error::Compacted] {
             assert!(reworded(&error.into(), "/etcdserverpb.KV/Range").is_none());

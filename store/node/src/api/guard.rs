@@ -73,7 +73,7 @@ mod tests {
     const STATUS: &str = "/etcdserverpb.Maintenance/Status";
 
     #[test]
-    fn a_learner_answers_only_what_needs_no_vote() {
+    fn a_learner_admits_only_range_status_and_snapshot() {
         let admit = |path, is_learner| admit(path, &HeaderMap::new(), || is_learner, || true);
         assert_eq!(admit(PUT, true), Err(Error::NotSupportedForLearner));
         for path in FOR_LEARNERS {
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn who_asks_for_a_leader_is_told_at_once_that_there_is_none() {
+    fn a_hasleader_call_is_refused_without_a_leader() {
         let mut headers = HeaderMap::new();
         let admit = |headers: &HeaderMap, leads| admit(STATUS, headers, || false, || leads);
         assert_eq!(admit(&headers, false), Ok(()));

@@ -10,7 +10,7 @@ use detcd_machine::{Range, Requester};
 
 use super::monitor::Monitor;
 use super::probe::{self, Check};
-use super::{metrics, status, vars};
+use super::{debug_vars, error_mapping, metrics};
 use crate::convert;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
@@ -100,10 +100,10 @@ pub(super) async fn read<R: Runtime>(
     serializable: bool,
 ) -> Result<(), detcd_api::Error> {
     if !serializable {
-        replica.read_barrier().await.map_err(status::unavailable)?;
+        replica.read_barrier().await.map_err(error_mapping::unavailable)?;
     }
     let range = Range { key: "a".into(), limit: 1, ..Default::default() };
-    replica.range(&Requester::Member, range).await.map(|_| ()).map_err(status::range)
+    replica.range(&Requester::Member, range).await.map(|_| ()).map_err(error_mapping::range)
 }
 
 async fn measured<R: Runtime>(
@@ -120,7 +120,7 @@ async fn measured<R: Runtime>(
 
 async fn vars<R: Runtime>(State((replica, _)): Shared<R>) -> Response<Body> {
     let kind = [(header::CONTENT_TYPE, "application/json; charset=utf-8")];
-    (kind, vars::json(&replica).to_string()).into_response()
+    (kind, debug_vars::json(&replica).to_string()).into_response()
 }
 
 /// Serves `/version` (H7). The cluster version is `not_decided` until the leader has set it.

@@ -5,7 +5,7 @@ use detcd_api::Error;
 use detcd_machine::Requester;
 use tonic::metadata::MetadataMap;
 
-use super::status;
+use super::error_mapping;
 use crate::auth::Credential;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
@@ -61,5 +61,5 @@ pub(super) async fn admit<R: Runtime>(
         true => auth.check_admin(&by),
         false => auth.check_known(&by),
     });
-    checked.map_err(status::auth)
+    checked.map_err(error_mapping::auth)
 }

@@ -18,7 +18,9 @@ use openraft_rt::Instant;
 use tonic::{Request, Response, Status};
 
 use super::prefixes::Reads;
-use super::{Limits, header, identity, quota, range_stream, slow, status, validate};
+use super::{
+    Limits, error_mapping, header, identity, range_stream, request_cost, slow_requests, validate,
+};
 use crate::convert;
 use crate::replica::{Answer, Replica};
 use crate::runtime::Runtime;
@@ -39,7 +41,7 @@ impl<R: Runtime> KvService<R> {
     }
 
     async fn read_barrier(&self) -> Result<(), Error> {
-        self.replica.read_barrier().await.map_err(status::unavailable)
+        self.replica.read_barrier().await.map_err(error_mapping::unavailable)
     }
 
     async fn room(&self, bytes: u64) -> Result<(), Error> {
@@ -47,13 +49,13 @@ impl<R: Runtime> KvService<R> {
     }
 
     async fn propose(&self, by: Requester, command: Command) -> Result<(i64, Outcome), Error> {
-        let answer = self.replica.propose(by, command).await.map_err(status::unavailable)?;
+        let answer = self.replica.propose(by, command).await.map_err(error_mapping::unavailable)?;
         accepted(answer)
     }
 }
 
 fn accepted(answer: Answer) -> Result<(i64, Outcome), Error> {
-    Ok((answer.revision, answer.outcome.map_err(status::rejection)?))
+    Ok((answer.revision, answer.outcome.map_err(error_mapping::rejection)?))
 }
 
 /// How a transaction is executed.
@@ -109,8 +111,8 @@ impl<R: Runtime> Kv for KvService<R> {
         let by = identity::requester(&self.replica, &metadata).await?;
         let range = convert::range(request);
         let answer = self.replica.range(&by, range.clone()).await;
-        let answer = answer.map_err(status::range)?;
-        slow::note_read(&self.replica, begin, "read-only range ", &range, || {
+        let answer = answer.map_err(error_mapping::range)?;
+        slow_requests::note_read(&self.replica, begin, "read-only range ", &range, || {
             format!("range_response_count:{}", answer.outcome.kvs.len())
         });
         let header = header::at(&self.replica, answer.revision);
@@ -137,7 +139,7 @@ impl<R: Runtime> Kv for KvService<R> {
         validate::put(&request)?;
         self.limits().check_size(&request)?;
         let by = identity::requester(&self.replica, &metadata).await?;
-        self.room(quota::put(&request)).await?;
+        self.room(request_cost::put(&request)).await?;
         match self.propose(by, Command::Put(convert::put(request))).await? {
             (revision, Outcome::Put(outcome)) => {
                 let header = header::at(&self.replica, revision);
@@ -177,15 +179,15 @@ impl<R: Runtime> Kv for KvService<R> {
         }
         let by = identity::requester(&self.replica, &metadata).await?;
         if path == Path::Propose {
-            self.room(quota::txn(&request)).await?;
+            self.room(request_cost::txn(&request)).await?;
         }
         let txn = convert::txn(request);
         let answer = match path {
             Path::Propose => self.propose(by, Command::Txn(txn)).await?,
             Path::Linearizable | Path::Serializable => {
                 let answer = self.replica.read_txn(&by, txn.clone()).await;
-                slow::note_read(&self.replica, begin, "read-only txn ", &txn, String::new);
-                accepted(answer.map_err(status::range)?)?
+                slow_requests::note_read(&self.replica, begin, "read-only txn ", &txn, String::new);
+                accepted(answer.map_err(error_mapping::range)?)?
             }
         };
         match answer {
@@ -208,7 +210,7 @@ impl<R: Runtime> Kv for KvService<R> {
             (revision, Outcome::Compact) => {
                 if request.physical {
                     let done = self.replica.compact_physically(request.revision).await;
-                    done.map_err(status::unavailable)?;
+                    done.map_err(error_mapping::unavailable)?;
                 }
                 let header = header::at(&self.replica, revision);
                 Ok(Response::new(convert::compact_response(header)))

@@ -16,7 +16,7 @@ use futures_util::{Stream, StreamExt, stream};
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{guard, header, identity, status};
+use super::{error_mapping, guard, header, identity};
 use crate::replica::{Replica, Unavailable};
 use crate::runtime::Runtime;
 use crate::stop::Stop;
@@ -48,7 +48,7 @@ fn granted(request: &LeaseGrantRequest, id: i64, ttl_min: i64) -> Result<LeaseGr
 fn not_renewed(reason: Unavailable) -> Error {
     match reason {
         Unavailable::NoQuorum => Error::NotPrimaryLessor,
-        other => status::unavailable(other),
+        other => error_mapping::unavailable(other),
     }
 }
 
@@ -57,7 +57,7 @@ fn not_renewed(reason: Unavailable) -> Error {
 fn not_known(reason: Unavailable) -> Error {
     match reason {
         Unavailable::NoQuorum => Error::LeaderChanged,
-        other => status::unavailable(other),
+        other => error_mapping::unavailable(other),
     }
 }
 
@@ -73,8 +73,8 @@ impl<R: Runtime> LeaseService<R> {
         command: LeaseCommand,
     ) -> Result<(i64, LeaseOutcome), Status> {
         let answer = self.replica.propose(by, Command::Lease(command)).await;
-        let answer = answer.map_err(status::unavailable)?;
-        match answer.outcome.map_err(status::rejection)? {
+        let answer = answer.map_err(error_mapping::unavailable)?;
+        match answer.outcome.map_err(error_mapping::rejection)? {
             Outcome::Lease(outcome) => Ok((answer.revision, outcome)),
             other => {
                 Err(Status::internal(format!("unexpected outcome of a lease command: {other:?}")))
@@ -89,7 +89,7 @@ impl<R: Runtime> LeaseService<R> {
         id: i64,
     ) -> Result<LeaseKeepAliveResponse, Status> {
         let by = identity::requester(&self.replica, metadata).await?;
-        self.replica.check_renewable(&by, id).map_err(status::auth)?;
+        self.replica.check_renewable(&by, id).map_err(error_mapping::auth)?;
         // Build the header before renewing. The response implies that the lease existed at the header's revision, and a
         // revision read after the renewal could already include the lease's revocation (G56).
         let header = header::now(&self.replica);
@@ -202,7 +202,7 @@ impl<R: Runtime> Lease for LeaseService<R> {
         let by = identity::requester(&self.replica, &metadata).await?;
         let left = self.replica.lease_time_to_live(id, keys).await.map_err(not_known)?;
         let shown = left.iter().flat_map(|left| &left.keys);
-        self.replica.check_readable(&by, shown).map_err(status::rejection)?;
+        self.replica.check_readable(&by, shown).map_err(error_mapping::rejection)?;
         let header = header::now(&self.replica);
         let response = match left {
             Some(left) => LeaseTimeToLiveResponse {
@@ -222,7 +222,7 @@ impl<R: Runtime> Lease for LeaseService<R> {
         request: Request<LeaseLeasesRequest>,
     ) -> Result<Response<LeaseLeasesResponse>, Status> {
         let by = identity::requester(&self.replica, request.metadata()).await?;
-        self.replica.check_listable(&by).map_err(status::auth)?;
+        self.replica.check_listable(&by).map_err(error_mapping::auth)?;
         let leases = self.replica.leases().into_iter().map(|id| LeaseStatus { id }).collect();
         Ok(Response::new(LeaseLeasesResponse { header: header::now(&self.replica), leases }))
     }
@@ -233,7 +233,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn least_is_granted_to_who_asks_for_less_and_nothing_to_who_asks_for_too_much() {
+    fn a_short_ttl_is_raised_to_the_minimum_and_an_excessive_ttl_is_refused() {
         let ask = |ttl| granted(&LeaseGrantRequest { ttl, id: 7 }, 7, 2).map(|grant| grant.ttl);
         assert_eq!([ask(-5), ask(0), ask(1), ask(3)], [Ok(2), Ok(2), Ok(2), Ok(3)]);
         assert_eq!(ask(TTL_MAX), Ok(TTL_MAX));

@@ -17,7 +17,7 @@ use detcd_machine::{Alarm, ClusterCommand, Command, Outcome, Requester, Version}
 use futures_util::{Stream, stream};
 use tonic::{Request, Response, Status};
 
-use super::{header, identity, status};
+use super::{error_mapping, header, identity};
 use crate::convert;
 use crate::replica::{MoveError, Replica};
 use crate::runtime::Runtime;
@@ -40,7 +40,7 @@ impl<R: Runtime> MaintenanceService<R> {
     /// Executes an alarm request, and returns the alarms that the request lists, raises or clears.
     async fn alarms(&self, by: Requester, request: &AlarmRequest) -> Result<Vec<Alarm>, Error> {
         if request.action() == AlarmAction::Get {
-            self.replica.read_barrier().await.map_err(status::unavailable)?;
+            self.replica.read_barrier().await.map_err(error_mapping::unavailable)?;
             let kind = convert::kind_of(request.alarm);
             let mut alarms = self.replica.alarms();
             alarms.retain(|alarm| kind.is_none_or(|kind| kind == alarm.kind));
@@ -48,7 +48,11 @@ impl<R: Runtime> MaintenanceService<R> {
         }
         let Some(command) = convert::alarm_command(request) else { return Ok(Vec::new()) };
         let answer = self.replica.propose(by, Command::Alarm(command)).await;
-        match answer.map_err(status::unavailable)?.outcome.map_err(status::rejection)? {
+        match answer
+            .map_err(error_mapping::unavailable)?
+            .outcome
+            .map_err(error_mapping::rejection)?
+        {
             Outcome::Alarm(alarm) => Ok(alarm.into_iter().collect()),
             _ => Ok(Vec::new()),
         }
@@ -133,7 +137,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
         request: Request<HashKvRequest>,
     ) -> Result<Response<HashKvResponse>, Status> {
         let revision = request.get_ref().revision;
-        let answer = self.replica.hash_at(revision).await.map_err(status::range)?;
+        let answer = self.replica.hash_at(revision).await.map_err(error_mapping::range)?;
         Ok(Response::new(HashKvResponse {
             header: header::at(&self.replica, answer.revision),
             hash: answer.hash.hash,
@@ -147,9 +151,10 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
         &self,
         _: Request<SnapshotRequest>,
     ) -> Result<Response<Self::SnapshotStream>, Status> {
-        let file = self.replica.snapshot_file().await.map_err(status::unavailable)?;
+        let file = self.replica.snapshot_file().await.map_err(error_mapping::unavailable)?;
         let pieces = stream::try_unfold(file, |mut file| async move {
-            let piece = file.next(SNAPSHOT_PIECE_BYTES_MAX).await.map_err(status::unavailable)?;
+            let piece =
+                file.next(SNAPSHOT_PIECE_BYTES_MAX).await.map_err(error_mapping::unavailable)?;
             let response = piece.map(|piece| SnapshotResponse {
                 header: None,
                 remaining_bytes: piece.remaining,
@@ -169,7 +174,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
             Ok(()) => Ok(Response::new(MoveLeaderResponse::default())),
             Err(MoveError::NotLeader) => Err(Error::NotLeader.into()),
             Err(MoveError::BadTransferee) => Err(Error::BadLeaderTransferee.into()),
-            Err(MoveError::Unavailable(reason)) => Err(status::unavailable(reason).into()),
+            Err(MoveError::Unavailable(reason)) => Err(error_mapping::unavailable(reason).into()),
             Err(MoveError::Timeout) => Err(Error::TimeoutLeaderTransfer.into()),
         }
     }
@@ -195,7 +200,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
                 self.replica.change_downgrade(by, ClusterCommand::CancelDowngrade).await
             }
         };
-        let version = version.map_err(status::range)?.to_string();
+        let version = version.map_err(error_mapping::range)?.to_string();
         Ok(Response::new(DowngradeResponse { header: header::now(&self.replica), version }))
     }
 }

@@ -4,7 +4,6 @@
 //! outcome is converted to a response. Raft and the storage are reached only through the replica, and `grpc` provides
 //! the transport.
 
-mod answers;
 mod auth;
 mod call;
 mod call_metrics;
@@ -12,7 +11,9 @@ mod cluster;
 mod concurrency;
 mod console;
 mod cors;
+mod debug_vars;
 mod duplicate_keys;
+mod error_mapping;
 mod error_texts;
 mod guard;
 mod gzip;
@@ -23,23 +24,21 @@ mod identity;
 mod kv;
 mod lease;
 mod maintenance;
-mod messages;
+mod message_counter;
 mod metrics;
 mod monitor;
 mod prefixes;
 mod probe;
-mod quota;
 mod range_stream;
+mod request_cost;
+mod router;
 mod services;
-mod slow;
-mod status;
+mod slow_requests;
 mod validate;
-mod vars;
 mod watch;
 
 use std::sync::{Arc, OnceLock};
 
-use self::answers::Front;
 use self::auth::AuthService;
 use self::call_metrics::CallMetrics;
 use self::cluster::ClusterService;
@@ -50,6 +49,7 @@ use self::kv::KvService;
 use self::lease::LeaseService;
 use self::maintenance::MaintenanceService;
 use self::monitor::Monitor;
+use self::router::Front;
 use self::services::Services;
 use crate::config::Config;
 use crate::gateway::Gateway;
@@ -60,9 +60,9 @@ use crate::runtime::Runtime;
 use crate::tasks::Tasks;
 use crate::watch::WatchService;
 
-pub use self::answers::Answers;
 pub(crate) use self::lease::TTL_MAX as LEASE_TTL_MAX;
 pub use self::prefixes::Grouping;
+pub use self::router::Answers;
 pub use self::validate::Limits;
 
 /// Returns the HTTP-only handler for `--listen-metrics-urls` (H12). `meters` supplies the WAL and watch metrics,

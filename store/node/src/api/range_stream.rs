@@ -13,7 +13,7 @@ use futures_util::{Stream, stream};
 use prost::Message;
 use tonic::Status;
 
-use super::{Limits, header, status, validate};
+use super::{Limits, error_mapping, header, validate};
 use crate::convert;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
@@ -91,7 +91,7 @@ impl<R: Runtime> Reading<R> {
         let limited = self.range.limit > 0;
         let limit = if limited { self.chunk_keys.min(self.range.limit) } else { self.chunk_keys };
         let chunk = Range { limit, ..self.range.clone() };
-        let answer = self.replica.range(&self.by, chunk).await.map_err(status::range)?;
+        let answer = self.replica.range(&self.by, chunk).await.map_err(error_mapping::range)?;
         let whole = *self.whole.get_or_insert_with(|| Whole {
             header: header::at(&self.replica, answer.revision).unwrap_or_default(),
             count: answer.outcome.count,

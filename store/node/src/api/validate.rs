@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_of_the_three_lists_counts() {
+    fn max_txn_ops_limits_comparisons_and_each_branch() {
         let compare = Compare { key: b("k"), ..Default::default() };
         assert_eq!(check(&TxnRequest { success: puts(128), ..Default::default() }), Ok(()));
         for request in [
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_nested_transaction_has_what_its_parent_left_over() {
+    fn a_nested_transaction_shares_max_txn_ops_with_its_parent() {
         let nest = |count| {
             let inner = TxnRequest { success: puts(count), ..Default::default() };
             TxnRequest { failure: vec![txn_op(inner)], ..Default::default() }
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn transactions_may_be_nested_only_so_deep_that_their_answers_can_be_decoded() {
+    fn the_nesting_depth_of_transactions_is_limited() {
         let nest = |depth| {
             (1..depth).fold(TxnRequest::default(), |inner, _| TxnRequest {
                 success: vec![txn_op(inner)],
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn an_operation_that_says_nothing_is_refused() {
+    fn an_empty_operation_or_comparison_is_refused() {
         let request = TxnRequest { success: vec![RequestOp::default()], ..Default::default() };
         assert_eq!(check(&request), Err(Error::KeyNotFound));
         let request = TxnRequest { compare: vec![Compare::default()], ..Default::default() };

@@ -6,7 +6,7 @@ use detcd_api::etcdserverpb::ResponseHeader;
 use futures_util::future::BoxFuture;
 use tonic::metadata::MetadataMap;
 
-use super::status;
+use super::error_mapping;
 use crate::auth::Credential;
 use crate::replica::Replica;
 use crate::runtime::Runtime;
@@ -47,7 +47,9 @@ impl<R: Runtime> watch::Member for Replica<R> {
         Box::pin(async move {
             let by = replica.identify(&credential).await;
             let by = by.map_err(|_| Error::InvalidAuthToken)?;
-            replica.with_auth(|auth| auth.check_read(&by, &key, &range_end)).map_err(status::auth)
+            replica
+                .with_auth(|auth| auth.check_read(&by, &key, &range_end))
+                .map_err(error_mapping::auth)
         })
     }
 }

@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_password_that_would_be_cut_is_refused() {
+    async fn a_password_longer_than_72_bytes_is_refused() {
         let longest = "x".repeat(PASSWORD_BYTES_MAX);
         assert!(hash::<TokioRuntime>(longest.clone(), 4).await.is_ok());
         let error = hash::<TokioRuntime>(longest + "x", 4).await.unwrap_err();

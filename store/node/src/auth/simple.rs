@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_token_ends_some_time_after_its_last_use() {
+    async fn a_token_expires_one_ttl_after_its_last_use() {
         let tokens = Simple::new(Duration::from_secs(300));
         let mut now = <TokioRuntime as AsyncRuntime>::Instant::now();
         tokens.assign_at("abc.7".to_owned(), "alice", now);
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_not_applied_yet_may_still_become_a_token() {
+    async fn a_token_with_an_unapplied_index_is_not_refused_yet() {
         let tokens = Simple::new(Duration::from_secs(300));
         assert_eq!(tokens.owner(b"abc.7", 6), Owner::KnownAt(7));
         assert_eq!(tokens.owner(b"abc.7", 7), Owner::Nobody);
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn tokens_go_with_their_user() {
+    async fn forgetting_a_user_invalidates_only_that_users_tokens() {
         let tokens = Simple::new(Duration::from_secs(300));
         tokens.assign("a.1".to_owned(), "alice");
         tokens.assign("b.2".to_owned(), "bob");
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn tokens_that_have_ended_take_no_room() {
+    async fn expired_tokens_are_removed() {
         let tokens = Simple::new(Duration::from_secs(1));
         let mut now = <TokioRuntime as AsyncRuntime>::Instant::now();
         for index in 0..1000 {
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn letters_are_drawn_one_by_one() {
+    fn the_random_part_consists_of_letters_and_differs_each_time() {
         let part = random_part::<TokioRuntime>();
         assert_eq!(part.len(), LENGTH);
         assert!(part.bytes().all(|byte| byte.is_ascii_alphabetic()), "{part}");

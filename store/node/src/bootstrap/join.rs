@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_was_there_before_must_not_come_back_empty() {
+    fn a_member_that_ran_before_cannot_rejoin_with_an_empty_disk() {
         let mut named = reply();
         named.members[1].name = "b".to_owned();
         let mut voting = reply();

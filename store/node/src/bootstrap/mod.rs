@@ -12,8 +12,8 @@
 
 mod ask;
 mod discovery;
-mod found;
 mod join;
+mod new_cluster;
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ use crate::tls::Dialer;
 
 pub use self::ask::describe;
 pub(crate) use self::discovery::discover;
-pub use self::found::confirm_new;
+pub use self::new_cluster::confirm_new;
 
 /// Delay between two attempts to ask the other members.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);

@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn f85_files_are_read_and_times_understood() {
+    fn f85_key_files_are_read_and_the_ttl_is_parsed() {
         let options = JwtOptions {
             method: "HS256".to_owned(),
             public_key: Vec::new(),
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn e74_what_makes_no_sense_is_refused() {
+    fn e74_invalid_auth_token_options_are_refused() {
         for flag in [
             "",
             "other",

@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_named_is_known_without_being_named_among_them() {
+    fn other_members_are_listed_even_if_the_flag_omits_this_member() {
         let named = |initial_cluster: &str| {
             let initial_cluster = initial_cluster.to_owned();
             Config { name: "c".to_owned(), initial_cluster, ..Config::default() }.others()
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn peer_urls_must_agree_both_ways() {
+    fn advertised_peer_urls_must_match_the_initial_cluster() {
         let config = Config {
             initial_cluster: "default=http://127.0.0.1:2380".to_owned(),
             ..Config::default()

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_read_as_go_writes_them() {
+    fn durations_in_go_format_are_parsed() {
         for (text, millis) in [
             ("0", 0),
             ("5m", 300_000),
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_is_no_time() {
+    fn malformed_durations_are_refused() {
         for text in ["", "5", "s", "1x", "-1s", "1 s", "..s", "1.2.3s", "+", "1s2", "1e3s"] {
             assert!(parse(text).is_err(), "{text}");
         }

@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn created_certificates_do_not_replace_a_ca() {
+    fn auto_tls_does_not_replace_a_trusted_ca() {
         let mut config = Config {
             listen_client_urls: urls("https://127.0.0.1:1"),
             listen_peer_urls: urls("https://127.0.0.1:2"),

@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn each_mistake_is_named() {
+    fn each_kind_of_invalid_url_has_its_own_error() {
         assert!(matches!(Url::parse("localhost:2379"), Err(UrlError::Scheme(_))));
         assert!(matches!(Url::parse("ftp://a:1"), Err(UrlError::Scheme(_))));
         assert!(matches!(Url::parse("unix://"), Err(UrlError::SocketPath(_))));

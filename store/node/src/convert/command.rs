@@ -249,13 +249,13 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(64))]
         #[test]
-        fn a_command_survives_its_bytes(by in requester(), command in command()) {
+        fn a_command_survives_its_encoding(by in requester(), command in command()) {
             prop_assert_eq!(decode_command(encode_command(&by, &command)), Ok((by, command)));
         }
     }
 
     #[test]
-    fn bytes_that_are_no_command_are_refused() {
+    fn empty_and_truncated_commands_are_refused() {
         assert_eq!(decode_command(Bytes::new()), Err(DecodeError::Empty));
         let put = Command::Put(Put { key: "key".into(), ..Default::default() });
         let torn = encode_command(&Requester::Anonymous, &put);

@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn every_answer_arrives_as_it_was_sent() {
+    fn every_outcome_survives_its_encoding() {
         let kv = Arc::new(KeyValue {
             key: Bytes::from_static(b"k"),
             value: Bytes::from_static(b"v"),
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn the_deepest_transaction_that_is_accepted_survives_its_bytes_and_so_does_its_answer() {
+    fn the_deepest_allowed_transaction_and_its_outcome_can_be_decoded() {
         let kv = Arc::new(KeyValue { key: Bytes::from_static(b"k"), ..Default::default() });
         let found = Outcome::Range(RangeOutcome { kvs: vec![kv], more: false, count: 1 });
         let mut outcome = TxnOutcome { succeeded: true, responses: vec![found] };

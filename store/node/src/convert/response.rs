@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_inside_a_transaction_tell_only_the_revision_at_their_point() {
+    fn inner_headers_contain_only_the_revision_after_their_operation() {
         let nested =
             TxnOutcome { succeeded: false, responses: vec![Outcome::Put(PutOutcome::default())] };
         let range = || Outcome::Range(RangeOutcome::default());
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_that_changes_nothing_tells_one_revision() {
+    fn inner_headers_have_the_outer_revision_if_nothing_changes() {
         let outcome = TxnOutcome {
             succeeded: true,
             responses: vec![Outcome::DeleteRange(DeleteRangeOutcome::default())],

@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_sets_its_token_its_time_limit_and_its_own_metadata() {
+    fn only_token_timeout_and_custom_metadata_are_forwarded() {
         let given = [
             ("authorization", "abc.5"),
             ("grpc-metadata-hasleader", "true"),

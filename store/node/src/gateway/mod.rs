@@ -4,9 +4,9 @@
 //! response. So authentication, limits and errors are those of gRPC calls. The gateway has no logic that is specific to
 //! a method.
 
-mod budget;
 mod codec;
 mod json;
+mod memory_budget;
 mod metadata;
 mod methods;
 mod requests;
@@ -24,8 +24,8 @@ use tonic::client::{Grpc, GrpcService};
 use tonic::codegen::StdError;
 use tonic::{Extensions, Status};
 
-use self::budget::{Budget, Share};
 use self::codec::Codec;
+use self::memory_budget::{Budget, Share};
 use self::methods::Method;
 use self::requests::Values;
 use crate::config::Config;

@@ -7,7 +7,7 @@ use http_body_util::BodyExt;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::budget::Share;
+use super::memory_budget::Share;
 use crate::runtime::Runtime;
 
 /// Timeout for receiving one request. Idle time between the requests of a stream is not limited.
@@ -145,7 +145,7 @@ mod tests {
     use http_body_util::StreamBody;
 
     use super::*;
-    use crate::gateway::budget::Budget;
+    use crate::gateway::memory_budget::Budget;
     use crate::runtime::tokio::TokioRuntime;
 
     /// Returns the values of a body that arrives in `pieces`.
@@ -170,14 +170,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_no_object_is_returned_for_its_error_message() {
+    async fn input_that_is_not_an_object_is_passed_to_the_parser() {
         assert_eq!(values(&["5 {}"], 100).await.unwrap(), ["5 {}"]);
         assert_eq!(values(&[r#"{"a""#], 100).await.unwrap(), [r#"{"a""#]);
         assert!(values(&["", " "], 100).await.unwrap().is_empty());
     }
 
     #[tokio::test]
-    async fn an_endless_value_is_refused_and_short_ones_may_go_on() {
+    async fn the_size_limit_applies_to_each_value_not_to_the_stream() {
         let endless = ["{\"a\":\"", "0123456789", "0123456789", "0123456789"];
         let refused = values(&endless, 20).await.unwrap_err();
         assert_eq!(refused.code(), tonic::Code::ResourceExhausted);

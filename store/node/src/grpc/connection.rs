@@ -16,7 +16,7 @@ use hyper_util::server::conn::auto;
 use openraft_rt::{AsyncRuntime, Instant};
 use tonic::body::Body;
 
-use super::admission::Place;
+use super::connection_limit::Place;
 use super::executor::{Executor, Timer};
 use super::flood_guard::FloodGuard;
 use super::floods::Floods;

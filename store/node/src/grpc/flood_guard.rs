@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_not_http_2_is_passed_on() {
+    async fn other_protocols_than_http_2_are_not_rate_limited() {
         let (mut client, mut calm) = calm();
         let begin = b"PRI is no method here";
         client.write_all(begin).await.unwrap();

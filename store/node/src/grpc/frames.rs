@@ -96,7 +96,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn frames_are_found_however_they_are_cut(
+        fn frames_are_found_wherever_the_input_is_split(
             frames in prop::collection::vec((any::<u8>(), any::<u8>(), 0..1_u32 << 31, 0..40_usize), 0..8),
             cut in 1..30_usize,
         ) {
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn headers_are_whole_with_their_last_frame() {
+    fn a_header_block_ends_with_the_end_headers_flag() {
         let inside = |frames: &[(u8, u8)]| {
             let mut reader = Frames::default();
             for (kind, flags) in frames {
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_is_whole_with_its_last_byte() {
+    fn a_frame_is_incomplete_until_its_last_byte() {
         let sent = bytes(Frame { kind: kind::DATA, flags: 0, stream: 1 }, 3);
         let mut reader = Frames::default();
         for byte in &sent[..sent.len() - 1] {

@@ -3,10 +3,10 @@
 //! `tonic::transport` requires tokio's runtime and sockets, which do not exist in simulations. This module is a generic
 //! transport for any service.
 
-mod admission;
 mod call;
 mod client;
 mod connection;
+mod connection_limit;
 mod deadline;
 mod executor;
 mod flood_guard;

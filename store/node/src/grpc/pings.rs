@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn g96_pings_that_keep_their_distance_are_taken() {
+    fn g96_pings_at_the_minimum_interval_are_accepted() {
         assert_eq!(taken(&mut with_stream(), 5_000), 100);
     }
 
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn g96_pings_without_a_stream_keep_a_longer_distance() {
+    fn g96_the_minimum_ping_interval_is_longer_without_open_streams() {
         assert_eq!(taken(&mut Pings::new(Some(DISTANCE)), 60_000), 3);
         for ended in [frame(kind::HEADERS, END_STREAM, 1), frame(kind::RST_STREAM, 0, 1)] {
             let mut pings = with_stream();
@@ -164,14 +164,14 @@ mod tests {
     }
 
     #[test]
-    fn without_a_distance_only_a_flood_is_too_many() {
+    fn without_a_minimum_interval_only_a_ping_flood_is_refused() {
         assert_eq!(taken(&mut Pings::new(None), 100), 100);
         let mut pings = Pings::new(None);
         assert_eq!((0..2_000).take_while(|_| !pings.received(PING, DISTANCE)).count(), 1_000);
     }
 
     #[test]
-    fn answers_to_pings_and_trailers_are_neither_pings_nor_streams() {
+    fn ping_acks_are_not_counted_and_trailers_open_no_stream() {
         let mut pings = with_stream();
         for number in 0..50 {
             assert!(!pings.received(frame(kind::PING, ACK, 0), Duration::from_millis(number)));

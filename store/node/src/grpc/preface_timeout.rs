@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_connection_that_says_nothing_ends() {
+    async fn a_connection_without_a_preface_times_out() {
         let (_silent, connection) = duplex(64);
         let mut opening = PrefaceTimeout::new(Box::new(connection), Box::pin(ready(())));
         let error = opening.read(&mut [0; 8]).await.unwrap_err();
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_connection_that_says_too_little_ends() {
+    async fn a_connection_with_a_partial_preface_times_out() {
         let (mut slow, connection) = duplex(64);
         slow.write_all(b"PRI * HTTP/2.0").await.unwrap();
         let mut opening = PrefaceTimeout::new(Box::new(connection), Box::pin(ready(())));
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_connection_that_has_begun_may_be_silent() {
+    async fn a_connection_may_be_idle_after_its_preface() {
         let (mut client, connection) = duplex(64);
         let mut opening = PrefaceTimeout::new(Box::new(connection), Box::pin(pending()));
         client.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.unwrap();

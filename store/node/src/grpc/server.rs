@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use openraft_rt::{AsyncRuntime, Instant, Select2};
 
-use super::admission::{Admission, Place};
 use super::connection::{self, CertificateUser};
+use super::connection_limit::{Admission, Place};
 use super::handler::Handler;
 use crate::runtime::{Connection, Listener, Network, Runtime};
 use crate::stop::Stop;
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn failing_to_accept_neither_ends_the_listener_nor_keeps_it_busy() {
+    async fn a_failed_accept_is_retried_with_backoff() {
         let handler = Handler::new(axum::Router::new());
         let server = Server::new(handler, ServerOptions::default());
         let (attempts, stop) = (Arc::default(), Stop::default());

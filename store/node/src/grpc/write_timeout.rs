@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_nobody_takes_ends_the_connection() {
+    async fn a_write_times_out_if_the_client_reads_nothing() {
         let (_deaf, connection) = duplex(64);
         let mut flowing = WriteTimeout::new(connection, || ready(()).boxed());
         assert_eq!(flowing.write(&[0; 100]).await.unwrap(), 64);
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_takes_little_is_served_as_long_as_it_takes() {
+    async fn a_slow_reader_resets_the_write_timeout() {
         let (mut slow, connection) = duplex(64);
         let mut flowing = WriteTimeout::new(connection, || pending().boxed());
         for _ in 0..10 {

@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn renewal_gives_the_whole_time_again() {
+    fn renewal_restores_the_full_ttl() {
         let (mut expiry, start) = leading();
         assert_eq!(expiry.renew(3, 8, after(start, 9)), Renewal::Renewed);
         assert_eq!(expiry.remaining(3, 8, after(start, 10)), Some(Duration::from_secs(9)));
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn lease_whose_revocation_was_proposed_never_lives_again() {
+    fn a_lease_cannot_be_renewed_once_its_revocation_is_proposed() {
         let (mut expiry, start) = leading();
         // An expired lease cannot be renewed, even before `expire` has returned it.
         assert_eq!(expiry.renew(3, 8, after(start, 10)), Renewal::Wait);
@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn member_that_does_not_lead_decides_nothing() {
+    fn a_follower_neither_expires_nor_renews_leases() {
         let (mut expiry, start) = leading();
         expiry.demote();
         assert_eq!(expiry.expire(after(start, 1_000), 9), [0_i64; 0]);

@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_of_a_crowd_expire_in_a_second_than_can_be_revoked() {
+    fn many_deadlines_are_spread_to_stay_below_the_revocation_rate() {
         let crowd = (0..2_000).map(|id| (id, 2 * SECOND)).chain([(9_999, 60 * SECOND)]);
         let given = deadlines(crowd, SECOND);
         assert_eq!(given.len(), 2_001);

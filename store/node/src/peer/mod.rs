@@ -4,8 +4,8 @@
 //! ([`raft::inbound`](crate::raft::inbound)), to the leader-only components, or to the replica. It never calls openraft
 //! directly and serves no clients.
 
-mod addressee;
 mod receive_snapshot;
+mod recipient_check;
 mod routes;
 mod service;
 

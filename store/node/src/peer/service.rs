@@ -11,7 +11,7 @@ use prost::Message;
 use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::addressee::Addressee;
+use super::recipient_check::Addressee;
 use crate::convert;
 use crate::lease::{Lessor, TimeToLive};
 use crate::raft::inbound::{self, malformed, missing};
@@ -313,7 +313,7 @@ mod tests {
     use crate::runtime::tokio::TokioRuntime;
 
     #[tokio::test]
-    async fn only_who_has_no_data_says_while_it_starts_that_the_cluster_has_not_begun() {
+    async fn only_a_founder_answers_describe_during_startup() {
         // A starting member with data must refuse `Describe` until it has recovered. An empty reply would tell a peer
         // that has lost its disk that the cluster is new, and the peer would bootstrap it again (K2).
         let service = |is_founding| {

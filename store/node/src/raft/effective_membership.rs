@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_committed_is_in_force_again_when_a_restart_found_more_that_is_cut() {
+    fn truncation_after_a_restart_restores_the_committed_membership() {
         let mut in_force = EffectiveMembership::default();
         let begun = in_force.begin(stored(3, &[&[1, 2, 3]]), stored(7, &[&[1, 2, 3], &[1, 2]]));
         assert_eq!(told(&begun), (7, vec![vec![1, 2, 3], vec![1, 2]]));
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_lies_behind_a_snapshot_stays_in_force() {
+    fn a_membership_newer_than_the_snapshot_stays_effective() {
         let mut in_force = EffectiveMembership::default();
         in_force.begin(stored(3, &[&[1, 2, 3]]), stored(7, &[&[1, 2, 3, 4]]));
         assert_eq!(told(&in_force.install(stored(3, &[&[1, 2, 3]]))).0, 7);

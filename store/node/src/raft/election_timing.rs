@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn default_flags_give_a_valid_config_within_etcds_outage() {
+    fn default_flags_give_a_valid_config_that_elects_no_later_than_etcd() {
         let raft = config(&MemberConfig::default()).validate().expect("the defaults are valid");
         assert_eq!((raft.election_timeout_min, raft.election_timeout_max), (300, 600));
         assert_eq!((raft.heartbeat_interval, raft.heartbeat_min_interval), (100, Some(100)));

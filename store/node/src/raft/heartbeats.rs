@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn heartbeats_go_out_while_answers_are_under_way() {
+    fn heartbeats_are_sent_without_waiting_for_responses() {
         let (mut heartbeats, mut follower) = (Heartbeats::new(LONG), Follower::default());
         for term in 1..=3 {
             follower.send(&mut heartbeats, term);
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_was_under_way_for_too_long_does_not_count() {
+    fn a_response_older_than_the_maximum_age_is_ignored() {
         // With a maximum age of zero, every response is too old. This models a leader that resumes after a pause and
         // then reads the responses to its earlier heartbeats.
         let (mut heartbeats, mut follower) = (Heartbeats::new(Duration::ZERO), Follower::default());
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_that_answers_nothing_is_not_sent_more_and_more() {
+    fn unanswered_heartbeats_are_limited() {
         let (mut heartbeats, mut follower) = (Heartbeats::new(LONG), Follower::default());
         let mut heard = 0;
         for term in 0..200 {

@@ -45,7 +45,7 @@ mod tests {
     }
 
     #[test]
-    fn a_vote_for_itself_makes_no_leader() {
+    fn a_stored_vote_for_itself_does_not_make_a_member_the_leader() {
         let told = |state, leader| {
             let metrics = metrics(state, leader);
             (leader_of(&metrics), leads(&metrics))

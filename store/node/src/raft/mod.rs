@@ -26,12 +26,12 @@ pub mod peers;
 mod pending_votes;
 pub mod proposal;
 mod proposal_limit;
+pub mod raft_status;
+pub(crate) mod read_batching;
 mod read_index;
-pub(crate) mod readers;
 mod revocable;
 mod runtime;
 mod send_snapshot;
-pub mod standing;
 mod stream_pool;
 
 use std::marker::PhantomData;

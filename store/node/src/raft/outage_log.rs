@@ -104,7 +104,7 @@ mod tests {
     type Now = <TokioRuntime as AsyncRuntime>::Instant;
 
     #[test]
-    fn a_silence_is_logged_once_and_so_is_its_end() {
+    fn an_outage_and_its_end_are_each_logged_once() {
         let contacts = OutageLog::<Now>::new(Duration::ZERO);
         assert_eq!([1, 1, 2, 1].map(|member| contacts.asks(member)), [true, false, true, false]);
         assert_eq!([1, 1].map(|member| contacts.answers(member)), [true, false]);
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn time_without_requests_is_no_silence() {
+    fn time_without_requests_does_not_count_as_an_outage() {
         assert_eq!(logged([0, 60, 120, 121].into_iter()), [121]);
     }
 }

@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_of_a_proposal_is_cut_out_of_the_proposals_own_bytes() {
+    fn a_decoded_command_shares_the_buffer_of_its_proposal() {
         let put = Put { key: "key".into(), value: "value".into(), ..Put::default() };
         let proposed = Proposal::new(&Requester::Anonymous, &Command::Put(put.clone()));
         let received = Proposal::from_bytes(proposed.bytes());

@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn g94_a_leader_takes_so_many_proposals_and_no_more_until_one_is_answered() {
+    fn g94_proposals_beyond_the_limit_are_refused_until_one_is_answered() {
         let in_flight = InFlight::default();
         let mut held: Vec<Admitted> = (0..PROPOSALS_MAX)
             .map(|number| in_flight.admit(100).unwrap_or_else(|| panic!("{number} is too many")))
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn g94_large_proposals_fill_it_sooner() {
+    fn g94_the_total_size_of_proposals_in_flight_is_limited() {
         let in_flight = InFlight::default();
         let half = in_flight.admit(BYTES_MAX / 2);
         assert!(half.is_some() && in_flight.admit(BYTES_MAX / 2 + 1).is_none());

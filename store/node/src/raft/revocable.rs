@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_taken_back_is_asked_for_nothing_more() {
+    fn a_revoked_stream_yields_no_more_items() {
         let (mut lent, lender) = lend(iter([1, 2, 3]));
         assert_eq!(lent.next().now_or_never(), Some(Some(1)));
         drop(lender);
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn who_waits_hears_that_it_is_taken_back() {
+    fn revoking_wakes_a_waiting_reader() {
         #[derive(Default)]
         struct Bell(AtomicBool);
         impl Wake for Bell {

@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_is_given_once_and_to_the_right_member() {
+    fn a_pooled_resource_is_taken_once_and_only_for_its_member() {
         let kept = Pool::default();
         let (epoch, none) = kept.take(1);
         assert!(none.is_none());
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_over_is_not_given() {
+    fn a_closed_resource_is_not_reused() {
         let kept = Pool::default();
         kept.put_back(1, 0, Numbered(7, false));
         kept.put_back(1, 0, Numbered(8, true));
@@ -163,14 +163,14 @@ mod tests {
     }
 
     #[test]
-    fn no_more_are_kept_than_are_of_use() {
+    fn idle_resources_per_member_are_limited() {
         let kept = Pool::default();
         (0..9).for_each(|number| kept.put_back(1, 0, Numbered(number, false)));
         assert_eq!([taken(&kept, 1), taken(&kept, 1), taken(&kept, 1)], [Some(1), Some(0), None]);
     }
 
     #[test]
-    fn what_was_out_when_its_connection_was_given_up_is_not_taken_back() {
+    fn a_resource_in_use_during_give_up_is_not_pooled_again() {
         let kept = Pool::default();
         let (epoch, _) = kept.take(1);
         kept.put_back(2, epoch, Numbered(5, false));

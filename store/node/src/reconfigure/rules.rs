@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn adding_voters_waits_for_those_that_were_added_before() {
+    fn adding_a_voter_is_refused_while_too_few_voters_have_started() {
         let mut view = view(2);
         view.members[1].is_started = false;
         assert_eq!(view.check(&add(false)), Err(Refusal::NotEnoughStarted));
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn one_learner_is_enough() {
+    fn learners_beyond_the_limit_are_refused() {
         // At most one learner can be added, but voters are not affected by this limit (G62).
         let mut view = view(3);
         view.members.push(member(4, true));
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn the_quorum_that_is_there_may_not_be_broken_by_a_removal() {
+    fn a_removal_must_leave_a_quorum_of_connected_voters() {
         // A removal must leave a quorum of connected voters (G65).
         let mut view = view(3);
         assert_eq!(view.check(&Change::Remove(9)), Err(Refusal::NotFound));
@@ -299,13 +299,13 @@ mod tests {
     }
 
     #[test]
-    fn the_last_voter_stays() {
+    fn the_last_voter_cannot_be_removed() {
         assert_eq!(view(1).check(&Change::Remove(1)), Err(Refusal::NotEnoughStarted));
         assert_eq!(view(1).check(&Change::Remove(5)), Err(Refusal::NotFound));
     }
 
     #[test]
-    fn an_update_moves_a_member_to_where_nobody_is() {
+    fn an_update_refuses_the_peer_urls_of_another_member() {
         // The new peer URLs may not belong to another member (G66).
         let update = |id, url: &str| Change::Update { id, peer_urls: vec![url.to_owned()] };
         let view = view(3);

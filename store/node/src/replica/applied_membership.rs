@@ -43,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_decoded_anew_when_it_is_another_one() {
+    fn a_changed_membership_is_decoded_again() {
         let applied = AppliedMembership::default();
         assert_eq!(*applied.decoded(&Bytes::new()), StoredMembership::default());
         for ids in [&[1, 2, 3][..], &[1, 2], &[1, 2], &[1, 2, 3]] {
@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_is_not_decoded_again() {
+    fn an_unchanged_membership_comes_from_the_cache() {
         let applied = AppliedMembership::default();
         let kept = codec::encode_stored_membership(&membership(&[7]));
         assert!(Arc::ptr_eq(&applied.decoded(&kept), &applied.decoded(&kept)));

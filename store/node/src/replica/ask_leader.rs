@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_may_have_been_done_is_asked_for_again_only_if_that_is_harmless() {
+    fn a_request_with_an_unknown_outcome_is_retried_only_if_idempotent() {
         assert_eq!(failure(&LeaderError::NotLeader, Twice::Harmful), None);
         assert_eq!(failure(&LeaderError::LeadershipLost, Twice::Harmless), None);
         let changed = Some(Unavailable::LeaderChanged);

@@ -5,12 +5,12 @@
 
 mod applied_membership;
 mod ask_leader;
+mod authorization;
 mod contact;
 mod failover;
 mod forward;
 mod forward_stream;
 mod hashes;
-mod identity;
 mod leaderless;
 mod lease;
 mod maintenance;
@@ -39,7 +39,7 @@ use crate::config::Config;
 use crate::lease::Lessor;
 use crate::raft::leader_ops::{LeaderError, LeaderOps};
 use crate::raft::peers::Peers;
-use crate::raft::readers::Readers;
+use crate::raft::read_batching::Readers;
 use crate::raft::{LeaderContact, MemberNode, PeerMeters, Raft, leader_of};
 use crate::reconfigure::Reconfigurer;
 use crate::runtime::Runtime;
@@ -52,8 +52,8 @@ use self::meter::ReplicaMeter;
 use self::settings::Settings;
 
 pub use crate::state::{Answer, RangeAnswer};
+pub use authorization::InvalidToken;
 pub(crate) use hashes::PeerHash;
-pub use identity::InvalidToken;
 pub use membership::{Member, MembershipError};
 pub use move_leader::MoveError;
 pub(crate) use progress::MemberProgress;

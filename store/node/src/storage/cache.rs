@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn the_budget_holds_and_a_row_beyond_it_is_not_kept() {
+    fn the_cache_stays_within_its_limit_and_skips_oversized_rows() {
         let mut cache = Cache::new(10_000);
         for main in 0..5_000 {
             cache.insert(at(main), row((main % 700) as usize));

@@ -46,10 +46,10 @@ fn weight(mut sealed: &[u8]) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::codec::seal;
+    use crate::storage::value_checksum::seal;
 
     #[test]
-    fn a_sum_is_that_of_a_set() {
+    fn the_checksum_depends_on_the_values_but_not_on_their_order() {
         let [a, b, old] = [("a", "1"), ("b", "2"), ("b", "1")]
             .map(|(key, value)| Checksum::of(&seal(key.as_bytes(), value.as_bytes())));
         let mut one = Checksum::default();

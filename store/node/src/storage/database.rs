@@ -23,12 +23,12 @@ use redb::{
     ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition, WriteTransaction,
 };
 
+use super::catch_panic::guarded;
 use super::checksum::Checksum;
-use super::codec;
 use super::error::Error;
 use super::file::RedbFile;
-use super::guard::guarded;
 use super::last_applied::{Identity, Mark};
+use super::value_checksum;
 use super::view::View;
 use crate::runtime::{Disk, File};
 
@@ -120,8 +120,8 @@ impl Database {
         write.open_table(META)?;
         let mut about = write.open_table(ABOUT)?;
         let format = FORMAT_VERSION.to_le_bytes();
-        about.insert(FORMAT, &*codec::seal(FORMAT.as_bytes(), &format))?;
-        about.insert(IDENTITY, &*codec::seal(IDENTITY.as_bytes(), &identity.encode()))?;
+        about.insert(FORMAT, &*value_checksum::seal(FORMAT.as_bytes(), &format))?;
+        about.insert(IDENTITY, &*value_checksum::seal(IDENTITY.as_bytes(), &identity.encode()))?;
         Content::default().write(&mut about, true)?;
         Ok(())
     }
@@ -155,7 +155,7 @@ impl Database {
     /// with the next [`Self::commit`].
     pub(super) fn note_received(&self, index: u64) -> Result<(), Error> {
         let write = self.begin_write(redb::Durability::None)?;
-        let sealed = codec::seal(RECEIVED.as_bytes(), &index.to_le_bytes());
+        let sealed = value_checksum::seal(RECEIVED.as_bytes(), &index.to_le_bytes());
         write
             .open_table(ABOUT)
             .map_err(redb::Error::from)
@@ -187,7 +187,8 @@ impl Database {
         let read = self.begin_read()?;
         let about = read.open_table(ABOUT).map_err(self.error("read the checksum"))?;
         let sum = about.get(SUM).map_err(self.error("read the checksum"))?;
-        let bytes = sum.and_then(|sum| codec::unseal(SUM.as_bytes(), sum.value())?.try_into().ok());
+        let bytes = sum
+            .and_then(|sum| value_checksum::unseal(SUM.as_bytes(), sum.value())?.try_into().ok());
         bytes
             .map(Checksum::from_bytes)
             .ok_or_else(|| damaged(&self.name, "the checksum is missing"))
@@ -233,7 +234,7 @@ impl Database {
         let mut about = write.open_table(ABOUT)?;
         content.write(&mut about, has_sum)?;
         if let Some(mark) = mark {
-            about.insert(MARK, &*codec::seal(MARK.as_bytes(), &mark.encode()))?;
+            about.insert(MARK, &*value_checksum::seal(MARK.as_bytes(), &mark.encode()))?;
         }
         Ok(content.stored)
     }
@@ -285,7 +286,7 @@ fn apply_rows(
     for (revision, row) in rows {
         let Some(row) = row else { continue };
         let key = revision.to_bytes();
-        let value = codec::seal(&key, &row.encode());
+        let value = value_checksum::seal(&key, &row.encode());
         end.insert_before(&key, &*value)?;
         content.add(&key, &value);
     }
@@ -312,7 +313,7 @@ fn apply_meta(
             }
             continue;
         };
-        let value = codec::seal(&key, value);
+        let value = value_checksum::seal(&key, value);
         if let Some(old) = table.insert(&*key, &*value)? {
             content.remove(&key, old.value());
         }
@@ -334,7 +335,7 @@ impl Content {
     fn read(about: &redb::Table<'_, &str, &[u8]>) -> Result<(Self, bool), redb::Error> {
         let number = |name: &str| -> Result<Option<[u8; 8]>, redb::Error> {
             let Some(value) = about.get(name)? else { return Ok(None) };
-            let bytes = codec::unseal(name.as_bytes(), value.value());
+            let bytes = value_checksum::unseal(name.as_bytes(), value.value());
             let bytes = bytes.and_then(|bytes| bytes.try_into().ok());
             bytes
                 .map(Some)
@@ -352,9 +353,12 @@ impl Content {
         about: &mut redb::Table<'_, &str, &[u8]>,
         has_sum: bool,
     ) -> Result<(), redb::Error> {
-        about.insert(STORED, &*codec::seal(STORED.as_bytes(), &self.stored.to_le_bytes()))?;
+        about.insert(
+            STORED,
+            &*value_checksum::seal(STORED.as_bytes(), &self.stored.to_le_bytes()),
+        )?;
         if has_sum {
-            about.insert(SUM, &*codec::seal(SUM.as_bytes(), &self.sum.to_bytes()))?;
+            about.insert(SUM, &*value_checksum::seal(SUM.as_bytes(), &self.sum.to_bytes()))?;
         }
         Ok(())
     }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use openraft_rt::{Instant, WatchReceiver};
 
+use super::catch_panic::blocking;
 use super::error::Error;
-use super::guard::blocking;
 use super::queue::Flush;
 use super::shared::{Receiver, Shared};
 use crate::runtime::Runtime;

@@ -8,11 +8,10 @@ use detcd_machine::{Change, Revision, Row};
 use openraft_rt::WatchReceiver;
 
 use super::Options;
-use super::codec::first_from;
+use super::catch_panic::blocking;
 use super::database::damaged;
 use super::error::Error;
 use super::flusher::Flusher;
-use super::guard::blocking;
 use super::install::SnapshotWriter;
 use super::last_applied::{Identity, Mark};
 use super::meter::StorageMeter;
@@ -22,6 +21,7 @@ use super::rows::Lookup;
 use super::scan::{Budget, scan};
 use super::shared::{Receiver, Shared};
 use super::snapshot::SnapshotReader;
+use super::value_checksum::first_from;
 use crate::runtime::{Disk, Runtime};
 
 /// A read that returns more rows than this does not add them to the cache.

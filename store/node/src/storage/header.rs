@@ -6,12 +6,12 @@ use bytes::Bytes;
 use redb::{ReadOnlyTable, ReadTransaction};
 
 use super::checksum::Checksum;
-use super::codec;
 use super::database::{
     ABOUT, Database, FORMAT, FORMAT_VERSION, IDENTITY, MARK, RECEIVED, STORED, SUM, damaged,
 };
 use super::error::Error;
 use super::last_applied::{Identity, Mark};
+use super::value_checksum;
 use super::view::open_table;
 
 pub(super) struct Header {
@@ -76,7 +76,7 @@ impl Header {
     fn get(&self, name: &'static str) -> Result<Option<Bytes>, Error> {
         let stored = self.table.get(name).map_err(self.database.error("read the header"))?;
         let Some(stored) = stored else { return Ok(None) };
-        let payload = codec::unseal(name.as_bytes(), stored.value())
+        let payload = value_checksum::unseal(name.as_bytes(), stored.value())
             .ok_or_else(|| self.damaged(&format!("the {name} has a wrong checksum")))?;
         Ok(Some(Bytes::copy_from_slice(payload)))
     }

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use detcd_machine::{MetaKey, Revision, Row};
 
-use super::codec;
 use super::database::{Database, Delta, io_error};
 use super::error::{Error, SnapshotError};
 use super::last_applied::Mark;
 use super::open::{self, new_name};
 use super::shared::Shared;
 use super::snapshot_format::{self, Decoder, Frame};
+use super::value_checksum;
 use crate::runtime::Runtime;
 
 /// Receives a snapshot into a separate database.
@@ -221,7 +221,7 @@ impl Target {
                 let key = frame.key[..].try_into().map_err(|_| undecodable())?;
                 let revision = Revision::from_bytes(key);
                 let row = Row::decode(&frame.value).map_err(|_| undecodable())?;
-                if revision != codec::first_from(revision)
+                if revision != value_checksum::first_from(revision)
                     || self.last_row.is_some_and(|last| last >= revision)
                 {
                     return Err(undecodable());

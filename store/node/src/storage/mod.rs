@@ -33,15 +33,14 @@
 
 mod build;
 mod cache;
+mod catch_panic;
 mod checksum;
-mod codec;
 mod copy;
 mod database;
 mod defragment;
 mod error;
 mod file;
 mod flusher;
-mod guard;
 mod handle;
 mod header;
 mod install;
@@ -56,6 +55,7 @@ mod scan;
 mod shared;
 mod snapshot;
 mod snapshot_format;
+mod value_checksum;
 mod values;
 mod view;
 

@@ -6,9 +6,9 @@ use std::ops::Bound;
 use detcd_machine::{Revision, Row};
 
 use super::cache::row_size;
-use super::codec::first_from;
 use super::error::Error;
 use super::shared::Shared;
+use super::value_checksum::first_from;
 use super::view::RowResult;
 use crate::runtime::Runtime;
 

@@ -8,9 +8,9 @@ use openraft_rt::{AsyncRuntime, Watch, WatchReceiver, WatchSender};
 use tokio::sync::Notify;
 
 use super::Options;
+use super::catch_panic::guarded;
 use super::database::{Database, Delta, Size};
 use super::error::{Error, SnapshotError};
-use super::guard::guarded;
 use super::last_applied::{Identity, Mark};
 use super::meter::StorageMeter;
 use super::queue::Queue;

@@ -9,11 +9,11 @@ use detcd_machine::{MetaKey, Revision, Row, RowRef};
 use redb::{ReadOnlyTable, ReadTransaction, ReadableTableMetadata, TableError};
 
 use super::checksum::Checksum;
-use super::codec;
 use super::database::{Database, HISTORY, META, damaged};
 use super::error::Error;
 use super::header::Header;
 use super::last_applied::Mark;
+use super::value_checksum;
 
 /// Maximum number of unwanted rows that a read scans past. For larger gaps, a new lookup is faster.
 const GAP_MAX: i64 = 8;
@@ -146,7 +146,7 @@ impl View {
             self.meta.range::<&[u8]>(..).map_err(self.database.error("scan metadata values"))?;
         Ok(range.map(|entry| {
             let (key, stored) = entry.map_err(self.database.error("scan metadata values"))?;
-            let value = codec::unseal(key.value(), stored.value());
+            let value = value_checksum::unseal(key.value(), stored.value());
             let value =
                 value.ok_or_else(|| self.damaged("a metadata value has a wrong checksum"))?;
             let key = MetaKey::decode(key.value()).map_err(|error| {
@@ -171,7 +171,7 @@ impl View {
 
     /// The contribution of a metadata value to the checksum of the whole state.
     pub(super) fn sum_of_meta(key: &MetaKey, value: &[u8]) -> Checksum {
-        Checksum::of(&codec::seal(&key.encode(), value))
+        Checksum::of(&value_checksum::seal(&key.encode(), value))
     }
 
     /// Compares the sum over all values with the stored checksum. Fails if a value is missing or outdated.
@@ -189,7 +189,8 @@ impl View {
             let Revision { main, sub } = Revision::from_bytes(*key);
             self.damaged(&format!("the row at revision {main}.{sub} {what}"))
         };
-        let payload = codec::unseal(key, stored).ok_or_else(|| broken("has a wrong checksum"))?;
+        let payload =
+            value_checksum::unseal(key, stored).ok_or_else(|| broken("has a wrong checksum"))?;
         RowRef::decode(payload).map_err(|error| broken(&format!("does not decode: {error}")))
     }
 

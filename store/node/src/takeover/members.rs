@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn the_log_decides_who_votes() {
+    fn voters_in_the_wal_override_those_in_the_database() {
         let voting = Voting { voters: [1, 2].into(), learners: [3].into() };
         let stored = vec![member(1, false), member(2, true), member(3, false), member(4, false)];
         let members = Members::new(stored, vec![], Some(&voting));

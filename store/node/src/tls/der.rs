@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_counted_like_unix_does() {
+    fn certificate_times_convert_to_unix_time() {
         for (tag, digits, text, seconds) in [
             (UTC_TIME, "700101000000Z", "1970-01-01 00:00:00 UTC", 0),
             (UTC_TIME, "000229120000Z", "2000-02-29 12:00:00 UTC", 951_825_600),

@@ -232,7 +232,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_frame_is_read_back_at_its_place_and_nowhere_else(
+        fn a_frame_is_valid_only_with_its_own_seed_and_offset(
             position in positions(),
             optional in proptest::option::of(positions()),
             bytes in proptest::collection::vec(any::<u8>(), 0..40),
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_of_unknown_kind_is_told_from_nonsense() {
+    fn an_unknown_frame_kind_is_distinguished_from_a_malformed_body() {
         let frame = |kind, body| Frame { end: 0, crc: 0, previous: 0, batch: 0, kind, body };
         assert_eq!(frame(8, b"").record(), Err(Unreadable::Kind(8)));
         assert_eq!(frame(4, b"short").record(), Err(Unreadable::Content));

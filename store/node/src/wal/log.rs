@@ -9,9 +9,9 @@ use bytes::Bytes;
 use openraft_rt::Watch;
 use tokio::sync::{Mutex, oneshot};
 
-use super::commit::{self, Shared};
 use super::durable_offset::Reached;
 use super::frame::{BODY_BYTES_MAX, entry_bytes};
+use super::group_commit::{self, Shared};
 use super::log_ids::Installed;
 use super::meter::{LogMeter, MeteredDisk};
 use super::queue::{Done, Op};
@@ -96,7 +96,7 @@ impl<R: Runtime> Log<R> {
         let opening = setting.clone();
         let (state, recovered, writer) = R::blocking(move || open_blocking(&opening)).await?;
         let shared = Arc::new(Shared::new(state));
-        let task = R::spawn(commit::run(shared.clone(), writer, setting));
+        let task = R::spawn(group_commit::run(shared.clone(), writer, setting));
         let handle = Handle { shared, options, meter, task: Mutex::new(Some(task)) };
         Ok((Self { handle: Arc::new(handle) }, recovered))
     }

@@ -48,10 +48,10 @@
 //! other members, or checksums below the file system, can help then.
 
 mod cache;
-mod commit;
 mod durable_offset;
 mod error;
 mod frame;
+mod group_commit;
 mod locations;
 mod log;
 mod log_ids;

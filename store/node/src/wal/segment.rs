@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_whole_names_are_segments() {
+    fn only_well_formed_file_names_are_segments() {
         let name = "wal-0000000000000001-00000000000000ff.log";
         assert_eq!(sequence_of(name), Some(1));
         assert_eq!(sequence_of(&format!("{name}.bak")), None);

@@ -190,7 +190,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn finds_exactly_the_spans_around_a_key(
+        fn finds_exactly_the_spans_that_contain_a_key(
             steps in prop::collection::vec((0..40_u16, prop::option::of(1..40_u16), prop::bool::ANY), 1..60)
         ) {
             let mut spans = IntervalTree::<Vec<Span>>::default();

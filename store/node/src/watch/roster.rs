@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn only_watchers_that_were_told_nothing_are_silent() {
+    fn only_watchers_without_recent_events_are_due_a_progress_notification() {
         let mut roster = Roster::default();
         for (id, start, progress_notify) in [(1, 0, true), (2, 7, true), (3, 0, false)] {
             roster.insert(Arc::new(watcher(id, start, progress_notify)));

@@ -44,7 +44,7 @@ async fn get(uri: &str) -> (StatusCode, String) {
 }
 
 #[tokio::test]
-async fn a_request_that_is_too_large_is_refused_by_the_member_and_beyond_that_by_the_transport() {
+async fn oversized_requests_hit_the_request_limit_or_the_grpc_limit() {
     let put =
         |len| PutRequest { key: "k".into(), value: vec![0; len].into(), ..Default::default() };
     let (_member, client) = client().await;
@@ -58,7 +58,7 @@ async fn a_request_that_is_too_large_is_refused_by_the_member_and_beyond_that_by
 }
 
 #[tokio::test]
-async fn answers_larger_than_any_request_get_through() {
+async fn responses_may_exceed_the_request_size_limit() {
     let (_member, client) = client().await;
     for key in ["a", "b", "c"] {
         let value = vec![1; 1_500_000].into();
@@ -87,7 +87,7 @@ async fn membership_is_answered_without_a_revision() {
 }
 
 #[tokio::test]
-async fn status_tells_the_versions_and_the_leader() {
+async fn status_reports_the_versions_and_the_leader() {
     let (_member, client) = client().await;
     let status = client.maintenance().status(StatusRequest {}).await.unwrap().into_inner();
     assert_eq!(status.version, "3.7.1");
@@ -119,7 +119,7 @@ async fn the_server_is_healthy_and_other_services_are_unknown() {
 }
 
 #[tokio::test]
-async fn what_is_not_known_is_unimplemented() {
+async fn unknown_services_and_methods_are_unimplemented() {
     let member = member::start().await;
     for (path, text) in [
         ("/no.Service/Call", "unknown service no.Service"),
@@ -143,7 +143,7 @@ async fn raw(member: &member::Member, path: &str, body: &'static [u8]) -> tonic:
 }
 
 #[tokio::test]
-async fn a_message_that_is_none_ends_its_call_and_nothing_else() {
+async fn a_malformed_message_fails_only_its_own_call() {
     let (member, client) = client().await;
     // Field 1 announces five bytes, but only two follow.
     let status =
@@ -154,14 +154,14 @@ async fn a_message_that_is_none_ends_its_call_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn health_is_told_in_json() {
+async fn the_health_endpoint_returns_json() {
     let healthy = (StatusCode::OK, r#"{"health":"true","reason":""}"#.to_owned());
     assert_eq!(get("/health").await, healthy);
     assert_eq!(get("/health?serializable=true&exclude=NOSPACE").await, healthy);
 }
 
 #[tokio::test]
-async fn version_is_told_in_json() {
+async fn the_version_endpoint_returns_json() {
     let member = member::start().await;
     let body = loop {
         let (status, kind, body) = ask(&member, Method::GET, "/version").await;
@@ -240,7 +240,7 @@ async fn plain_http_answers_only_get_and_only_known_paths() {
 /// The member compresses a response only if the request was compressed, even if the client accepts compressed
 /// responses.
 #[tokio::test]
-async fn compressed_requests_are_answered_alike() {
+async fn only_compressed_requests_get_compressed_responses() {
     let (member, client) = client().await;
     let value = vec![b'v'; 100_000];
     let put = PutRequest { key: "k".into(), value: value.clone().into(), ..Default::default() };
@@ -270,7 +270,7 @@ async fn compressed_requests_are_answered_alike() {
 /// Any user may call `UserGet` on itself (G85). An anonymous client has the empty name, so asking for that name passes
 /// the permission check and fails with "not found".
 #[tokio::test]
-async fn nobody_may_ask_for_nobody() {
+async fn anonymous_user_get_is_permitted_only_for_the_empty_name() {
     let (_member, client) = client().await;
     let (name, mut auth) = ("root".to_owned(), client.auth());
     let add = AuthUserAddRequest { name: name.clone(), password: "x".into(), ..Default::default() };

@@ -110,7 +110,7 @@ impl World {
 }
 
 #[tokio::test]
-async fn g91_refused_callers_leave_nothing() {
+async fn g91_refused_calls_leave_no_lease_or_key() {
     let mut world = World::new().await;
     let guest = world.enable_auth().await;
     for (token, expected) in [
@@ -126,7 +126,7 @@ async fn g91_refused_callers_leave_nothing() {
 }
 
 #[tokio::test]
-async fn g92_a_proclamation_without_leadership_leaves_nothing() {
+async fn g92_a_proclamation_without_leadership_leaves_no_lease_or_key() {
     let world = World::new().await;
     let refusal = world.client.election().proclaim(proclaim("e")).await.unwrap_err();
     assert_eq!(refusal.message(), "election: not leader");
@@ -134,7 +134,7 @@ async fn g92_a_proclamation_without_leadership_leaves_nothing() {
 }
 
 #[tokio::test]
-async fn g91_waiters_that_give_up_leave_nothing() {
+async fn g91_cancelled_waiters_leave_no_lease_or_key() {
     let world = World::new().await;
     let (mut locks, mut elections) = (world.client.lock(), world.client.election());
     locks.lock(lock("l", 0)).await.unwrap();

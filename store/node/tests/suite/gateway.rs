@@ -172,7 +172,7 @@ async fn endless_and_deeply_nested_requests_are_refused() {
 }
 
 #[tokio::test]
-async fn web_pages_learn_what_they_may_do() {
+async fn cors_headers_are_sent_only_to_allowed_origins() {
     let page = "http://a.example:80";
     let config = Config { cors: vec![page.to_owned()], ..Config::default() };
     let started = member::start_with(config).await;
@@ -190,7 +190,7 @@ async fn web_pages_learn_what_they_may_do() {
 }
 
 #[tokio::test]
-async fn without_the_gateway_only_pages_are_served() {
+async fn disabling_the_gateway_keeps_the_plain_http_endpoints() {
     let config = Config { enable_grpc_gateway: false, ..Config::default() };
     let started = member::start_with(config).await;
     let refused = post(&started.answers(), "/v3/kv/put", None, PUT.to_owned()).await;
@@ -200,7 +200,7 @@ async fn without_the_gateway_only_pages_are_served() {
 }
 
 #[tokio::test]
-async fn a_member_is_not_part_of_a_web_page() {
+async fn a_host_outside_the_whitelist_is_refused() {
     let config = Config { host_whitelist: vec!["member".to_owned()], ..Config::default() };
     let started = member::start_with(config).await;
     let ask = async |member: &Channel, host: &str| {

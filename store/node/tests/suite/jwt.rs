@@ -61,7 +61,7 @@ const METHODS: [(&str, &str, &str); 13] = [
 ];
 
 #[test]
-fn g80_whoever_has_the_key_knows_the_token() {
+fn g80_any_member_with_the_key_accepts_the_token() {
     for (method, public, private) in METHODS {
         let alone = tokens(method, "", private).unwrap();
         let both = tokens(method, public, private).unwrap();
@@ -93,7 +93,7 @@ fn g80_the_claims_have_etcds_names() {
 }
 
 #[test]
-fn g80_tokens_of_a_real_etcd_are_known() {
+fn g80_tokens_of_a_real_etcd_are_accepted() {
     let text = String::from_utf8(file("etcd-3.5.1.txt")).unwrap();
     let root = Owner::Requester(Requester::User { name: "root".to_owned(), auth_revision: 4 });
     let mut count = 0;
@@ -107,7 +107,7 @@ fn g80_tokens_of_a_real_etcd_are_known() {
 }
 
 #[test]
-fn g80_numbers_of_other_signers_may_have_a_fraction() {
+fn g80_numeric_claims_may_be_floats() {
     let tokens = tokens("HS256", "", "hmac.key").unwrap();
     let key = EncodingKey::from_secret(&file("hmac.key"));
     let claims = serde_json::json!({ "username": "alice", "revision": 3.0, "exp": 4948874252.5 });
@@ -116,7 +116,7 @@ fn g80_numbers_of_other_signers_may_have_a_fraction() {
 }
 
 #[test]
-fn a_key_that_only_looks_gives_no_tokens() {
+fn a_verify_only_key_cannot_issue_tokens() {
     for (method, public, _) in METHODS.into_iter().filter(|(_, public, _)| !public.is_empty()) {
         let refused = tokens(method, public, "").unwrap().issued("", 7, "alice", 3).unwrap_err();
         assert_eq!(refused, TokenError::VerifyOnly);
@@ -125,7 +125,7 @@ fn a_key_that_only_looks_gives_no_tokens() {
 }
 
 #[test]
-fn what_was_changed_or_signed_otherwise_is_nobodys() {
+fn tampered_or_wrongly_signed_tokens_are_refused() {
     let signer = |method: &str, key: &str| tokens(method, "", key).unwrap();
     let ours = signer("RS256", "rsa.key");
     let token = ours.issued("", 7, "alice", 3).unwrap();

@@ -99,7 +99,7 @@ async fn objects_are_created_updated_and_deleted_by_their_revision() {
 }
 
 #[tokio::test]
-async fn pages_of_a_list_are_all_of_the_first_ones_revision() {
+async fn all_pages_of_a_list_use_the_revision_of_the_first_page() {
     let (_member, api) = api().await;
     for number in 0..25 {
         write(&api, &format!("/registry/pods/p{number:02}"), 0, "x", 0).await;
@@ -156,7 +156,7 @@ async fn watch(
 }
 
 #[tokio::test]
-async fn a_cache_hears_of_changes_with_what_was_there_and_of_progress_on_request() {
+async fn a_watch_cache_gets_events_with_prev_kv_and_requested_progress() {
     let (_member, api) = api().await;
     let key = "/registry/pods/a";
     let first = revision(write(&api, key, 0, "one", 0).await.header);
@@ -194,7 +194,7 @@ async fn a_cache_hears_of_changes_with_what_was_there_and_of_progress_on_request
 }
 
 #[tokio::test]
-async fn one_server_compacts_and_what_is_gone_is_told_by_its_text() {
+async fn one_api_server_compacts_and_old_revisions_fail_with_etcds_text() {
     let (_member, api) = api().await;
     for number in 0..5 {
         write(&api, &format!("/registry/pods/p{number}"), 0, "x", 0).await;
@@ -235,7 +235,7 @@ async fn one_server_compacts_and_what_is_gone_is_told_by_its_text() {
 }
 
 #[tokio::test]
-async fn events_share_a_lease_and_go_with_it() {
+async fn events_that_share_a_lease_are_deleted_in_one_revision() {
     let (_member, api) = api().await;
     let grant = LeaseGrantRequest { ttl: 3600, id: 0 };
     let lease = api.lease().lease_grant(grant).await.unwrap().into_inner().id;

@@ -114,7 +114,7 @@ async fn a_physical_compaction_answers_when_the_rows_are_gone() {
 /// A read-only transaction falls back to the Raft log if concurrent writes invalidate all its attempts to read locally
 /// (G35). The test forces this fallback by allowing zero attempts.
 #[tokio::test]
-async fn a_read_transaction_that_writers_overtake_goes_through_the_log() {
+async fn a_read_transaction_without_attempts_left_goes_through_the_log() {
     let sizes = Sizes { txn_attempts: 0, ..Sizes::default() };
     let member = member::start_with(Config { sizes, ..Config::default() }).await;
     let client = client(&member);
@@ -138,7 +138,7 @@ async fn a_read_transaction_that_writers_overtake_goes_through_the_log() {
 
 /// Every applied change alters the hash, and reads do not (G75).
 #[tokio::test]
-async fn the_hash_changes_with_what_is_applied_only() {
+async fn writes_change_the_hash_and_reads_do_not() {
     let member = member::start().await;
     let client = client(&member);
     let hash = async || client.maintenance().hash(HashRequest {}).await.unwrap().into_inner().hash;
@@ -159,7 +159,7 @@ async fn the_hash_changes_with_what_is_applied_only() {
 
 /// The key space can be hashed only at revisions that can be read (G74).
 #[tokio::test]
-async fn only_what_can_be_read_can_be_hashed() {
+async fn hash_kv_refuses_future_and_compacted_revisions() {
     let member = member::start().await;
     let client = client(&member);
     for value in [b"1", b"2", b"3"] {
@@ -192,7 +192,7 @@ async fn only_what_can_be_read_can_be_hashed() {
 
 /// A defragmentation returns free space to the file system and keeps all data (G73).
 #[tokio::test]
-async fn a_defragmented_member_needs_less_space_and_goes_on() {
+async fn defragmentation_frees_space_and_keeps_concurrent_writes() {
     let member = member::start().await;
     let client = client(&member);
     for n in 0..300 {
@@ -231,7 +231,7 @@ async fn a_defragmented_member_needs_less_space_and_goes_on() {
 /// A snapshot is a database file in etcd's format, followed by its hash. The member reports the exact number of
 /// remaining bytes (G76, K25).
 #[tokio::test]
-async fn a_snapshot_is_a_database_file_with_its_hash_behind_it() {
+async fn a_snapshot_is_a_database_file_followed_by_its_hash() {
     let member = member::start().await;
     let client = client(&member);
     for n in 0..500 {
@@ -284,7 +284,7 @@ async fn a_snapshot_is_a_database_file_with_its_hash_behind_it() {
 
 /// A member sends only a few snapshots at the same time, because each uses memory.
 #[tokio::test]
-async fn only_so_many_snapshots_are_sent_at_once() {
+async fn the_number_of_concurrent_snapshots_is_limited() {
     let member = member::start().await;
     let client = client(&member);
     client.kv().put(put("k", &[0; 100_000])).await.unwrap();

@@ -47,7 +47,7 @@ fn joined(chunks: Vec<RangeResponse>) -> RangeResponse {
 }
 
 #[tokio::test]
-async fn the_chunks_together_are_what_a_range_answers() {
+async fn the_joined_chunks_equal_the_range_response() {
     let (_member, client) = client().await;
     for number in 0..45 {
         put(&client, &format!("k{number:02}"), 3).await;
@@ -81,7 +81,7 @@ async fn the_chunks_together_are_what_a_range_answers() {
 }
 
 #[tokio::test]
-async fn chunks_stay_near_the_largest_request() {
+async fn chunk_sizes_adapt_to_max_request_bytes() {
     let (_member, client) = client().await;
     for number in 0..40 {
         put(&client, &format!("k{number:02}"), 600_000).await;
@@ -94,7 +94,7 @@ async fn chunks_stay_near_the_largest_request() {
 }
 
 #[tokio::test]
-async fn what_is_written_meanwhile_is_not_in_the_stream() {
+async fn concurrent_writes_do_not_appear_in_the_stream() {
     let (_member, client) = client().await;
     for number in 0..30 {
         put(&client, &format!("k{number:02}"), 1).await;
@@ -114,7 +114,7 @@ async fn what_is_written_meanwhile_is_not_in_the_stream() {
 }
 
 #[tokio::test]
-async fn refusals_are_etcds() {
+async fn invalid_range_streams_fail_with_etcds_errors() {
     let (_member, client) = client().await;
     put(&client, "k", 1).await;
     put(&client, "k", 1).await;

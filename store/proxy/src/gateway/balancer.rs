@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failures_count_first_then_priorities_then_weights() {
+    fn endpoints_are_picked_by_health_then_priority_then_weight() {
         let endpoint = |(priority, weight)| Endpoint {
             url: Url::parse("http://a:1").unwrap(),
             priority,

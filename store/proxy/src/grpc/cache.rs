@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_that_a_write_has_overtaken_is_not_kept_and_others_expire() {
+    fn a_write_invalidates_a_pending_read_and_cached_reads_expire() {
         let (cache, now) = (Cache::new(TTL), Instant::now());
         let tickets = [1, 2].map(|key| get(&cache, key, now).unwrap_err());
         let put = PutRequest { key: "1".into(), ..PutRequest::default() };

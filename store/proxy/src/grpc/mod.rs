@@ -6,16 +6,16 @@
 mod cache;
 mod caller;
 mod codec;
+mod endpoint_health;
+mod lease_keep_alive;
 mod link;
 mod meter;
 mod methods;
 mod namespace;
 mod pages;
 mod registry;
-mod renewals;
 mod router;
 mod service;
-mod upkeep;
 mod upstream;
 mod watch;
 
@@ -46,9 +46,9 @@ pub(crate) async fn start(flags: GrpcProxy) -> Result<Proxy, String> {
     let router = Arc::new(Router::new(&flags, upstream.clone(), tasks.stop().clone()));
     let listening = listen(&flags, &router, acceptor, &tasks).await;
     let (address, metrics_address) = listening.inspect_err(|_| tasks.stop().stop())?;
-    tasks.until_stop(upkeep::leave_unhealthy(upstream.clone()));
+    tasks.until_stop(endpoint_health::leave_unhealthy(upstream.clone()));
     if let Some(interval) = nonzero(flags.endpoints_auto_sync_interval) {
-        tasks.until_stop(upkeep::sync_endpoints(upstream, interval, address.clone()));
+        tasks.until_stop(endpoint_health::sync_endpoints(upstream, interval, address.clone()));
     }
     tasks.spawn(async move { router.registry.stay_registered(&router.stop).await });
     tracing::info!(address, "started gRPC proxy");

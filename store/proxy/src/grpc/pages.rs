@@ -14,7 +14,7 @@ use tower_service::Service as _;
 
 use super::router::Router;
 use super::upstream::Upstream;
-use super::{link, upkeep};
+use super::{endpoint_health, link};
 
 const METRICS_LIMIT: Duration = Duration::from_secs(10);
 const METRICS_BYTES_MAX: usize = 16 << 20;
@@ -46,7 +46,7 @@ fn page(status: StatusCode, content_type: &'static str, text: String) -> Respons
 }
 
 async fn health(upstream: &Upstream) -> Response<Body> {
-    let (status, reason) = match upstream.attempt(true, upkeep::probe).await {
+    let (status, reason) = match upstream.attempt(true, endpoint_health::probe).await {
         Ok(()) => (StatusCode::OK, String::new()),
         Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("GET ERROR:{}", error.message())),
     };

@@ -15,7 +15,7 @@ use tonic::Status;
 use super::caller::Caller;
 use super::codec::{Messages, decode, encode};
 use super::link::{Connector, Failure, Link};
-use super::{methods, upkeep};
+use super::{endpoint_health, methods};
 use crate::lock;
 
 /// etcd's client takes this exact message to mean that the request was never sent, and retries even writes.
@@ -171,7 +171,7 @@ impl Upstream {
                 Ok(own) => own,
                 // The member may just be at its connection limit. Abandon the shared link only if a probe fails too.
                 Err(problem) => {
-                    return Err(match upkeep::probe(link.clone()).await {
+                    return Err(match endpoint_health::probe(link.clone()).await {
                         Ok(()) => Failure::Refused(Status::unavailable(problem)),
                         Err(_) => Failure::Unsent(problem),
                     });

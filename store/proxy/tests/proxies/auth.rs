@@ -9,7 +9,7 @@ use crate::user::{User, watch_from};
 use crate::world::{Member, grpc_proxy, page, until_own_metric};
 
 #[tokio::test]
-async fn nobody_gets_the_answers_for_another_token() {
+async fn responses_are_not_shared_between_auth_tokens() {
     let member = Member::start().await;
     let relay = Relay::to(&member.address).await;
     let (proxy, nobody) = grpc_proxy(&relay.address, "--cache-ttl=1h").await;

@@ -144,7 +144,7 @@ async fn registered_proxies_are_the_member_list() {
 }
 
 #[tokio::test]
-async fn pages_tell_about_the_member_and_the_proxy() {
+async fn health_and_metrics_pages_report_on_the_member_and_the_proxy() {
     let member = Member::start().await;
     let relay = Relay::to(&member.address).await;
     relay.cut(true).await;

@@ -120,7 +120,7 @@ async fn a_watcher_in_the_future_does_not_block_the_progress_of_others() {
 }
 
 #[tokio::test]
-async fn fragments_and_notifications_go_only_to_who_asks() {
+async fn only_watchers_that_opt_in_get_fragments_and_progress_notifications() {
     let config =
         Config { watch_progress_notify_interval: Duration::from_millis(100), ..Config::default() };
     let member = Member::with("http", config).await;

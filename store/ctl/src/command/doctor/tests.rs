@@ -108,7 +108,7 @@ fn problems_in_metrics_are_found() {
 }
 
 #[test]
-fn problems_of_time_are_found() {
+fn clock_skew_and_expiring_certificates_are_found() {
     let clock = |name: &str, least: f64| (name.to_owned(), Ok(Offset { least, most: least + 1.0 }));
     finds(&["Warn clocks: a is at least 1.6 s ahead of b"], |it| {
         it.clocks = vec![clock("a", 0.8), clock("b", -1.8)]

@@ -17,9 +17,9 @@ use crate::cli::Global;
 use crate::duration::Moment;
 use crate::failure::Failure;
 use crate::key_range::KeyRange;
+use crate::resumable_watch::Watching;
 use crate::scan::Scan;
 use crate::session::Session;
-use crate::watching::Watching;
 
 const PREFIXES_MAX: usize = 10_000;
 /// The pause before counting again after an error. It is long, because each attempt may read all keys.

@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn compaction_in_pieces_removes_the_same_in_the_same_order() {
+    fn stepwise_compaction_removes_the_same_revisions_in_order() {
         let mut history = history();
         let mut removed = Vec::new();
         let mut pieces = 0;

@@ -15,7 +15,7 @@ use tonic::{Request, Response, Status};
 
 pub(super) use self::steps::AuthService;
 use self::steps::given_hash;
-use super::{header, status};
+use super::{error_mapping, header};
 use crate::convert;
 use crate::runtime::Runtime;
 use crate::wire;
@@ -158,7 +158,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     ) -> Result<Response<AuthenticateResponse>, Status> {
         let request = request.into_inner();
         self.limits().check_size(&request)?;
-        self.replica.read_barrier().await.map_err(status::unavailable)?;
+        self.replica.read_barrier().await.map_err(error_mapping::unavailable)?;
         let answered = async {
             loop {
                 if let Some(answered) = self.token(&request.name, &request.password).await? {

@@ -8,7 +8,7 @@ use prost::Message;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Status};
 
-use super::super::{Limits, header, identity, status};
+use super::super::{Limits, error_mapping, header, identity};
 use crate::auth::{self, password};
 use crate::replica::Replica;
 use crate::runtime::Runtime;
@@ -51,8 +51,8 @@ impl<R: Runtime> AuthService<R> {
     ) -> Result<Option<ResponseHeader>, Status> {
         let by = self.by(metadata).await?;
         let answer = self.replica.propose(by, Command::Auth(command)).await;
-        let answer = answer.map_err(status::unavailable)?;
-        answer.outcome.map_err(status::rejection)?;
+        let answer = answer.map_err(error_mapping::unavailable)?;
+        answer.outcome.map_err(error_mapping::rejection)?;
         Ok(header::at(&self.replica, answer.revision))
     }
 
@@ -62,10 +62,10 @@ impl<R: Runtime> AuthService<R> {
         metadata: &MetadataMap,
         look: impl FnOnce(&detcd_machine::Auth, &Requester) -> Result<T, AuthRejection>,
     ) -> Result<T, Status> {
-        self.replica.read_barrier().await.map_err(status::unavailable)?;
+        self.replica.read_barrier().await.map_err(error_mapping::unavailable)?;
         let by = self.by(metadata).await?;
         let found = self.replica.with_auth(|auth| look(auth, &by));
-        Ok(found.map_err(status::auth)?)
+        Ok(found.map_err(error_mapping::auth)?)
     }
 
     pub(super) async fn hash(&self, password: String) -> Result<Bytes, Status> {
@@ -107,7 +107,7 @@ impl<R: Runtime> AuthService<R> {
             token: token.clone(),
         };
         let asked = self.replica.propose_indexed(Requester::Anonymous, Command::Auth(command));
-        let (index, answer) = asked.await.map_err(status::unavailable)?;
+        let (index, answer) = asked.await.map_err(error_mapping::unavailable)?;
         match answer.outcome {
             Ok(Outcome::Auth(auth_revision)) => {
                 let issued = self.replica.tokens().issued(&token, index, user, auth_revision);
@@ -118,7 +118,7 @@ impl<R: Runtime> AuthService<R> {
                 Err(Status::internal(format!("unexpected outcome of Authenticate: {other:?}")))
             }
             Err(Rejection::Auth(AuthRejection::AuthOldRevision)) => Ok(None),
-            Err(rejection) => Err(status::rejection(rejection).into()),
+            Err(rejection) => Err(error_mapping::rejection(rejection).into()),
         }
     }
 }

@@ -7,7 +7,7 @@ use detcd_api::Error;
 use serde_json::{Value, json};
 use tonic::metadata::MetadataMap;
 
-use crate::api::{identity, status};
+use crate::api::{error_mapping, identity};
 use crate::convert;
 use crate::replica::{MemberProgress, Replica};
 use crate::runtime::Runtime;
@@ -27,7 +27,7 @@ async fn admit<R: Runtime>(replica: &Replica<R>, headers: &HeaderMap) -> Result<
     let token = headers.get(header::AUTHORIZATION).map(|it| (header::AUTHORIZATION, it.clone()));
     let metadata = MetadataMap::from_headers(token.into_iter().collect());
     let by = identity::requester(replica, &metadata).await?;
-    replica.with_auth(|auth| auth.check_known(&by)).map_err(status::auth)
+    replica.with_auth(|auth| auth.check_known(&by)).map_err(error_mapping::auth)
 }
 
 async fn cluster_json<R: Runtime>(replica: &Replica<R>) -> Value {

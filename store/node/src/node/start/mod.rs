@@ -2,7 +2,7 @@
 
 mod cluster_tasks;
 mod force_new_cluster;
-mod founding;
+mod initial_cluster;
 mod listen;
 mod maintenance;
 mod recover;
@@ -37,7 +37,7 @@ use crate::tls::Dialer;
 use crate::wal;
 use crate::watch::{self, Hub};
 
-use self::founding::Founding;
+use self::initial_cluster::Founding;
 use self::recover::Recovered;
 
 /// How long a failed start waits for its tasks to stop.

@@ -11,8 +11,8 @@ mod disk;
 mod network;
 mod process;
 mod read_only;
-mod split;
 mod unix_socket;
+mod wal_dir;
 
 use std::future::Future;
 use std::io;
@@ -29,7 +29,7 @@ pub use self::descriptors::raise_descriptor_limit;
 pub use self::disk::DirectoryDisk;
 pub use self::network::TcpNetwork;
 pub use self::read_only::ReadOnlyDirectory;
-pub use self::split::SplitDisk;
+pub use self::wal_dir::SplitDisk;
 
 /// The tokio runtime of the calling task.
 ///

@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_ipv4_address_means_the_ipv6_addresses_as_well() {
+    async fn the_ipv4_wildcard_address_also_accepts_ipv6() {
         let listener = bind("0.0.0.0:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.unwrap();

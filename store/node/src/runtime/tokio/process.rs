@@ -68,7 +68,7 @@ mod tests {
 
     #[cfg(target_os = "linux")]
     #[test]
-    fn this_process_is_known() {
+    fn the_resource_usage_of_this_process_is_readable() {
         let process = read().unwrap();
         assert!(process.resident_bytes > 0 && process.open_files <= process.open_files_max);
     }

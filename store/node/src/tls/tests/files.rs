@@ -61,7 +61,7 @@ async fn errors_name_the_file_and_the_problem() {
 }
 
 #[tokio::test]
-async fn files_work_as_people_save_them() {
+async fn pem_files_with_unusual_encodings_and_layouts_are_accepted() {
     let ca = Authority::new("ca");
     let Issued { certificate, key } = ca.issue("a", &[]);
     let windows = |text: &str| format!("\u{feff}Bag Attributes\r\n{}", text.replace('\n', "\r\n"));

@@ -79,7 +79,7 @@ fn unused_space_is_given_back() {
 }
 
 #[test]
-fn nothing_to_defragment_is_no_error() {
+fn defragmenting_an_empty_database_succeeds() {
     run(async {
         let disk = TestDisk::new();
         let member = open(&disk).await.unwrap();
@@ -91,7 +91,7 @@ fn nothing_to_defragment_is_no_error() {
 }
 
 #[test]
-fn what_is_written_and_removed_meanwhile_is_in_the_copy() {
+fn defragmentation_keeps_concurrent_writes_and_removals() {
     run(async {
         for seed in 0..6 {
             let mut history = large_history(&mut Rng(seed), 500);
@@ -118,7 +118,7 @@ fn what_is_written_and_removed_meanwhile_is_in_the_copy() {
 }
 
 #[test]
-fn several_at_once_and_readers_of_the_old_file_do_no_harm() {
+fn concurrent_defragmentations_succeed_and_open_readers_finish() {
     run(async {
         let history = history_with_compaction(&mut Rng(52), 40);
         let disk = TestDisk::new();
@@ -139,7 +139,7 @@ fn several_at_once_and_readers_of_the_old_file_do_no_harm() {
 }
 
 #[test]
-fn a_snapshot_that_arrives_meanwhile_wins() {
+fn a_snapshot_installed_during_defragmentation_is_kept() {
     run(async {
         let history = large_history(&mut Rng(53), 400);
         let source = member_with(&TestDisk::new(), &history).await;
@@ -177,7 +177,7 @@ fn a_snapshot_that_arrives_meanwhile_wins() {
 }
 
 #[test]
-fn power_loss_at_any_step_leaves_a_staged_state_whole() {
+fn power_loss_during_defragmentation_leaves_a_consistent_state() {
     let history = history_with_compaction(&mut Rng(54), 40);
     let begun = history.len() - 12;
     let live = async |disk: &TestDisk, lose_power_at: Option<u64>| {
@@ -216,7 +216,7 @@ fn power_loss_at_any_step_leaves_a_staged_state_whole() {
 }
 
 #[test]
-fn a_disk_without_room_keeps_the_old_file_and_can_be_tried_again() {
+fn defragmentation_on_a_full_disk_keeps_the_old_file_and_can_be_retried() {
     let history = large_history(&mut Rng(55), 300);
     let mut refused = 0;
     for room in (0..16_000_000).step_by(800_000) {
@@ -249,7 +249,7 @@ fn a_disk_without_room_keeps_the_old_file_and_can_be_tried_again() {
 }
 
 #[test]
-fn a_disk_that_fails_ends_the_member_with_its_state_whole() {
+fn a_failed_sync_during_defragmentation_is_fatal_but_loses_no_data() {
     let history = history_with_compaction(&mut Rng(56), 30);
     let mut failed = 0;
     for sync in 0..12 {
@@ -273,7 +273,7 @@ fn a_disk_that_fails_ends_the_member_with_its_state_whole() {
 }
 
 #[test]
-fn a_cancelled_attempt_leaves_nothing_that_matters() {
+fn a_cancelled_defragmentation_keeps_the_data_and_can_be_repeated() {
     run(async {
         let history = large_history(&mut Rng(57), 300);
         let disk = TestDisk::new();

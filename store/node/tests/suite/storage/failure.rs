@@ -44,7 +44,7 @@ fn a_failed_sync_is_fatal_and_not_retried() {
 }
 
 #[test]
-fn a_log_that_goes_away_fails_a_waiting_flush() {
+fn a_waiting_flush_fails_if_the_log_is_dropped() {
     run(async {
         let history = history(&mut Rng(21), 3);
         let member = open_beside(&TestDisk::new(), OPTIONS, None).await.unwrap();
@@ -107,7 +107,7 @@ fn a_file_that_is_no_database_is_refused_and_left_alone() {
 }
 
 #[test]
-fn only_unfinished_states_of_ours_are_removed() {
+fn opening_removes_only_temporary_database_files() {
     run(async {
         let disk = TestDisk::new();
         for name in ["state.redb.new-3", "state.redb.new-", "state.redb.new-x", "other"] {
@@ -154,7 +154,7 @@ fn a_flipped_bit_is_noticed_or_harmless() {
 }
 
 #[test]
-fn a_missing_row_ends_the_storage() {
+fn a_missing_row_is_fatal() {
     run(async {
         let history = history(&mut Rng(22), 10);
         let member = open(&TestDisk::new()).await.unwrap();

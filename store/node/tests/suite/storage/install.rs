@@ -185,7 +185,7 @@ fn a_damaged_snapshot_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn a_disk_without_room_refuses_a_snapshot_and_the_member_takes_it_later() {
+fn installing_a_snapshot_fails_on_a_full_disk_and_can_be_retried() {
     let history = history(&mut Rng(38), 40);
     let chunks = run(snapshot_of(&history[..30], 8_000));
     let (mut refused, mut installed) = (0, 0);
@@ -238,7 +238,7 @@ fn an_abandoned_transfer_is_removed_when_the_next_begins() {
 }
 
 #[test]
-fn power_loss_at_any_step_of_an_installation_leaves_either_state_whole() {
+fn power_loss_during_an_installation_leaves_the_old_or_the_new_state() {
     let history = history(&mut Rng(36), 40);
     let chunks = run(snapshot_of(&history, 8_000));
     let live = async |disk: &TestDisk, lose_power_at: Option<u64>| {

@@ -3,7 +3,7 @@
 mod blank_read;
 mod defragment;
 mod failure;
-mod first_format;
+mod format_versions;
 mod install;
 mod lost_write;
 mod model;

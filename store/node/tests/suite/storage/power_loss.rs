@@ -65,7 +65,7 @@ async fn check(disk: &TestDisk, history: &[Step], reached: &Reached) {
 }
 
 #[test]
-fn power_loss_at_any_operation_leaves_a_staged_state_whole() {
+fn power_loss_at_any_operation_leaves_a_consistent_state() {
     let seed = 1;
     let history = history_with_compaction(&mut Rng(seed), 40);
     let disk = TestDisk::new();
@@ -111,7 +111,7 @@ fn a_commit_never_covers_more_than_the_log() {
 }
 
 #[test]
-fn stopping_writes_what_the_log_covers_and_no_more() {
+fn stopping_commits_only_up_to_the_durable_log_index() {
     run(async {
         let history = history(&mut Rng(3), 12);
         let disk = TestDisk::new();

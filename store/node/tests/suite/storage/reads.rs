@@ -141,7 +141,7 @@ fn a_row_read_once_is_cached() {
 }
 
 #[test]
-fn room_waits_until_enough_is_durable() {
+fn room_blocks_while_pending_bytes_is_exceeded() {
     run(async {
         let history = history(&mut Rng(14), 40);
         let disk = TestDisk::new();
@@ -165,7 +165,7 @@ fn room_waits_until_enough_is_durable() {
 }
 
 #[test]
-fn staged_changes_become_durable_by_number_alone() {
+fn reaching_flush_changes_triggers_a_commit() {
     run(async {
         let history = history(&mut Rng(15), 20);
         let options = Options { sizes: Sizes { flush_changes: 10, ..SIZES }, ..OPTIONS };

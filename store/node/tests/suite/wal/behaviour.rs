@@ -19,7 +19,7 @@ fn refusal<T>(outcome: Result<T, Error>) -> Refusal {
 }
 
 #[test]
-fn what_gathers_during_one_sync_is_written_with_the_next() {
+fn appends_during_a_sync_are_batched_into_the_next_sync() {
     run(async {
         let disk = TestDisk::new();
         let options = Options { segment_bytes_max: 1 << 20, batch_bytes_max: 1 << 20, ..OPTIONS };
@@ -44,7 +44,7 @@ fn what_gathers_during_one_sync_is_written_with_the_next() {
 }
 
 #[test]
-fn a_commit_mark_costs_no_sync_of_its_own() {
+fn saving_the_commit_index_needs_no_extra_sync() {
     run(async {
         let disk = TestDisk::new();
         let (log, _) = open(&disk).await.unwrap();
@@ -85,7 +85,7 @@ fn entries_that_leave_a_gap_are_refused() {
 }
 
 #[test]
-fn a_request_that_names_another_entry_is_refused() {
+fn purge_and_truncate_refuse_a_mismatched_log_id() {
     run(async {
         let (log, _) = open(&TestDisk::new()).await.unwrap();
         append(&log, (0..4).map(|index| entry(1, index, 10)).collect()).await.unwrap();
@@ -134,7 +134,7 @@ fn a_snapshot_that_contradicts_the_log_replaces_it() {
 }
 
 #[test]
-fn a_replaced_entry_is_not_durable_because_the_old_one_was() {
+fn truncation_lowers_the_durable_index_until_new_entries_are_synced() {
     run(async {
         let disk = TestDisk::new();
         let (log, _) = open(&disk).await.unwrap();
@@ -164,7 +164,7 @@ fn a_replaced_entry_is_not_durable_because_the_old_one_was() {
 }
 
 #[test]
-fn segments_go_when_their_last_entry_is_purged_and_the_vote_stays() {
+fn purging_deletes_old_segments_but_keeps_the_vote() {
     run(async {
         let disk = TestDisk::new();
         let (log, _) = open(&disk).await.unwrap();
@@ -184,7 +184,7 @@ fn segments_go_when_their_last_entry_is_purged_and_the_vote_stays() {
 }
 
 #[test]
-fn room_is_what_the_queue_has_not_taken() {
+fn room_blocks_while_the_queue_is_full() {
     run(async {
         let disk = TestDisk::new();
         let (log, _) = open(&disk).await.unwrap();
@@ -202,7 +202,7 @@ fn room_is_what_the_queue_has_not_taken() {
 }
 
 #[test]
-fn what_is_no_part_of_the_log_is_left_alone() {
+fn opening_removes_temporary_segments_but_not_unrelated_files() {
     run(async {
         let disk = TestDisk::new();
         disk.put("wal-notes.txt", b"mine");

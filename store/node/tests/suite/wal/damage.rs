@@ -151,7 +151,7 @@ fn a_frame_in_the_place_of_another_is_refused() {
 }
 
 #[test]
-fn a_write_that_never_happened_is_a_hole() {
+fn a_lost_write_before_the_tail_is_reported_as_corruption() {
     run(async {
         let (files, _) = sample().await;
         let (name, bytes) = files.last().unwrap();
@@ -194,7 +194,7 @@ fn a_segment_under_another_name_is_refused() {
 }
 
 #[test]
-fn what_is_not_understood_is_left_alone() {
+fn an_unknown_version_or_frame_kind_is_refused_without_changing_files() {
     run(async {
         let (files, _) = sample().await;
         // A successful open removes temporary files. A failed open must leave them in place.
@@ -245,7 +245,7 @@ fn a_log_of_another_member_is_left_alone() {
 }
 
 #[test]
-fn a_gap_that_no_marker_names_is_refused_in_a_file_too() {
+fn recovery_refuses_a_gap_between_entry_indexes() {
     run(async {
         let (mut files, _) = sample().await;
         let (name, bytes) = files.last_mut().unwrap();
@@ -264,7 +264,7 @@ fn a_gap_that_no_marker_names_is_refused_in_a_file_too() {
 }
 
 #[test]
-fn a_frame_that_followed_another_is_no_part_of_the_log() {
+fn a_frame_with_the_wrong_previous_checksum_is_ignored() {
     run(async {
         let (files, states) = sample().await;
         for stale in [false, true] {
@@ -292,7 +292,7 @@ fn a_second_checkpoint_is_refused() {
 }
 
 #[test]
-fn an_entry_that_rots_while_the_log_is_open_is_refused_by_its_reader() {
+fn reading_detects_an_entry_corrupted_after_opening() {
     run(async {
         let (files, _) = sample().await;
         let disk = disk_of(&files);

@@ -9,7 +9,7 @@ use crate::rng::Rng;
 use crate::task::run;
 
 #[test]
-fn a_sync_that_fails_ends_the_log_for_everybody() {
+fn a_failed_sync_fails_all_pending_and_later_requests() {
     run(async {
         let disk = TestDisk::new();
         let (log, _) = open(&disk).await.unwrap();
@@ -42,7 +42,7 @@ fn a_sync_that_fails_ends_the_log_for_everybody() {
 }
 
 #[test]
-fn what_a_failed_sync_left_readable_is_made_durable_before_it_is_reported() {
+fn recovery_after_a_failed_sync_makes_cached_entries_durable() {
     run(async {
         let disk = TestDisk::new();
         let options = Options { segment_bytes_max: 1 << 16, batch_bytes_max: 1 << 16, ..OPTIONS };
@@ -64,7 +64,7 @@ fn what_a_failed_sync_left_readable_is_made_durable_before_it_is_reported() {
 }
 
 #[test]
-fn a_stopped_log_takes_nothing_and_has_written_everything() {
+fn stopping_writes_queued_requests_and_refuses_new_ones() {
     run(async {
         let disk = TestDisk::new();
         let (log, _) = open(&disk).await.unwrap();

@@ -167,7 +167,7 @@ async fn live_and_restart(seed: u64, operation: u64) -> bool {
 }
 
 #[test]
-fn what_is_found_after_a_disk_error_survives_a_later_power_loss() {
+fn data_recovered_after_a_disk_error_survives_a_later_power_loss() {
     for seed in 0..4 {
         let mut operation = 0;
         while run(live_and_restart(seed, operation)) {

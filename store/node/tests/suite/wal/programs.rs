@@ -47,7 +47,7 @@ async fn live(lives: &[Vec<Action>], options: Options) {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
     #[test]
-    fn a_log_is_what_was_asked_of_it_before_and_after_restarts(
+    fn the_log_matches_the_model_before_and_after_restarts(
         lives in proptest::collection::vec(proptest::collection::vec(actions(), 0..25), 1..4),
         cache_bytes_max in prop_oneof![Just(0), Just(300), Just(1 << 20)],
         segment_bytes_max in prop_oneof![Just(0), Just(1024), Just(1 << 20)],

@@ -45,7 +45,7 @@ async fn g45_replayed_revision_is_never_divided() {
 }
 
 #[tokio::test]
-async fn g45_overlapping_watchers_are_told_each_for_itself() {
+async fn g45_overlapping_watchers_each_get_their_own_response() {
     let world = World::new();
     let mut client = world.connect();
     for request in [key("b"), range("a", "c"), range("b", "\0"), everything(), key("c")] {
@@ -114,7 +114,7 @@ async fn g47_filters_drop_their_kind_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn g47_revision_without_a_wanted_event_is_not_told() {
+async fn g47_a_fully_filtered_revision_sends_no_response() {
     let world = World::new();
     let mut client = world.watch(without(FilterType::Noput, everything())).await;
     world.put("a", "1");

@@ -96,7 +96,7 @@ async fn creations_are_answered_as_by_etcd() {
 }
 
 #[tokio::test]
-async fn questions_that_etcd_leaves_unanswered_are_left_unanswered() {
+async fn requests_that_etcd_ignores_get_no_response() {
     let world = world();
     let mut client = world.connect();
     client.request_progress();
@@ -106,7 +106,7 @@ async fn questions_that_etcd_leaves_unanswered_are_left_unanswered() {
 }
 
 #[tokio::test]
-async fn compaction_is_told_as_by_etcd() {
+async fn compaction_is_reported_as_by_etcd() {
     let world = world();
     world.history.compact(6);
     let prev_kv = |start| WatchCreateRequest { prev_kv: true, ..from(start, key("a")) };

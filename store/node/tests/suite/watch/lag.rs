@@ -86,7 +86,7 @@ async fn publishing_while_the_history_is_read_leaves_no_gap_and_no_repeat() {
 }
 
 #[tokio::test]
-async fn compaction_ends_a_lagging_watcher_instead_of_skipping_for_it() {
+async fn compaction_cancels_a_lagging_watcher_instead_of_skipping_events() {
     let world = World::with(narrow());
     let mut client = world.watch(key("a")).await;
     put_many(&world, 100).await;
@@ -139,7 +139,7 @@ async fn hundreds_of_watchers_on_a_stream_are_all_cancelled_by_compaction() {
 }
 
 #[tokio::test]
-async fn thousands_of_lagging_watchers_on_a_stream_are_served_alike() {
+async fn thousands_of_lagging_watchers_share_history_reads() {
     let world = World::new();
     put_many(&world, 3).await;
     let mut client = world.connect();
@@ -156,7 +156,7 @@ async fn thousands_of_lagging_watchers_on_a_stream_are_served_alike() {
 }
 
 #[tokio::test]
-async fn long_replay_does_not_starve_a_watcher_that_is_nearly_there() {
+async fn long_replay_does_not_starve_a_nearly_synced_watcher() {
     let world = World::with(Limits { batch_revisions_max: 10, ..Limits::default() });
     put_many(&world, 1000).await;
     world.history.hold_reads();
@@ -216,7 +216,7 @@ async fn snapshot_beyond_a_future_start_is_replayed_from_that_start_only() {
 }
 
 #[tokio::test]
-async fn snapshot_with_compaction_ends_the_watchers_that_need_what_it_took() {
+async fn snapshot_cancels_watchers_that_need_compacted_revisions() {
     let world = World::new();
     let mut client = world.watch(key("a")).await;
     world.history.apply(&[("a", Some("v"))]);
@@ -249,7 +249,7 @@ fn publishing_with_a_gap_is_refused() {
 
 #[test]
 #[should_panic(expected = "went back from revision 2 to 1")]
-fn going_back_is_refused() {
+fn resetting_to_an_older_revision_panics() {
     let world = World::new();
     world.put("a", "v");
     world.hub.reset(1);

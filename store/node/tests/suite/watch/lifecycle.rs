@@ -32,7 +32,7 @@ async fn g38_server_counts_ids_from_zero_and_skips_those_in_use() {
 }
 
 #[tokio::test]
-async fn g38_each_stream_counts_for_itself() {
+async fn g38_watch_ids_start_at_zero_on_each_stream() {
     let world = World::new();
     for _ in 0..2 {
         let mut client = world.connect();
@@ -131,7 +131,7 @@ async fn g41_start_in_the_future_waits_for_its_revision() {
 }
 
 #[tokio::test]
-async fn g41_start_at_the_end_of_time_is_a_future_like_any_other() {
+async fn g41_start_at_i64_max_is_an_ordinary_future_revision() {
     let world = World::new();
     let mut client = world.watch(from(i64::MAX, key("a"))).await;
     world.put("a", "1");
@@ -200,7 +200,7 @@ async fn g42_start_at_the_compacted_revision_is_served() {
 }
 
 #[tokio::test]
-async fn g43_refused_permission_is_told_with_its_code() {
+async fn g43_the_cancel_reason_of_an_auth_error_includes_its_code() {
     let world = World::new();
     let texts = [
         (Error::PermissionDenied, "PermissionDenied desc = etcdserver: permission denied"),
@@ -274,7 +274,7 @@ async fn g51_id_can_be_used_again_after_cancel() {
 }
 
 #[tokio::test]
-async fn g52_client_that_breaks_its_stream_is_told_so() {
+async fn g52_a_reset_request_stream_ends_with_watch_canceled() {
     let world = World::new();
     let mut client = world.watch(key("a")).await;
     client.break_off(Status::cancelled("reset"));
@@ -320,7 +320,7 @@ async fn g52_status_reaches_a_client_that_was_slow() {
 }
 
 #[tokio::test]
-async fn client_may_close_its_direction_and_listen() {
+async fn events_still_arrive_after_the_client_closes_its_request_stream() {
     let world = World::new();
     let mut client = world.watch(key("a")).await;
     client.close_requests();

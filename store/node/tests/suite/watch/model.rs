@@ -367,7 +367,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 128, failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn every_watcher_hears_its_part_of_the_history_once_and_in_order(
+    fn every_watcher_gets_its_events_once_and_in_order(
         steps in prop::collection::vec(step(), 1..120)
     ) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();

@@ -23,7 +23,7 @@ fn progress(watch_id: i64, revision: i64) -> Option<Output> {
 }
 
 #[tokio::test]
-async fn g49_silent_watcher_is_told_the_revision() {
+async fn g49_idle_watcher_gets_a_progress_notification() {
     let world = World::new();
     let mut subscription = notified(&world, key("a"));
     world.put("b", "1");
@@ -33,7 +33,7 @@ async fn g49_silent_watcher_is_told_the_revision() {
 }
 
 #[tokio::test]
-async fn g49_watcher_that_was_told_something_waits_for_the_next_tick() {
+async fn g49_watcher_that_got_events_skips_one_progress_notification() {
     let world = World::new();
     let mut subscription = notified(&world, key("a"));
     world.put("a", "1");
@@ -45,7 +45,7 @@ async fn g49_watcher_that_was_told_something_waits_for_the_next_tick() {
 }
 
 #[tokio::test]
-async fn g49_progress_comes_behind_events_that_were_not_sent_yet() {
+async fn g49_progress_follows_queued_events() {
     let world = World::new();
     let mut subscription = notified(&world, key("a"));
     world.put("a", "1");
@@ -55,7 +55,7 @@ async fn g49_progress_comes_behind_events_that_were_not_sent_yet() {
 }
 
 #[tokio::test]
-async fn g49_lagging_or_future_watcher_is_promised_nothing() {
+async fn g49_lagging_or_future_watcher_gets_no_progress() {
     let world = World::new();
     world.put("a", "1");
     for start in [2, 9] {
@@ -66,7 +66,7 @@ async fn g49_lagging_or_future_watcher_is_promised_nothing() {
 }
 
 #[tokio::test]
-async fn g49_only_watchers_that_asked_for_it_are_told() {
+async fn g49_periodic_progress_requires_progress_notify() {
     let world = World::new();
     let mut subscription = world.hub.subscribe();
     let range = KeyRange::from_wire(b"a", b"").unwrap();
@@ -106,7 +106,7 @@ async fn g50_one_answer_for_all_watchers_of_the_stream() {
 }
 
 #[tokio::test]
-async fn g50_answer_takes_its_turn_behind_the_events() {
+async fn g50_requested_progress_never_overtakes_events() {
     let world = World::new();
     let mut client = world.watch(key("a")).await;
     for value in ["1", "2", "3"] {
@@ -145,7 +145,7 @@ async fn g50_answer_waits_until_no_watcher_lags() {
 }
 
 #[tokio::test]
-async fn g50_end_of_the_last_lagging_watcher_gives_the_answer() {
+async fn g50_cancelling_the_last_lagging_watcher_releases_the_progress_response() {
     let world = World::new();
     world.put("a", "1");
     world.put("a", "2");
@@ -180,7 +180,7 @@ async fn g50_stream_without_watchers_or_with_a_future_one_gets_no_answer() {
 }
 
 #[tokio::test]
-async fn g50_full_queue_delays_the_answer_until_everything_was_told() {
+async fn g50_full_queue_delays_progress_until_all_events_are_sent() {
     let world =
         World::with(Limits { queue_bytes_max: 300, batch_revisions_max: 2, ..Limits::default() });
     let mut client = world.watch(everything()).await;

@@ -153,14 +153,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_make_no_other_kind_of_file() {
+    fn numbers_in_file_names_become_wildcards() {
         let kinds =
             ["wal-00a1-0f.log.tmp", "state.redb.new-12", "state.redb", "12", ""].map(files_like);
         assert_eq!(kinds, ["wal-*-*.log.tmp", "state.redb.new-*", "state.redb", "*", ""]);
     }
 
     #[test]
-    fn a_site_is_told_in_words() {
+    fn a_fault_site_is_displayed_as_a_sentence() {
         let site =
             |strike, call, files: &str| Site { strike, call, files: files.to_owned() }.to_string();
         assert_eq!(

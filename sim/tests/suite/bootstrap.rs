@@ -74,7 +74,7 @@ fn lose_a_disk(seed: u64, at: Duration, choice: Choice) {
 }
 
 #[test]
-fn who_loses_its_disk_in_the_first_election_does_not_vote_twice_in_a_term() {
+fn a_member_that_loses_its_disk_in_the_first_election_does_not_vote_twice() {
     for seed in 0..40 {
         let at = Duration::from_millis(300 + 40 * seed);
         lose_a_disk(seed, at, |cluster| {
@@ -108,7 +108,7 @@ fn a_candidate_that_loses_its_disk_does_not_lead_in_the_same_term_again() {
 }
 
 #[test]
-fn a_founder_that_is_late_by_any_time_comes_up() {
+fn a_founder_joins_after_any_startup_delay() {
     // Counts the runs in which member 3 did not vote in term 1. If the other members have reached a term before member
     // 3 starts, member 3 must neither vote nor campaign in that term.
     let abstained = Arc::new(AtomicUsize::new(0));

@@ -23,7 +23,7 @@ fn beginnings_pass(plan: &Plan, seed: u64) {
 }
 
 #[test]
-fn of_scripts() {
+fn history_prefixes_of_scripted_runs_pass() {
     for name in [
         "leases-and-leader-changes",
         "auth-changes-under-load",
@@ -39,7 +39,7 @@ fn of_scripts() {
 }
 
 #[test]
-fn of_the_swarm() {
+fn history_prefixes_of_random_runs_pass() {
     for seed in 0..6 {
         beginnings_pass(&swarm::plan(seed), seed);
     }

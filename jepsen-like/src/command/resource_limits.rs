@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leak_is_found_and_a_saw_is_not() {
+    fn a_leak_counts_as_growth_but_a_sawtooth_does_not() {
         let leak = series(7_200, |at| 80.0 + at / 60.0 + 30.0 * (at % 100.0) / 100.0);
         assert!(grows(Resource::Memory, &leak).is_some_and(|text| text.contains("steadily")));
         let saw = series(7_200, |at| 80.0 + 60.0 * (at % 900.0) / 900.0);

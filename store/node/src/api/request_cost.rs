@@ -34,7 +34,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_may_add_what_its_larger_branch_puts() {
+    fn a_transaction_is_estimated_by_its_larger_branch() {
         let inner = TxnRequest { failure: vec![op(b"abc")], ..Default::default() };
         let nested = RequestOp { request: Some(Op::RequestTxn(inner)) };
         let request = TxnRequest {

@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_cannot_answer_says_so_in_etcds_texts() {
+    fn unavailable_errors_have_etcds_texts() {
         for (reason, text) in [
             (Unavailable::NoLeader, "etcdserver: no leader"),
             (Unavailable::LeaderChanged, "etcdserver: leader changed"),

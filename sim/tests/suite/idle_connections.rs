@@ -42,7 +42,7 @@ async fn join(host: &Host, address: &str, number: usize) -> Connection {
 }
 
 #[test]
-fn thousands_that_say_nothing_neither_hold_anybody_up_nor_stay() {
+fn thousands_of_idle_connections_delay_no_client_and_are_closed() {
     run(1, || async {
         let world = World::new(Trace::default(), NetworkOptions::default());
         let cluster = Cluster::boot(&world, &ClusterConfig { members: 1, ..Default::default() });
@@ -109,7 +109,7 @@ async fn serve_few(around: Surroundings, requests: Arc<AtomicUsize>) {
 }
 
 #[test]
-fn the_oldest_that_was_never_used_goes_when_there_is_no_room() {
+fn unused_connections_are_evicted_at_the_connection_limit() {
     run(2, || async {
         let world = World::new(Trace::default(), NetworkOptions::default());
         let (server, client) = (world.host("server", "10.0.0.1"), world.host("client", "10.0.0.2"));

@@ -85,7 +85,7 @@ fn format_of(file: &[u8]) -> (u32, bool) {
 }
 
 #[test]
-fn a_file_of_the_first_format_goes_on_and_has_a_sum_once_it_is_written_anew() {
+fn a_format_1_file_stays_usable_and_defragmentation_adds_the_checksum() {
     run(async {
         let history = history(&mut Rng(70), 40);
         let disk = TestDisk::new();

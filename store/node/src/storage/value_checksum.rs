@@ -42,7 +42,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_sealed_payload_comes_back_under_its_key_alone(
+        fn unsealing_fails_with_another_key_or_a_flipped_bit(
             key: Vec<u8>, payload: Vec<u8>, flip: usize, bit in 0..8u32,
         ) {
             let mut stored = seal(&key, &payload);

@@ -43,7 +43,7 @@ fn an_old_state_is_legal() {
 }
 
 #[test]
-fn a_state_that_never_was_is_told() {
+fn a_state_that_never_existed_is_reported() {
     begin().ok(local_get("k"), found(2, vec![kv("k", "2", [3, 2, 2])])).breaks(
         CHECKER,
         "STATE",
@@ -98,7 +98,7 @@ fn a_state_before_the_member_applied_it_is_ahead() {
 }
 
 #[test]
-fn a_local_read_in_the_past_shows_that_past() {
+fn a_serializable_read_at_an_old_revision_must_match_that_revision() {
     let mut request = local_get("k");
     if let Request::Range(range) = &mut request {
         range.revision = 2;

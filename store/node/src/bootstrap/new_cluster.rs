@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn who_came_later_is_asked_and_founds_nothing() {
+    fn a_later_member_is_queried_but_does_not_count_as_a_founder() {
         let flags = flags();
         let mut newcomer = reply(&flags, false, false);
         newcomer.member_id = 7;
@@ -137,14 +137,14 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_that_is_founding_is_enough_and_less_is_not() {
+    fn bootstrapping_needs_a_majority_of_the_founders() {
         let flags = flags();
         assert_eq!(judge(&flags, &[]), Ok(false));
         assert_eq!(judge(&flags, &[reply(&flags, false, false)]), Ok(true));
     }
 
     #[test]
-    fn a_member_that_is_up_proves_nothing_until_a_quorum_confirms_it() {
+    fn an_unconfirmed_or_foreign_reply_does_not_allow_bootstrapping() {
         let flags = flags();
         assert_eq!(judge(&flags, &[reply(&flags, true, false)]), Ok(false));
         let other = peer::DescribeReply { cluster_id: 1, ..Default::default() };
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn where_somebody_has_begun_only_a_leader_lets_others_begin() {
+    fn a_bootstrapping_majority_is_not_enough_once_the_cluster_is_established() {
         // One peer reports a running cluster, and another is still bootstrapping. This member must wait: it may have
         // voted for the first peer and then lost its disk. Voting for the second now could elect two leaders in one
         // term.
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_founder_begins_and_one_that_was_there_does_not() {
+    fn an_empty_founder_may_start_only_if_it_never_ran_before() {
         // A member without data may start only if the leader lists it with no name and no log entries. etcd similarly
         // refuses an empty member that has already published its client URLs (K1, K2).
         let flags = flags();

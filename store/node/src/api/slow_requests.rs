@@ -8,7 +8,7 @@ use detcd_api::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, TxnR
 use openraft_rt::Instant;
 use prost::Message;
 
-use super::messages::PREFIX_BYTES;
+use super::message_counter::PREFIX_BYTES;
 use crate::convert;
 use crate::loggable::{Loggable, describe, utc};
 use crate::replica::Replica;

@@ -44,13 +44,13 @@ fn an_acknowledged_write_that_no_member_applied_is_lost() {
 }
 
 #[test]
-fn without_an_end_durability_is_inconclusive() {
+fn durability_is_inconclusive_if_faults_never_end() {
     let report = Story::default().ok(put("k", "1"), done(2)).check();
     assert!(matches!(report.verdict("durability"), Some(Verdict::Inconclusive { .. })));
 }
 
 #[test]
-fn members_with_different_states_are_told() {
+fn members_with_different_states_are_reported() {
     begin().event(tap(1, 7, 3, 5)).event(tap(2, 7, 3, 5)).is_legal();
     begin().event(tap(1, 7, 3, 5)).event(tap(2, 7, 3, 6)).breaks(
         "convergence",
@@ -65,7 +65,7 @@ fn members_with_different_states_are_told() {
 }
 
 #[test]
-fn a_revision_that_goes_back_is_told() {
+fn a_revision_that_goes_back_is_reported() {
     begin().event(tap(1, 7, 3, 5)).event(tap(1, 8, 3, 6)).is_legal();
     begin().event(tap(1, 6, 2, 4)).event(tap(2, 7, 3, 5)).is_legal();
     let words = ["index 6 left member 2 at revision 4", "index 7 member 1 at revision 3"];
@@ -83,7 +83,7 @@ fn a_revision_that_goes_back_is_told() {
 }
 
 #[test]
-fn members_that_stay_behind_after_healing_are_told() {
+fn members_that_stay_behind_after_healing_are_reported() {
     let mut told = begin().event(tap(1, 7, 3, 5)).event(tap(2, 6, 3, 4)).wait(30_000_000);
     let time = told.tick();
     let fact = Fact::Voted { term: 1, candidate: 1 };
@@ -107,7 +107,7 @@ fn a_run_without_answers_is_inconclusive_never_a_pass() {
 }
 
 #[test]
-fn too_few_of_one_kind_is_inconclusive_and_named() {
+fn a_missed_minimum_is_inconclusive_and_named_in_the_reason() {
     let minimum = Minimum { watch_events: 1, ..Minimum::default() };
     let options = Options { minimum, ..Options::default() };
     let report = check(&begin().history, &options);

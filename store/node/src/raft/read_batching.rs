@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_round_serves_those_who_were_there_when_it_began() {
+    fn a_round_serves_only_readers_that_arrived_before_it_began() {
         let readers = Readers::default();
         let mut before = [Box::pin(readers.join()), Box::pin(readers.join())];
         for reader in &mut before {
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn who_waits_when_no_round_will_begin_any_more_or_comes_later_is_told() {
+    fn closing_fails_waiting_and_later_readers() {
         let readers = Arc::new(Readers::<u8>::default());
         let closing = readers.closing();
         let mut served = Box::pin(readers.join());
