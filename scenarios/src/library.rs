@@ -111,6 +111,8 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("reload-broken"),
     script!("discovery"),
     script!("lost-disk-and-slow-founder"),
+    script!("fast-failover"),
+    script!("forward-stream-resets"),
     script!("purge-of-many-segments"),
     script!("slow-follower-keeps-up"),
     script!("first-write-after-snapshot"),

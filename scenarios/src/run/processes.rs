@@ -93,14 +93,22 @@ impl Processes {
         self.log.begin_outage(member, Outage::DiskLoss);
     }
 
-    /// Restarts a stopped member, with two exceptions. The only initial member stays down after a disk loss, because it
-    /// would bootstrap a new cluster, as in etcd. A member also stays down if it cannot detect that its log lost data.
+    /// Whether `member` is a founder with a lost disk, and a majority of the founders has no trace of the cluster. As in
+    /// etcd, these founders cannot tell this from a first start, so they would bootstrap a second cluster.
+    fn could_bootstrap_again(&self, member: usize) -> bool {
+        let founders = self.cluster.founders();
+        let is_blank = |founder: &usize| {
+            self.disks.is_lost(*founder)
+                || !self.cluster.observed().status(*founder).has_known_leader
+        };
+        member <= founders
+            && self.disks.is_lost(member)
+            && 2 * (1..=founders).filter(is_blank).count() > founders
+    }
+
+    /// Restarts a stopped member. The member stays down if it could not detect that it has lost data.
     pub(super) fn restart(&self, member: usize) {
-        let is_lone_founder = self.cluster.founders() == 1 && member == 1;
-        if is_lone_founder && self.disks.is_lost(member) {
-            return;
-        }
-        if self.cluster.is_up(member) {
+        if self.cluster.is_up(member) || self.could_bootstrap_again(member) {
             return;
         }
         let host = self.cluster.host(member);

@@ -56,6 +56,8 @@ pub struct Status {
     /// Whether the member has ever reported `Observation::Started`.
     pub has_begun: bool,
     pub has_lost_disk: bool,
+    /// Whether the member has ever reported a leader.
+    pub has_known_leader: bool,
 }
 
 impl Status {
@@ -236,7 +238,8 @@ impl Observed {
 
 fn update(status: &mut Status, observation: &Observation) {
     match observation {
-        Observation::Role { term, is_leader, .. } => {
+        Observation::Role { term, leader, is_leader, .. } => {
+            status.has_known_leader |= leader.is_some();
             status.term = *term;
             status.is_leader = *is_leader;
         }
