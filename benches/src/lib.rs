@@ -1,10 +1,11 @@
-//! Measurements of detcd, its simulator and its checkers. Each result is one line that includes the parameters.
+//! Measurements of detcd, its simulator and its checkers.
 //!
 //! | module | measures |
 //! |---|---|
 //! | [`load`] | any etcd v3 endpoint under a closed loop: throughput, latency, CPU time of the servers |
 //! | [`side_by_side`] | the same load on detcd and on a real etcd, in turns, in one run |
-//! | [`large_store`] | scan, snapshot, compaction and defragmentation of many keys, beside a real etcd |
+//! | [`compare`] | every case that has a target, on detcd and a real etcd, with reports |
+//! | [`instructions`] | instruction counts of the hot paths, against a baseline |
 //! | [`watchers`] | how long events take to reach thousands of watchers |
 //! | [`simulator`] | how fast the simulator runs a whole cluster |
 //! | [`checked_run`] | how fast complete simulated runs are, with clients, watchers and all checkers |
@@ -17,7 +18,9 @@
 
 pub mod checked_run;
 pub mod checker;
-pub mod large_store;
+pub mod compare;
+pub mod failure;
+pub mod instructions;
 pub mod latency;
 pub mod load;
 pub mod process;

@@ -89,8 +89,6 @@ pub enum Error {
     Channel(#[from] ChannelError),
     #[error("writing the keys that will be read: {0}")]
     Prepare(Box<tonic::Status>),
-    #[error("a request failed: {0}")]
-    Request(Box<tonic::Status>),
     #[error("starting a server or reading its CPU time: {0}")]
     Cpu(#[from] io::Error),
     #[error("the servers were not ready within {0:?}")]

@@ -1,10 +1,10 @@
-//! Server processes for a measurement, and their CPU time.
+//! Server processes for a measurement, and the resources that they use.
 
 use std::fs::{self, File};
 use std::io;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 /// The unit of the CPU times in `/proc/<pid>/stat`: `USER_HZ`, which is 100 on all common Linux architectures.
@@ -32,6 +32,27 @@ pub fn peak_memory(pid: u32) -> Option<u64> {
     Some(kib * 1024)
 }
 
+/// Lowers a process's peak memory to its current resident memory (see `clear_refs` in proc(5)).
+pub fn reset_peak_memory(pid: u32) -> io::Result<()> {
+    fs::write(format!("/proc/{pid}/clear_refs"), "5")
+}
+
+/// Two totals for the processes: the bytes of file pages that they made dirty, and the bytes that they passed to
+/// `write` and its variants. The second total includes such writes to sockets.
+pub fn bytes_written(pids: &[u32]) -> io::Result<[u64; 2]> {
+    let mut totals = [0; 2];
+    for pid in pids {
+        let text = fs::read_to_string(format!("/proc/{pid}/io"))?;
+        for (total, name) in totals.iter_mut().zip(["write_bytes: ", "wchar: "]) {
+            let bytes = text.lines().find_map(|line| line.strip_prefix(name)?.parse::<u64>().ok());
+            *total += bytes.ok_or_else(|| {
+                io::Error::other(format!("/proc/{pid}/io has an unexpected format"))
+            })?;
+        }
+    }
+    Ok(totals)
+}
+
 /// Returns `utime + stime` (fields 14 and 15). Counts from the last `)`, because field 2, the program name in
 /// parentheses, may itself contain spaces and parentheses.
 fn ticks_of(stat: &str) -> Option<u64> {
@@ -49,40 +70,123 @@ pub struct Program {
     pub path: PathBuf,
 }
 
-/// A running cluster on this machine. Dropping it stops the members and removes their data.
+impl Program {
+    /// The path of `etcdutl` or `detcdutl` in the server's folder.
+    pub fn utility(&self) -> PathBuf {
+        // The file name takes precedence, so that a second detcd build can take the place of etcd.
+        let name = if self.path.ends_with("detcd") { "detcd" } else { self.name };
+        self.path.with_file_name(format!("{name}utl"))
+    }
+}
+
+/// A cluster on this machine. Dropping it stops the members and removes their data.
 #[derive(Debug)]
 pub struct Servers {
+    program: Program,
     children: Vec<Child>,
     client_ports: Vec<u16>,
+    peer_ports: Vec<u16>,
+    extra_flags: Vec<&'static str>,
     folder: PathBuf,
 }
 
 impl Servers {
     /// Starts `members` members with empty data directories below `folder`.
     pub fn start(program: &Program, members: usize, folder: &Path) -> io::Result<Self> {
+        let mut servers = Self::new(program, members, folder)?;
+        servers.spawn()?;
+        Ok(servers)
+    }
+
+    /// Chooses the ports and creates a folder below `folder`, but starts no process.
+    pub fn new(program: &Program, members: usize, folder: &Path) -> io::Result<Self> {
         let folder = folder.join(format!("{}-{}", program.name, std::process::id()));
         fs::create_dir_all(&folder)?;
-        let ports = free_ports(members * 2)?;
-        let (client_ports, peer_ports) = ports.split_at(members);
-        let initial_cluster: Vec<String> = peer_ports
-            .iter()
-            .enumerate()
-            .map(|(at, port)| format!("m{at}={}", url(*port)))
-            .collect();
-        let mut servers =
-            Self { children: Vec::new(), client_ports: client_ports.to_vec(), folder };
-        for (at, (client, peer)) in client_ports.iter().zip(peer_ports).enumerate() {
-            let flags = flags(at, &servers.folder, *client, *peer, &initial_cluster.join(","));
-            let log = File::create(servers.folder.join(format!("m{at}.log")))?;
-            let child = Command::new(&program.path)
-                .args(flags)
-                .stdin(Stdio::null())
-                .stdout(log.try_clone()?)
-                .stderr(log)
-                .spawn()?;
-            servers.children.push(child);
+        let mut client_ports = free_ports(members * 2)?;
+        let peer_ports = client_ports.split_off(members);
+        let (program, children, extra_flags) = (program.clone(), Vec::new(), Vec::new());
+        Ok(Self { program, children, client_ports, peer_ports, extra_flags, folder })
+    }
+
+    pub fn with_flag(mut self, flag: &'static str) -> Self {
+        self.extra_flags.push(flag);
+        self
+    }
+
+    /// Starts all members on their data directories. Kills the processes of an earlier start first.
+    pub fn spawn(&mut self) -> io::Result<()> {
+        self.kill_all();
+        for member in 0..self.client_ports.len() {
+            let client_url = url(self.client_ports[member]);
+            let mut command = Command::new(&self.program.path);
+            command.args(&self.extra_flags).args([
+                format!("--listen-client-urls={client_url}"),
+                format!("--advertise-client-urls={client_url}"),
+                format!("--listen-peer-urls={}", url(self.peer_ports[member])),
+                "--log-level=warn".to_owned(),
+            ]);
+            self.spawn_for(member, &mut command)?;
         }
-        Ok(servers)
+        Ok(())
+    }
+
+    /// Starts the process that creates the first member's data directory from a snapshot file.
+    pub fn spawn_restore(&mut self, snapshot: &Path) -> io::Result<()> {
+        let mut command = Command::new(self.program.utility());
+        self.spawn_for(0, command.args(["snapshot", "restore"]).arg(snapshot))
+    }
+
+    /// Adds the flags that identify `member`, and starts the command with its output in the member's log.
+    fn spawn_for(&mut self, member: usize, command: &mut Command) -> io::Result<()> {
+        let peers = self.peer_ports.iter().enumerate();
+        let peers: Vec<_> = peers.map(|(at, port)| format!("m{at}={}", url(*port))).collect();
+        command.args([
+            format!("--name=m{member}"),
+            format!("--data-dir={}", self.folder.join(format!("m{member}")).display()),
+            format!("--initial-advertise-peer-urls={}", url(self.peer_ports[member])),
+            format!("--initial-cluster={}", peers.join(",")),
+        ]);
+        let log = File::create(self.log_path(member))?;
+        self.children
+            .push(command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?);
+        Ok(())
+    }
+
+    /// Sends SIGKILL to a member and waits until it has exited.
+    pub fn kill(&mut self, member: usize) -> io::Result<()> {
+        self.children[member].kill()?;
+        self.children[member].wait().map(drop)
+    }
+
+    fn kill_all(&mut self) {
+        for mut child in self.children.drain(..) {
+            // Errors are ignored, because the process may have exited already.
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+
+    /// The index and exit status of the first member whose process has exited.
+    pub fn exited(&mut self) -> io::Result<Option<(usize, ExitStatus)>> {
+        for (member, child) in self.children.iter_mut().enumerate() {
+            if let Some(status) = child.try_wait()? {
+                return Ok(Some((member, status)));
+            }
+        }
+        Ok(None)
+    }
+
+    pub fn last_log_line(&self, member: usize) -> String {
+        let log = fs::read_to_string(self.log_path(member)).unwrap_or_default();
+        log.lines().next_back().unwrap_or("its log is empty").to_owned()
+    }
+
+    fn log_path(&self, member: usize) -> PathBuf {
+        self.folder.join(format!("m{member}.log"))
+    }
+
+    pub fn folder(&self) -> &Path {
+        &self.folder
     }
 
     /// The client addresses as `host:port`.
@@ -97,31 +201,13 @@ impl Servers {
 
 impl Drop for Servers {
     fn drop(&mut self) {
-        for child in &mut self.children {
-            // Errors are ignored, because the process may have exited already.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        self.kill_all();
         let _ = fs::remove_dir_all(&self.folder);
     }
 }
 
 fn url(port: u16) -> String {
     format!("http://127.0.0.1:{port}")
-}
-
-fn flags(at: usize, folder: &Path, client: u16, peer: u16, initial_cluster: &str) -> Vec<String> {
-    let data_dir = folder.join(format!("m{at}"));
-    vec![
-        format!("--name=m{at}"),
-        format!("--data-dir={}", data_dir.display()),
-        format!("--listen-client-urls={}", url(client)),
-        format!("--advertise-client-urls={}", url(client)),
-        format!("--listen-peer-urls={}", url(peer)),
-        format!("--initial-advertise-peer-urls={}", url(peer)),
-        format!("--initial-cluster={initial_cluster}"),
-        "--log-level=warn".to_owned(),
-    ]
 }
 
 /// Finds free ports. Every listener stays open until the last port is found, so that the ports differ.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use benches::checked_run::{self, Judged};
 use benches::checker::{self, Shape};
-use benches::large_store::Step;
 use benches::load::{self, End, Error, Load, Work};
 use benches::simulator::{self, Simulation};
 use benches::watchers::{self, Watchers};
@@ -43,11 +42,6 @@ async fn every_request_of_a_load_is_counted_once() {
     let node = daemon::start(config, environment).await.unwrap();
     node.replica().read_barrier().await.unwrap();
     let endpoints = node.client_addresses().to_vec();
-    let client = load::connect(&endpoints[0]).await.unwrap();
-    for step in Step::ALL {
-        step.run(&client, 150).await.unwrap();
-    }
-    Step::Scan.run(&client, 151).await.unwrap_err();
     for work in [Work::Put, Work::Range, Work::SerializableRange] {
         let measured = load::run(&load(work), &endpoints, &[std::process::id()]).await.unwrap();
         assert_eq!((measured.latencies.count(), measured.failures), (30, 0), "{work}");

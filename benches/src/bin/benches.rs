@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use benches::checked_run::{self, Judged};
 use benches::checker::{self, Shape};
-use benches::large_store;
+use benches::compare::{self, CompareFlags, ReportFlags};
+use benches::failure::Failure;
+use benches::instructions::{self, HotPath};
 use benches::load::{self, End, Load, Work};
 use benches::process::{self, Program};
 use benches::side_by_side::{self, Comparison};
@@ -30,12 +32,25 @@ struct Cli {
 
 #[derive(Subcommand, Debug)]
 enum Command {
+    /// Measures detcd and etcd alternately, and compares the ratios with their targets.
+    Compare(CompareFlags),
+    /// Lists the cases of "compare".
+    Cases,
+    /// Combines the results of several runs of "compare" into one report.
+    Report(ReportFlags),
+    /// Counts the instructions of the hot paths under callgrind, and fails if one rose by more than 5%.
+    Instructions(InstructionsFlags),
+    /// Runs one hot path; "instructions" starts this command under callgrind.
+    #[command(hide = true)]
+    HotPath {
+        path: HotPath,
+        #[arg(long)]
+        prepare_only: bool,
+    },
     /// Sends load to running servers and measures throughput and latency.
     Load(LoadFlags),
     /// Runs the same loads alternately on detcd and on a real etcd.
     SideBySide(SideBySideFlags),
-    /// Measures scan, snapshot, compaction and defragmentation of a large store on detcd and etcd.
-    LargeStore(LargeStoreFlags),
     /// Measures how long events take to reach many watchers of a running server.
     Watchers(WatchersFlags),
     /// Measures how fast the simulator runs a cluster.
@@ -117,22 +132,13 @@ struct SideBySideFlags {
 }
 
 #[derive(Args, Debug)]
-struct LargeStoreFlags {
-    /// The detcd binary; use a release build.
-    #[arg(long, default_value = "target/release/detcd")]
-    detcd: PathBuf,
-    /// The etcd binary.
+struct InstructionsFlags {
+    /// The file with the expected counts.
+    #[arg(long, default_value = "benches/instructions.json")]
+    baseline: PathBuf,
+    /// Stores the counts as the new baseline. Use the binary that "cargo test --workspace" builds.
     #[arg(long)]
-    etcd: PathBuf,
-    /// Number of keys, each with a value of 256 bytes.
-    #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1..=2_500_000))]
-    keys: u32,
-    /// Rounds, each with new servers.
-    #[arg(long, default_value_t = 3)]
-    rounds: usize,
-    /// Folder for the members' data. The disk affects the results.
-    #[arg(long, default_value = "target/benches")]
-    folder: PathBuf,
+    renew: bool,
 }
 
 #[derive(Args, Debug)]
@@ -206,10 +212,22 @@ struct CheckerFlags {
 }
 
 fn main() -> ExitCode {
+    let print = |text: &str| print!("{text}");
     let result = match Cli::parse().command {
+        Command::Compare(flags) => return exit_code(compare::run(&flags, &print)),
+        Command::Cases => {
+            print(&compare::list());
+            Ok(())
+        }
+        Command::Report(flags) => {
+            return exit_code(compare::combine(&flags).map(|text| print(&text)));
+        }
+        Command::Instructions(flags) => {
+            return exit_code(instructions::run(&flags.baseline, flags.renew, &print));
+        }
+        Command::HotPath { path, prepare_only } => return exit_code(path.run(prepare_only)),
         Command::Load(flags) => in_tokio(load(flags)),
         Command::SideBySide(flags) => in_tokio(side_by_side(flags)),
-        Command::LargeStore(flags) => in_tokio(large_store(flags)),
         Command::Watchers(flags) => in_tokio(watch(flags)),
         Command::Simulator(flags) => {
             let SimulatorFlags { members, rate, puts, seed } = flags;
@@ -234,6 +252,12 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+fn exit_code(result: Result<(), Failure>) -> ExitCode {
+    let Err(failure) = result else { return ExitCode::SUCCESS };
+    eprintln!("error: {failure}");
+    ExitCode::FAILURE
 }
 
 fn in_tokio(work: impl Future<Output = Result<(), load::Error>>) -> Result<(), String> {
@@ -279,13 +303,6 @@ async fn side_by_side(flags: SideBySideFlags) -> Result<(), load::Error> {
         folder: flags.folder,
     };
     side_by_side::run(&comparison, |line| print!("{line}")).await
-}
-
-async fn large_store(flags: LargeStoreFlags) -> Result<(), load::Error> {
-    let programs =
-        [("detcd", flags.detcd), ("etcd", flags.etcd)].map(|(name, path)| Program { name, path });
-    print!("{}", large_store::compare(&programs, flags.keys, flags.rounds, &flags.folder).await?);
-    Ok(())
 }
 
 fn check(flags: &CheckerFlags) {

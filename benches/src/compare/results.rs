@@ -1,0 +1,69 @@
+//! The raw measurements. A JSON file of results is an array of `Run`s.
+
+use serde::{Deserialize, Serialize};
+
+use super::cases::{Case, Workload};
+use super::flags::{CompareFlags, USUAL_KEYS, USUAL_VALUE_BYTES};
+use super::metric::Sample;
+use super::setup::Setup;
+use crate::failure::Result;
+
+/// One invocation of `benches compare`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Run {
+    /// Microseconds since 1970. This identifies a run that appears in several files.
+    pub started: u64,
+    pub command: String,
+    pub setup: Setup,
+    pub cases: Vec<Measured>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(super) struct Measured {
+    pub case: String,
+    pub size: Size,
+    /// detcd's sample of each round. `etcd` has the sample of the same round at the same index.
+    pub detcd: Vec<Sample>,
+    pub etcd: Vec<Sample>,
+    /// Why the figures of this case are invalid.
+    pub rejected: Option<String>,
+}
+
+/// The flags that change the workload of a case.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Size {
+    Small { percent: u64, value_bytes: u32, rate: Option<u32> },
+    Large { value_bytes: u32, keys: u64 },
+}
+
+impl Size {
+    pub(super) const USUAL_SMALL: Self =
+        Self::Small { percent: 100, value_bytes: USUAL_VALUE_BYTES, rate: None };
+    pub(super) const USUAL_LARGE: Self =
+        Self::Large { keys: USUAL_KEYS, value_bytes: USUAL_VALUE_BYTES };
+}
+
+impl Measured {
+    pub(super) fn new(case: &Case, flags: &CompareFlags) -> Self {
+        let CompareFlags { percent, value_bytes, rate, keys, .. } = *flags;
+        let size = match case.workload {
+            Workload::Small(_) => Size::Small { percent, value_bytes, rate },
+            Workload::Large(_) => Size::Large { keys, value_bytes },
+        };
+        Self { case: case.name.into(), size, detcd: Vec::new(), etcd: Vec::new(), rejected: None }
+    }
+
+    pub(super) fn add(&mut self, server: &str, sample: Result<Sample>) {
+        match sample {
+            Ok(sample) if server == "detcd" => self.detcd.push(sample),
+            Ok(sample) => self.etcd.push(sample),
+            Err(error) => self.rejected = Some(format!("{server}: {error}")),
+        }
+    }
+
+    /// The number of rounds that both servers have completed.
+    pub(super) fn rounds(&self) -> usize {
+        self.detcd.len().min(self.etcd.len())
+    }
+}
