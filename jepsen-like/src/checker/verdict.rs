@@ -31,7 +31,7 @@ impl Violation {
     /// Creates a violation of one of the [`GUARANTEES`](super::GUARANTEES). Only debug builds check
     /// the name, because in release builds a panic about a wrong name would hide the violation.
     pub fn new(checker: &'static str, guarantee: &'static str, message: String) -> Self {
-        debug_assert!(
+        assert!(
             guarantees::rule(checker, guarantee).is_some(),
             "{checker} does not list {guarantee}"
         );
