@@ -99,7 +99,7 @@ impl Database {
     fn with_file(file: Arc<dyn File>, name: &str, cache_bytes: usize) -> Result<Self, Error> {
         let redb = redb::Builder::new()
             .set_cache_size(cache_bytes)
-            .create_with_backend(RedbFile(Arc::clone(&file)))
+            .create_with_backend(RedbFile::new(Arc::clone(&file)))
             .map_err(|error| open_error(name, error))?;
         Ok(Self { redb: Some(redb), doomed: AtomicBool::new(false), file, name: name.to_owned() })
     }
@@ -244,10 +244,13 @@ impl Database {
         &self,
         operation: &'static str,
     ) -> impl Fn(E) -> Error + '_ {
-        move |error| Error::Database {
-            file: self.name.clone(),
-            operation,
-            source: Box::new(error.into()),
+        move |error| match error.into() {
+            redb::Error::Io(error) if error.kind() == ErrorKind::InvalidData => {
+                damaged(&self.name, &error.to_string())
+            }
+            error => {
+                Error::Database { file: self.name.clone(), operation, source: Box::new(error) }
+            }
         }
     }
 }

@@ -47,6 +47,7 @@ mod install;
 mod last_applied;
 mod meter;
 mod open;
+mod page_checksums;
 mod pinned;
 mod queue;
 mod restore;

@@ -1,12 +1,14 @@
 //! Tests lost writes: the disk reports success, but keeps the old data.
 //!
-//! A stale value still matches its per-value checksum, and redb does not verify its page checksums. Only the checksum
-//! of the whole database detects the lost write.
+//! A stale value still matches its per-value checksum, and redb does not verify its page checksums. At startup, the
+//! checksum of the whole database detects the lost write. Later, the page checksums in memory detect it.
 
+use detcd_machine::Revision;
+use detcd_node::runtime::Disk;
 use detcd_node::storage::ChunkSize;
 
 use super::model::{Model, Step, history, stage, steps_to};
-use super::world::{Member, open};
+use super::world::{Member, OPTIONS, open, open_beside};
 use crate::disk::TestDisk;
 use crate::rng::Rng;
 use crate::task::run;
@@ -93,4 +95,36 @@ fn a_page_that_was_not_written_is_noticed_or_harmless() {
         }
     }
     assert!(noticed > harmless && harmless > 0, "{noticed} were noticed, {harmless} are harmless");
+}
+
+/// Commits `history`, and undoes the write of the last commit's changed page number `lost` while the storage is open.
+/// Returns whether a scan fails afterwards; `None` if the commit changed fewer pages.
+async fn scan_fails(history: &[Step], lost: usize) -> Option<bool> {
+    let (disk, mut options) = (TestDisk::new(), OPTIONS);
+    options.sizes.page_cache_bytes = 0;
+    let storage = open_beside(&disk, options, Some(u64::MAX)).await.unwrap().storage;
+    let mut before = Vec::new();
+    for steps in history.chunks(4) {
+        before = disk.bytes(FILE);
+        stage(&storage, steps);
+        storage.flush().await.unwrap();
+    }
+    let end = Revision { main: i64::MAX, sub: 0 };
+    let scan = || storage.scan(Revision::default(), end, usize::MAX, usize::MAX);
+    let expected = scan().await.unwrap();
+    let file = without_a_page(&before, &disk.bytes(FILE)).nth(lost)?;
+    disk.open(FILE, false).unwrap().write_at(0, &file).unwrap();
+    let scanned =
+        scan().await.map(|rows| assert!(rows == expected, "the scan returned other rows"));
+    std::mem::forget(storage);
+    Some(scanned.is_err())
+}
+
+#[test]
+fn an_open_storage_never_returns_the_rows_of_a_stale_page() {
+    for seed in 60..66 {
+        let history = history(&mut Rng(seed), 60);
+        let outcomes: Vec<bool> = (0..).map_while(|lost| run(scan_fails(&history, lost))).collect();
+        assert!(outcomes.contains(&true), "seed {seed}: no scan noticed a lost write");
+    }
 }
