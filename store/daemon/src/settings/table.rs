@@ -485,7 +485,7 @@ pub(super) static FLAGS: &[Flag] = &[
     Flag(
         "compaction-sleep-interval",
         nonzero_field!(sizes.compaction_pause),
-        "Pause between two steps of a compaction.",
+        "Pause between two steps that remove compacted revisions from the database.",
     ),
     Flag(
         "watch-progress-notify-interval",

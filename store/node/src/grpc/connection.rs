@@ -190,7 +190,12 @@ pub(super) async fn serve<R: Runtime>(
             stop.stopped().await;
             R::sleep(PARTING_TIME).await;
         };
-        R::select2(parting, buffer.drive(pin!(protocol), || false)).await;
+        let upgraded = async {
+            buffer.drive(pin!(protocol), || false).await?;
+            buffer.drain().await
+        };
+        R::select2(parting, upgraded).await;
+        return;
     }
     R::select2(buffer.drain(), R::sleep(PARTING_TIME)).await;
 }

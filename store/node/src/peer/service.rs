@@ -15,7 +15,7 @@ use super::recipient_check::Addressee;
 use crate::convert;
 use crate::lease::{Lessor, TimeToLive};
 use crate::raft::inbound::{self, malformed, missing};
-use crate::raft::leader_ops::LeaderOps;
+use crate::raft::leader_ops::{LeaderError, LeaderOps};
 use crate::raft::{PeerMeter, Proposal, Raft, codec};
 use crate::reconfigure::{ChangeError, change_from_peer, refusal_to_peer};
 use crate::replica::Replica;
@@ -82,6 +82,14 @@ impl<R: Runtime> PeerService<R> {
         Ok(Response::new(reply))
     }
 
+    /// Reports an error in the command's reply, because a gRPC status would fail all commands of the stream.
+    async fn forward_in_stream(&self, request: peer::ForwardRequest) -> peer::ForwardReply {
+        let unknown = codec::error_to_peer(&LeaderError::LeadershipLost);
+        let (id, result) = (request.id, Some(peer::forward_reply::Result::Error(unknown.into())));
+        let reply = self.forward(Request::new(request)).await;
+        reply.map_or(peer::ForwardReply { id, index: 0, result }, Response::into_inner)
+    }
+
     fn check_candidate(&self, request: &peer::VoteRequest) -> Result<(), Status> {
         self.local_ids.check(request.cluster_id, request.recipient)?;
         let candidate = request.vote.as_ref().ok_or_else(|| missing("vote"))?.node_id;
@@ -136,6 +144,9 @@ impl<R: Runtime> Peer for PeerService<R> {
     ) -> Result<Response<peer::VoteResponse>, Status> {
         let request = request.into_inner();
         self.check_candidate(&request)?;
+        if self.member()?.replica.suspected_leader_is_alive() {
+            return Err(Status::failed_precondition("this member still hears from its leader"));
+        }
         inbound::pre_vote(&self.member()?.raft, request).await.map(Response::new)
     }
 
@@ -212,7 +223,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         let service = Arc::new(self.clone());
         let replies = request.into_inner().map(move |request| {
             let service = Arc::clone(&service);
-            async move { service.forward(Request::new(request?)).await.map(Response::into_inner) }
+            async move { Ok(service.forward_in_stream(request?).await) }
         });
         Ok(Response::new(replies.buffer_unordered(FORWARDED_MAX).boxed()))
     }

@@ -3,8 +3,8 @@
 //! openraft keeps reporting the old leader until it learns of a new one, so an isolated member must detect the loss
 //! itself.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use openraft_rt::{AsyncRuntime, Instant};
@@ -19,6 +19,8 @@ pub struct LeaderContact<R: Runtime> {
     /// The highest term of any leader's message; 0 before the first message.
     term: Arc<AtomicU64>,
     stream_ended: Arc<Notify>,
+    /// The term of the last leader that was suspected to be dead, and the time of the suspicion in milliseconds.
+    suspected: Arc<Mutex<Option<(u64, u64)>>>,
 }
 
 /// Represents a stream of append requests from a leader. Dropping it reports the end of the stream.
@@ -44,6 +46,7 @@ impl<R: Runtime> Default for LeaderContact<R> {
             heard_ms: Arc::default(),
             term: Arc::default(),
             stream_ended: Arc::default(),
+            suspected: Arc::default(),
         }
     }
 }
@@ -75,6 +78,20 @@ impl<R: Runtime> LeaderContact<R> {
     /// Waits until a [`LeaderStream`] is dropped. Only one task may wait.
     pub(crate) async fn stream_ended(&self) {
         self.stream_ended.notified().await;
+    }
+
+    pub(crate) fn suspect(&self, term: u64) {
+        *self.suspected.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some((term, self.now_ms()));
+    }
+
+    /// Whether the current leader has sent a message after it was suspected to be dead.
+    pub(crate) fn is_suspicion_refuted(&self) -> bool {
+        let suspected = *self.suspected.lock().unwrap_or_else(PoisonError::into_inner);
+        suspected.is_some_and(|(term, since_ms)| {
+            term == self.term.load(Ordering::Relaxed)
+                && self.heard_ms.load(Ordering::Relaxed) > since_ms
+        })
     }
 
     fn now_ms(&self) -> u64 {

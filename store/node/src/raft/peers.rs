@@ -170,7 +170,7 @@ impl<R: Runtime> Peers<R> {
     async fn connect(&self, id: u64, node: &MemberNode) -> io::Result<Channel> {
         let meter = self.inner.meters.of(id);
         let mut last = io::Error::new(io::ErrorKind::NotFound, "the member has no peer URL");
-        for url in &node.peer_urls {
+        for (tried, url) in node.peer_urls.iter().enumerate() {
             let url = Url::parse(url).map_err(io::Error::other)?;
             let connecting = async {
                 let stream = self.inner.dialer.connect::<R>(&url).await?;
@@ -181,6 +181,9 @@ impl<R: Runtime> Peers<R> {
             };
             match <R as AsyncRuntime>::timeout(self.inner.timeout, connecting).await {
                 Ok(Ok(channel)) => return Ok(channel),
+                // Callers take a refusal as a sign that the member is down, so it is reported only if all URLs refuse.
+                Ok(Err(error)) if tried > 0 && error.kind() == io::ErrorKind::ConnectionRefused => {
+                }
                 Ok(Err(error)) => last = error,
                 Err(_) => last = io::ErrorKind::TimedOut.into(),
             }

@@ -29,6 +29,14 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
+    /// Whether this member has ended the lease of a leader that is still sending. openraft does not renew such a lease
+    /// within the term, so the caller must refuse pre-votes in its place.
+    pub(crate) fn suspected_leader_is_alive(&self) -> bool {
+        let lease = Duration::from_millis(self.inner.raft.config().election_timeout_max);
+        let contact = &self.inner.leader_contact;
+        contact.is_suspicion_refuted() && contact.is_heard_within(lease)
+    }
+
     async fn replace_if_dead(&self, leader: u64) {
         let raft = &self.inner.raft;
         let metrics = raft.server_metrics().borrow_watched().clone();
@@ -36,6 +44,7 @@ impl<R: Runtime> Replica<R> {
             return;
         }
         tracing::debug!(leader = format!("{leader:x}"), "the leader refuses connections");
+        self.inner.leader_contact.suspect(metrics.vote.leader_id.term);
         // openraft has no call to end a leader lease. But it ends the lease when it learns of a leadership transfer,
         // and does nothing more unless this member is the target.
         let transfer = TransferLeaderRequest::new(metrics.vote, leader, None);

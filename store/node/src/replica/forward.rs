@@ -9,10 +9,12 @@ use detcd_api::peer::peer_client::PeerClient;
 use detcd_api::peer::{
     self, forward_reply, lease_renew_reply, lease_time_to_live_reply, read_index_reply,
 };
+use detcd_machine::Command;
 use openraft_rt::{Select2, WatchReceiver};
 use tonic::{Response, Status};
 
 use super::Replica;
+use super::forward_stream::suits_stream;
 use crate::convert;
 use crate::grpc::Channel;
 use crate::lease::TimeToLive;
@@ -43,6 +45,7 @@ impl<R: Runtime> Replica<R> {
     pub(super) async fn forward(
         &self,
         leader: u64,
+        command: &Command,
         proposal: &Proposal,
     ) -> Result<Reply, LeaderError> {
         let request = peer::ForwardRequest {
@@ -52,7 +55,9 @@ impl<R: Runtime> Replica<R> {
             recipient: leader,
             sender: self.inner.member_id,
         };
-        let reply = match self.inner.forward_stream.try_send(&request) {
+        let stream =
+            suits_stream(command, request.command.len()).then_some(&self.inner.forward_stream);
+        let reply = match stream.and_then(|stream| stream.try_send(&request)) {
             Some(sent) => sent.reply().await.ok_or(LeaderError::LeadershipLost)?,
             None => Box::pin(self.forward_alone(request)).await?,
         };

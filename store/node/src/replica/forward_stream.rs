@@ -8,7 +8,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use detcd_api::peer::{ForwardReply, ForwardRequest};
+use detcd_machine::{Command, DeleteRange, Txn, TxnOp};
 use tokio::sync::{Notify, mpsc, oneshot};
+use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
@@ -22,6 +24,29 @@ const QUEUED_MAX: usize = 1024;
 const COMMAND_BYTES_MAX: usize = 32 << 10;
 /// The pause before a stream to the same leader is opened again.
 const REOPEN_PAUSE: Duration = Duration::from_secs(1);
+
+/// Whether a command is small and returns no range of keys. A large reply would delay all later replies on the stream.
+pub(super) fn suits_stream(command: &Command, encoded_bytes: usize) -> bool {
+    let returns_range = match command {
+        Command::DeleteRange(delete) => delete_returns_range(delete),
+        Command::Txn(txn) => txn_returns_range(txn),
+        _ => false,
+    };
+    encoded_bytes <= COMMAND_BYTES_MAX && !returns_range
+}
+
+fn delete_returns_range(delete: &DeleteRange) -> bool {
+    delete.prev_kv && !delete.range_end.is_empty()
+}
+
+fn txn_returns_range(txn: &Txn) -> bool {
+    txn.success.iter().chain(&txn.failure).any(|op| match op {
+        TxnOp::Range(range) => !range.range_end.is_empty(),
+        TxnOp::Put(_) => false,
+        TxnOp::DeleteRange(delete) => delete_returns_range(delete),
+        TxnOp::Txn(nested) => txn_returns_range(nested),
+    })
+}
 
 #[derive(Default)]
 pub(super) struct ForwardStream {
@@ -50,9 +75,6 @@ pub(super) struct Sent {
 impl ForwardStream {
     /// Queues the request. `None` means that the stream will never send it.
     pub(super) fn try_send(&self, request: &ForwardRequest) -> Option<Sent> {
-        if request.command.len() > COMMAND_BYTES_MAX {
-            return None;
-        }
         let mut open = lock(&self.open);
         let Some(open) = open.as_mut().filter(|open| open.leader == request.recipient) else {
             self.wanted.notify_one();
@@ -101,8 +123,13 @@ impl<R: Runtime> Replica<R> {
     async fn run_forward_stream(&self, leader: u64) {
         let Ok(mut client) = self.leader_client(leader, Purpose::Forward).await else { return };
         let (requests, queued) = mpsc::channel(QUEUED_MAX);
-        let Ok(replies) = client.forward_many(ReceiverStream::new(queued)).await else { return };
-        let waiting = Arc::new(Mutex::new(Some(BTreeMap::new())));
+        let waiting: Waiting = Arc::new(Mutex::new(Some(BTreeMap::new())));
+        let awaited = Arc::clone(&waiting);
+        // A command is not sent if its client has given up while it was queued.
+        let queued = ReceiverStream::new(queued).filter(move |request: &ForwardRequest| {
+            lock(&awaited).as_ref().is_some_and(|awaited| awaited.contains_key(&request.id))
+        });
+        let Ok(replies) = client.forward_many(queued).await else { return };
         let open = Open { leader, requests, waiting: Arc::clone(&waiting), last_id: 0 };
         *lock(&self.inner.forward_stream.open) = Some(open);
         // The task outlives a leader change, because the former leader still answers the commands that it has received.
@@ -126,4 +153,22 @@ fn take(waiting: &Waiting, id: u64) -> Option<oneshot::Sender<ForwardReply>> {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_commands_and_commands_that_return_ranges_get_their_own_calls() {
+        let nested = |op| Txn { failure: vec![op], ..Txn::default() };
+        for (range_end, prev_kv, suits) in
+            [("", true, true), ("z", false, true), ("z", true, false)]
+        {
+            let delete = DeleteRange { key: "a".into(), range_end: range_end.into(), prev_kv };
+            let command = Command::Txn(nested(TxnOp::Txn(nested(TxnOp::DeleteRange(delete)))));
+            assert_eq!(suits_stream(&command, COMMAND_BYTES_MAX), suits);
+            assert!(!suits_stream(&command, COMMAND_BYTES_MAX + 1));
+        }
+    }
 }

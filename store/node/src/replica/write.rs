@@ -26,17 +26,21 @@ impl<R: Runtime> Replica<R> {
         command: Command,
     ) -> Result<(u64, Answer), Unavailable> {
         let pending = Pending::begin(&self.inner.meter);
-        let proposed = self.bounded(self.propose_until_done(Proposal::new(&by, &command))).await?;
+        let proposed = self.bounded(self.propose_until_done(&by, &command)).await?;
         pending.done();
         Ok(proposed)
     }
 
-    async fn propose_until_done(&self, proposal: Proposal) -> Result<(u64, Answer), Unavailable> {
-        let proposal = &proposal;
+    async fn propose_until_done(
+        &self,
+        by: &Requester,
+        command: &Command,
+    ) -> Result<(u64, Answer), Unavailable> {
+        let proposal = &Proposal::new(by, command);
         let proposing = self.ask_leader(Twice::Harmful, |leader| async move {
             match leader {
                 Leader::This => self.inner.local.propose(proposal.clone()).await,
-                Leader::Other(leader) => self.forward(leader, proposal).await,
+                Leader::Other(leader) => self.forward(leader, command, proposal).await,
             }
         });
         let reply = proposing.await?;

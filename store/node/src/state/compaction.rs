@@ -71,7 +71,9 @@ impl<R: Runtime> State<R> {
         let must_wait = core.machine.hash_owed().is_some()
             || pinned.is_some_and(|pinned| core.machine.compaction_blocked(pinned));
         let may_run = core.epoch == epoch && core.machine.compaction_pending() && !must_wait;
-        may_run.then(|| core.machine.compact_step(self.sizes().chunk_rows, pinned))
+        let Sizes { compaction_rows, chunk_rows, .. } = self.sizes();
+        let keys = if compaction_rows == 0 { chunk_rows } else { compaction_rows.min(chunk_rows) };
+        may_run.then(|| core.machine.compact_step(keys, pinned))
     }
 
     /// Removes the oldest rows first. After a crash, each key therefore still has a history without gaps.
