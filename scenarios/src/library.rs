@@ -113,6 +113,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("lost-disk-and-slow-founder"),
     script!("fast-failover"),
     script!("forward-stream-resets"),
+    script!("snapshot-write-fails"),
     script!("purge-of-many-segments"),
     script!("slow-follower-keeps-up"),
     script!("first-write-after-snapshot"),

@@ -12,9 +12,9 @@ use super::roster;
 const POLL: Duration = Duration::from_millis(100);
 
 impl Liveness {
-    /// Waits until the current membership change is complete and removed members have exited. Returns the deadline for
-    /// the following checks, extended by the time spent waiting for the operator.
-    pub(super) async fn membership(&mut self, mut deadline: Duration) -> Option<Duration> {
+    /// Waits until the current membership change is complete and removed members have exited. Time spent waiting for
+    /// the operator does not count towards the deadline.
+    pub(super) async fn membership(&mut self, mut deadline: Duration) -> Option<()> {
         self.changes.drop_orders();
         while !self.changes.is_idle() {
             self.restart();
@@ -28,7 +28,8 @@ impl Liveness {
             }
             SimRuntime::sleep(POLL).await;
         }
-        let Some(operator) = &mut self.operator else { return Some(deadline) };
+        let deadline = self.step_deadline();
+        let Some(operator) = &mut self.operator else { return Some(()) };
         let listed = loop {
             let via = self.members.leader().unwrap_or_default();
             if let Some(listed) = operator.list(via).await {
@@ -49,7 +50,7 @@ impl Liveness {
         for member in self.members.all().filter(|member| !left.contains(member)) {
             self.ends(member, deadline).await?;
         }
-        Some(deadline)
+        Some(())
     }
 
     /// Waits until the process of a removed member has ended.

@@ -48,23 +48,24 @@ impl Liveness {
         self.healed = self.members.serving();
         let everybody: Vec<usize> = self.members.all().collect();
         let Some(()) = self.leader(&everybody, deadline).await else { return };
-        let Some(deadline) = self.membership(deadline).await else { return };
+        let Some(()) = self.membership(self.step_deadline()).await else { return };
         self.healed = self.members.serving();
         for member in self.members.serving() {
-            let Some(()) = self.serves(member, deadline).await else { return };
+            let Some(()) = self.serves(member, self.step_deadline()).await else { return };
         }
         if plan.has_leases() {
-            let Some(()) = self.leases_end(deadline).await else { return };
+            let Some(()) = self.leases_end(self.step_deadline()).await else { return };
         }
         let serving = || self.members.serving();
-        let Some(()) = self.converge(serving, deadline).await else { return };
+        let Some(()) = self.converge(serving, self.step_deadline()).await else { return };
         hurry.raise();
-        let deadline = deadline + plan.cluster.speeds.slack() * self.awaited_writes(progress);
+        let deadline =
+            self.step_deadline() + plan.cluster.speeds.slack() * self.awaited_writes(progress);
         self.watches(progress, deadline).await;
         self.final_reads().await;
         // Members with damaged disks need not serve, but they must replicate the log while they run.
         let running = || self.members.all().filter(|member| self.members.is_up(*member)).collect();
-        if self.converge(running, deadline).await.is_some() {
+        if self.converge(running, self.step_deadline()).await.is_some() {
             self.bounded(plan).await;
             self.calm(plan).await;
             if plan.cluster.overwrites > 0 {
@@ -77,6 +78,11 @@ impl Liveness {
     pub(super) fn ask(&mut self) -> Duration {
         self.asked_from = self.world.true_time();
         self.asked_from + self.limit
+    }
+
+    /// Each check gets the whole time limit, because the checks before it may have used most of it on slow machines.
+    pub(super) fn step_deadline(&self) -> Duration {
+        self.world.true_time() + self.limit
     }
 
     /// Waits until one of these members is leader.
@@ -234,7 +240,8 @@ impl Liveness {
             Ok(why) => format!("recovery was possible: {why}"),
             Err(why) => format!("recovery may have been impossible: {why}"),
         };
-        let message = format!("{} after healing, {what}; {shown}", seconds(self.limit));
+        let waited = self.world.true_time() - self.asked_from;
+        let message = format!("{} after healing, {what}; {shown}", seconds(waited));
         self.findings.add_since(self.asked_from, name, message);
         None
     }

@@ -97,18 +97,24 @@ impl Processes {
     /// etcd, these founders cannot tell this from a first start, so they would bootstrap a second cluster.
     fn could_bootstrap_again(&self, member: usize) -> bool {
         let founders = self.cluster.founders();
+        let can_run = |founder: &usize| self.cluster.is_here(*founder) || *founder == member;
         let is_blank = |founder: &usize| {
             self.disks.is_lost(*founder)
                 || !self.cluster.observed().status(*founder).has_known_leader
         };
         member <= founders
             && self.disks.is_lost(member)
-            && 2 * (1..=founders).filter(is_blank).count() > founders
+            && 2 * (1..=founders).filter(can_run).filter(is_blank).count() > founders
     }
 
     /// Restarts a stopped member. The member stays down if it could not detect that it has lost data.
     pub(super) fn restart(&self, member: usize) {
-        if self.cluster.is_up(member) || self.could_bootstrap_again(member) {
+        if self.cluster.is_up(member) {
+            return;
+        }
+        if self.could_bootstrap_again(member) {
+            self.log
+                .note(&format!("member {member} stays down: it could bootstrap a second cluster"));
             return;
         }
         let host = self.cluster.host(member);

@@ -16,6 +16,7 @@ use super::liveness::Liveness;
 use crate::plan::ClusterPlan;
 
 const CHECKER: &str = "growth";
+const WRITES_FAIL: &str = "writes fail in the healed cluster";
 const KEYS: u64 = 20;
 const VALUE_BYTES: usize = 256;
 /// The time limit of a request. It is long because a physical compaction commits every few rows if `chunk-rows` is
@@ -50,25 +51,34 @@ impl Liveness {
         for _ in 0..2 {
             // Two warm-up rounds fill the caches, so that the measured round does not count their growth as a leak.
             if !self.overwrite(writes).await || !self.rest().await {
-                self.findings.add_since(begin, CHECKER, "writes fail in the healed cluster".into());
+                self.findings.add_since(begin, CHECKER, WRITES_FAIL.to_owned());
                 return;
             }
         }
-        let before = self.weigh();
-        let is_done = self.overwrite(writes).await;
-        let full = self.weigh();
-        let is_done = is_done && self.rest().await;
-        let after = self.weigh();
-        if !is_done {
-            self.findings.add_since(begin, CHECKER, "writes fail in the healed cluster".into());
-            return;
+        // A leak shows in every round. A buffer that doubles its capacity shows in only one.
+        let mut found = self.measure_round(writes, logged).await;
+        if found.as_ref().is_some_and(|found| !found.is_empty()) {
+            found = self.measure_round(writes, logged).await;
         }
+        for message in found.unwrap_or_else(|| vec![WRITES_FAIL.to_owned()]) {
+            self.findings.add_since(begin, CHECKER, message);
+        }
+    }
+
+    /// Runs one round and describes what grew too much. `None` if the writes or the compaction failed.
+    async fn measure_round(&mut self, writes: u64, logged: u64) -> Option<Vec<String>> {
+        let before = self.weigh();
+        let is_written = self.overwrite(writes).await;
+        let full = self.weigh();
+        (is_written && self.rest().await).then_some(())?;
+        let after = self.weigh();
+        let mut found = Vec::new();
         for (member, before) in &before {
             let (Some(full), Some(after)) = (full.get(member), after.get(member)) else { continue };
-            for what in excesses(writes, logged, *before, *full, *after) {
-                self.findings.add_since(begin, CHECKER, format!("member {member}: {what}"));
-            }
+            let excesses = excesses(writes, logged, *before, *full, *after);
+            found.extend(excesses.iter().map(|what| format!("member {member}: {what}")));
         }
+        Some(found)
     }
 
     async fn overwrite(&mut self, writes: u64) -> bool {

@@ -33,7 +33,9 @@ impl Property for CommittedKept {
             }
             Fact::Started { last_log, .. } => {
                 let is_erased = self.damaged.remove(&seen.member) && *last_log == LogId::default();
-                if is_erased && self.is_dispensable(seen.member, known) {
+                // Entry 1 is the first leader's empty entry. Any later entry may have published the member's name.
+                let has_just_begun = known.of(seen.member).applied <= Some(1);
+                if is_erased && has_just_begun && self.is_dispensable(seen.member, known) {
                     self.held.remove(&seen.member);
                 }
                 self.ends(seen.member, *last_log, report);
