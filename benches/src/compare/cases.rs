@@ -70,9 +70,6 @@ const OPEN_LOOP_PUTS: Requests =
     Requests { request: Request::Put, clients: 100, operations: 2_000, rate: Some(2_000) };
 
 /// The cases in the order in which they run.
-///
-/// The large cases share one server process, which keeps some of the memory that it has freed. So the cases that need
-/// little memory come before the scan in one request.
 #[rustfmt::skip]
 pub(super) const CASES: &[Case] = {
     use Metric::{BlockedShare, CpuPerThousand as Cpu, DiskMb, OutageMs, P50Ms, PeakMb, Seconds, Throughput};

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, value_parser};
 
+pub(super) const USUAL_ROUNDS: u64 = 7;
 pub(super) const USUAL_KEYS: u64 = 1_000_000;
 pub(super) const USUAL_VALUE_BYTES: u32 = 256;
 
@@ -22,7 +23,7 @@ pub struct CompareFlags {
     #[arg(long, value_delimiter = ',')]
     pub skip: Vec<String>,
     /// Measurements per case and server, up to 100.
-    #[arg(long, default_value_t = 7, value_parser = value_parser!(u64).range(1..=100))]
+    #[arg(long, default_value_t = USUAL_ROUNDS, value_parser = value_parser!(u64).range(1..=100))]
     pub rounds: u64,
     /// Size of the small cases in percent of the usual size, up to 10000.
     #[arg(long, default_value_t = 100, value_parser = value_parser!(u64).range(1..=10_000))]

@@ -62,10 +62,22 @@ pub(super) async fn generate<C>(
     rate: Option<u32>,
     operation: impl AsyncFn(&mut C, u64) -> Result<()>,
 ) -> Result<Sample> {
+    Ok(generate_for(Duration::ZERO, clients, operations, rate, operation).await?.0)
+}
+
+/// Like [`generate`], but continues beyond `operations` until `duration_min` has passed. Also returns the number of
+/// completed operations.
+pub(super) async fn generate_for<C>(
+    duration_min: Duration,
+    clients: &mut [C],
+    operations: u64,
+    rate: Option<u32>,
+    operation: impl AsyncFn(&mut C, u64) -> Result<()>,
+) -> Result<(Sample, u64)> {
     let (latencies, next) = (RefCell::new(Latencies::new()), Cell::new(0));
     let start = Instant::now();
     let run_client = async |client: &mut C| -> Result<()> {
-        while next.get() < operations {
+        while next.get() < operations || start.elapsed() < duration_min {
             let number = next.replace(next.get() + 1);
             let begin = match rate {
                 Some(rate) => wait_until(start + Duration::from_secs(number) / rate).await,
@@ -81,7 +93,9 @@ pub(super) async fn generate<C>(
         running.push(run_client(client));
     }
     running.try_collect::<()>().await?;
-    summarize(&latencies.borrow(), operations as f64 / start.elapsed().as_secs_f64(), rate)
+    let achieved = next.get() as f64 / start.elapsed().as_secs_f64();
+    let sample = summarize(&latencies.borrow(), achieved, rate)?;
+    Ok((sample, next.get()))
 }
 
 fn summarize(latencies: &Latencies, achieved: f64, rate: Option<u32>) -> Result<Sample> {

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cases::{Case, Workload};
 use super::flags::{CompareFlags, USUAL_KEYS, USUAL_VALUE_BYTES};
-use super::metric::Sample;
+use super::metric::{Metric, Sample};
 use super::setup::Setup;
 use crate::failure::Result;
 
@@ -60,6 +60,14 @@ impl Measured {
             Ok(sample) => self.etcd.push(sample),
             Err(error) => self.rejected = Some(format!("{server}: {error}")),
         }
+    }
+
+    /// Whether a concurrent put to detcd failed in any completed round.
+    pub(super) fn has_failed_puts(&self) -> bool {
+        self.detcd[..self.rounds()]
+            .iter()
+            .filter_map(|sample| sample.get(&Metric::FailedPuts))
+            .any(|failed| *failed > 0.0)
     }
 
     /// The number of rounds that both servers have completed.

@@ -11,8 +11,10 @@ use std::collections::BTreeMap;
 use std::env::consts::ARCH;
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use clap::ValueEnum;
+use serde::{Deserialize, Serialize};
 
 pub use self::hot_paths::HotPath;
 use self::hot_paths::OPERATIONS;
@@ -20,13 +22,22 @@ use crate::failure::{Result, ensure, in_file};
 
 const RISE_PERCENT_MAX: u64 = 5;
 
-/// Instructions per operation, by CPU architecture and hot path.
-type Baseline = BTreeMap<String, BTreeMap<String, u64>>;
+/// The measurement of each CPU architecture.
+type Baseline = BTreeMap<String, Measurement>;
+
+#[derive(Default, Serialize, Deserialize)]
+struct Measurement {
+    /// The output of `rustc --version`.
+    rustc: Option<String>,
+    /// Instructions per operation, by hot path.
+    #[serde(flatten)]
+    counts: BTreeMap<String, u64>,
+}
 
 /// Passes one line per hot path to `print`. With `renew`, stores the counts in `file` instead of checking them.
 pub fn run(file: &Path, renew: bool, print: &dyn Fn(&str)) -> Result<()> {
     let mut baseline = if renew && !file.exists() { Baseline::new() } else { read(file)? };
-    let counts = baseline.entry(ARCH.into()).or_default();
+    let Measurement { rustc, counts } = baseline.entry(ARCH.into()).or_default();
     let mut problems = Vec::new();
     for path in HotPath::value_variants().iter().filter_map(ValueEnum::to_possible_value) {
         let name = path.get_name();
@@ -41,16 +52,33 @@ pub fn run(file: &Path, renew: bool, print: &dyn Fn(&str)) -> Result<()> {
         problems.extend(problem(count, old).map(|problem| format!("{name} {problem}")));
     }
     if renew {
+        *rustc = Some(rustc_version().ok_or("`rustc --version` failed; add rustc to PATH")?);
         return fs::write(file, serde_json::to_string_pretty(&baseline)? + "\n")
             .map_err(in_file(file));
     }
     ensure!(
         problems.is_empty(),
-        "{}.\nIf this is intended, or the compiler has changed, run:\n  \
+        "{}.\n{}\nTo accept the new counts, run:\n  \
          cargo test --workspace --no-run && target/debug/benches instructions --renew",
-        problems.join("; ")
+        problems.join("; "),
+        compiler_note(rustc.as_deref(), rustc_version().as_deref())
     );
     Ok(())
+}
+
+fn rustc_version() -> Option<String> {
+    let output = Command::new("rustc").arg("--version").output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}
+
+fn compiler_note(recorded: Option<&str>, installed: Option<&str>) -> String {
+    match recorded.zip(installed) {
+        Some((old, new)) if old == new => "The compiler is the same as for the baseline.".into(),
+        Some((old, new)) => {
+            format!("The compiler differs: the baseline used {old}, this is {new}.")
+        }
+        None => "The compiler may differ from that of the baseline.".into(),
+    }
 }
 
 fn read(file: &Path) -> Result<Baseline> {

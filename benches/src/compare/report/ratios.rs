@@ -19,10 +19,12 @@ pub(super) struct Row {
     pub ratios: Vec<f64>,
     pub target: Option<Target>,
     is_rejected: bool,
+    has_failed_puts: bool,
 }
 
 pub(super) fn rows(case: &Case, measured: &Measured) -> Vec<Row> {
     let is_rejected = measured.rejected.is_some();
+    let has_failed_puts = measured.has_failed_puts();
     let rounds = if is_rejected { 0 } else { measured.rounds() };
     let (detcd, etcd) = (&measured.detcd[..rounds], &measured.etcd[..rounds]);
     let mut metrics: BTreeSet<_> = detcd.iter().chain(etcd).flat_map(Sample::keys).collect();
@@ -40,7 +42,7 @@ pub(super) fn rows(case: &Case, measured: &Measured) -> Vec<Row> {
         ratios.sort_by(f64::total_cmp);
         let target = case.targets.iter().find(|(of, _)| of == metric).map(|(_, target)| *target);
         let (detcd, etcd) = (median(detcd), median(etcd));
-        Row { metric: *metric, detcd, etcd, ratios, target, is_rejected }
+        Row { metric: *metric, detcd, etcd, ratios, target, is_rejected, has_failed_puts }
     };
     metrics.into_iter().map(row).collect()
 }
@@ -54,6 +56,8 @@ impl Row {
         let is_met = match self.target {
             None => return "",
             Some(_) if self.is_rejected => return "rejected",
+            // A server that refuses puts is not serving, however soon their retries succeed.
+            Some(_) if self.metric == Metric::BlockedShare && self.has_failed_puts => Some(false),
             Some(Target::AtMost(limit)) => self.ratio().map(|ratio| ratio <= limit),
             Some(Target::AtLeast(limit)) => self.ratio().map(|ratio| ratio >= limit),
             Some(Target::DetcdAtMost(limit)) => self.detcd.map(|value| value <= limit),

@@ -6,6 +6,7 @@ use reports::grouped;
 
 use super::ratios::{COLUMNS, Row, number, rows, verdict};
 use crate::compare::cases::{CASES, Case};
+use crate::compare::flags::USUAL_ROUNDS;
 use crate::compare::metric::Metric;
 use crate::compare::results::{Measured, Run, Size};
 use crate::failure::Result;
@@ -69,7 +70,24 @@ impl<'a> Summary<'a> {
         let [met, missed] = [true, false]
             .map(|is_met| rows.clone().filter(|row| row.result() == verdict(is_met)).count());
         let open = CASES.iter().map(|case| case.targets.len()).sum::<usize>() - met - missed;
-        format!("Targets at the usual sizes: {met} met, {missed} missed, {open} not measured.")
+        let few_rounds =
+            self.decided_targets(|entry| entry.measured.rounds() < USUAL_ROUNDS as usize);
+        let saturated = self.decided_targets(Entry::is_generator_saturated);
+        format!(
+            "Targets at the usual sizes: {met} met, {missed} missed, {open} not measured. \
+             Measured with fewer than {USUAL_ROUNDS} rounds: {few_rounds}. \
+             Measured with a saturated load generator: {saturated}."
+        )
+    }
+
+    /// Counts the targets that the included entries meet or miss at the usual sizes.
+    fn decided_targets(&self, includes: impl Fn(&Entry) -> bool) -> usize {
+        self.entries
+            .iter()
+            .filter(|entry| entry.is_usual() && includes(entry))
+            .flat_map(|entry| &entry.rows)
+            .filter(|row| [verdict(true), verdict(false)].contains(&row.result()))
+            .count()
     }
 
     /// The tables of the overview, without empty ones.
@@ -180,11 +198,20 @@ impl Entry {
         if let Some(reason) = &self.measured.rejected {
             return Some(format!("rejected: {reason}"));
         }
-        let row = self.row(Metric::GeneratorCores)?;
-        [row.detcd, row.etcd]
-            .into_iter()
-            .any(|cores| cores > Some(GENERATOR_CORES_MAX))
-            .then(|| "the load generator was saturated and may have limited the throughput".into())
+        let mut warnings = Vec::new();
+        if self.measured.has_failed_puts() {
+            warnings.push("concurrent puts to detcd failed");
+        }
+        if self.is_generator_saturated() {
+            warnings.push("the load generator was saturated and may have limited the throughput");
+        }
+        (!warnings.is_empty()).then(|| warnings.join("; "))
+    }
+
+    fn is_generator_saturated(&self) -> bool {
+        self.row(Metric::GeneratorCores).is_some_and(|row| {
+            [row.detcd, row.etcd].into_iter().any(|cores| cores > Some(GENERATOR_CORES_MAX))
+        })
     }
 }
 

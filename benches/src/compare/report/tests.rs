@@ -35,6 +35,27 @@ fn the_median_ratio_decides_whether_a_target_is_met() {
 }
 
 #[test]
+fn the_headline_counts_targets_with_few_rounds_or_a_saturated_generator() {
+    assert_shows(&[puts(&[[2.0, 1.0]; 6])], "fewer than 7 rounds: 1");
+    let mut runs = [puts(&[[2.0, 1.0]; 7])];
+    assert_shows(&runs, "fewer than 7 rounds: 0");
+    assert_shows(&runs, "saturated load generator: 0");
+    for sample in &mut runs[0].cases[0].detcd {
+        sample.insert(Metric::GeneratorCores, 1.0);
+    }
+    assert_shows(&runs, "saturated load generator: 1");
+}
+
+#[test]
+fn a_defragmentation_with_one_failed_put_misses_its_target() {
+    let mut runs = [run("defragment", Size::USUAL_LARGE, Metric::BlockedShare, &[[0.1, 1.0]; 3])];
+    assert_shows(&runs, "1 met, 0 missed");
+    runs[0].cases[0].detcd[1].insert(Metric::FailedPuts, 1.0);
+    assert_shows(&runs, "0 met, 1 missed");
+    assert_shows(&runs, "concurrent puts to detcd failed");
+}
+
+#[test]
 fn only_complete_rounds_of_the_same_binaries_are_pooled() {
     let mut runs = [puts(&[[1.0, 1.0], [7.0, 1.0]]), puts(&[[3.0, 1.0]])];
     runs[0].cases[0].etcd.pop();

@@ -62,15 +62,20 @@ impl<'a> LargeStore<'a> {
     }
 
     pub(crate) async fn run(&mut self, step: Step) -> Result<Sample> {
-        if self.last_step.replace(step) == Some(Step::WholeScan) {
-            // The server keeps much of the memory of the scan, which would count towards the peak of later steps.
+        let follows_whole_scan = self.last_step.replace(step) == Some(Step::WholeScan);
+        if follows_whole_scan || matches!(step, Step::RangeStream | Step::WholeScan) {
+            // The server keeps memory from earlier scans and verifications, which would count towards this step's peak.
             self.restart().await?;
         }
         let endpoints = self.server.endpoints();
         let client = &Connection::open(&endpoints[0]).await?;
         match step {
             Step::Load => self.measure_write(self.data.write(&endpoints)).await,
-            Step::Restart => self.restart().await,
+            Step::Restart => {
+                let sample = self.restart().await?;
+                self.data.verify(&self.server.endpoints()).await?;
+                Ok(sample)
+            }
             Step::RangeStream => self.measure_read(self.stream(client)).await,
             Step::KeyPages => self.measure_read(self.scan(client, PAGE_KEYS, true)).await,
             Step::Pages => self.measure_read(self.scan(client, PAGE_KEYS, false)).await,
@@ -111,9 +116,7 @@ impl<'a> LargeStore<'a> {
         self.server.spawn()?;
         let meter = Meter::start(self.server.pids())?;
         wait_until_ready(&mut self.server).await?;
-        let sample = meter.finish(self.data.keys)?;
-        self.data.verify(&self.server.endpoints()).await?;
-        Ok(sample)
+        meter.finish(self.data.keys)
     }
 
     /// Reads all keys at one revision, in pages of `limit` keys. A limit of 0 reads all keys with one request.

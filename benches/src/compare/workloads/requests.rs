@@ -1,5 +1,8 @@
 //! Workloads in which all clients repeat one kind of request.
 
+use std::hash::{DefaultHasher, Hasher};
+use std::time::Duration;
+
 use detcd_api::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
     RangeRequest,
@@ -9,7 +12,7 @@ use futures_util::future::try_join_all;
 use crate::compare::connection::{Call, Connection, method};
 use crate::compare::dataset::{Dataset, if_unchanged, put};
 use crate::compare::flags::CompareFlags;
-use crate::compare::generator::generate;
+use crate::compare::generator::{generate, generate_for};
 use crate::compare::meter::{Meter, wait_for_commit};
 use crate::compare::metric::Sample;
 use crate::failure::{Result, ensure};
@@ -17,6 +20,8 @@ use crate::process::Servers;
 
 const PUTS_PER_TXN: u64 = 8;
 const RANGE_LIMIT: u64 = 100;
+/// The servers differ so much on limited ranges that no fixed number of requests suits both.
+const LIMITED_RANGE_DURATION_MIN: Duration = Duration::from_secs(1);
 const LEASE_TTL_SECONDS: i64 = 86_400;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +39,7 @@ pub(crate) enum Request {
 pub(crate) struct Requests {
     pub request: Request,
     pub clients: usize,
-    /// The number of operations of all clients together in one round.
+    /// The number of operations of all clients together in one round. For limited ranges, it is a minimum.
     pub operations: u64,
     /// Operations per second of an open loop; `None` for a closed loop.
     pub rate: Option<u32>,
@@ -107,21 +112,33 @@ impl Requests {
         data: &Dataset,
     ) -> Result<Sample> {
         let serializable = self.request == Request::SerializableRange;
+        let is_limited = self.request == Request::LimitedRange;
+        let duration_min = if is_limited { LIMITED_RANGE_DURATION_MIN } else { Duration::ZERO };
         let meter = Meter::start(servers.pids())?;
-        let mut sample = generate(clients, self.operations, self.rate, async |client, index| {
-            let (first, keys, request) = if self.request == Request::LimitedRange {
-                (0, RANGE_LIMIT, RangeRequest { limit: RANGE_LIMIT as i64, ..data.range_from(0) })
-            } else {
-                let number = data.shuffled(index);
-                let key = data.key(number);
-                (number, 1, RangeRequest { key, serializable, ..RangeRequest::default() })
-            };
-            let kvs = client.range(&request).await?.kvs;
-            ensure!(kvs.len() as u64 == keys, "a range returned {} of {keys} keys", kvs.len());
-            data.check(first, &kvs, false).map(drop)
-        })
+        let (mut sample, completed) = generate_for(
+            duration_min,
+            clients,
+            self.operations,
+            self.rate,
+            async |client, index| {
+                let (first, keys, request) = if is_limited {
+                    (
+                        0,
+                        RANGE_LIMIT,
+                        RangeRequest { limit: RANGE_LIMIT as i64, ..data.range_from(0) },
+                    )
+                } else {
+                    let number = data.shuffled(index);
+                    let key = data.key(number);
+                    (number, 1, RangeRequest { key, serializable, ..RangeRequest::default() })
+                };
+                let kvs = client.range(&request).await?.kvs;
+                ensure!(kvs.len() as u64 == keys, "a range returned {} of {keys} keys", kvs.len());
+                data.check(first, &kvs, false).map(drop)
+            },
+        )
         .await?;
-        sample.extend(meter.finish(self.operations)?);
+        sample.extend(meter.finish(completed)?);
         Ok(sample)
     }
 
@@ -135,7 +152,8 @@ impl Requests {
     ) -> Result<Sample> {
         let meter = Meter::start(servers.pids())?;
         let mut sample = generate(clients, self.operations, self.rate, async |client, index| {
-            let key = data.key(data.shuffled(index));
+            // A permutation would give concurrent operations different keys, so they would never conflict.
+            let key = data.key(hash(index) % data.keys);
             loop {
                 let old = client.get(key.clone()).await?.kvs.pop().unwrap_or_default();
                 let mut value = data.value(index).to_vec();
@@ -173,6 +191,12 @@ impl Requests {
         sample.extend(meter.finish(self.operations)?);
         Ok(sample)
     }
+}
+
+fn hash(number: u64) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write_u64(number);
+    hasher.finish()
 }
 
 /// The counter in the first four bytes of a value; 0 for the empty value of a missing key.

@@ -17,6 +17,9 @@ use crate::process::Servers;
 
 const KEY: &str = "watched";
 const PUTS: u64 = 200;
+/// etcd serves lagging watchers every 100 ms, with up to 1,000 revisions each. A shorter history would mostly measure
+/// that timer.
+const HISTORY_PUTS: u64 = 1_000;
 /// The number of streams that share the watchers of `KEY`. Each stream has its own connection.
 const STREAMS: u64 = 10;
 const IDLE_STREAMS_PER_CONNECTION: u64 = 100;
@@ -32,7 +35,7 @@ pub(super) async fn fan_out(servers: &Servers, flags: &CompareFlags) -> Result<S
     let meter = Meter::start(servers.pids())?;
     let receiving = streams.iter_mut().map(|stream| stream.receive_through(revision + PUTS as i64));
     let (mut sample, _) = tokio::try_join!(
-        write_key(writer, flags.value_bytes, flags.rate),
+        write_key(writer, PUTS, flags.value_bytes, flags.rate),
         try_join_all(receiving)
     )?;
     sample.extend(meter.finish_after_commit(STREAMS * watchers * PUTS).await?);
@@ -40,7 +43,8 @@ pub(super) async fn fan_out(servers: &Servers, flags: &CompareFlags) -> Result<S
 }
 
 pub(super) async fn write_history(servers: &Servers, flags: &CompareFlags) -> Result<()> {
-    write_key(Connection::open(&servers.endpoints()[0]).await?, flags.value_bytes, None).await?;
+    let writer = Connection::open(&servers.endpoints()[0]).await?;
+    write_key(writer, HISTORY_PUTS, flags.value_bytes, None).await?;
     wait_for_commit(&servers.pids()).await
 }
 
@@ -50,10 +54,13 @@ pub(super) async fn catch_up(servers: &Servers, flags: &CompareFlags) -> Result<
     let last = Connection::open(endpoint).await?.revision().await?;
     let meter = Meter::start(servers.pids())?;
     try_join_all((0..STREAMS).map(|_| async {
-        watch_key(endpoint, watchers, last + 1 - PUTS as i64).await?.receive_through(last).await
+        watch_key(endpoint, watchers, last + 1 - HISTORY_PUTS as i64)
+            .await?
+            .receive_through(last)
+            .await
     }))
     .await?;
-    meter.finish(STREAMS * watchers * PUTS)
+    meter.finish(STREAMS * watchers * HISTORY_PUTS)
 }
 
 /// Creates `watchers` watchers on each stream. Throughput and CPU time count created watchers.
@@ -85,9 +92,14 @@ async fn watch_key(endpoint: &str, watchers: u64, start_revision: i64) -> Result
     WatchStream::open(&Connection::open(endpoint).await?, requests, start_revision).await
 }
 
-async fn write_key(writer: Connection, value_bytes: u32, rate: Option<u32>) -> Result<Sample> {
-    let values = Dataset::new("", PUTS, value_bytes, 0);
-    generate(&mut [writer], PUTS, rate, async |writer, number| {
+async fn write_key(
+    writer: Connection,
+    puts: u64,
+    value_bytes: u32,
+    rate: Option<u32>,
+) -> Result<Sample> {
+    let values = Dataset::new("", puts, value_bytes, 0);
+    generate(&mut [writer], puts, rate, async |writer, number| {
         writer.put(KEY.into(), values.value(number)).await.map(drop)
     })
     .await
