@@ -120,6 +120,9 @@ fn command(settings: &Settings) -> String {
         settings.rate,
         settings.seed
     );
+    if settings.is_soak {
+        command.push_str(&format!(" {}", settings.limits.flags()));
+    }
     for flag in settings.server.flags() {
         command.push_str(&format!(" --server-flag={}", quoted(flag)));
     }

@@ -40,6 +40,15 @@ pub(super) struct Limits {
 }
 
 impl Limits {
+    /// The command-line flags that set these limits.
+    pub(super) fn flags(&self) -> String {
+        let Self { max_memory, max_descriptors, max_threads, max_disk, max_log_lines } = self;
+        format!(
+            "--max-memory {max_memory} --max-descriptors {max_descriptors} --max-threads {max_threads} \
+             --max-disk {max_disk} --max-log-lines {max_log_lines}"
+        )
+    }
+
     pub(super) fn of(&self, resource: Resource) -> f64 {
         match resource {
             Resource::Memory => self.max_memory,

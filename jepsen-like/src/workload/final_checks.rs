@@ -150,8 +150,16 @@ impl<W: World> Aftermath<'_, W> {
         for place in 0..self.members.count() {
             let member = self.members.at(place);
             for serializable in [false, true] {
-                session.call(member, everything(serializable, 0), ATTEMPT).await;
+                let since = self.machine.elapsed();
+                while session.call(member, everything(serializable, 0), ATTEMPT).await.is_none() {
+                    if self.machine.elapsed() >= since + LIMIT {
+                        let what = format!("member {member} answers no final read");
+                        return Err(self.missed(since, what));
+                    }
+                    self.machine.sleep(POLL).await;
+                }
             }
+            // These reads may fail, because a compaction with an unknown outcome may have removed their revisions.
             for part in 0..4 {
                 let revision = oldest + (newest - oldest) * part / 4;
                 session.call(member, everything(true, revision), ATTEMPT).await;

@@ -119,10 +119,14 @@ fn a_truncated_configuration_no_longer_applies() {
     // The joint configuration at index 5 is truncated, so a majority of the old voters may commit again. Keeping the
     // truncated configuration in force would be wrong (seeded bug R15).
     let mut facts = each(&[1, 2, 3], &durable(6));
+    // The checker assumes that a member without reports has stored every entry.
+    facts.extend(each(&[4, 5], &durable(0)));
     facts.push((1, configuration(5, &[&[1, 2, 3], &[1, 4, 5]], &[])));
+    let commit =
+        |facts: Vec<(MemberId, Fact)>| after_three(facts.into_iter().chain([(1, committed(6))]));
+    commit(facts.clone()).breaks("raft", "COMMITTED_ON_QUORUM", &["on 1 of 3 voters"]);
     facts.push((1, configuration(0, &[&[1, 2, 3]], &[])));
-    facts.push((1, committed(6)));
-    after_three(facts).is_legal();
+    commit(facts).is_legal();
 }
 
 #[test]

@@ -24,8 +24,8 @@ fn new() -> Response {
     found(3, vec![kv("k", "2", [3, 2, 2])])
 }
 
-/// Adds two reads by the same client.
-fn by_one_client(mut told: Story, answers: [Response; 2]) -> Story {
+/// Adds one read per answer, all by the same client.
+fn by_one_client(mut told: Story, answers: impl IntoIterator<Item = Response>) -> Story {
     for response in answers {
         let op = told.call(local_get("k"));
         if let Some(Event::Invoke { client, .. }) = told.history.events.last_mut() {
@@ -62,14 +62,11 @@ fn a_session_does_not_go_back() {
 
 #[test]
 fn a_session_may_go_back_after_a_restart() {
-    let mut told = begin();
+    let mut told = by_one_client(begin(), [new()]);
     let fact = Fact::Started { term: 0, vote: None, last_log: LogId::default(), applied: 0 };
-    let op = told.call(local_get("k"));
-    told.answer(op, new());
     let time = told.tick();
-    told.event(Event::Observed(Observation { time, member: 1, fact }))
-        .ok(local_get("k"), old())
-        .is_legal();
+    let restarted = told.event(Event::Observed(Observation { time, member: 1, fact }));
+    by_one_client(restarted, [old()]).is_legal();
 }
 
 #[test]

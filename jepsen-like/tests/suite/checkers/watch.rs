@@ -377,15 +377,10 @@ fn events_older_than_the_grace_period_must_be_delivered() {
     let run = |events: Vec<KvEvent>| {
         let told = begin().events(1, 5, vec![a2(), b3()]).healed();
         let told = if events.is_empty() { told } else { told.events(1, 5, events) };
-        told.wait(30_000_000).healed()
+        told.wait(30_000_000).ok(put("z", "9"), done(6))
     };
-    run(vec![a4(), a5()]).healed().is_legal();
-    let late = begin().events(1, 5, vec![a2(), b3()]).healed().wait(30_000_000);
-    late.ok(put("z", "9"), done(6)).breaks(
-        CHECKER,
-        "LIVENESS",
-        &["a at revision 4", "had not come"],
-    );
+    run(vec![a4(), a5()]).is_legal();
+    run(Vec::new()).breaks(CHECKER, "LIVENESS", &["a at revision 4", "had not come"]);
 }
 
 /// Two watches report different events for the same change.
