@@ -4,7 +4,8 @@ use std::fmt::{self, Display, Formatter};
 use std::time::Duration;
 
 use detcd_machine::{
-    Command, Compare, CompareTarget, DeleteRange, LeaseCommand, Put, Range, Txn, TxnOp,
+    ClusterCommand, Command, Compare, CompareTarget, DeleteRange, LeaseCommand, Put, Range, Txn,
+    TxnOp,
 };
 
 /// Maximum length of a description in bytes. The rest is omitted.
@@ -155,7 +156,13 @@ impl Display for Loggable<&Command> {
             Command::SetMember(member) => {
                 write!(f, "cluster_member_attr_set:<member_ID:{:x}>", member.id)
             }
-            Command::Cluster(_) => f.write_str("cluster_version_set"),
+            Command::Cluster(ClusterCommand::SetVersion(_)) => f.write_str("cluster_version_set"),
+            Command::Cluster(ClusterCommand::EnableDowngrade(_)) => {
+                f.write_str("downgrade_info_set:<enabled:true>")
+            }
+            Command::Cluster(ClusterCommand::CancelDowngrade) => {
+                f.write_str("downgrade_info_set:<enabled:false>")
+            }
             // Auth commands contain password hashes and tokens, so their content is never logged.
             Command::Auth(_) => f.write_str("auth"),
         }

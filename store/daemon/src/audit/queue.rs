@@ -87,10 +87,12 @@ impl Queue {
 }
 
 impl State {
-    /// Merges consecutive gaps, so that a full queue stops growing.
+    /// Merges consecutive gaps with the same reason, so that a full queue stops growing.
     fn add_gap(&mut self, gap: Gap) {
         match self.records.last_mut() {
-            Some(Record::Gap(previous)) => previous.last = gap.last,
+            Some(Record::Gap(previous)) if previous.reason == gap.reason => {
+                previous.last = gap.last
+            }
             _ => self.records.push(Record::Gap(gap)),
         }
     }
@@ -114,6 +116,16 @@ mod tests {
         queue.close();
         assert_eq!(queue.take(), Some((vec![changes()], 101)));
         assert_eq!(queue.take(), None);
+    }
+
+    #[test]
+    fn gaps_with_different_reasons_stay_separate() {
+        let queue = Queue::new(1, 1);
+        queue.jump(5, GapReason::Start);
+        queue.jump(9, GapReason::Snapshot);
+        let start = Record::Gap(Gap { first: 2, last: 5, reason: GapReason::Start });
+        let snapshot = Record::Gap(Gap { first: 6, last: 9, reason: GapReason::Snapshot });
+        assert_eq!(queue.take(), Some((vec![start, snapshot], 9)));
     }
 
     #[test]
