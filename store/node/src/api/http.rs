@@ -8,8 +8,8 @@ use axum::response::IntoResponse;
 use axum::routing::any;
 use detcd_machine::{Range, Requester};
 
+use super::health_checks::{self, Check};
 use super::monitor::Monitor;
-use super::probe::{self, Check};
 use super::{debug_vars, error_mapping, metrics};
 use crate::convert;
 use crate::replica::Replica;
@@ -185,7 +185,7 @@ async fn checks<R: Runtime>(
     // The path is `/livez` or `/readyz`, and may name a single check.
     let page = uri.path().split('/').nth(1).unwrap_or_default();
     let note = |check: Check, passed| monitor.health.checked(page, check.name(), passed);
-    let report = probe::run(replica, checks, note).await;
+    let report = health_checks::run(replica, checks, note).await;
     if !report.passed {
         tracing::error!(path = uri.path(), reason = report.lines, "Health check error");
     }

@@ -138,7 +138,7 @@ pub(super) fn election(service: impl Election) -> Service {
 
 #[cfg(test)]
 mod tests {
-    use super::super::health::HealthService;
+    use super::super::grpc_health::HealthService;
     use super::*;
 
     #[test]

@@ -28,6 +28,7 @@
 //! [`Subscription`] makes the decisions for a stream and never waits. One task per stream reads the requests and sends
 //! the responses.
 
+mod catch_up;
 mod history;
 mod hub;
 mod index;
@@ -42,11 +43,12 @@ mod session;
 mod subscription;
 mod watcher;
 
+pub use self::catch_up::Reading;
 pub use self::history::{Batch, History, HistoryError};
 pub use self::hub::{Counts, Hub, Limits, Watching};
 pub use self::queue::{Delivery, Output};
 pub use self::range::{End, KeyRange, Span};
 pub use self::response::fragments;
 pub use self::service::{Member, Options, WatchService};
-pub use self::subscription::{NO_WATCHER, Reading, Subscription};
+pub use self::subscription::{NO_WATCHER, Subscription};
 pub use self::watcher::{Interest, Watcher, WatcherId};

@@ -17,12 +17,13 @@ use tokio::sync::mpsc;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
+use super::catch_up::Reading;
 use super::history::{Batch, HistoryError};
 use super::queue::Output;
 use super::range::KeyRange;
 use super::response::{Previous, fragments, previous_needed, response};
 use super::service::WatchService;
-use super::subscription::{Reading, Subscription};
+use super::subscription::Subscription;
 use super::watcher::Interest;
 use crate::runtime::Runtime;
 use crate::stop::Stop;

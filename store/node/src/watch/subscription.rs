@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use detcd_api::Error;
 
-use super::history::Batch;
 use super::hub::{Hub, Promise};
-use super::queue::{Delivery, Lagging, Output, Queue};
+use super::queue::{Output, Queue};
 use super::roster::Roster;
 use super::watcher::{Interest, Watcher, WatcherId};
 
@@ -20,9 +19,9 @@ const ENDED_COUNT_MAX: usize = 1 << 16;
 
 /// The watchers of one client stream and their queued messages. Dropping the subscription ends the watchers.
 pub struct Subscription {
-    hub: Hub,
+    pub(super) hub: Hub,
     stream: u64,
-    queue: Arc<Queue>,
+    pub(super) queue: Arc<Queue>,
     watchers: Roster,
     /// Ids of watchers that were cancelled because of a compaction. As in etcd, such an id becomes free only when the
     /// client cancels the watcher.
@@ -30,18 +29,9 @@ pub struct Subscription {
     /// Where the server starts to search for a free id (G38).
     next_id: i64,
     /// The id at which the round-robin search for the next lagging watcher starts.
-    turn: i64,
+    pub(super) turn: i64,
     /// Whether a requested progress notification is deferred because a watcher lags.
     progress_awaited: bool,
-}
-
-/// A range of revisions to read from the history, including both ends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Reading {
-    /// The lagging watcher that needs the events.
-    pub watch_id: i64,
-    pub from: i64,
-    pub to: i64,
 }
 
 impl Subscription {
@@ -104,7 +94,7 @@ impl Subscription {
         self.retry_progress();
     }
 
-    fn retry_progress(&mut self) {
+    pub(super) fn retry_progress(&mut self) {
         if self.watchers.is_empty() {
             self.progress_awaited = false;
         }
@@ -153,23 +143,7 @@ impl Subscription {
         self.queue.changed.notified().await;
     }
 
-    /// Chooses the next read for a lagging watcher. Returns `None` if no watcher lags or the queue is full. Watchers
-    /// whose next revision is compacted are cancelled here (G42).
-    pub fn next_reading(&mut self) -> Option<Reading> {
-        while self.queue.has_room() {
-            let Lagging { watcher, next } = self.queue.lagging_from(self.turn, 1).pop()?;
-            let watch_id = watcher.id.watch;
-            self.turn = watch_id.wrapping_add(1);
-            let compact_revision = self.hub.history().compact_revision();
-            if next >= compact_revision {
-                return Some(Reading { watch_id, from: next, to: self.hub.revision() });
-            }
-            self.end_compacted(watch_id, compact_revision);
-        }
-        None
-    }
-
-    fn end_compacted(&mut self, watch_id: i64, compact_revision: i64) {
+    pub(super) fn end_compacted(&mut self, watch_id: i64, compact_revision: i64) {
         self.watchers.remove(watch_id);
         self.ended.insert(watch_id);
         if self.ended.len() > ENDED_COUNT_MAX {
@@ -179,61 +153,10 @@ impl Subscription {
         self.queue.push(Output::Compacted { watch_id, compact_revision });
         self.retry_progress();
     }
-
-    /// Handles a read that failed because of a compaction: ends all lagging watchers whose next revision is compacted.
-    pub fn feed_compacted(&mut self, reading: Reading, compact_revision: i64) {
-        let from = reading.from;
-        assert!(
-            from < compact_revision,
-            "revision {from} is refused for a compaction at {compact_revision}"
-        );
-        for lagging in self.queue.lagging_from(0, usize::MAX) {
-            if lagging.next < compact_revision {
-                self.end_compacted(lagging.watcher.id.watch, compact_revision);
-            }
-        }
-    }
-
-    /// Queues the past events in `batch` for the lagging watchers that need them, up to `batch_watchers_max` watchers
-    /// and `queue_bytes_max` bytes. The watcher for which the batch was read comes first, so that at least this watcher
-    /// advances.
-    pub fn feed(&mut self, reading: Reading, batch: &Batch) {
-        let Reading { watch_id, from, to } = reading;
-        let through = batch.through;
-        assert!(from <= through, "a reading from {from} covers only up to {through}");
-        assert!(through <= to, "a reading up to {to} covers {through}");
-        let limits = self.hub.limits();
-        let mut bytes = 0;
-        let mut caught_up = Vec::new();
-        for lagging in self.queue.lagging_from(watch_id, limits.batch_watchers_max) {
-            if bytes >= limits.queue_bytes_max {
-                break;
-            }
-            if (from..=through).contains(&lagging.next) {
-                let delivery = select(batch, &lagging, to);
-                bytes += delivery.as_ref().map_or(0, Delivery::bytes);
-                caught_up.push((Lagging { next: through + 1, ..lagging }, delivery));
-            }
-        }
-        self.hub.hand_over(caught_up);
-        self.retry_progress();
-    }
 }
 
 impl Drop for Subscription {
     fn drop(&mut self) {
         self.hub.unsubscribe(self.stream, self.watchers.ids());
     }
-}
-
-/// Selects the events for a watcher. As in etcd, one delivery contains all revisions of the batch.
-fn select(batch: &Batch, lagging: &Lagging, revision: i64) -> Option<Delivery> {
-    let watcher = Arc::clone(&lagging.watcher);
-    let unseen = batch.revisions.iter().filter(|(revision, _)| *revision >= lagging.next);
-    let events: Vec<_> = unseen
-        .flat_map(|(_, events)| events)
-        .filter(|event| watcher.wants(event))
-        .cloned()
-        .collect();
-    (!events.is_empty()).then_some(Delivery { watcher, revision, events })
 }
