@@ -15,7 +15,7 @@ use clap::Parser;
 
 use self::arguments::{Cli, Command};
 
-/// The exit code if the test itself fails.
+/// The exit code when the harness cannot run the test. It is not a verdict on the server.
 const HARNESS_ERROR: u8 = 3;
 
 /// Runs the command on a single-threaded runtime; only the checkers use other threads. Members must be started from the

@@ -57,8 +57,8 @@ pub(crate) fn is_reserved(name: &str) -> bool {
         || matches!(name, "cluster" | "script" | "localhost")
 }
 
-/// Whether application tests support this kind of step. They lack the built-in clients and operator that some steps
-/// need.
+/// Whether application tests support this kind of step. Some steps need the built-in clients or the operator, and
+/// application tests have neither.
 pub(crate) fn is_supported(kind: StepKind) -> bool {
     use OtherKind::{Compact, Heal, Remember, Restart};
     match kind {

@@ -127,7 +127,7 @@ struct Looking {
     elections: Vec<Duration>,
     durable: BTreeMap<usize, u64>,
     began: BTreeSet<usize>,
-    /// Maps each member in joint consensus to the leader at the time it first reported the joint membership.
+    /// The members in joint consensus. Each value says who was leader when that member entered joint consensus.
     joint: BTreeMap<usize, Option<usize>>,
     places: BTreeMap<WatchId, MemberId>,
 }

@@ -221,8 +221,8 @@ fn every_recipe_works_and_moves_to_another_member() {
 
 fn a_program_waits_for_the_holder(cluster: &Cluster, kind: &str, held: Lock) {
     let waiter = cluster.run(&format!("{kind} {kind} a"));
-    // Waits until a program with an uncontended lock has counted twice. By then, `waiter` would have printed a line if
-    // it were not blocked.
+    // A second program serves as a clock: it takes a free lock and counts twice. `waiter` is blocked, so it must print
+    // nothing in that time.
     let unhindered = cluster.run(&format!("{kind} free-{kind} b"));
     assert!(unhindered.count() < unhindered.count());
     assert_eq!(waiter.lines.try_recv(), Err(mpsc::TryRecvError::Empty));

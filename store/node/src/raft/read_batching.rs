@@ -46,7 +46,7 @@ impl<T> Readers<T> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the guard that the task running the rounds must hold until it ends.
+    /// Returns a guard for the task that runs the rounds. Once the guard is dropped, readers get [`Unserved::Closed`].
     pub(crate) fn closing(self: &Arc<Self>) -> Closing<T> {
         Closing(Arc::clone(self))
     }
