@@ -113,7 +113,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("lost-disk-and-slow-founder"),
     script!("fast-failover"),
     script!("forward-stream-resets"),
-    script!("snapshot-write-fails"),
+    script!("snapshot-on-full-disk"),
     script!("purge-of-many-segments"),
     script!("slow-follower-keeps-up"),
     script!("first-write-after-snapshot"),
