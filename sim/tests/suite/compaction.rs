@@ -18,7 +18,7 @@ fn g37_a_physical_compaction_has_no_timeout() {
     run(1, || async {
         let world = World::new(Trace::default(), NetworkOptions::default());
         let defaults = ClusterConfig::default();
-        let sizes = Sizes { chunk_rows: 1, ..defaults.member.sizes };
+        let sizes = Sizes { compaction_rows: 1, ..defaults.member.sizes };
         let member = Config { sizes, ..defaults.member };
         let limit = member.request_timeout();
         let cluster = Cluster::boot(&world, &ClusterConfig { members: 1, member, ..defaults });

@@ -15,7 +15,7 @@ const STEADY_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(super) struct Connectivity<R: Runtime> {
-    /// A member counts as disconnected if it has not responded for this long.
+    /// For this time, a response counts as proof that its sender is connected.
     patience: Duration,
     /// When this member started. No connection can be older than that.
     started: Moment<R>,
@@ -43,11 +43,15 @@ impl<R: Runtime> Connectivity<R> {
 
     /// Updates which members are connected. `answered` contains the time of each member's last response to the leader
     /// of `term`.
+    ///
+    /// A member with a slow disk responds late, but answers pings at once. So a connected member stays connected while
+    /// `has_connection` returns true for it.
     pub(super) fn note(
         &mut self,
         term: u64,
         now: Moment<R>,
         answered: impl Iterator<Item = (u64, Moment<R>)>,
+        has_connection: impl Fn(u64) -> bool,
     ) {
         let begin = match self.term {
             Some((known, begin)) if known == term => begin,
@@ -68,7 +72,7 @@ impl<R: Runtime> Connectivity<R> {
         };
         let confirmed = self.confirmed.iter().map(|(id, at)| (*id, *at));
         let alive: BTreeMap<u64, Moment<R>> = answered.chain(confirmed).filter(counts).collect();
-        self.since.retain(|id, _| alive.contains_key(id));
+        self.since.retain(|id, _| alive.contains_key(id) || has_connection(*id));
         for id in alive.keys() {
             let was_there = is_new && !self.missed.contains_key(id);
             self.since.entry(*id).or_insert(if was_there { self.started } else { now });

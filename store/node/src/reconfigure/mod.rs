@@ -25,6 +25,7 @@ use tokio::sync::Mutex as AsyncMutex;
 
 use crate::config::Config;
 use crate::raft::leader_ops::{LeaderError, LeaderOps};
+use crate::raft::peers::Peers;
 use crate::raft::{MemberNode, Raft, StoredMembership, codec, is_voter, leads};
 use crate::runtime::Runtime;
 use crate::state::State;
@@ -52,6 +53,7 @@ pub enum ChangeError {
 pub struct Reconfigurer<R: Runtime> {
     raft: Raft<R>,
     local: LeaderOps<R>,
+    peers: Peers<R>,
     state: Arc<State<R>>,
     contacts: Arc<Mutex<Connectivity<R>>>,
     turn: Arc<AsyncMutex<()>>,
@@ -68,6 +70,7 @@ impl<R: Runtime> Clone for Reconfigurer<R> {
         Self {
             raft: self.raft.clone(),
             local: self.local.clone(),
+            peers: self.peers.clone(),
             state: self.state.clone(),
             contacts: self.contacts.clone(),
             turn: self.turn.clone(),
@@ -81,10 +84,17 @@ impl<R: Runtime> Clone for Reconfigurer<R> {
 }
 
 impl<R: Runtime> Reconfigurer<R> {
-    pub fn new(raft: Raft<R>, local: LeaderOps<R>, state: Arc<State<R>>, config: &Config) -> Self {
+    pub fn new(
+        raft: Raft<R>,
+        local: LeaderOps<R>,
+        peers: Peers<R>,
+        state: Arc<State<R>>,
+        config: &Config,
+    ) -> Self {
         Self {
             raft,
             local,
+            peers,
             state,
             contacts: Arc::new(Mutex::new(Connectivity::new(config.election_timeout()))),
             turn: Arc::default(),

@@ -35,7 +35,7 @@ impl<R: Runtime> Reconfigurer<R> {
         let Some(heartbeat) = &metrics.heartbeat else { return };
         let answered = heartbeat.iter().filter_map(|(id, at)| Some((*id, **at.as_ref()?)));
         let now = <R as AsyncRuntime>::Instant::now();
-        self.contacts().note(metrics.current_term, now, answered);
+        self.contacts().note(metrics.current_term, now, answered, |id| self.peers.is_connected(id));
     }
 
     async fn take_next_step(&self) {

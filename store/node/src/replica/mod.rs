@@ -160,7 +160,8 @@ impl<R: Runtime> Replica<R> {
     ) -> Self {
         let (cluster_id, member_id) = ids;
         let local = lessor.local().clone();
-        let reconfigurer = Reconfigurer::new(raft.clone(), local.clone(), state.clone(), &config);
+        let reconfigurer =
+            Reconfigurer::new(raft.clone(), local.clone(), peers.clone(), state.clone(), &config);
         let inner = Inner {
             raft,
             local,
