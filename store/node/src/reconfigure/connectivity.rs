@@ -23,6 +23,8 @@ pub(super) struct Connectivity<R: Runtime> {
     term: Option<(u64, Moment<R>)>,
     /// For each connected member, the time since which it has been connected.
     since: BTreeMap<u64, Moment<R>>,
+    /// The members that have responded within `patience`.
+    responsive: BTreeSet<u64>,
     /// The members that responded to the last liveness probe, with the time of that probe.
     confirmed: BTreeMap<u64, Moment<R>>,
     /// The members that failed a liveness probe, with the time of the failure. Their earlier responses are ignored.
@@ -36,6 +38,7 @@ impl<R: Runtime> Connectivity<R> {
             started: Instant::now(),
             term: None,
             since: BTreeMap::new(),
+            responsive: BTreeSet::new(),
             confirmed: BTreeMap::new(),
             missed: BTreeMap::new(),
         }
@@ -77,10 +80,14 @@ impl<R: Runtime> Connectivity<R> {
             let was_there = is_new && !self.missed.contains_key(id);
             self.since.entry(*id).or_insert(if was_there { self.started } else { now });
         }
+        self.responsive = alive.into_keys().collect();
     }
 
-    /// Whether member `id` may be connected: it has responded recently, or this leader was elected too recently to
-    /// know.
+    pub(super) fn is_responsive(&self, id: u64) -> bool {
+        self.responsive.contains(&id)
+    }
+
+    /// Whether member `id` counts as connected, or this leader was elected too recently to know.
     pub(super) fn may_be_present(&self, id: u64) -> bool {
         let is_new = self.term.is_none_or(|(_, begin)| begin.elapsed() < self.patience);
         is_new || self.since.contains_key(&id)

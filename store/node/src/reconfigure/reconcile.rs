@@ -7,7 +7,6 @@ use openraft::ChangeMembers;
 use openraft_rt::{AsyncRuntime, Instant, WatchReceiver};
 
 use super::Reconfigurer;
-use super::rules::Contact;
 use crate::raft::{MemberNode, is_voter, leads};
 use crate::runtime::Runtime;
 
@@ -65,7 +64,7 @@ impl<R: Runtime> Reconfigurer<R> {
         let is_ready = |id: &u64| {
             let matched = replication.get(id).cloned().flatten().map(|log_id| log_id.index);
             let has_log = matched.is_some_and(|matched| matched * 10 >= last * 9);
-            has_log && contacts.contact(*id) != Contact::Lost
+            has_log && contacts.is_responsive(*id)
         };
         let waiting = stored.membership().nodes().filter(|(_, node)| node.awaits_vote);
         let mut ready = waiting.map(|(id, _)| *id).filter(|id| !is_voter(stored, *id));
