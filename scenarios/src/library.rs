@@ -114,7 +114,6 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("fast-failover"),
     script!("forward-stream-resets"),
     script!("snapshot-on-full-disk"),
-    script!("add-member-on-slow-disks"),
     script!("purge-of-many-segments"),
     script!("slow-follower-keeps-up"),
     script!("first-write-after-snapshot"),

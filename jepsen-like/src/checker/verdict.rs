@@ -28,12 +28,11 @@ pub struct Violation {
 }
 
 impl Violation {
-    /// Creates a violation of one of the [`GUARANTEES`](super::GUARANTEES). Only debug builds check
-    /// the name, because in release builds a panic about a wrong name would hide the violation.
+    /// Creates a violation of one of the [`GUARANTEES`](super::GUARANTEES). Panics if the name is not listed.
     pub fn new(checker: &'static str, guarantee: &'static str, message: String) -> Self {
         assert!(
             guarantees::rule(checker, guarantee).is_some(),
-            "{checker} does not list {guarantee}"
+            "{checker} does not list {guarantee}: {message}"
         );
         Self { checker, guarantee, message, operations: Vec::new(), times: Vec::new() }
     }

@@ -173,7 +173,7 @@ fn span(text: &str) -> Result<Duration, String> {
     });
     match seconds {
         Some(seconds @ 1..) => Ok(Duration::from_secs(seconds)),
-        _ => Err("a time is written such as 90s, 10m or 2h, and is not zero".to_owned()),
+        _ => Err("write a positive duration, such as 90s, 10m or 2h".to_owned()),
     }
 }
 

@@ -60,12 +60,14 @@ impl<W: World> Client<W> {
     }
 }
 
-/// Sends `puts` writes without a pause, with values of at least `bytes` bytes. Stops early if no member answers.
+/// Sends `puts` writes without a pause, with values of at least `bytes` bytes. Stops early if no member answers, or
+/// when `stop` is raised.
 pub async fn burst<W: World>(
     session: &mut Session<W>,
     members: &Endpoints,
     keys: usize,
     (puts, bytes): (u64, usize),
+    stop: &StopSign,
 ) {
     let mut member = members.at(0);
     let mut failures = 0;
@@ -82,7 +84,7 @@ pub async fn burst<W: World>(
                 session.machine().sleep(Duration::from_millis(20)).await;
             }
         }
-        if failures > 2 * members.count() {
+        if failures > 2 * members.count() || stop.is_raised() {
             return;
         }
     }

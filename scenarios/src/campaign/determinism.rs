@@ -29,7 +29,7 @@ pub(super) fn confirm(subject: &Subject, run: &mut Run) {
 /// Returns the requirement that every rerun has the same events as its first run. `None` if nothing was rerun.
 pub(super) fn floor(campaign: &Campaign) -> Option<Floor> {
     let answers: Vec<bool> = campaign.runs().filter_map(|run| run.repeats).collect();
-    let name = "identical reruns".to_owned();
+    let name = "run twice, the same".to_owned();
     let reached = answers.iter().filter(|is_same| **is_same).count() as u64;
     Some(Floor { name, reached, needed: answers.len() as u64 }).filter(|floor| floor.needed > 0)
 }

@@ -29,8 +29,7 @@ pub struct Details {
     pub histories: Option<PathBuf>,
 }
 
-/// The command that starts this program with its current build profile. A replay must use the same profile to be exact:
-/// with debug assertions, libraries read more from the disks, which takes simulated time.
+/// The command that starts this program with its current build profile, so that a replay needs no other build.
 pub fn invocation() -> &'static str {
     if cfg!(debug_assertions) { "cargo sim" } else { "cargo sim --release" }
 }

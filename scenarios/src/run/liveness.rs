@@ -35,9 +35,9 @@ pub(super) struct Liveness {
     pub(super) findings: Findings,
     /// The members that must run and serve.
     pub(super) healed: Vec<usize>,
-    /// When the cluster was healed. The time limit counts from here.
+    /// When the cluster was healed.
     pub(super) asked_from: Duration,
-    /// The time limit for all checks.
+    /// The time limit of each check.
     pub(super) limit: Duration,
 }
 

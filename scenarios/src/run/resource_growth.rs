@@ -17,6 +17,9 @@ use crate::plan::ClusterPlan;
 
 const CHECKER: &str = "growth";
 const WRITES_FAIL: &str = "writes fail in the healed cluster";
+/// Growth is a finding only if it occurs again within this many rounds. A bounded buffer may grow once, but a leaking
+/// one doubles again when the number of writes has doubled.
+const CONFIRMING_ROUNDS: usize = 4;
 const KEYS: u64 = 20;
 const VALUE_BYTES: usize = 256;
 /// The time limit of a request. It is long because a physical compaction commits every few rows if `chunk-rows` is
@@ -55,10 +58,14 @@ impl Liveness {
                 return;
             }
         }
-        // A leak shows in every round. A buffer that doubles its capacity shows in only one.
         let mut found = self.measure_round(writes, logged).await;
         if found.as_ref().is_some_and(|found| !found.is_empty()) {
-            found = self.measure_round(writes, logged).await;
+            for _ in 0..CONFIRMING_ROUNDS {
+                found = self.measure_round(writes, logged).await;
+                if found.as_ref().is_none_or(|found| !found.is_empty()) {
+                    break;
+                }
+            }
         }
         for message in found.unwrap_or_else(|| vec![WRITES_FAIL.to_owned()]) {
             self.findings.add_since(begin, CHECKER, message);

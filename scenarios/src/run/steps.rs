@@ -142,9 +142,9 @@ impl Steps {
         for _ in 0..LANES {
             let Some(mut session) = self.sessions.pop() else { return };
             let (members, keys) = (self.members.endpoints.clone(), self.keys);
-            let share = puts.div_ceil(LANES);
+            let (share, over) = (puts.div_ceil(LANES), self.over.clone());
             drop(SimRuntime::spawn(async move {
-                burst(&mut session, &members, keys, (share, bytes)).await;
+                burst(&mut session, &members, keys, (share, bytes), &over).await;
             }));
         }
     }

@@ -19,7 +19,7 @@ const PING: u8 = 6;
 /// Sends up to 20 pings and pauses for `distance` after each. If `has_stream` is set, it first opens an idle watch.
 ///
 /// Returns two values:
-/// - the number of pings that the member tolerated, or `None` if it never closed the connection;
+/// - the number of pings sent before the member closed the connection, or `None` if it stayed open;
 /// - the last bytes that the member sent.
 async fn ping(host: &Host, distance: Duration, has_stream: bool) -> (Option<usize>, Vec<u8>) {
     let mut connection = host.network().connect("10.0.0.1:2379").await.expect("it listens");

@@ -33,7 +33,7 @@ impl Health {
 }
 
 /// Tracks one call. Marks the connection as failed if the member is unavailable or a learner, or if the call is dropped
-/// after at least `SILENCE_MIN` without a response.
+/// after waiting at least `SILENCE_MIN` for its first message or gRPC status.
 #[derive(Debug)]
 pub(crate) struct Call {
     health: Health,

@@ -204,7 +204,7 @@ impl Lives {
     }
 }
 
-/// Whether a delete request with an unknown outcome may have created this revision. The checker only guesses the
+/// Whether a request with an unknown outcome may have deleted a key at this revision. The checker only guesses the
 /// revisions of such requests, so it may have mistaken the deletion for the end of a lease.
 fn may_be_deletion(committed: &Committed<'_>, revision: i64, time: Micros) -> bool {
     let changes = committed.state.changes_at(revision);

@@ -19,10 +19,11 @@ pub struct Sizes {
     pub chunk_rows: usize,
     /// A chunk ends when its rows reach this size in bytes, even if it has fewer than `chunk_rows` rows.
     pub chunk_bytes: usize,
-    /// `--compaction-batch-limit`: maximum number of rows that one step of a compaction removes. 0 means five chunks.
+    /// `--compaction-batch-limit`: maximum number of keys or rows in one step of a compaction. With 0, a step visits
+    /// one chunk of the index, or removes five chunks of rows.
     pub compaction_rows: usize,
-    /// `--compaction-sleep-interval`: pause between two compaction steps, so that a large compaction does not block
-    /// other work.
+    /// `--compaction-sleep-interval`: pause between two steps that remove rows, so that a large compaction does not
+    /// block other work.
     pub compaction_pause: Duration,
     /// Maximum number of attempts to run a read-only transaction locally. Another attempt is needed if concurrent
     /// writes change its keys while their rows are loaded. After the last attempt, it goes through the Raft log.

@@ -111,3 +111,24 @@ impl<R: Runtime> Connectivity<R> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::runtime::tokio::TokioRuntime;
+
+    #[test]
+    fn a_silent_member_stays_connected_only_while_its_connection_is_open() {
+        let patience = Duration::from_secs(1);
+        let mut contacts = Connectivity::<TokioRuntime>::new(patience);
+        let begin = contacts.started;
+        for now in [begin, begin + 3 * patience] {
+            contacts.note(1, now, [(2, begin), (3, begin)].into_iter(), |id| id == 2);
+        }
+        assert_ne!(contacts.contact(2), Contact::Lost);
+        assert!(!contacts.is_responsive(2));
+        assert_eq!(contacts.contact(3), Contact::Lost);
+        contacts.note_probe(&[2], &BTreeSet::new());
+        assert_eq!(contacts.contact(2), Contact::Lost);
+    }
+}

@@ -1,4 +1,4 @@
-//! Forwards commands to the leader on one shared stream, which costs much less than a call for each command.
+//! Forwards small commands to the leader on one shared stream, which costs much less than a call for each command.
 //!
 //! A command never waits for the stream. If the stream is closed or full, or the leader's release does not offer it,
 //! the command is sent in its own call.
@@ -26,6 +26,7 @@ const COMMAND_BYTES_MAX: usize = 32 << 10;
 const REOPEN_PAUSE: Duration = Duration::from_secs(1);
 
 /// Whether a command is small and returns no range of keys. A large reply would delay all later replies on the stream.
+/// A transaction that reads many single keys with large values can still cause such a delay.
 pub(super) fn suits_stream(command: &Command, encoded_bytes: usize) -> bool {
     let returns_range = match command {
         Command::DeleteRange(delete) => delete_returns_range(delete),
