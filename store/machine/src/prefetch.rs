@@ -1,5 +1,9 @@
 //! Finds the rows that a command needs, so that the caller can load them before the command is applied.
 
+use std::cell::LazyCell;
+
+use bytes::Bytes;
+
 use crate::command::{
     Command, Compare, CompareTarget, DeleteRange, Put, Range, SortTarget, Txn, TxnOp,
 };
@@ -7,7 +11,6 @@ use crate::machine::Machine;
 use crate::reader::{Chunk, RangeReader, is_cut_before_sorting};
 use crate::row::Revision;
 use crate::span::Span;
-use crate::write::live_keys;
 
 impl Machine {
     /// The revisions of the rows that [`apply`](Self::apply) may read for `command`, sorted and without duplicates.
@@ -20,7 +23,8 @@ impl Machine {
             Command::DeleteRange(delete) => self.rows_of_delete(delete),
             Command::Txn(txn) => {
                 let mut rows = Vec::new();
-                self.rows_of_txn(txn, self.keys_touched(txn), &mut rows);
+                let touched = LazyCell::new(|| self.keys_touched(txn));
+                self.rows_of_txn(txn, &|| *touched, &mut rows);
                 rows
             }
             // A revocation deletes keys without reading their values.
@@ -46,14 +50,12 @@ impl Machine {
         if !delete.prev_kv {
             return Vec::new();
         }
-        self.rows_within(&Span::new(&delete.key, &delete.range_end))
+        self.rows_within(&delete.key, &delete.range_end)
     }
 
     fn rows_of_compare(&self, compare: &Compare) -> Vec<Revision> {
         match compare.target {
-            CompareTarget::Value(_) => {
-                self.rows_within(&Span::new(&compare.key, &compare.range_end))
-            }
+            CompareTarget::Value(_) => self.rows_within(&compare.key, &compare.range_end),
             CompareTarget::Version(_)
             | CompareTarget::CreateRevision(_)
             | CompareTarget::ModRevision(_)
@@ -61,11 +63,11 @@ impl Machine {
         }
     }
 
-    fn rows_within(&self, span: &Span) -> Vec<Revision> {
-        live_keys(self.index(), span).into_iter().map(|(_, seen)| seen.revision).collect()
+    fn rows_within(&self, key: &Bytes, range_end: &Bytes) -> Vec<Revision> {
+        self.index().latest_in(key, range_end).iter().map(|seen| seen.revision).collect()
     }
 
-    fn rows_of_txn(&self, txn: &Txn, touched: i64, rows: &mut Vec<Revision>) {
+    fn rows_of_txn(&self, txn: &Txn, touched: &dyn Fn() -> i64, rows: &mut Vec<Revision>) {
         for compare in &txn.compare {
             rows.extend(self.rows_of_compare(compare));
         }
@@ -82,14 +84,14 @@ impl Machine {
     /// The rows that a read inside a transaction may need. Earlier operations of the transaction may put or delete up
     /// to `touched` keys. Each such write can push one key out of a limited result and let the next key in, whatever
     /// the sort order and filters. So this function raises the limit by `touched`.
-    fn rows_of_range(&self, range: &Range, touched: i64) -> Vec<Revision> {
+    fn rows_of_range(&self, range: &Range, touched: &dyn Fn() -> i64) -> Vec<Revision> {
         let mut range = range.clone();
         // A `keys_only` response includes each key's lease, but the index knows the lease only for a key's newest
         // version. A read at an explicit revision may return older versions, so it needs their rows. This holds even
         // for the current revision, because the transaction may overwrite a key before the read.
         range.keys_only &= range.revision <= 0;
         if range.limit > 0 {
-            range.limit = range.limit.saturating_add(touched);
+            range.limit = range.limit.saturating_add(touched());
             if is_cut_before_sorting(&range) {
                 // For this request, etcd takes the first `limit` + 1 keys in key order and sorts only those. Earlier
                 // writes of the transaction may change which of them are returned, so load the rows of all of them.

@@ -11,7 +11,7 @@ use crate::compaction::Compaction;
 use crate::compaction_hash::CompactionHashes;
 use crate::digest::Digest;
 use crate::encoding::{
-    DecodeError, RowHeader, ValueHeader, decode_digest, decode_member, decode_revision,
+    DecodeError, RowHeader, RowRef, ValueHeader, decode_digest, decode_member, decode_revision,
 };
 use crate::index::{Direction, History, Index, Keys};
 use crate::lease::{LeaseTable, decode_lease};
@@ -127,6 +127,20 @@ impl Restorer {
     }
 
     pub fn row(&mut self, revision: Revision, header: &RowHeader) -> Result<(), RestoreError> {
+        self.add(revision, &header.key, header.value)
+    }
+
+    /// Like [`row`](Self::row), but the caller need not copy the row.
+    pub fn row_ref(&mut self, revision: Revision, row: RowRef<'_>) -> Result<(), RestoreError> {
+        self.add(revision, row.key, row.value.map(|(header, _)| header))
+    }
+
+    fn add(
+        &mut self,
+        revision: Revision,
+        key: &[u8],
+        value: Option<ValueHeader>,
+    ) -> Result<(), RestoreError> {
         if revision <= self.last || revision.sub < 0 {
             return Err(RestoreError::Order { previous: self.last, row: revision });
         }
@@ -134,12 +148,13 @@ impl Restorer {
             return Err(RestoreError::Ahead { row: revision, revision: self.revision });
         }
         self.last = revision;
-        let continues = self.index.restore(&header.key, |history| match header.value {
+        let continues = self.index.restore(key, |history| match value {
             Some(value) => take_value(history, revision, value),
             None => take_tombstone(history, revision),
         });
-        if header.key.is_empty() || !continues {
-            return Err(RestoreError::History { row: revision, header: header.clone() });
+        if key.is_empty() || !continues {
+            let header = RowHeader { key: Bytes::copy_from_slice(key), value };
+            return Err(RestoreError::History { row: revision, header });
         }
         Ok(())
     }

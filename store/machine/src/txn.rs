@@ -13,7 +13,7 @@ use crate::machine::Machine;
 use crate::outcome::{Outcome, Rejection, TxnOutcome};
 use crate::row::Rows;
 use crate::span::Span;
-use crate::write::{Write, live_keys, read_range, stored_value};
+use crate::write::{Write, read_range, stored_value};
 
 /// The branches of a transaction that its comparisons have selected.
 pub(crate) struct Plan<'a> {
@@ -120,12 +120,7 @@ fn will_exist(machine: &Machine, key: &[u8], earlier: &[&TxnOp]) -> bool {
 
 /// Whether the comparison holds for every key of its range (G28, G29).
 fn holds(compare: &Compare, index: &Index, rows: &dyn Rows) -> bool {
-    let found = if compare.range_end.is_empty() {
-        Vec::from_iter(index.latest(&compare.key))
-    } else {
-        let span = Span::new(&compare.key, &compare.range_end);
-        live_keys(index, &span).into_iter().map(|(_, seen)| seen).collect()
-    };
+    let found = index.latest_in(&compare.key, &compare.range_end);
     if found.is_empty() {
         return holds_for(compare, None, rows);
     }

@@ -48,20 +48,18 @@ impl<'a> Write<'a> {
     }
 
     pub(crate) fn put(&mut self, put: &Put) -> PutOutcome {
-        let current = self.index.latest(&put.key);
+        let revision = self.next_revision();
+        let (current, seen) =
+            self.index.put(&put.key, revision, (!put.ignore_lease).then_some(put.lease));
         let needs_value = put.prev_kv || put.ignore_value;
         let previous = current.filter(|_| needs_value).map(|current| self.value(current.revision));
         let value = match &previous {
             Some(previous) if put.ignore_value => &previous.value,
             _ => &put.value,
         };
-        let lease = match current.and_then(|current| current.lease) {
-            Some(lease) if put.ignore_lease => lease,
-            _ => put.lease,
-        };
+        let lease = lease_of(Some(&seen));
         self.leases.attach(&put.key, lease_of(current.as_ref()), lease);
-        let revision = self.next_revision();
-        let Seen { create_revision, version, .. } = self.index.put(&put.key, revision, lease);
+        let Seen { create_revision, version, .. } = seen;
         let prev = current.filter(|_| create_revision < revision.main);
         let prev = prev.and_then(|current| self.before_this_write(&put.key, &current));
         let kv = Arc::new(KeyValue {
@@ -174,7 +172,7 @@ pub(crate) fn stored_value(rows: &dyn Rows, revision: Revision) -> Arc<KeyValue>
     }
 }
 
-pub(crate) fn live_keys(index: &Index, span: &Span) -> Vec<(Bytes, Seen)> {
+fn live_keys(index: &Index, span: &Span) -> Vec<(Bytes, Seen)> {
     let mut live = Vec::new();
     let _ = index.walk(span, Keys::Live, Direction::Ascending, &mut |key, history| {
         live.extend(history.latest().map(|seen| (Bytes::copy_from_slice(key), seen)));

@@ -39,7 +39,7 @@ fn tombstone() -> Row {
 fn restore(rows: &[(Revision, Row)]) -> Result<Machine, RestoreError> {
     let mut restorer = Restorer::new(meta(9))?;
     for (revision, row) in rows {
-        restorer.row(*revision, &RowHeader::of(row))?;
+        restorer.row_ref(*revision, row.into())?;
     }
     restorer.finish()
 }

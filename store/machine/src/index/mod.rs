@@ -3,13 +3,17 @@
 //! The index holds no values; values are only in the stored rows. The modules `write` and `reader` use the index to
 //! execute writes and range requests.
 
+mod growth;
 mod history;
 mod node;
 mod puts;
 mod recent_changes;
+mod sorted_keys;
 mod tree;
 
 use std::ops::ControlFlow;
+
+use bytes::Bytes;
 
 pub(crate) use history::{History, Seen};
 pub(crate) use tree::{Direction, Keys};
@@ -49,6 +53,20 @@ impl Index {
         self.tree.get(key)?.latest()
     }
 
+    /// The metadata of the live keys that etcd's `key` and `range_end` select, in key order.
+    pub(crate) fn latest_in(&self, key: &Bytes, range_end: &Bytes) -> Vec<Seen> {
+        if range_end.is_empty() {
+            return Vec::from_iter(self.latest(key));
+        }
+        let span = Span::new(key, range_end);
+        let mut found = Vec::new();
+        let _ = self.walk(&span, Keys::Live, Direction::Ascending, &mut |_, history| {
+            found.extend(history.latest());
+            ControlFlow::Continue(())
+        });
+        found
+    }
+
     pub(crate) fn count(&self, span: &Span) -> usize {
         self.tree.count_live(span)
     }
@@ -71,13 +89,23 @@ impl Index {
         self.tree.walk(span, keys, direction, visit)
     }
 
-    pub(crate) fn put(&mut self, key: &[u8], revision: Revision, lease: i64) -> Seen {
-        let seen = self.tree.update(key, |history| history.put(revision, lease));
+    /// Returns the key's metadata before and after the put. If `lease` is `None`, the key keeps its lease.
+    pub(crate) fn put(
+        &mut self,
+        key: &[u8],
+        revision: Revision,
+        lease: Option<i64>,
+    ) -> (Option<Seen>, Seen) {
+        let (before, seen) = self.tree.update(key, |history| {
+            let before = history.latest();
+            let lease = lease.or_else(|| before?.lease).unwrap_or(0);
+            (before, history.put(revision, lease))
+        });
         if seen.version == 1 {
             self.recent.born(revision.main, key);
         }
         self.newest = revision.main;
-        seen
+        (before, seen)
     }
 
     pub(crate) fn delete(&mut self, key: &[u8], revision: Revision) {
@@ -101,38 +129,31 @@ impl Index {
         keys_max: usize,
     ) -> (Vec<Revision>, Option<Span>) {
         let mut looked_at = 0;
-        let mut compactable: Vec<Box<[u8]>> = Vec::new();
-        let mut last: Option<&[u8]> = None;
-        let walked = self.walk(&span, Keys::All, Direction::Ascending, &mut |key, history| {
+        let mut removed = Vec::new();
+        let mut emptied: Vec<Box<[u8]>> = Vec::new();
+        let mut rest = span.clone();
+        let walked = self.tree.walk_mut(&span, |key, history| {
             if looked_at == keys_max {
                 return ControlFlow::Break(());
             }
             looked_at += 1;
-            last = Some(key);
-            if history.is_compactable(bound) {
-                compactable.push(key.into());
+            if history.is_compactable(bound)
+                && !history.compact(bound, keys_max - removed.len(), &mut removed)
+            {
+                rest = span.clone().from(key);
+                return ControlFlow::Break(());
+            }
+            if history.is_empty() {
+                emptied.push(key.into());
+            }
+            if looked_at == keys_max {
+                rest = span.clone().after(key);
             }
             ControlFlow::Continue(())
         });
-        let mut rest = match (walked, last) {
-            (ControlFlow::Break(()), Some(last)) => Some(span.clone().after(last)),
-            (ControlFlow::Break(()), None) => Some(span.clone()),
-            (ControlFlow::Continue(()), _) => None,
-        };
-        let mut removed = Vec::new();
-        for key in compactable {
-            let (is_done, is_empty) = self.tree.update(&key, |history| {
-                let max = keys_max - removed.len();
-                (history.compact(bound, max, &mut removed), history.is_empty())
-            });
-            if is_empty {
-                self.tree.remove(&key);
-            }
-            if !is_done {
-                rest = Some(span.from(&key));
-                break;
-            }
+        for key in emptied {
+            self.tree.remove(&key);
         }
-        (removed, rest)
+        (removed, walked.is_break().then_some(rest))
     }
 }

@@ -1,7 +1,9 @@
 //! The nodes of the B+ tree: splitting, merging and counting.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
+use super::growth::{insert_tightly, split_tightly};
+use super::sorted_keys::{SortedKeys, common_prefix_len};
 use super::tree::{Direction, Keys, Liveness, Visitor};
 use crate::span::Span;
 
@@ -9,9 +11,6 @@ use crate::span::Span;
 const FANOUT_MAX: usize = 32;
 /// A node with fewer entries or children is merged with a neighbour.
 const FANOUT_MIN: usize = FANOUT_MAX / 4;
-
-/// A leaf's capacity grows by this many entries at a time, because `Vec`'s doubling would waste memory.
-const GROWTH: usize = 4;
 
 #[derive(Debug)]
 pub(super) enum Node<V> {
@@ -21,7 +20,8 @@ pub(super) enum Node<V> {
 
 #[derive(Debug)]
 pub(super) struct Leaf<V> {
-    entries: Vec<(Box<[u8]>, V)>,
+    keys: SortedKeys,
+    values: Vec<V>,
     live: usize,
 }
 
@@ -29,7 +29,7 @@ pub(super) struct Leaf<V> {
 /// `children[i + 1]`.
 #[derive(Debug)]
 pub(super) struct Inner<V> {
-    separators: Vec<Box<[u8]>>,
+    separators: SortedKeys,
     children: Vec<Node<V>>,
     live: usize,
 }
@@ -39,7 +39,8 @@ pub(super) struct Updated<V, R> {
     pub(super) inserted: bool,
     /// The change in the number of live entries.
     pub(super) live_change: isize,
-    pub(super) split: Option<Split<V>>,
+    /// Boxed, because splits are rare and each level of the tree moves this field.
+    pub(super) split: Option<Box<Split<V>>>,
 }
 
 /// The right half of a split node.
@@ -50,13 +51,13 @@ pub(super) struct Split<V> {
 
 impl<V> Default for Leaf<V> {
     fn default() -> Self {
-        Self { entries: Vec::new(), live: 0 }
+        Self { keys: SortedKeys::default(), values: Vec::new(), live: 0 }
     }
 }
 
 impl<V: Liveness> Node<V> {
-    pub(super) fn parent(left: Self, separator: Box<[u8]>, right: Self) -> Self {
-        Self::Inner(Inner::new(vec![separator], vec![left, right]))
+    pub(super) fn parent(left: Self, separator: &[u8], right: Self) -> Self {
+        Self::Inner(Inner::new(SortedKeys::new(std::iter::once(separator)), vec![left, right]))
     }
 
     /// Number of live entries below this node.
@@ -69,14 +70,14 @@ impl<V: Liveness> Node<V> {
 
     fn fanout(&self) -> usize {
         match self {
-            Self::Leaf(leaf) => leaf.entries.len(),
+            Self::Leaf(leaf) => leaf.keys.len(),
             Self::Inner(inner) => inner.children.len(),
         }
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Option<&V> {
         match self {
-            Self::Leaf(leaf) => leaf.find(key).ok().map(|at| &leaf.entries[at].1),
+            Self::Leaf(leaf) => leaf.keys.find(key).ok().map(|at| &leaf.values[at]),
             Self::Inner(inner) => inner.children[inner.child_of(key)].get(key),
         }
     }
@@ -84,10 +85,7 @@ impl<V: Liveness> Node<V> {
     /// Number of live entries with keys less than `key`.
     pub(super) fn live_before(&self, key: &[u8]) -> usize {
         match self {
-            Self::Leaf(leaf) => {
-                let (Ok(at) | Err(at)) = leaf.find(key);
-                leaf.entries[..at].iter().filter(|(_, value)| value.is_live()).count()
-            }
+            Self::Leaf(leaf) => count_live(&leaf.values[..leaf.keys.rank(key)]),
             Self::Inner(inner) => {
                 let at = inner.child_of(key);
                 let left: usize = inner.children[..at].iter().map(Self::live).sum();
@@ -108,23 +106,40 @@ impl<V: Liveness> Node<V> {
         }
         match self {
             Self::Leaf(leaf) => {
-                let wanted = leaf
-                    .within(span)
-                    .iter()
-                    .filter(|(_, value)| keys == Keys::All || value.is_live());
-                let mut step = |(key, value): &'a (Box<[u8]>, V)| visit(key, value);
+                let mut wanted =
+                    leaf.within(span).filter(|at| keys == Keys::All || leaf.values[*at].is_live());
+                let mut step = |at| visit(leaf.keys.get(at), &leaf.values[at]);
                 match direction {
-                    Direction::Ascending => wanted.into_iter().try_for_each(&mut step),
+                    Direction::Ascending => wanted.try_for_each(&mut step),
                     Direction::Descending => wanted.rev().try_for_each(&mut step),
                 }
             }
             Self::Inner(inner) => {
                 let mut step = |child: &'a Self| child.walk(span, keys, direction, visit);
-                let children = inner.within(span).iter();
+                let children = inner.children[inner.within(span)].iter();
                 match direction {
                     Direction::Ascending => children.into_iter().try_for_each(&mut step),
                     Direction::Descending => children.rev().try_for_each(&mut step),
                 }
+            }
+        }
+    }
+
+    pub(super) fn walk_mut(
+        &mut self,
+        span: &Span,
+        visit: &mut impl FnMut(&[u8], &mut V) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
+        match self {
+            Self::Leaf(leaf) => leaf.within(span).try_for_each(|at| {
+                let value = &mut leaf.values[at];
+                let was_live = value.is_live();
+                let flow = visit(leaf.keys.get(at), value);
+                assert_eq!(value.is_live(), was_live, "a walk changed the number of live entries");
+                flow
+            }),
+            Self::Inner(inner) => {
+                inner.within(span).try_for_each(|at| inner.children[at].walk_mut(span, visit))
             }
         }
     }
@@ -160,15 +175,16 @@ impl<V: Liveness> Node<V> {
 
     /// Appends the entries or children of `right`, the right sibling. `separator` is the key between both nodes in
     /// their parent.
-    fn append(&mut self, separator: Box<[u8]>, right: Self) {
+    fn append(&mut self, separator: &[u8], right: Self) {
         match (self, right) {
             (Self::Leaf(left), Self::Leaf(right)) => {
-                left.entries.extend(right.entries);
+                left.keys = SortedKeys::new(left.keys.iter().chain(right.keys.iter()));
+                left.values.extend(right.values);
                 left.live += right.live;
             }
             (Self::Inner(left), Self::Inner(right)) => {
-                left.separators.push(separator);
-                left.separators.extend(right.separators);
+                let all = left.separators.iter().chain([separator]).chain(right.separators.iter());
+                left.separators = SortedKeys::new(all);
                 left.children.extend(right.children);
                 left.live += right.live;
             }
@@ -190,83 +206,73 @@ impl<V: Liveness> Node<V> {
 }
 
 impl<V: Liveness> Leaf<V> {
-    fn new(entries: Vec<(Box<[u8]>, V)>) -> Self {
-        let live = entries.iter().filter(|(_, value)| value.is_live()).count();
-        Self { entries, live }
-    }
-
-    fn find(&self, key: &[u8]) -> Result<usize, usize> {
-        self.entries.binary_search_by(|(at, _)| at.as_ref().cmp(key))
-    }
-
-    fn within(&self, span: &Span) -> &[(Box<[u8]>, V)] {
-        let (Ok(from) | Err(from)) = self.find(span.start());
-        let to = span.end().map_or(self.entries.len(), |end| {
-            let (Ok(to) | Err(to)) = self.find(end);
-            to
-        });
-        &self.entries[from..to]
+    fn within(&self, span: &Span) -> Range<usize> {
+        self.keys.rank(span.start())..span.end().map_or(self.keys.len(), |end| self.keys.rank(end))
     }
 
     fn update<R>(&mut self, key: &[u8], change: impl FnOnce(&mut V) -> R) -> Updated<V, R>
     where
         V: Default,
     {
-        let found = self.find(key);
+        let found = self.keys.find(key);
         let (Ok(at) | Err(at)) = found;
         if found.is_err() {
-            if self.entries.len() == self.entries.capacity() {
-                self.entries.reserve_exact(GROWTH);
-            }
-            self.entries.insert(at, (key.into(), V::default()));
+            self.keys.insert(at, key);
+            insert_tightly(&mut self.values, at, V::default());
         }
-        let value = &mut self.entries[at].1;
+        let value = &mut self.values[at];
         let was_live = found.is_ok() && value.is_live();
         let result = change(value);
         let live_change = isize::from(value.is_live()) - isize::from(was_live);
         self.live = self.live.strict_add_signed(live_change);
-        let split = (self.entries.len() > FANOUT_MAX).then(|| self.split());
+        let split = (self.keys.len() > FANOUT_MAX).then(|| Box::new(self.split()));
         Updated { result, inserted: found.is_err(), live_change, split }
     }
 
     fn remove(&mut self, key: &[u8]) -> Option<V> {
-        let at = self.find(key).ok()?;
-        let (_, value) = self.entries.remove(at);
+        let at = self.keys.find(key).ok()?;
+        self.keys.remove(at);
+        let value = self.values.remove(at);
         self.live -= usize::from(value.is_live());
         Some(value)
     }
 
     fn split(&mut self) -> Split<V> {
-        let right = Self::new(self.entries.split_off(self.entries.len() / 2));
-        // Reallocates the left half to release its spare capacity. `shrink_to_fit` is not enough, because allocators do
-        // not shrink a block that is still half full.
-        let mut left = Vec::with_capacity(self.entries.len());
-        left.append(&mut self.entries);
-        self.entries = left;
+        let middle = self.keys.len() / 2;
+        let separator = shortest_between(self.keys.get(middle - 1), self.keys.get(middle));
+        let keys = SortedKeys::new(self.keys.iter().skip(middle));
+        self.keys = SortedKeys::new(self.keys.iter().take(middle));
+        let values = split_tightly(&mut self.values, middle);
+        let right = Self { live: count_live(&values), keys, values };
         self.live -= right.live;
-        let separator = shortest_between(
-            &self.entries.last().expect("half of a full leaf is not empty").0,
-            &right.entries[0].0,
-        );
         Split { separator, right: Node::Leaf(right) }
     }
 }
 
 impl<V: Liveness> Inner<V> {
-    fn new(separators: Vec<Box<[u8]>>, children: Vec<Node<V>>) -> Self {
+    fn new(separators: SortedKeys, children: Vec<Node<V>>) -> Self {
         let live = children.iter().map(Node::live).sum();
         Self { separators, children, live }
     }
 
     /// The position of the child that may contain `key`.
     fn child_of(&self, key: &[u8]) -> usize {
-        self.separators.partition_point(|separator| separator.as_ref() <= key)
+        match self.separators.find(key) {
+            Ok(at) => at + 1,
+            Err(at) => at,
+        }
     }
 
-    fn within(&self, span: &Span) -> &[Node<V>] {
+    fn within(&self, span: &Span) -> Range<usize> {
         let from = self.child_of(span.start());
         let to = span.end().map_or(self.children.len() - 1, |end| self.child_of(end));
-        &self.children[from..=to]
+        from..to + 1
+    }
+
+    /// Adds the right half of `children[at]`.
+    fn adopt(&mut self, at: usize, split: Split<V>) {
+        self.separators.insert(at, &split.separator);
+        insert_tightly(&mut self.children, at + 1, split.right);
     }
 
     fn update<R>(&mut self, key: &[u8], change: impl FnOnce(&mut V) -> R) -> Updated<V, R>
@@ -276,11 +282,10 @@ impl<V: Liveness> Inner<V> {
         let at = self.child_of(key);
         let mut updated = self.children[at].update(key, change);
         self.live = self.live.strict_add_signed(updated.live_change);
-        if let Some(Split { separator, right }) = updated.split.take() {
-            self.separators.insert(at, separator);
-            self.children.insert(at + 1, right);
+        if let Some(split) = updated.split.take() {
+            self.adopt(at, *split);
         }
-        updated.split = (self.children.len() > FANOUT_MAX).then(|| self.split());
+        updated.split = (self.children.len() > FANOUT_MAX).then(|| Box::new(self.split()));
         updated
     }
 
@@ -297,30 +302,32 @@ impl<V: Liveness> Inner<V> {
     /// Merges `children[left]` with its right neighbour, and splits the result if it is too large.
     fn join(&mut self, left: usize) {
         let right = self.children.remove(left + 1);
-        let separator = self.separators.remove(left);
-        let joined = &mut self.children[left];
-        joined.append(separator, right);
-        if let Some(Split { separator, right }) = joined.split_if_full() {
-            self.separators.insert(left, separator);
-            self.children.insert(left + 1, right);
+        self.children[left].append(self.separators.get(left), right);
+        self.separators.remove(left);
+        if let Some(split) = self.children[left].split_if_full() {
+            self.adopt(left, split);
         }
     }
 
     fn split(&mut self) -> Split<V> {
         let middle = self.children.len() / 2;
-        let children = self.children.split_off(middle);
-        let separators = self.separators.split_off(middle);
-        let separator = self.separators.pop().expect("one separator between any two children");
+        let children = split_tightly(&mut self.children, middle);
+        let separator = self.separators.get(middle - 1).into();
+        let separators = SortedKeys::new(self.separators.iter().skip(middle));
+        self.separators = SortedKeys::new(self.separators.iter().take(middle - 1));
         let right = Self::new(separators, children);
         self.live -= right.live;
         Split { separator, right: Node::Inner(right) }
     }
 }
 
+fn count_live<V: Liveness>(values: &[V]) -> usize {
+    values.iter().filter(|value| value.is_live()).count()
+}
+
 /// The shortest key that is greater than `left` and at most `right`.
 fn shortest_between(left: &[u8], right: &[u8]) -> Box<[u8]> {
-    let common = left.iter().zip(right).take_while(|(a, b)| a == b).count();
-    right[..=common].into()
+    right[..=common_prefix_len(left, right)].into()
 }
 
 #[cfg(test)]
@@ -338,21 +345,22 @@ impl<V: Liveness> Node<V> {
         assert!(is_root || self.fanout() >= FANOUT_MIN, "{} entries", self.fanout());
         match self {
             Self::Leaf(leaf) => {
-                assert!(leaf.entries.is_sorted_by(|(a, _), (b, _)| a < b));
-                for (key, _) in &leaf.entries {
-                    assert!(least.is_none_or(|least| least <= key.as_ref()));
-                    assert!(end.is_none_or(|end| key.as_ref() < end));
+                assert_eq!(leaf.keys.len(), leaf.values.len());
+                assert!(leaf.keys.iter().is_sorted_by(|a, b| a < b));
+                for key in leaf.keys.iter() {
+                    assert!(least.is_none_or(|least| least <= key));
+                    assert!(end.is_none_or(|end| key < end));
                 }
-                let live = leaf.entries.iter().filter(|(_, value)| value.is_live()).count();
-                assert_eq!(leaf.live, live);
+                assert_eq!(leaf.live, count_live(&leaf.values));
             }
             Self::Inner(inner) => {
                 assert_eq!(inner.separators.len() + 1, inner.children.len());
                 assert_eq!(inner.live, inner.children.iter().map(Self::live).sum::<usize>());
                 for (at, child) in inner.children.iter().enumerate() {
                     assert_eq!(child.height() + 1, self.height());
-                    let least = at.checked_sub(1).map_or(least, |at| Some(&inner.separators[at]));
-                    let end = inner.separators.get(at).map_or(end, |separator| Some(separator));
+                    let least =
+                        at.checked_sub(1).map_or(least, |at| Some(inner.separators.get(at)));
+                    let end = inner.separators.iter().nth(at).or(end);
                     child.verify(least, end, false);
                 }
             }

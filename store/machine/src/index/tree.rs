@@ -7,7 +7,7 @@
 
 use std::ops::ControlFlow;
 
-use super::node::{Leaf, Node, Split, Updated};
+use super::node::{Leaf, Node, Updated};
 use crate::span::Span;
 
 pub(crate) trait Liveness {
@@ -73,6 +73,16 @@ impl<V: Liveness> Tree<V> {
         self.root.walk(span, keys, direction, visit)
     }
 
+    /// Calls `visit` for all entries in `span`, in ascending order, until `visit` returns `Break`. `visit` must not
+    /// change whether an entry is live.
+    pub(crate) fn walk_mut(
+        &mut self,
+        span: &Span,
+        mut visit: impl FnMut(&[u8], &mut V) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
+        self.root.walk_mut(span, &mut visit)
+    }
+
     /// Changes the entry of `key`, after creating it with `V::default()` if it is missing.
     pub(crate) fn update<R>(&mut self, key: &[u8], change: impl FnOnce(&mut V) -> R) -> R
     where
@@ -80,9 +90,9 @@ impl<V: Liveness> Tree<V> {
     {
         let Updated { result, inserted, split, .. } = self.root.update(key, change);
         self.len += usize::from(inserted);
-        if let Some(Split { separator, right }) = split {
+        if let Some(split) = split {
             let left = std::mem::replace(&mut self.root, Node::Leaf(Leaf::default()));
-            self.root = Node::parent(left, separator, right);
+            self.root = Node::parent(left, &split.separator, split.right);
         }
         result
     }

@@ -25,16 +25,25 @@ enum Step {
     Remove(Vec<u8>),
     /// Removes a range of keys, so that nodes are merged.
     Clear(Vec<u8>, Vec<u8>),
+    /// Changes the first entries of a range in one walk.
+    Renumber(Vec<u8>, Vec<u8>, usize),
     Check(Vec<u8>, Vec<u8>, usize),
 }
 
 /// Generates keys from a small set, so that operations often hit the same key. The set is still large enough for a tree
 /// of three levels.
 fn key() -> impl Strategy<Value = Vec<u8>> {
-    prop_oneof![
+    let prefixes = vec![
+        Vec::new(),
+        b"/registry/pods/".to_vec(),
+        b"/registry/pods/kube-system/".to_vec(),
+        vec![0; 253],
+    ];
+    let tail = prop_oneof![
         proptest::collection::vec(prop_oneof![Just(0u8), Just(b'a'), Just(0xff)], 0..6),
-        (0u16..3000).prop_map(|number| number.to_be_bytes().to_vec()),
-    ]
+        (0u16..750).prop_map(|number| number.to_be_bytes().to_vec()),
+    ];
+    (proptest::sample::select(prefixes), tail).prop_map(|(prefix, tail)| [prefix, tail].concat())
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -42,6 +51,7 @@ fn step() -> impl Strategy<Value = Step> {
         20 => (key(), any::<bool>()).prop_map(|(key, live)| Step::Set(key, live)),
         6 => key().prop_map(Step::Remove),
         1 => (key(), key()).prop_map(|(from, to)| Step::Clear(from, to)),
+        1 => (key(), key(), 1usize..80).prop_map(|(from, to, max)| Step::Renumber(from, to, max)),
         3 => (key(), key(), 0usize..20).prop_map(|(from, to, max)| Step::Check(from, to, max)),
     ]
 }
@@ -97,10 +107,12 @@ proptest! {
 
     #[test]
     fn tree_is_a_map_that_counts_live_entries(
+        initial in proptest::collection::vec(key(), 0..2000),
         steps in proptest::collection::vec(step(), 1..2500),
     ) {
         let mut tree = Tree::new();
         let mut model = BTreeMap::new();
+        let steps = initial.into_iter().map(|key| Step::Set(key, true)).chain(steps);
         for (number, step) in (0..).zip(steps) {
             match step {
                 Step::Set(key, live) => {
@@ -117,6 +129,19 @@ proptest! {
                         model.keys().filter(|key| span.contains(key)).cloned().collect();
                     for key in cleared {
                         prop_assert_eq!(tree.remove(&key), model.remove(&key));
+                    }
+                    tree.verify();
+                }
+                Step::Renumber(from, to, max) => {
+                    let span = span(&from, &to);
+                    let mut left = max;
+                    let _ = tree.walk_mut(&span, |_, flag| {
+                        flag.number = number;
+                        left -= 1;
+                        if left == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+                    });
+                    for (_, flag) in model.iter_mut().filter(|(key, _)| span.contains(key)).take(max) {
+                        flag.number = number;
                     }
                 }
                 Step::Check(from, to, max) => {
