@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`load`] | any etcd v3 endpoint under a closed loop: throughput, latency, CPU time of the servers |
 //! | [`side_by_side`] | the same load on detcd and on a real etcd, in turns, in one run |
-//! | [`compare`] | every case that has a target, on detcd and a real etcd, with reports |
+//! | [`benches_compare`] | every case that has a target, on detcd and a real etcd, with reports |
 //! | [`instructions`] | instruction counts of the hot paths, against a baseline |
 //! | [`watchers`] | how long events take to reach thousands of watchers |
 //! | [`simulator`] | how fast the simulator runs a whole cluster |
@@ -18,12 +18,11 @@
 
 pub mod checked_run;
 pub mod checker;
-pub mod compare;
-pub mod failure;
 pub mod instructions;
 pub mod latency;
 pub mod load;
-pub mod process;
 pub mod side_by_side;
 pub mod simulator;
 pub mod watchers;
+
+pub use benches_compare::{failure, process};

@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use benches::checked_run::{self, Judged};
 use benches::checker::{self, Shape};
-use benches::compare::{self, CompareFlags, ReportFlags};
-use benches::failure::Failure;
+use benches::failure::exit_code;
 use benches::instructions::{self, HotPath};
 use benches::load::{self, End, Load, Work};
 use benches::process::{self, Program};
@@ -32,12 +31,8 @@ struct Cli {
 
 #[derive(Subcommand, Debug)]
 enum Command {
-    /// Measures detcd and etcd alternately, and compares the ratios with their targets.
-    Compare(CompareFlags),
-    /// Lists the cases of "compare".
-    Cases,
-    /// Combines the results of several runs of "compare" into one report.
-    Report(ReportFlags),
+    #[command(flatten)]
+    Comparison(benches_compare::Command),
     /// Counts the instructions of the hot paths under callgrind, and fails if one rose by more than 5%.
     Instructions(InstructionsFlags),
     /// Runs one hot path; "instructions" starts this command under callgrind.
@@ -214,14 +209,7 @@ struct CheckerFlags {
 fn main() -> ExitCode {
     let print = |text: &str| print!("{text}");
     let result = match Cli::parse().command {
-        Command::Compare(flags) => return exit_code(compare::run(&flags, &print)),
-        Command::Cases => {
-            print(&compare::list());
-            Ok(())
-        }
-        Command::Report(flags) => {
-            return exit_code(compare::combine(&flags).map(|text| print(&text)));
-        }
+        Command::Comparison(command) => return exit_code(command.run(&print)),
         Command::Instructions(flags) => {
             return exit_code(instructions::run(&flags.baseline, flags.renew, &print));
         }
@@ -252,12 +240,6 @@ fn main() -> ExitCode {
             ExitCode::FAILURE
         }
     }
-}
-
-fn exit_code(result: Result<(), Failure>) -> ExitCode {
-    let Err(failure) = result else { return ExitCode::SUCCESS };
-    eprintln!("error: {failure}");
-    ExitCode::FAILURE
 }
 
 fn in_tokio(work: impl Future<Output = Result<(), load::Error>>) -> Result<(), String> {

@@ -1,0 +1,158 @@
+//! Numbered keys whose values can be computed again, so that verifying a store needs no copy of its data.
+
+use bytes::Bytes;
+use detcd_api::etcdserverpb::compare::{CompareTarget, TargetUnion};
+use detcd_api::etcdserverpb::request_op::Request;
+use detcd_api::etcdserverpb::{Compare, PutRequest, RangeRequest, RequestOp, TxnRequest};
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+
+use crate::connection::Connection;
+use crate::failure::{Result, ensure};
+use crate::fields::{self, tag};
+use crate::generator::generate;
+
+pub(crate) const PAGE_KEYS: u64 = 10_000;
+/// The number of different values in a dataset.
+const VALUES: u64 = 65_521;
+/// A prime above the largest number of keys. Multiplying by it, modulo the number of keys, is therefore a permutation.
+const SHUFFLE_PRIME: u64 = 2_654_435_761;
+/// Decimal digits of a key's number.
+const DIGITS: usize = 10;
+const WRITING_CLIENTS: usize = 10;
+
+pub(crate) struct Dataset {
+    prefix: String,
+    pub keys: u64,
+    value_bytes: usize,
+    /// Random bytes. Each value is a slice of them, at an offset that depends on the key's number.
+    noise: Bytes,
+}
+
+/// The result of checking a range response.
+pub(crate) struct Page {
+    /// The number that follows the last key.
+    pub next: u64,
+    pub more: bool,
+}
+
+impl Dataset {
+    /// Datasets that differ only in `seed` have the same keys but different values.
+    pub(crate) fn new(prefix: &str, keys: u64, value_bytes: u32, seed: u64) -> Self {
+        let value_bytes = value_bytes as usize;
+        let mut noise = vec![0; VALUES as usize + value_bytes];
+        StdRng::seed_from_u64(seed).fill_bytes(&mut noise);
+        Self { prefix: prefix.to_owned(), keys, value_bytes, noise: noise.into() }
+    }
+
+    pub(crate) fn key(&self, number: u64) -> Bytes {
+        [self.prefix.as_bytes(), digits(number).as_slice()].concat().into()
+    }
+
+    pub(crate) fn value(&self, number: u64) -> Bytes {
+        self.noise.slice_ref(self.borrowed_value(number))
+    }
+
+    fn borrowed_value(&self, number: u64) -> &[u8] {
+        &self.noise[(number % VALUES) as usize..][..self.value_bytes]
+    }
+
+    /// The number of the key at `position` in a fixed, scattered order of all keys.
+    pub(crate) fn shuffled(&self, position: u64) -> u64 {
+        position % self.keys * SHUFFLE_PRIME % self.keys
+    }
+
+    /// A request for the keys from the number `first` to the end of the dataset.
+    pub(crate) fn range_from(&self, first: u64) -> RangeRequest {
+        RangeRequest { key: self.key(first), range_end: self.key(self.keys), ..Default::default() }
+    }
+
+    /// Splits the shuffled keys into groups of `size`, and returns a transaction that writes the group `index`.
+    pub(crate) fn batch(&self, index: u64, size: u64) -> TxnRequest {
+        let numbers = (index * size..self.keys).take(size as usize).map(|at| self.shuffled(at));
+        let success = numbers.map(|number| put(self.key(number), self.value(number))).collect();
+        TxnRequest { success, ..TxnRequest::default() }
+    }
+
+    pub(crate) async fn write(&self, endpoints: &[String]) -> Result<()> {
+        // By default, a transaction may have at most 128 operations and 1.5 MiB.
+        let size = (1_000_000 / self.value_bytes as u64).clamp(1, 100);
+        let mut clients = Connection::for_clients(endpoints, WRITING_CLIENTS).await?;
+        generate(&mut clients, self.keys.div_ceil(size), None, async |client, index| {
+            client.txn(&self.batch(index, size)).await.map(drop)
+        })
+        .await
+        .map(drop)
+    }
+
+    /// Checks that an encoded `RangeResponse` has consecutive keys from the number `first` on, with the right values.
+    pub(crate) fn check(&self, first: u64, mut response: &[u8], keys_only: bool) -> Result<Page> {
+        let mut page = Page { next: first, more: false };
+        while let Some((field_tag, field)) = fields::take(&mut response)? {
+            match field_tag {
+                tag::RANGE_KVS => {
+                    self.check_key_value(page.next, field.bytes, keys_only)?;
+                    page.next += 1;
+                }
+                tag::RANGE_MORE => page.more = field.integer != 0,
+                _ => {}
+            }
+        }
+        Ok(page)
+    }
+
+    fn check_key_value(&self, number: u64, encoded: &[u8], keys_only: bool) -> Result<()> {
+        let [key, value] = fields::find(encoded, [tag::KV_KEY, tag::KV_VALUE])?;
+        ensure!(
+            key.bytes.strip_prefix(self.prefix.as_bytes()) == Some(digits(number).as_slice()),
+            "found {:?} in place of {:?}",
+            Bytes::copy_from_slice(key.bytes),
+            self.key(number)
+        );
+        let expected: &[u8] = if keys_only { &[] } else { self.borrowed_value(number) };
+        ensure!(value.bytes == expected, "the key {:?} has a wrong value", self.key(number));
+        Ok(())
+    }
+
+    /// Reads all keys from every member, and checks their values.
+    pub(crate) async fn verify(&self, endpoints: &[String]) -> Result<()> {
+        for endpoint in endpoints {
+            let connection = Connection::open(endpoint).await?;
+            for first in (0..self.keys).step_by(PAGE_KEYS as usize) {
+                // A page has an end key instead of a limit, because etcd counts all keys up to the end of a range.
+                let end = self.keys.min(first + PAGE_KEYS);
+                let page = RangeRequest { range_end: self.key(end), ..self.range_from(first) };
+                let next = self.check(first, &connection.range_encoded(&page).await?, false)?.next;
+                ensure!(next == end, "the key {:?} is missing", self.key(next));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn digits(mut number: u64) -> [u8; DIGITS] {
+    let mut digits = [b'0'; DIGITS];
+    for digit in digits.iter_mut().rev() {
+        *digit += (number % 10) as u8;
+        number /= 10;
+    }
+    digits
+}
+
+pub(crate) fn put(key: Bytes, value: Bytes) -> RequestOp {
+    let put = PutRequest { key, value, ..PutRequest::default() };
+    RequestOp { request: Some(Request::RequestPut(put)) }
+}
+
+/// A transaction that executes `write` if `key` has the given mod revision, and reads `key` if not.
+pub(crate) fn if_unchanged(key: Bytes, mod_revision: i64, write: RequestOp) -> TxnRequest {
+    let compare = Compare {
+        key: key.clone(),
+        target: CompareTarget::Mod.into(),
+        target_union: Some(TargetUnion::ModRevision(mod_revision)),
+        ..Compare::default()
+    };
+    let read = Request::RequestRange(RangeRequest { key, ..RangeRequest::default() });
+    let failure = vec![RequestOp { request: Some(read) }];
+    TxnRequest { compare: vec![compare], success: vec![write], failure }
+}

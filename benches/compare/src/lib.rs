@@ -1,0 +1,29 @@
+//! Measures detcd and etcd alternately, and compares the ratios with their targets.
+//!
+//! A *case* is a workload on a cluster of a given size. A *round* runs a case once on each of the two servers.
+//! `docs/performance.md` describes the method.
+
+mod cases;
+mod command;
+mod connection;
+mod dataset;
+pub mod failure;
+mod fields;
+mod flags;
+mod generator;
+mod meter;
+mod metric;
+mod probe;
+pub mod process;
+mod report;
+mod results;
+mod rounds;
+mod setup;
+mod startup;
+#[cfg(test)]
+mod tests;
+mod watch_stream;
+mod workloads;
+
+pub use self::command::Command;
+pub use self::flags::{CompareFlags, ReportFlags};

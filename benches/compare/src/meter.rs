@@ -1,0 +1,96 @@
+//! Measures the time, CPU time, memory and writes that a workload costs the servers.
+
+use std::time::{Duration, Instant};
+
+use crate::failure::Result;
+use crate::metric::{Metric, Sample};
+use crate::process::{bytes_written, cpu_time, peak_memory, reset_peak_memory};
+
+/// `/proc` counts CPU time in steps of 10 ms, so a CPU time below this limit is too coarse to report.
+const CPU_MIN: Duration = Duration::from_millis(50);
+/// Both servers acknowledge a write before they commit it to the database. detcd starts the commit within a second.
+const COMMIT_DELAY: Duration = Duration::from_secs(1);
+const IDLE_INTERVAL: Duration = Duration::from_millis(100);
+const IDLE_CHECKS_MAX: usize = 3_000;
+
+pub(crate) struct Meter {
+    pids: Vec<u32>,
+    start: Instant,
+    cpu: Duration,
+    generator_cpu: Duration,
+    written: [u64; 2],
+}
+
+impl Meter {
+    pub(crate) fn start(pids: Vec<u32>) -> Result<Self> {
+        pids.iter().try_for_each(|pid| reset_peak_memory(*pid))?;
+        Ok(Self {
+            cpu: cpu_time(&pids)?,
+            generator_cpu: cpu_time(&[std::process::id()])?,
+            written: bytes_written(&pids)?,
+            start: Instant::now(),
+            pids,
+        })
+    }
+
+    /// Ends the measurement of a workload that only reads.
+    pub(crate) fn finish(self, operations: u64) -> Result<Sample> {
+        let mut sample = self.speed(operations)?;
+        sample.extend(self.cost(operations)?);
+        Ok(sample)
+    }
+
+    /// Ends the measurement of a workload that writes. The duration ends now, but CPU time, memory and bytes written
+    /// include the database commit that follows the last write.
+    pub(crate) async fn finish_after_commit(self, operations: u64) -> Result<Sample> {
+        let mut sample = self.speed(operations)?;
+        wait_for_commit(&self.pids).await?;
+        sample.extend(self.cost(operations)?);
+        Ok(sample)
+    }
+
+    fn speed(&self, operations: u64) -> Result<Sample> {
+        let seconds = self.start.elapsed().as_secs_f64();
+        let mut sample = Sample::from([
+            (Metric::Seconds, seconds),
+            (Metric::Throughput, operations as f64 / seconds),
+        ]);
+        let generator_cpu = cpu_time(&[std::process::id()])?.saturating_sub(self.generator_cpu);
+        if generator_cpu >= CPU_MIN {
+            sample.insert(Metric::GeneratorCores, generator_cpu.as_secs_f64() / seconds);
+        }
+        Ok(sample)
+    }
+
+    fn cost(&self, operations: u64) -> Result<Sample> {
+        let [disk, calls] = bytes_written(&self.pids)?;
+        let mut sample = Sample::from([
+            (Metric::PeakMb, peak_mb(&self.pids)?),
+            (Metric::DiskMb, disk.saturating_sub(self.written[0]) as f64 / 1e6),
+            (Metric::WriteCallsMb, calls.saturating_sub(self.written[1]) as f64 / 1e6),
+        ]);
+        let cpu = cpu_time(&self.pids)?.saturating_sub(self.cpu);
+        if cpu >= CPU_MIN {
+            sample.insert(Metric::CpuPerThousand, cpu.as_secs_f64() * 1e3 / operations as f64);
+        }
+        Ok(sample)
+    }
+}
+
+pub(crate) fn peak_mb(pids: &[u32]) -> Result<f64> {
+    let bytes: Option<u64> = pids.iter().map(|pid| peak_memory(*pid)).sum();
+    Ok(bytes.ok_or("a member has exited")? as f64 / 1e6)
+}
+
+/// Waits until the servers have committed all writes to their databases and are idle.
+pub(crate) async fn wait_for_commit(pids: &[u32]) -> Result<()> {
+    tokio::time::sleep(COMMIT_DELAY).await;
+    for _ in 0..IDLE_CHECKS_MAX {
+        let (cpu, [disk, _]) = (cpu_time(pids)?, bytes_written(pids)?);
+        tokio::time::sleep(IDLE_INTERVAL).await;
+        if cpu_time(pids)? <= cpu + IDLE_INTERVAL / 10 && bytes_written(pids)?[0] == disk {
+            return Ok(());
+        }
+    }
+    Err("the servers were still busy five minutes after the last request".into())
+}

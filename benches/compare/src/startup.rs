@@ -1,0 +1,49 @@
+//! Starts a cluster and waits until it serves requests.
+
+use std::future::ready;
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{sleep, timeout};
+
+use crate::connection::Connection;
+use crate::failure::Result;
+use crate::process::{Program, Servers};
+
+/// 64 GiB. The default quota of 2 GiB is too small for ten million keys.
+pub(crate) const QUOTA_FLAG: &str = "--quota-backend-bytes=68719476736";
+const RETRY_INTERVAL: Duration = Duration::from_millis(5);
+/// A read that arrives before the first election can hang. After this time, another attempt starts beside it.
+const OVERLAP_AFTER: Duration = Duration::from_millis(20);
+const ATTEMPT_LIMIT: Duration = Duration::from_secs(1);
+
+pub(crate) async fn start(program: &Program, members: usize, folder: &Path) -> Result<Servers> {
+    let mut servers = Servers::new(program, members, folder)?.with_flag(QUOTA_FLAG);
+    servers.spawn()?;
+    wait_until_ready(&mut servers).await?;
+    Ok(servers)
+}
+
+/// Waits until every member serves a linearizable read. Fails if a member exits.
+pub(crate) async fn wait_until_ready(servers: &mut Servers) -> Result<()> {
+    for endpoint in servers.endpoints() {
+        let read = async || Connection::open(&endpoint).await?.revision().await;
+        let mut attempts = FuturesUnordered::new();
+        loop {
+            attempts.push(timeout(ATTEMPT_LIMIT, read()));
+            let mut successes =
+                attempts.by_ref().filter(|outcome| ready(matches!(outcome, Ok(Ok(_)))));
+            if let Ok(Some(_)) = timeout(OVERLAP_AFTER, successes.next()).await {
+                break;
+            }
+            if let Some((member, status)) = servers.exited()? {
+                let line = servers.last_log_line(member);
+                return Err(format!("a member ended with {status}: {line}").into());
+            }
+            sleep(RETRY_INTERVAL).await;
+        }
+    }
+    Ok(())
+}
