@@ -37,6 +37,6 @@ pub use self::skipped_steps::{SparedSteps, spared_steps};
 pub use self::story::{
     Bar, Lane, LaneGroup, Mark, Plot, PlotRow, Story, Table, TableAt, Timeline, Tone,
 };
-pub use self::text::{failure_text, grouped, seconds};
+pub use self::text::{failure_text, grouped, omitted_findings, seconds};
 pub use self::text_index::index_text;
 pub use self::write::{Written, failure_name, write};

@@ -60,14 +60,22 @@ pub(crate) fn time_of(when: When) -> String {
     }
 }
 
+/// The line that replaces all findings after the first. `None` if there are no such findings.
+pub fn omitted_findings(run: &Run) -> Option<String> {
+    let later = match run.findings.len() {
+        0 | 1 => return None,
+        2 => "1 later finding".to_owned(),
+        all => format!("{} later findings", grouped(all as u64 - 1)),
+    };
+    let page = if run.story.is_some() { "the run's HTML page or " } else { "" };
+    Some(format!("omitted: {later}, which may follow from this one; see {page}campaign.json"))
+}
+
 pub fn failure_text(campaign: &Campaign, scenario: &Scenario, run: &Run) -> String {
     let mut out = String::new();
     put!(&mut out, "{} seed {}: {}\n", scenario.name, run.seed, run.verdict);
     put!(&mut out, "{}\n\n", scenario.about);
-    for (place, finding) in run.findings.iter().enumerate() {
-        if place == 1 {
-            out.push_str("\nlater findings, which may follow from the first:\n");
-        }
+    if let Some(finding) = run.findings.first() {
         put!(&mut out, "{}: {}\n", finding.checker, finding.message);
         if !finding.rule.is_empty() {
             put!(&mut out, "    broken rule: {}\n", finding.rule);
@@ -78,6 +86,9 @@ pub fn failure_text(campaign: &Campaign, scenario: &Scenario, run: &Run) -> Stri
         for line in &finding.details {
             put!(&mut out, "    {line}\n");
         }
+    }
+    if let Some(note) = omitted_findings(run) {
+        put!(&mut out, "\n{note}\n");
     }
     put!(&mut out, "\nreplay: {}\n", run.replay);
     if let Some(program) = program(campaign, run) {

@@ -1,6 +1,6 @@
 //! Creates the report page of a run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
@@ -19,19 +19,32 @@ const ACKNOWLEDGED_MIN: u64 = 100;
 /// The file that holds the full fault schedule; the report shows only its beginning.
 const SCRIPT: &str = "faults.txt";
 
-/// Writes the report, and prints the findings and the report's path.
+/// Writes the report, and prints the first finding and the report's path.
 pub(super) fn write(settings: &Settings, ran: &Ran) -> io::Result<Verdict> {
     let campaign = record(settings, ran);
     let written = reports::write(&settings.report_dir, &campaign)?;
     std::fs::write(settings.report_dir.join(SCRIPT), settings.schedule.to_string())?;
-    for finding in campaign.runs().flat_map(|run| &run.findings) {
-        say(&format!("{}: {}", finding.checker, finding.message));
-        let known = finding.details.iter().filter(|line| line.starts_with(known_etcd_bugs::PREFIX));
-        known.for_each(|line| say(&format!("    {line}")));
+    for run in campaign.runs() {
+        print_findings(run);
     }
     let operations = reports::grouped(ran.operations);
     say(&format!("{}: {operations} requests; {}", campaign.verdict, written.index.display()));
     Ok(campaign.verdict)
+}
+
+/// Prints the first finding, and each known bug that could have caused any of the findings.
+fn print_findings(run: &reports::Run) {
+    let Some(first) = run.findings.first() else { return };
+    say(&format!("{}: {}", first.checker, first.message));
+    if let Some(note) = reports::omitted_findings(run) {
+        say(&note);
+    }
+    let details = run.findings.iter().flat_map(|finding| &finding.details);
+    let known: BTreeSet<&String> =
+        details.filter(|line| line.starts_with(known_etcd_bugs::PREFIX)).collect();
+    for line in known {
+        say(line);
+    }
 }
 
 fn record(settings: &Settings, ran: &Ran) -> Campaign {

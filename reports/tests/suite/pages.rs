@@ -437,3 +437,24 @@ fn a_failure_page_states_the_broken_rule_and_folds_later_findings() {
     assert!(!folded.contains("Broken rule"), "these findings have no rule");
     assert!(after.contains("cargo sim -- run stale-read --seed 1"), "the replay stays visible");
 }
+
+#[test]
+fn a_text_page_omits_later_findings_and_says_where_they_are() {
+    let campaign = campaign();
+    let scenario = &campaign.scenarios[0];
+    let mut run = scenario.runs[1].clone();
+    assert!(!failure_text(&campaign, scenario, &run).contains("later finding"));
+
+    for count in ["omitted: 1 later finding,", "omitted: 2 later findings,"] {
+        run.findings.push(Finding::new("watch", "an event is missing".into()));
+        let text = failure_text(&campaign, scenario, &run);
+        for part in ["get(k3) returned revision 167", count, "HTML page or campaign.json"] {
+            assert!(text.contains(part), "{part:?} is missing in\n{text}");
+        }
+        assert!(!text.contains("an event is missing"), "{text}");
+    }
+
+    run.story = None;
+    let note = reports::omitted_findings(&run).expect("there are later findings");
+    assert!(note.ends_with("see campaign.json"), "a run without a story has no page: {note}");
+}

@@ -180,9 +180,8 @@ fn failure(scenario: &str, run: &Run) {
         if !first.rule.is_empty() {
             say(&format!("  broken rule: {}", first.rule));
         }
-        let later = run.findings.len() - 1;
-        if later > 0 {
-            say(&format!("  and {later} later findings, which may follow from this one"));
+        if let Some(note) = reports::omitted_findings(run) {
+            say(&format!("  {note}"));
         }
     }
     say(&format!("  replay: {}", run.replay));
