@@ -13,3 +13,4 @@ mod misdirected_writes;
 mod plans;
 mod scoreboard;
 mod selections;
+mod snapshot_on_full_disk;
