@@ -19,8 +19,17 @@ mod network;
 mod pings;
 mod process;
 mod redb;
+mod row_cache;
 mod runtime;
 mod takeover;
 mod watchers;
 
 mod http2;
+
+use std::alloc::System;
+
+use tracking_allocator::Allocator;
+
+/// [`sim::World::measure_memory`] counts nothing without this allocator.
+#[global_allocator]
+static ALLOCATOR: Allocator<System> = Allocator::system();
