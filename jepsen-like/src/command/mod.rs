@@ -21,7 +21,11 @@ const HARNESS_ERROR: u8 = 3;
 /// Runs the command on a single-threaded runtime; only the checkers use other threads. Members must be started from the
 /// main thread, because the kernel kills them when the thread that started them ends.
 pub(crate) fn main() -> ExitCode {
-    let settings = match Cli::parse().command {
+    let command = match Cli::try_parse() {
+        Ok(cli) => cli.command,
+        Err(error) => return usage(&error),
+    };
+    let settings = match command {
         Command::Run(options) => options.settings(false),
         Command::Soak(options) => options.settings(true),
     };
@@ -37,6 +41,12 @@ pub(crate) fn main() -> ExitCode {
             ExitCode::from(HARNESS_ERROR)
         }
     }
+}
+
+/// Prints the help or a usage error. clap itself would exit with 2, which here means an inconclusive test.
+fn usage(error: &clap::Error) -> ExitCode {
+    drop(error.print());
+    if error.use_stderr() { ExitCode::from(HARNESS_ERROR) } else { ExitCode::SUCCESS }
 }
 
 #[expect(clippy::print_stdout, reason = "the program prints its progress")]

@@ -1,5 +1,6 @@
 //! The integration tests of this package, as one binary.
 
 mod checkers;
+mod exit_codes;
 mod history_file;
 mod jepsen_etcd;
