@@ -148,6 +148,8 @@ impl<'a> Generator<'a> {
             1 => self.knowledge.compacted - 1,
             _ => newest,
         };
+        // If the watch of all keys missed revisions, the checker would have to guess their writers.
+        let revision = revision.min(self.knowledge.watched.unwrap_or(i64::MAX));
         CompactRequest { revision: revision.max(1), physical: self.dice.percent(30) }
     }
 
@@ -323,6 +325,20 @@ mod tests {
         assert_eq!(kinds.len(), 5);
         let compactions = requests(&Mix::READS, 2_000);
         assert!(!compactions.iter().any(|request| matches!(request, Request::Compact(_))));
+    }
+
+    #[test]
+    fn no_compaction_overtakes_the_watch_of_all_keys() {
+        let highest = |watched| {
+            let knowledge = Knowledge { revision: 500, watched, ..Knowledge::default() };
+            let compact = |op| {
+                let source = Streams::new(1).source(Stream::Workload, &format!("op {op}"));
+                Generator::new(Dice::new(source), op, 8, &knowledge).compact().revision
+            };
+            (0..200_u64).map(compact).max()
+        };
+        assert_eq!(highest(None), Some(500));
+        assert_eq!(highest(Some(470)), Some(470));
     }
 
     #[test]

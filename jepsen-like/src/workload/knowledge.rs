@@ -15,6 +15,8 @@ pub struct Knowledge {
     pub revision: i64,
     /// The highest revision that was compacted on request.
     pub compacted: i64,
+    /// The last revision that the watch of all keys has received. `None` if the workload has no such watch.
+    pub watched: Option<i64>,
     /// The last known state of each key.
     pub keys: BTreeMap<Blob, KeyValue>,
     /// The latest granted leases.

@@ -114,6 +114,9 @@ impl<W: World> Watcher<W> {
         let mut watches: Vec<Watch> = Vec::new();
         let mut is_narrow = self.habit == Habit::Slow;
         let mut silent_ticks_max = SILENT_TICKS;
+        if self.habit == Habit::Complete {
+            self.recorder.knowledge(|known| known.watched = Some(known.compacted));
+        }
         for count in 0_u64.. {
             let name = format!("watcher {} stream {count}", self.number);
             let mut dice = self.machine.dice(&name);
@@ -213,6 +216,11 @@ impl<W: World> Watcher<W> {
             match self.machine.timeout(TICK, connection.responses.message()).await {
                 Ok(Ok(Some(response))) => {
                     silent = 0;
+                    if self.habit == Habit::Complete
+                        && let Some(kv) = response.events.last().and_then(|event| event.kv.as_ref())
+                    {
+                        self.recorder.knowledge(|known| known.watched = Some(kv.mod_revision));
+                    }
                     if !route(watches, connection.member, response) {
                         return "a watch was refused".to_owned();
                     }
