@@ -13,10 +13,10 @@ use detcd_api::etcdserverpb::{
 use detcd_machine::{Command, LeaseCommand, LeaseGrant, LeaseOutcome, Outcome, Requester};
 use futures_util::future::{self, Either};
 use futures_util::{Stream, StreamExt, stream};
-use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{error_mapping, guard, header, identity};
+use crate::auth::Credential;
 use crate::replica::{Replica, Unavailable};
 use crate::runtime::Runtime;
 use crate::stop::Stop;
@@ -85,10 +85,10 @@ impl<R: Runtime> LeaseService<R> {
     /// Renews a lease. The client needs write permission for all keys attached to the lease (G84).
     async fn renew(
         &self,
-        metadata: &MetadataMap,
+        credential: &Credential,
         id: i64,
     ) -> Result<LeaseKeepAliveResponse, Status> {
-        let by = identity::requester(&self.replica, metadata).await?;
+        let by = self.replica.identify(credential).await.map_err(|_| Error::InvalidAuthToken)?;
         self.replica.check_renewable(&by, id).map_err(error_mapping::auth)?;
         // Build the header before renewing. The response implies that the lease existed at the header's revision, and a
         // revision read after the renewal could already include the lease's revocation (G56).
@@ -161,14 +161,14 @@ impl<R: Runtime> Lease for LeaseService<R> {
     ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
         let needs_leader = guard::needs_leader(request.metadata().as_ref());
         let (metadata, _, requests) = request.into_parts();
-        let shared = Arc::new((self.clone(), metadata));
+        let shared = Arc::new((self.clone(), Credential::of(&metadata)));
         let (stop, stopped) = (self.stop.clone(), self.stop.clone());
         let requests = requests.take_until(Box::pin(async move { stop.stopped().await }));
         let renewals = requests.map(move |request| {
             let shared = Arc::clone(&shared);
             async move {
-                let (service, metadata) = &*shared;
-                service.renew(metadata, request?.id).await
+                let (service, credential) = &*shared;
+                service.renew(credential, request?.id).await
             }
         });
         // A stopping member answers the renewals that it has accepted. Then it ends the stream with an error, so that

@@ -21,6 +21,7 @@ const PROMOTION_RETRY: Duration = Duration::from_millis(50);
 pub struct Lessor<R: Runtime> {
     pub(super) deadlines: Deadlines<R>,
     pub(super) state: Arc<State<R>>,
+    pub(super) raft: Raft<R>,
     pub(super) local: LeaderOps<R>,
     /// Time that a new leader adds to every lease, because leases could not be renewed during the election.
     extension: Duration,
@@ -31,6 +32,7 @@ impl<R: Runtime> Clone for Lessor<R> {
         Self {
             deadlines: self.deadlines.clone(),
             state: self.state.clone(),
+            raft: self.raft.clone(),
             local: self.local.clone(),
             extension: self.extension,
         }
@@ -41,10 +43,11 @@ impl<R: Runtime> Lessor<R> {
     pub fn new(
         deadlines: Deadlines<R>,
         state: Arc<State<R>>,
+        raft: Raft<R>,
         local: LeaderOps<R>,
         extension: Duration,
     ) -> Self {
-        Self { deadlines, state, local, extension }
+        Self { deadlines, state, raft, local, extension }
     }
 
     pub fn local(&self) -> &LeaderOps<R> {
@@ -52,8 +55,8 @@ impl<R: Runtime> Lessor<R> {
     }
 
     /// Revokes expired leases whenever this member is the leader. Returns after Raft has stopped.
-    pub async fn run(&self, raft: Raft<R>) {
-        let mut metrics = raft.server_metrics();
+    pub async fn run(&self) {
+        let mut metrics = self.raft.server_metrics();
         loop {
             let led = {
                 let now = metrics.borrow_and_update();

@@ -20,6 +20,7 @@ mod expiry;
 mod lessor;
 mod pacing;
 mod renew;
+mod sole_member;
 
 pub use deadlines::Deadlines;
 pub use lessor::Lessor;

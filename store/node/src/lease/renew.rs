@@ -9,6 +9,7 @@ use openraft_rt::Instant;
 use super::deadlines::InstantOf;
 use super::expiry::Renewal;
 use super::lessor::Lessor;
+use super::sole_member;
 use crate::raft::Proposal;
 use crate::raft::leader_ops::LeaderError;
 use crate::runtime::Runtime;
@@ -109,7 +110,10 @@ impl<R: Runtime> Lessor<R> {
 
     /// Waits until this member has applied everything that was acknowledged before the call.
     async fn catch_up(&self, term: u64) -> Result<(), LeaderError> {
-        let index = self.local.read_index_in_term(term).await?;
+        let index = match sole_member::commit_index(&self.raft, term) {
+            Some(index) => index,
+            None => self.local.read_index_in_term(term).await?,
+        };
         self.state.applied(index).await;
         Ok(())
     }
@@ -119,7 +123,10 @@ impl<R: Runtime> Lessor<R> {
         // `remaining_ttl` is the lease's last checkpoint. No newer one can be waiting in the Raft log, because the
         // expiry queue would have refused this renewal while a checkpoint was in flight.
         let Some((_, remaining_ttl)) = self.known(id) else { return Ok(None) };
-        self.take_back_checkpoint(term, id, remaining_ttl).await?;
+        if remaining_ttl != 0 {
+            // This future is large and rarely needed. Boxing it keeps the future of every renewal small.
+            Box::pin(self.take_back_checkpoint(term, id)).await?;
+        }
         // Another member may already have acknowledged a revocation that this leader has not applied yet.
         self.catch_up(term).await?;
         let ttl = self.known(id).map(|(ttl, _)| ttl);
@@ -131,15 +138,7 @@ impl<R: Runtime> Lessor<R> {
 
     /// Clears the last checkpoint of a lease. Otherwise a new leader would give the lease only the time that remained
     /// at the checkpoint.
-    async fn take_back_checkpoint(
-        &self,
-        term: u64,
-        id: i64,
-        remaining_ttl: i64,
-    ) -> Result<(), LeaderError> {
-        if remaining_ttl == 0 {
-            return Ok(());
-        }
+    async fn take_back_checkpoint(&self, term: u64, id: i64) -> Result<(), LeaderError> {
         let whole = LeaseCheckpoint { id, remaining_ttl: 0 };
         let command = Command::Lease(LeaseCommand::Checkpoint(vec![whole]));
         self.local

@@ -26,8 +26,7 @@ pub(super) fn start<R: Runtime>(
         Compactor { raft: raft.clone(), local: lessor.local().clone(), state: state.clone() };
     tasks.until_stop(compact_automatically(compactor, replica.clone()));
     tasks.until_stop(async move { state.compact().await });
-    let leader = raft.clone();
-    tasks.until_stop(async move { lessor.run(leader).await });
+    tasks.until_stop(async move { lessor.run().await });
 }
 
 /// Restarts the compactor whenever a reload changes the retention.

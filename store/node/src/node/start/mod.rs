@@ -290,6 +290,7 @@ async fn assemble<R: Runtime>(
     let observer = environment.observer.clone();
     let patience = 2 * election_timeout;
     let local = LeaderOps::start(raft.clone(), links, member_id, patience, observer, &begun.tasks);
-    let lessor = Lessor::new(deadlines, state.clone(), local.clone(), election_timeout);
+    let lessor =
+        Lessor::new(deadlines, state.clone(), raft.clone(), local.clone(), election_timeout);
     Ok(Parts { raft, memberships, local, lessor, state, hub, tokens, peers, removed, log })
 }
