@@ -19,6 +19,7 @@ impl Subscription {
     /// Chooses the next read for a lagging watcher. Returns `None` if no watcher lags or the queue is full. Watchers
     /// whose next revision is compacted are cancelled here (G42).
     pub fn next_reading(&mut self) -> Option<Reading> {
+        self.feed_kept();
         while self.queue.has_room() {
             let Lagging { watcher, next } = self.queue.lagging_from(self.turn, 1).pop()?;
             let watch_id = watcher.id.watch;
@@ -30,6 +31,15 @@ impl Subscription {
             self.end_compacted(watch_id, compact_revision);
         }
         None
+    }
+
+    /// Serves further watchers from the last batch if the queue has room again, unless a compaction has reached it.
+    fn feed_kept(&mut self) {
+        if let Some((reading, batch)) = self.kept.take_if(|_| self.queue.has_room())
+            && reading.from >= self.hub.history().compact_revision()
+        {
+            self.feed(Reading { to: self.hub.revision(), ..reading }, batch);
+        }
     }
 
     /// Handles a read that failed because of a compaction: ends all lagging watchers whose next revision is compacted.
@@ -48,8 +58,8 @@ impl Subscription {
 
     /// Queues the past events in `batch` for the lagging watchers that need them, up to `batch_watchers_max` watchers
     /// and `queue_bytes_max` bytes. The watcher for which the batch was read comes first, so that at least this watcher
-    /// advances.
-    pub fn feed(&mut self, reading: Reading, batch: &Batch) {
+    /// advances. If the bytes do not suffice for all watchers, the batch is kept for the others.
+    pub fn feed(&mut self, reading: Reading, batch: Batch) {
         let Reading { watch_id, from, to } = reading;
         let through = batch.through;
         assert!(from <= through, "a reading from {from} covers only up to {through}");
@@ -58,14 +68,16 @@ impl Subscription {
         let mut bytes = 0;
         let mut caught_up = Vec::new();
         for lagging in self.queue.lagging_from(watch_id, limits.batch_watchers_max) {
+            if !(from..=through).contains(&lagging.next) {
+                continue;
+            }
             if bytes >= limits.queue_bytes_max {
+                self.kept = Some((Reading { watch_id: lagging.watcher.id.watch, from, to }, batch));
                 break;
             }
-            if (from..=through).contains(&lagging.next) {
-                let delivery = select(batch, &lagging, to);
-                bytes += delivery.as_ref().map_or(0, Delivery::bytes);
-                caught_up.push((Lagging { next: through + 1, ..lagging }, delivery));
-            }
+            let delivery = select(&batch, &lagging, to);
+            bytes += delivery.as_ref().map_or(0, Delivery::bytes);
+            caught_up.push((Lagging { next: through + 1, ..lagging }, delivery));
         }
         self.hub.hand_over(caught_up);
         self.retry_progress();

@@ -20,43 +20,44 @@ pub(super) struct Synced {
 
 type Bucket = BTreeMap<WatcherId, Synced>;
 
-/// The events of one revision, grouped by the watchers that want them.
-pub(super) type Matches = BTreeMap<WatcherId, (Arc<Watcher>, Vec<Event>)>;
+/// The events of one revision, grouped by the watchers that want them, in the order of their ids.
+pub(super) type Matches = Vec<(WatcherId, (Arc<Watcher>, Vec<Event>))>;
 
 /// The synced watchers, indexed by key range.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     keys: BTreeMap<Bytes, Bucket>,
     spans: IntervalTree<Bucket>,
-    ranges: BTreeMap<WatcherId, KeyRange>,
+    watchers: BTreeMap<WatcherId, Arc<Watcher>>,
 }
 
 impl Index {
     pub(super) fn insert(&mut self, synced: Synced) {
-        let (id, range) = (synced.watcher.id, synced.watcher.interest.range.clone());
-        let replaced = match &range {
+        let (id, watcher) = (synced.watcher.id, Arc::clone(&synced.watcher));
+        let replaced = match &watcher.interest.range {
             KeyRange::Key(key) => self.keys.entry(key.clone()).or_default().insert(id, synced),
             KeyRange::Span(span) => self.spans.entry(span).insert(id, synced),
         };
-        self.ranges.insert(id, range);
+        self.watchers.insert(id, watcher);
         assert!(replaced.is_none(), "watcher {id:?} is synced twice");
     }
 
     pub(super) fn remove(&mut self, id: WatcherId) -> Option<Synced> {
-        match self.ranges.remove(&id)? {
+        let watcher = self.watchers.remove(&id)?;
+        match &watcher.interest.range {
             KeyRange::Key(key) => {
-                let bucket = self.keys.get_mut(&key)?;
+                let bucket = self.keys.get_mut(key)?;
                 let synced = bucket.remove(&id);
                 if bucket.is_empty() {
-                    self.keys.remove(&key);
+                    self.keys.remove(key);
                 }
                 synced
             }
             KeyRange::Span(span) => {
-                let bucket = self.spans.get_mut(&span)?;
+                let bucket = self.spans.get_mut(span)?;
                 let synced = bucket.remove(&id);
                 if bucket.is_empty() {
-                    self.spans.remove(&span);
+                    self.spans.remove(span);
                 }
                 synced
             }
@@ -64,43 +65,38 @@ impl Index {
     }
 
     pub(super) fn take(&mut self) -> Vec<Synced> {
-        let ids: Vec<_> = self.ranges.keys().copied().collect();
+        let ids: Vec<_> = self.watchers.keys().copied().collect();
         ids.into_iter().filter_map(|id| self.remove(id)).collect()
     }
 
     pub(super) fn watchers(&self) -> impl Iterator<Item = Arc<Watcher>> {
-        let of = |id: &WatcherId, range: &KeyRange| {
-            let bucket = match range {
-                KeyRange::Key(key) => self.keys.get(key),
-                KeyRange::Span(span) => self.spans.get(span),
-            };
-            bucket.and_then(|bucket| bucket.get(id)).map(|synced| Arc::clone(&synced.watcher))
-        };
-        self.ranges.iter().filter_map(move |(id, range)| of(id, range))
+        self.watchers.values().cloned()
     }
 
     pub(super) fn len(&self) -> usize {
-        self.ranges.len()
+        self.watchers.len()
     }
 
     /// Finds the watchers that want events of `revision`, and the events that each of them wants.
     pub(super) fn matches(&self, revision: i64, events: &[Event]) -> Matches {
-        let mut matches = Matches::new();
+        let mut wanted: Vec<(WatcherId, &Arc<Watcher>, &Event)> = Vec::new();
+        let mut buckets: Vec<&Bucket> = Vec::new();
         for event in events {
-            let mut add = |bucket: &Bucket| {
-                for (id, synced) in bucket {
-                    if revision >= synced.from && synced.watcher.wants_kind(event.kind) {
-                        let (_, wanted) = matches
-                            .entry(*id)
-                            .or_insert_with(|| (Arc::clone(&synced.watcher), Vec::new()));
-                        wanted.push(event.clone());
-                    }
+            buckets.extend(self.keys.get(&event.kv.key));
+            self.spans.around(&event.kv.key, &mut |bucket| buckets.push(bucket));
+            for (id, synced) in buckets.drain(..).flatten() {
+                if revision >= synced.from && synced.watcher.wants_kind(event.kind) {
+                    wanted.push((*id, &synced.watcher, event));
                 }
-            };
-            if let Some(bucket) = self.keys.get(&event.kv.key) {
-                add(bucket);
             }
-            self.spans.around(&event.kv.key, &mut |bucket| add(bucket));
+        }
+        // The sort must be stable, so that the events of a watcher keep their order.
+        wanted.sort_by_key(|(id, ..)| *id);
+        let mut matches = Matches::new();
+        for same_watcher in wanted.chunk_by(|one, next| one.0 == next.0) {
+            let (id, watcher, _) = same_watcher[0];
+            let events = same_watcher.iter().map(|&(_, _, event)| event.clone()).collect();
+            matches.push((id, (Arc::clone(watcher), events)));
         }
         matches
     }

@@ -53,19 +53,6 @@ impl<V: Default> IntervalTree<V> {
         self.get_mut(span).expect("a missing span was just inserted")
     }
 
-    /// The value of exactly this range.
-    pub(super) fn get(&self, span: &Span) -> Option<&V> {
-        let mut link = self.root.as_ref();
-        while let Some(node) = link {
-            link = match span.cmp(&node.span) {
-                Ordering::Less => node.left.as_ref(),
-                Ordering::Greater => node.right.as_ref(),
-                Ordering::Equal => return Some(&node.value),
-            };
-        }
-        None
-    }
-
     pub(super) fn get_mut(&mut self, span: &Span) -> Option<&mut V> {
         let mut link = self.root.as_mut();
         while let Some(node) = link {

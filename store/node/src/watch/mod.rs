@@ -23,7 +23,7 @@
 //!
 //! When a queue has reached [`Limits::queue_bytes_max`], it accepts no more events, and its stream does not read the
 //! history. While 16 messages without events wait in a queue, its stream reads no further request. So a client that
-//! does not read its responses costs only the memory of its queue.
+//! does not read its responses costs only its queue, one read of the history, and a few groups of responses.
 //!
 //! [`Subscription`] makes the decisions for a stream and never waits. One task per stream reads the requests and sends
 //! the responses.
@@ -37,6 +37,7 @@ mod meter;
 mod queue;
 mod range;
 mod response;
+mod response_stream;
 mod roster;
 mod service;
 mod session;
@@ -49,6 +50,7 @@ pub use self::hub::{Counts, Hub, Limits, Watching};
 pub use self::queue::{Delivery, Output};
 pub use self::range::{End, KeyRange, Span};
 pub use self::response::fragments;
+pub use self::response_stream::ResponseStream;
 pub use self::service::{Member, Options, WatchService};
 pub use self::subscription::{NO_WATCHER, Subscription};
 pub use self::watcher::{Interest, Watcher, WatcherId};

@@ -56,7 +56,7 @@ pub struct Delivery {
 }
 
 impl Output {
-    fn bytes(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         match self {
             Self::Events(delivery) => delivery.bytes(),
             _ => OVERHEAD_BYTES,
@@ -192,6 +192,10 @@ impl Queue {
         state.bytes -= output.bytes();
         state.control_count -= usize::from(!output.is_events());
         Some(output)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.state().outputs.len()
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -74,10 +74,14 @@ fn wire_event(event: &Event, previous: &Previous) -> mvccpb::Event {
 
 /// Returns the revisions to fetch for the events' `prev_kv` fields; empty if the watcher did not ask for `prev_kv`.
 /// Events at or before `compact_revision` are sent without a previous value (G46).
-pub(super) fn previous_needed(delivery: &Delivery, compact_revision: i64) -> Vec<Revision> {
+pub(super) fn previous_needed(
+    delivery: &Delivery,
+    compact_revision: impl FnOnce() -> i64,
+) -> Vec<Revision> {
     if !delivery.watcher.interest.prev_kv {
         return Vec::new();
     }
+    let compact_revision = compact_revision();
     let whole = |event: &&Event| event.kv.mod_revision > compact_revision;
     delivery.events.iter().filter(whole).filter_map(|event| event.prev).collect()
 }

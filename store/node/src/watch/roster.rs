@@ -14,7 +14,7 @@ use super::watcher::Watcher;
 #[derive(Debug)]
 pub(super) struct Roster<W = Arc<Watcher>> {
     watchers: BTreeMap<i64, W>,
-    /// Start revision and id of each watcher.
+    /// Start revision and id of each watcher that has a start revision.
     starts: BTreeSet<(i64, i64)>,
     /// The watchers that want progress notifications. `true` means that the watcher got events since the last
     /// [`Roster::take_silent`].
@@ -32,7 +32,9 @@ impl<W: Deref<Target = Watcher>> Roster<W> {
         let (id, start, wants_progress) = key(&watcher);
         let replaced = self.watchers.insert(id, watcher);
         assert!(replaced.is_none(), "watcher {id} is already there");
-        self.starts.insert((start, id));
+        if start != 0 {
+            self.starts.insert((start, id));
+        }
         if wants_progress {
             self.notified.insert(id, false);
         }

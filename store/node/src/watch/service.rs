@@ -7,21 +7,21 @@ use std::time::Duration;
 use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::watch_server::Watch;
-use detcd_api::etcdserverpb::{ResponseHeader, WatchRequest, WatchResponse};
+use detcd_api::etcdserverpb::{ResponseHeader, WatchRequest};
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::hub::Hub;
+use super::response_stream::ResponseStream;
 use super::session::{Session, requires_leader};
 use crate::runtime::Runtime;
 use crate::stop::Stop;
 
-/// Capacity of the channel that carries responses from a stream's task to its connection.
-const RESPONSE_COUNT_MAX: usize = 16;
+/// Capacity of the channel that carries groups of responses from a stream's task to its connection.
+const GROUP_COUNT_MAX: usize = 8;
 
 const PROGRESS_NOTIFY_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
@@ -100,28 +100,29 @@ impl<R: Runtime> WatchService<R> {
     pub fn open(
         &self,
         metadata: MetadataMap,
-        requests: impl Stream<Item = Result<WatchRequest, Status>> + Send + Unpin + 'static,
-    ) -> Result<ReceiverStream<Result<WatchResponse, Status>>, Status> {
+        mut requests: impl Stream<Item = Result<WatchRequest, Status>> + Send + Unpin + 'static,
+    ) -> Result<ResponseStream, Status> {
         if requires_leader(&metadata) && !self.member.has_leader() {
             return Err(Error::NoLeader.into());
         }
-        let (responses, receiver) = mpsc::channel(RESPONSE_COUNT_MAX + 1);
+        let (responses, receiver) = mpsc::channel(GROUP_COUNT_MAX + 1);
         // This slot is reserved for the final status, which must reach the client even if the channel is full.
         let last_word = responses.clone().try_reserve_owned().expect("the channel is new");
-        let session = Session::new(self.clone(), metadata);
+        let mut session = Session::new(self.clone(), metadata);
         // The task ends when the client disconnects or the member stops.
         drop(R::spawn(async move {
-            if let Err(status) = session.run(requests, responses).await {
+            // `run` only borrows its arguments, because the task would reserve memory for each move of them.
+            if let Err(status) = session.run(&mut requests, &responses).await {
                 last_word.send(Err(status));
             }
         }));
-        Ok(ReceiverStream::new(receiver))
+        Ok(ResponseStream::new(receiver))
     }
 }
 
 #[tonic::async_trait]
 impl<R: Runtime> Watch for WatchService<R> {
-    type WatchStream = ReceiverStream<Result<WatchResponse, Status>>;
+    type WatchStream = ResponseStream;
 
     async fn watch(
         &self,

@@ -2,7 +2,6 @@
 //!
 //! One task serves a stream. The subscription makes all decisions, and this module does all the waiting.
 
-use std::collections::VecDeque;
 use std::future::pending;
 use std::pin::pin;
 
@@ -22,6 +21,7 @@ use super::history::{Batch, HistoryError};
 use super::queue::Output;
 use super::range::KeyRange;
 use super::response::{Previous, fragments, previous_needed, response};
+use super::response_stream::Group;
 use super::service::WatchService;
 use super::subscription::Subscription;
 use super::watcher::Interest;
@@ -31,20 +31,19 @@ use crate::stop::Stop;
 /// The task stops reading requests while this many control messages (those without events) are queued.
 const CONTROL_COUNT_MAX: usize = 16;
 
-/// Maximum number of responses sent per iteration of the `select!` loop.
-const SENT_TOGETHER_MAX: usize = 16;
+/// Maximum number of queued messages that are sent as one group.
+const GROUP_MESSAGES_MAX: usize = 128;
+/// A group takes no further message once it has this size.
+const GROUP_BYTES_MAX: usize = 64 << 10;
 
 /// Serves one Watch stream: passes requests to its `Subscription` and sends the responses.
 pub(super) struct Session<R> {
     service: WatchService<R>,
     metadata: MetadataMap,
     subscription: Subscription,
-    /// Responses that are ready to be sent: the remaining fragments of one message.
-    ready: VecDeque<WatchResponse>,
 }
 
-pub(super) type Responses = mpsc::Sender<Result<WatchResponse, Status>>;
-type Permit<'a> = mpsc::Permit<'a, Result<WatchResponse, Status>>;
+type Responses = mpsc::Sender<Group>;
 
 /// A completed read of the history.
 type Read = (Reading, Result<Batch, HistoryError>);
@@ -52,19 +51,19 @@ type Read = (Reading, Result<Batch, HistoryError>);
 impl<R: Runtime> Session<R> {
     pub(super) fn new(service: WatchService<R>, metadata: MetadataMap) -> Self {
         let subscription = service.hub.subscribe();
-        Self { service, metadata, subscription, ready: VecDeque::new() }
+        Self { service, metadata, subscription }
     }
 
     /// Serves the stream until the client disconnects, an error occurs or the member stops. If the client requires a
     /// leader, the stream also ends when the leader is lost. A client may end its request stream and still receive
     /// responses.
     pub(super) async fn run(
-        mut self,
-        mut requests: impl Stream<Item = Result<WatchRequest, Status>> + Send + Unpin,
-        responses: Responses,
+        &mut self,
+        requests: &mut (impl Stream<Item = Result<WatchRequest, Status>> + Send + Unpin),
+        responses: &Responses,
     ) -> Result<(), Status> {
         let stop = self.service.stop.clone();
-        let mut ends = pin!(ends(&responses, &stop, self.leader_lost()));
+        let mut ends = pin!(ends(responses, &stop, self.leader_lost()));
         let mut reading: Option<BoxFuture<'static, Read>> = None;
         let mut tick: Option<BoxFuture<'static, ()>> = None;
         let mut requests_open = true;
@@ -76,29 +75,30 @@ impl<R: Runtime> Session<R> {
                 tick = Some(Box::pin(R::sleep(self.service.options.interval::<R>())));
             }
             let accepts = requests_open && self.subscription.control_count() < CONTROL_COUNT_MAX;
-            let sends = !self.ready.is_empty() || !self.subscription.is_quiet();
+            let sends = !self.subscription.is_quiet();
             // Branches are polled in order. The busiest come last, so that they do not starve the others.
             tokio::select! {
-                biased;
-                end = &mut ends => return end,
-                () = finished(&mut tick) => {
-                    tick = None;
-                    self.subscription.tick();
-                }
-                request = requests.next(), if accepts => match request {
-                    Some(request) => self.accept(request.map_err(broken)?).await,
-                    None => requests_open = false,
-                },
-                (done, read) = finished(&mut reading) => {
-                    reading = None;
-                    self.feed(done, read)?;
-                }
-                permit = responses.reserve(), if sends => {
-                    let Ok(permit) = permit else { return Ok(()) };
-                    self.send(permit, &responses).await?;
-                }
-                () = self.subscription.changed() => {}
-            }
+                            biased;
+                            end = &mut ends => return end,
+                            () = finished(&mut tick) => {
+                                tick = None;
+                                self.subscription.tick();
+                            }
+                            request = requests.next(), if accepts => match request {
+                                Some(request) => self.accept(request.map_err(broken)?).await,
+                                None => requests_open = false,
+                            },
+                            (done, read) = finished(&mut reading) => {
+                                reading = None;
+                                self.feed(done, read)?;
+                            }
+                            permit = responses.reserve(), if sends => {
+                                let Ok(permit) = permit else { return Ok(()) };
+                                let group = self.next_group().await?;
+            permit.send(Ok(group));
+                            }
+                            () = self.subscription.changed() => {}
+                        }
         }
     }
 
@@ -157,7 +157,7 @@ impl<R: Runtime> Session<R> {
 
     fn feed(&mut self, reading: Reading, read: Result<Batch, HistoryError>) -> Result<(), Status> {
         match read {
-            Ok(batch) => self.subscription.feed(reading, &batch),
+            Ok(batch) => self.subscription.feed(reading, batch),
             Err(HistoryError::Compacted { compact_revision }) => {
                 self.subscription.feed_compacted(reading, compact_revision);
             }
@@ -166,48 +166,42 @@ impl<R: Runtime> Session<R> {
         Ok(())
     }
 
-    /// Sends up to `SENT_TOGETHER_MAX` responses while the channel has room.
-    async fn send(&mut self, permit: Permit<'_>, responses: &Responses) -> Result<(), Status> {
-        let mut permit = Some(permit);
-        for _ in 0..SENT_TOGETHER_MAX {
-            let Some(free) = permit.take() else { break };
-            let Some(response) = self.next_response().await? else { break };
-            free.send(Ok(response));
-            permit = responses.try_reserve().ok();
-        }
-        Ok(())
-    }
-
-    async fn next_response(&mut self) -> Result<Option<WatchResponse>, Status> {
-        if self.ready.is_empty()
-            && let Some(output) = self.subscription.pop()
-        {
-            self.ready = self.responses(output).await?;
-        }
-        Ok(self.ready.pop_front())
-    }
-
-    async fn responses(&self, output: Output) -> Result<VecDeque<WatchResponse>, Status> {
-        let (previous, fragmented) = match &output {
-            Output::Events(delivery) => {
-                self.service.hub.sent_events().inc_by(delivery.events.len() as u64);
-                let compact_revision = self.service.hub.history().compact_revision();
-                let needed = previous_needed(delivery, compact_revision);
-                (self.previous(needed).await?, delivery.watcher.interest.fragment)
+    /// Takes the next messages from the queue, and converts them to responses.
+    async fn next_group(&mut self) -> Group {
+        // Counting first ensures that the header is not older than any message of the group.
+        let count = self.subscription.queue.len().min(GROUP_MESSAGES_MAX);
+        let header = self.service.member.header();
+        let mut group: Vec<WatchResponse> = Vec::with_capacity(count);
+        let (mut bytes, mut events) = (0, 0);
+        for _ in 0..count {
+            let Some(output) = self.subscription.pop() else { break };
+            bytes += output.bytes();
+            let (needed, fragmented) = match &output {
+                Output::Events(delivery) => (
+                    previous_needed(delivery, || self.service.hub.history().compact_revision()),
+                    delivery.watcher.interest.fragment,
+                ),
+                _ => (Vec::new(), false),
+            };
+            let reads = !needed.is_empty();
+            let previous = if reads { self.previous(needed).await? } else { Previous::new() };
+            let response = response(header, output, &previous);
+            events += response.events.len() as u64;
+            if fragmented {
+                group.extend(fragments(response, self.service.member.fragment_bytes_max()));
+            } else {
+                group.push(response);
             }
-            _ => (Previous::new(), false),
-        };
-        let response = response(self.service.member.header(), output, &previous);
-        Ok(match fragmented {
-            true => fragments(response, self.service.member.fragment_bytes_max()).into(),
-            false => [response].into(),
-        })
+            // A read ends the group, because it may be slow, and `bytes` does not include the previous values.
+            if reads || bytes >= GROUP_BYTES_MAX {
+                break;
+            }
+        }
+        self.service.hub.sent_events().inc_by(events);
+        Ok(group)
     }
 
     async fn previous(&self, needed: Vec<Revision>) -> Result<Previous, Status> {
-        if needed.is_empty() {
-            return Ok(Previous::new());
-        }
         match self.service.hub.history().previous(needed).await {
             Ok(previous) => Ok(previous),
             // A compaction has removed previous values, so the events are sent without them (G46).

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use detcd_api::Error;
 
+use super::catch_up::Reading;
+use super::history::Batch;
 use super::hub::{Hub, Promise};
 use super::queue::{Output, Queue};
 use super::roster::Roster;
@@ -30,6 +32,8 @@ pub struct Subscription {
     next_id: i64,
     /// The id at which the round-robin search for the next lagging watcher starts.
     pub(super) turn: i64,
+    /// A batch that filled the queue before all watchers had it. The reading names the next watcher that needs it.
+    pub(super) kept: Option<(Reading, Batch)>,
     /// Whether a requested progress notification is deferred because a watcher lags.
     progress_awaited: bool,
 }
@@ -44,6 +48,7 @@ impl Subscription {
             ended: BTreeSet::new(),
             next_id: 0,
             turn: 0,
+            kept: None,
             progress_awaited: false,
         }
     }

@@ -8,15 +8,15 @@ use detcd_api::etcdserverpb::{RangeRequest, WatchCreateRequest, WatchRequest, Wa
 use detcd_api::mvccpb::event::EventType;
 use futures_util::{StreamExt, stream};
 use openraft_rt::Select2;
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use super::{Client, prefix_end};
 use crate::runtime::Runtime;
 use crate::stop::Stop;
+use crate::watch::ResponseStream;
 
 pub(super) struct Changes {
-    responses: ReceiverStream<Result<WatchResponse, Status>>,
+    responses: ResponseStream,
 }
 
 impl Changes {

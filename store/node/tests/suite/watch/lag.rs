@@ -155,6 +155,41 @@ async fn thousands_of_lagging_watchers_share_history_reads() {
     assert!(world.history.read_count() < 30, "{} readings", world.history.read_count());
 }
 
+/// Starts 100 watchers that need revisions 2 to 4. The events of one watcher fill the queue.
+async fn watchers_that_overflow_the_queue() -> (World, Client) {
+    let world = World::with(Limits { queue_bytes_max: 1, ..Limits::default() });
+    put_many(&world, 3).await;
+    let mut client = world.connect();
+    world.history.hold_reads();
+    for _ in 0..100 {
+        client.create(from(2, key("a")));
+    }
+    client.rest().await;
+    world.history.release_reads();
+    (world, client)
+}
+
+#[tokio::test]
+async fn watchers_share_a_history_read_although_the_queue_fills() {
+    let (world, mut client) = watchers_that_overflow_the_queue().await;
+    let responses = client.rest().await;
+    let got: Vec<_> = responses.iter().map(|one| (one.watch_id, words(&one.events))).collect();
+    let expected: Vec<_> = (0..100_i64).map(|id| (id, numbers(2..=4))).collect();
+    assert_eq!(got, expected);
+    assert_eq!(world.history.read_count(), 1);
+}
+
+#[tokio::test]
+async fn compaction_cancels_the_watchers_that_wait_for_a_shared_read() {
+    let (world, mut client) = watchers_that_overflow_the_queue().await;
+    assert_eq!(words(&client.next().await.events), numbers(2..=4));
+    let waiting = world.hub.counts().unsynced;
+    assert!(waiting > 0);
+    world.history.compact(4);
+    let canceled = client.rest().await.iter().filter(|one| one.compact_revision == 4).count();
+    assert_eq!(canceled, waiting);
+}
+
 #[tokio::test]
 async fn long_replay_does_not_starve_a_nearly_synced_watcher() {
     let world = World::with(Limits { batch_revisions_max: 10, ..Limits::default() });

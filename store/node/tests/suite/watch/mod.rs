@@ -7,4 +7,5 @@ mod lag;
 mod lifecycle;
 mod model;
 mod progress;
+mod scaling;
 mod world;

@@ -13,11 +13,10 @@ use detcd_api::etcdserverpb::{
 use detcd_api::mvccpb;
 use detcd_node::runtime::tokio::TokioRuntime;
 use detcd_node::stop::Stop;
-use detcd_node::watch::{Hub, Limits, Member, Options, WatchService};
+use detcd_node::watch::{Hub, Limits, Member, Options, ResponseStream, WatchService};
 use futures_util::future::{BoxFuture, ready};
 use futures_util::{FutureExt, StreamExt};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
@@ -153,7 +152,7 @@ impl Member for OneMember {
 
 pub(crate) struct Client {
     requests: Option<UnboundedSender<Result<WatchRequest, Status>>>,
-    responses: ReceiverStream<Result<WatchResponse, Status>>,
+    responses: ResponseStream,
 }
 
 impl Client {
