@@ -12,7 +12,7 @@ use super::{MutantError, Result, file};
 /// The folder of openraft's source, in the copied tree and in the paths of patches. Also the name of the package.
 pub(super) const FOLDER: &str = "openraft";
 /// The lines to append to the copied tree's `Cargo.toml`, so that Cargo uses the copy of openraft.
-const PATCH: &str = "\n[patch.crates-io]\nopenraft = { path = \"openraft\" }\n";
+const PATCH: &str = "\n[patch.crates-io.openraft]\npath = \"openraft\"\n";
 /// The lines that make the copy of openraft a workspace of its own, separate from the enclosing one.
 const OWN_WORKSPACE: &str = "\n[workspace]\n";
 
