@@ -20,8 +20,9 @@ use crate::runtime::Disk;
 /// metadata.
 const GROWTH_DIVISOR: u64 = 64;
 const GROWTH_BYTES_MIN: u64 = 4 << 10;
-/// A batch of this size preallocates nothing, because writing the zeros would cost more than updating the metadata.
-const LARGE_BATCH_BYTES: usize = 64 << 10;
+/// Nothing is preallocated while the average batch has at least this size. The zeros would double the written bytes
+/// and save few updates of the metadata.
+const LARGE_BATCH_BYTES: usize = 16 << 10;
 /// Zeros are written in small pieces. After one large write, Linux caches the range in large pages, and may write a
 /// whole large page again for each small batch.
 static ZEROS: [u8; 16 << 10] = [0; 16 << 10];
@@ -53,6 +54,8 @@ pub(super) struct Writer {
     tail: Tail,
     written: Written,
     buffer: Vec<u8>,
+    /// A moving average of the sizes of recent batches.
+    average_bytes: usize,
 }
 
 /// The result of writing a batch.
@@ -75,7 +78,7 @@ impl fmt::Debug for Writer {
 impl Writer {
     /// Creates a writer that appends to a recovered log.
     pub(super) fn resume(setting: Setting, segment: Segment, tail: Tail, written: Written) -> Self {
-        Self { setting, segment, tail, written, buffer: Vec::new() }
+        Self { setting, segment, tail, written, buffer: Vec::new(), average_bytes: 0 }
     }
 
     /// Creates an empty log.
@@ -178,10 +181,11 @@ impl Writer {
         let batch_end = start + self.buffer.len() as u64;
         let name = &self.segment.name;
         self.segment.file.write_at(start, &self.buffer).map_err(failed("write", name))?;
+        self.average_bytes = self.average_bytes / 4 * 3 + self.buffer.len() / 4;
         if batch_end > self.tail.allocated {
             let limit = self.setting.options.segment_bytes_max;
             let growth = (limit / GROWTH_DIVISOR).max(GROWTH_BYTES_MIN);
-            let is_small = self.buffer.len() < LARGE_BATCH_BYTES;
+            let is_small = self.average_bytes < LARGE_BATCH_BYTES;
             let wanted = if is_small { batch_end.next_multiple_of(growth).min(limit) } else { 0 };
             self.tail.allocated = wanted.max(batch_end);
             for offset in (batch_end..wanted).step_by(ZEROS.len()) {
