@@ -8,6 +8,10 @@ use detcd_ctl::failure::Failure;
 use detcd_ctl::offline::{self, cli::Cli};
 use detcd_ctl::output;
 
+/// glibc's allocator is slow with the millions of small allocations of a large snapshot's index.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     let mut given = std::env::args_os();
     // Use the name in `argv[0]`, because the tool may be called through a link named `etcdutl`.

@@ -90,6 +90,7 @@ fn hash(path: &str, revision: i64) -> Result<Hash, Failure> {
     let mut hasher = RowHasher::new(span);
     let hashed = content.rows(|revision, row| {
         if revision.main <= span.revision {
+            let row = row.to_row();
             let seen = hasher.look(&machine, revision, &row);
             hasher.take(revision, &row, seen);
         }

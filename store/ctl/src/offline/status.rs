@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use detcd_machine::Row;
 use detcd_node::etcd_format::SnapshotContent;
 
 use super::file::{SnapshotPath, damaged};
@@ -25,9 +24,9 @@ pub(super) fn status(path: &str) -> Result<Status, Failure> {
     // Like etcd, count each existing key once, and omit deleted keys.
     let mut keys = BTreeSet::new();
     let revision = content.rows(|_, row| {
-        match row {
-            Row::Value(kv) => keys.insert(kv.key.clone()),
-            Row::Tombstone { key } => keys.remove(&key),
+        match row.value {
+            Some(_) => keys.insert(row.key.to_vec()),
+            None => keys.remove(row.key),
         };
         Ok(())
     });

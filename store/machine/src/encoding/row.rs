@@ -12,6 +12,8 @@ use crate::row::{KeyValue, Revision, Row};
 
 const VALUE: u8 = 1;
 const TOMBSTONE: u8 = 2;
+/// The size of the tag, the two lengths and the metadata.
+const FIXED_BYTES: usize = 1 + 2 * 4 + 4 * 8;
 
 /// The part of a row that the index needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,6 +49,21 @@ impl<'a> RowRef<'a> {
         let value = header.map(|header| Ok((header, reader.bytes()?))).transpose()?;
         reader.end()?;
         Ok(Self { key, value })
+    }
+
+    /// Appends the stored form to `out`.
+    pub fn encode(&self, out: &mut Vec<u8>) {
+        let Some((header, value)) = self.value else {
+            out.push(TOMBSTONE);
+            return put_bytes(out, self.key);
+        };
+        out.reserve(FIXED_BYTES + self.key.len() + value.len());
+        out.push(VALUE);
+        put_bytes(out, self.key);
+        for field in [header.create_revision, header.mod_revision, header.version, header.lease] {
+            out.extend_from_slice(&field.to_le_bytes());
+        }
+        put_bytes(out, value);
     }
 
     #[must_use]
@@ -88,24 +105,9 @@ impl KeyValue {
 impl Row {
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        match self {
-            Self::Value(kv) => {
-                let mut out = Vec::with_capacity(41 + kv.key.len() + kv.value.len());
-                out.push(VALUE);
-                put_bytes(&mut out, &kv.key);
-                for field in [kv.create_revision, kv.mod_revision, kv.version, kv.lease] {
-                    out.extend_from_slice(&field.to_le_bytes());
-                }
-                put_bytes(&mut out, &kv.value);
-                out
-            }
-            Self::Tombstone { key } => {
-                let mut out = Vec::with_capacity(5 + key.len());
-                out.push(TOMBSTONE);
-                put_bytes(&mut out, key);
-                out
-            }
-        }
+        let mut out = Vec::new();
+        RowRef::from(self).encode(&mut out);
+        out
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {

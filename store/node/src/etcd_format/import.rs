@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use detcd_api::{authpb, etcdserverpb as rpc, leasepb};
 use detcd_bolt::{Bucket, Database, ReadAt};
 use detcd_machine::{
-    Alarm, AlarmKind, Import, Machine, Permission, RestoreError, Restorer, Revision, Role, Row,
-    RowHeader, User,
+    Alarm, AlarmKind, Import, Machine, Permission, RestoreError, Restorer, Revision, Role, RowRef,
+    User,
 };
 use prost::Message;
 
@@ -73,7 +73,7 @@ impl<'a> SnapshotContent<'a> {
     /// towards that revision but are not passed to `take`.
     pub fn rows(
         &self,
-        mut take: impl FnMut(Revision, Row) -> Result<(), ImportError>,
+        mut take: impl FnMut(Revision, RowRef<'_>) -> Result<(), ImportError>,
     ) -> Result<i64, ImportError> {
         let mut newest = 1;
         self.each("key", |key, value| {
@@ -89,10 +89,10 @@ impl<'a> SnapshotContent<'a> {
 
     /// Returns all metadata except the members and the log position, which a new cluster creates itself.
     pub fn state(&self) -> Result<Import, ImportError> {
-        let mut digest = 0;
+        let (mut digest, mut value) = (0, Vec::new());
         let newest = self.rows(|revision, row| {
-            let mut value = Vec::new();
-            super::encode_row((&row).into(), &mut value);
+            value.clear();
+            super::encode_row(row, &mut value);
             digest = u64::from(crc32c::crc32c_append(digest as u32, &value))
                 ^ revision.main.cast_unsigned().rotate_left(32);
             Ok(())
@@ -114,7 +114,7 @@ impl<'a> SnapshotContent<'a> {
     /// Builds the state machine from the rows of the file and `state`. Fails if the rows are inconsistent.
     pub fn machine(&self, state: Import) -> Result<Machine, ImportError> {
         let mut restorer = Restorer::new(state.into_meta())?;
-        self.rows(|revision, row| Ok(restorer.row(revision, &RowHeader::of(&row))?))?;
+        self.rows(|revision, row| Ok(restorer.row_ref(revision, row)?))?;
         Ok(restorer.finish()?)
     }
 

@@ -1,14 +1,12 @@
 //! Encodes and decodes the rows of the `key` bucket, which contains all revisions of all keys.
 
-use std::sync::Arc;
-
-use detcd_api::mvccpb;
-use detcd_machine::{Revision, Row, RowRef, ValueHeader};
-use prost::Message;
+use detcd_machine::{Revision, RowRef, ValueHeader};
+use prost::DecodeError;
 use prost::bytes::BufMut;
-use prost::encoding::{WireType, encode_key, encode_varint};
-
-use crate::wire;
+use prost::encoding::{
+    DecodeContext, WireType, check_wire_type, decode_key, decode_varint, encode_key, encode_varint,
+    int64, skip_field,
+};
 
 const REVISION_BYTES: usize = 17;
 const TOMBSTONE_MARK: u8 = b't';
@@ -79,23 +77,47 @@ fn put_integer(field: u32, value: i64, out: &mut Vec<u8>) {
 }
 
 /// Returns `None` for a placeholder row with an empty key, which only records its revision.
-pub fn decode_row(key: RowKey, value: &[u8]) -> Result<Option<Row>, prost::DecodeError> {
-    let kv = mvccpb::KeyValue::decode(value)?;
-    if kv.key.is_empty() {
-        return Ok(None);
+pub fn decode_row(row_key: RowKey, mut input: &[u8]) -> Result<Option<RowRef<'_>>, DecodeError> {
+    let (mut key, mut value): (&[u8], &[u8]) = (&[], &[]);
+    let mut header = ValueHeader { create_revision: 0, mod_revision: 0, version: 0, lease: 0 };
+    while !input.is_empty() {
+        let (field, kind) = decode_key(&mut input)?;
+        let context = DecodeContext::default();
+        match field {
+            1 => key = take_bytes(field, kind, &mut input)?,
+            2 => int64::merge(kind, &mut header.create_revision, &mut input, context)?,
+            3 => int64::merge(kind, &mut header.mod_revision, &mut input, context)?,
+            4 => int64::merge(kind, &mut header.version, &mut input, context)?,
+            5 => value = take_bytes(field, kind, &mut input)?,
+            6 => int64::merge(kind, &mut header.lease, &mut input, context)?,
+            _ => skip_field(kind, field, &mut input, context)?,
+        }
     }
-    Ok(Some(if key.is_tombstone {
-        Row::Tombstone { key: kv.key }
-    } else {
-        Row::Value(Arc::new(wire::key_value_from(kv)))
-    }))
+    let row = RowRef { key, value: (!row_key.is_tombstone).then_some((header, value)) };
+    Ok((!key.is_empty()).then_some(row))
+}
+
+fn take_bytes<'a>(
+    field: u32,
+    kind: WireType,
+    input: &mut &'a [u8],
+) -> Result<&'a [u8], DecodeError> {
+    check_wire_type(WireType::LengthDelimited, kind)?;
+    let mut content = *input;
+    decode_varint(&mut content)?;
+    skip_field(kind, field, input, DecodeContext::default())?;
+    Ok(&content[..content.len() - input.len()])
 }
 
 #[cfg(test)]
 mod tests {
+    use detcd_api::mvccpb;
+    use detcd_machine::Row;
     use proptest::prelude::*;
+    use prost::Message;
 
     use super::*;
+    use crate::wire;
 
     proptest! {
         #[test]
@@ -127,6 +149,25 @@ mod tests {
             let mut bytes = Vec::new();
             encode_row(row, &mut bytes);
             prop_assert_eq!(bytes, message.encode_to_vec());
+        }
+
+        #[test]
+        fn a_row_is_decoded_as_the_generated_message_even_if_it_is_damaged(
+            key: [u8; 3], value: [u8; 5], numbers: [i64; 4], damage: Option<(prop::sample::Index, u8)>,
+        ) {
+            let [create_revision, mod_revision, version, lease] = numbers.map(|number| number >> (number & 63));
+            let header = ValueHeader { create_revision, mod_revision, version, lease };
+            let mut bytes = Vec::new();
+            encode_row(RowRef { key: &key, value: Some((header, &value)) }, &mut bytes);
+            if let Some((place, byte)) = damage {
+                *place.get_mut(&mut bytes) = byte;
+            }
+            let expected = mvccpb::KeyValue::decode(&*bytes).ok().map(|kv| {
+                (!kv.key.is_empty()).then(|| Row::Value(wire::key_value_from(kv).into()))
+            });
+            let row_key = RowKey { revision: Revision::default(), is_tombstone: false };
+            let decoded = decode_row(row_key, &bytes).ok().map(|row| row.map(|row| row.to_row()));
+            prop_assert_eq!(decoded, expected);
         }
 
         #[test]

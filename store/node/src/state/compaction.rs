@@ -13,6 +13,8 @@ use crate::runtime::Runtime;
 const COLLECTED_MAX: usize = 4_000_000;
 /// Without `--compaction-batch-limit`, one step removes this many chunks of rows.
 const CHUNKS_PER_STEP: usize = 5;
+/// After this many removals, the compaction waits for their commit. A larger backlog would delay writes.
+const UNCOMMITTED_MAX: usize = 20_000;
 
 /// Rows that the index has dropped, but that are still in the database.
 #[derive(Default)]
@@ -90,7 +92,14 @@ impl<R: Runtime> State<R> {
         });
         let removals = sorted.await.into_iter().map(|revision| Change::Remove { revision });
         let mut changes = removals.chain(completion).peekable();
+        let mut uncommitted = 0;
         while changes.peek().is_some() {
+            if uncommitted >= UNCOMMITTED_MAX {
+                // After an error, the member stops, and `compacted` reports the error.
+                let _ = self.storage.flush().await;
+                uncommitted = 0;
+            }
+            uncommitted += rows.min(UNCOMMITTED_MAX);
             self.storage.room().await;
             if !self.stage_removals(changes.by_ref().take(rows).collect(), epoch) {
                 return;

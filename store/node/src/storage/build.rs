@@ -1,20 +1,23 @@
 //! Creates a complete database in an empty directory, for example from a snapshot file.
 
 use bytes::Bytes;
-use detcd_machine::{MetaKey, Revision, Row};
+use detcd_machine::{MetaKey, Revision, RowRef};
 
-use super::cache::row_size;
-use super::database::{Database, Delta, damaged};
+use super::database::{Database, damaged};
+use super::delta::Delta;
 use super::error::Error;
 use super::last_applied::{Identity, Mark};
 use super::open::{STATE_FILE, new_name, publish};
+use super::value_checksum::seal_row;
 use crate::runtime::Disk;
 
 /// Maximum number of row bytes written between two syncs. The limit saves memory, because the database keeps a record
 /// of every page that was written since the last sync.
 const UNSYNCED_BYTES_MAX: usize = 32 << 20;
-/// Size of the database cache in bytes.
-const CACHE_BYTES: usize = 64 << 20;
+/// Rows are written in chunks of this size.
+const CHUNK_BYTES: usize = 1 << 20;
+/// Size of the database cache in bytes. Appending needs only the last pages.
+const CACHE_BYTES: usize = 4 << 20;
 
 /// A database under construction. It is marked as if it had been installed from a leader's snapshot, because only then
 /// may a member start with a database that is ahead of its log. [`finish`](Self::finish) gives the file its final name.
@@ -22,7 +25,8 @@ pub struct StateBuilder<'a> {
     disk: &'a dyn Disk,
     database: Database,
     delta: Delta,
-    bytes: usize,
+    unwritten_bytes: usize,
+    unsynced_bytes: usize,
 }
 
 impl<'a> StateBuilder<'a> {
@@ -34,7 +38,7 @@ impl<'a> StateBuilder<'a> {
         }
         let database = Database::create(disk, &new_name(0), CACHE_BYTES)?;
         database.initialize(identity)?;
-        Ok(Self { disk, database, delta: Delta::default(), bytes: 0 })
+        Ok(Self { disk, database, delta: Delta::default(), unwritten_bytes: 0, unsynced_bytes: 0 })
     }
 
     pub fn meta(&mut self, meta: impl IntoIterator<Item = (MetaKey, Bytes)>) {
@@ -42,13 +46,18 @@ impl<'a> StateBuilder<'a> {
     }
 
     /// Adds a row. Rows must be added in the order of their revisions.
-    pub fn row(&mut self, revision: Revision, row: Row) -> Result<(), Error> {
-        self.bytes += row_size(&row);
-        self.delta.rows.insert(revision, Some(row));
-        if self.bytes >= UNSYNCED_BYTES_MAX {
+    pub fn row(&mut self, revision: Revision, row: RowRef<'_>) -> Result<(), Error> {
+        let mut sealed = Vec::new();
+        seal_row(&revision.to_bytes(), row, &mut sealed);
+        self.unwritten_bytes += sealed.len();
+        self.delta.sealed.push((revision, sealed));
+        if self.unwritten_bytes >= CHUNK_BYTES {
             self.database.write(&std::mem::take(&mut self.delta))?;
+            self.unsynced_bytes += std::mem::take(&mut self.unwritten_bytes);
+        }
+        if self.unsynced_bytes >= UNSYNCED_BYTES_MAX {
             self.database.sync()?;
-            self.bytes = 0;
+            self.unsynced_bytes = 0;
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! Caches rows that are likely to be read again.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 
 use detcd_machine::{KeyValue, Revision, Row};
@@ -66,11 +67,12 @@ impl Cache {
 
     pub(super) fn insert(&mut self, revision: Revision, row: Row) {
         let size = slot_size(&row);
-        if size > self.bytes_max || self.rows.contains_key(&revision) {
+        if size > self.bytes_max {
             return;
         }
+        let Entry::Vacant(slot) = self.rows.entry(revision) else { return };
         self.bytes += size;
-        self.rows.insert(revision, Slot { row, touched: false });
+        slot.insert(Slot { row, touched: false });
         self.ring.push_back(revision);
         while self.bytes > self.bytes_max {
             self.advance();
@@ -94,13 +96,11 @@ impl Cache {
     /// Advances the clock hand by one entry, and evicts that row unless it was read recently.
     fn advance(&mut self) {
         let revision = self.ring.pop_front().expect("every cached row is in the ring");
-        let Some(slot) = self.rows.get_mut(&revision) else { return };
-        if slot.touched {
-            slot.touched = false;
+        let Entry::Occupied(mut slot) = self.rows.entry(revision) else { return };
+        if std::mem::take(&mut slot.get_mut().touched) {
             self.ring.push_back(revision);
         } else {
-            self.bytes -= slot_size(&slot.row);
-            self.rows.remove(&revision);
+            self.bytes -= slot_size(&slot.remove().row);
         }
     }
 }

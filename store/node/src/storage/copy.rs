@@ -7,7 +7,8 @@ use detcd_machine::Revision;
 use tokio::sync::OwnedMutexGuard;
 
 use super::checksum::Checksum;
-use super::database::{Database, Delta};
+use super::database::Database;
+use super::delta::Delta;
 use super::error::Error;
 use super::last_applied::Mark;
 use super::open::{self, new_name};
@@ -114,8 +115,8 @@ impl<R: Runtime> Copy<R> {
             let (revision, stored) = entry?;
             bytes += stored.len();
             self.last = Some(revision);
-            delta.copied.push((revision, stored));
-            if delta.copied.len() == sizes.chunk_rows || bytes >= sizes.chunk_bytes {
+            delta.sealed.push((revision, stored));
+            if delta.sealed.len() == sizes.chunk_rows || bytes >= sizes.chunk_bytes {
                 left = Left::More;
                 break;
             }
@@ -173,7 +174,7 @@ impl<R: Runtime> Copy<R> {
     }
 
     fn write(&mut self, delta: &Delta, bytes: usize) -> Result<(), Error> {
-        if delta.rows.is_empty() && delta.copied.is_empty() {
+        if delta.rows.is_empty() && delta.sealed.is_empty() {
             return Ok(());
         }
         self.target.write(delta).map_err(Error::in_unused_file)?;

@@ -11,20 +11,15 @@
 //! synced freelist. If a page does not match the last commit, the file cannot be used, because two-phase commits leave
 //! no older state to return to.
 
-use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use bytes::Bytes;
-use detcd_machine::{MetaKey, Revision, Row};
-use redb::{
-    ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition, WriteTransaction,
-};
+use redb::{ReadableDatabase, ReadableTableMetadata, TableDefinition, WriteTransaction};
 
 use super::catch_panic::guarded;
 use super::checksum::Checksum;
+use super::delta::{Content, Delta};
 use super::error::Error;
 use super::file::RedbFile;
 use super::last_applied::{Identity, Mark};
@@ -57,17 +52,6 @@ pub(super) struct Database {
     doomed: AtomicBool,
     file: Arc<dyn File>,
     name: String,
-}
-
-/// The changes of one commit. Only the last change of each item is kept.
-#[derive(Debug, Default)]
-pub(super) struct Delta {
-    /// The rows to write. `None` removes the row.
-    pub(super) rows: BTreeMap<Revision, Option<Row>>,
-    /// Already encoded rows that a defragmentation copies from the old database. They are appended after `rows`.
-    pub(super) copied: Vec<(Revision, Vec<u8>)>,
-    /// The metadata values to write. `None` removes the value.
-    pub(super) meta: BTreeMap<MetaKey, Option<Bytes>>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -138,7 +122,7 @@ impl Database {
     /// Writes `delta`, which becomes durable with the next [`Self::commit`].
     pub(super) fn write(&self, delta: &Delta) -> Result<(), Error> {
         let write = self.begin_write(redb::Durability::None)?;
-        self.apply(&write, delta, None).map_err(self.error("write"))?;
+        delta.apply(&write, None).map_err(self.error("write"))?;
         write.commit().map_err(self.error("write"))
     }
 
@@ -146,7 +130,10 @@ impl Database {
     pub(super) fn commit(&self, delta: &Delta, mark: &Mark) -> Result<Size, Error> {
         let mut write = self.begin_write(redb::Durability::Immediate)?;
         write.set_two_phase_commit(true);
-        let stored = self.apply(&write, delta, Some(mark)).map_err(self.error("commit"))?;
+        let stored = delta.apply(&write, Some(mark)).map_err(self.error("commit"))?;
+        // This reader makes redb free the replaced pages in the next commit. Otherwise redb would free them in an extra
+        // commit in memory, after which each cache miss locks all 131 write buffers and large reads slow down.
+        let _reader = self.begin_read()?;
         write.commit().map_err(self.error("commit"))?;
         Ok(Size { total: self.len()?, stored })
     }
@@ -219,26 +206,6 @@ impl Database {
         Ok(write)
     }
 
-    /// Applies `delta` and `mark` in a transaction, and returns the new total size of keys and values.
-    fn apply(
-        &self,
-        write: &WriteTransaction,
-        delta: &Delta,
-        mark: Option<&Mark>,
-    ) -> Result<u64, redb::Error> {
-        // Keep only one table open at a time. `open_table` can panic on a corrupt file. A second open table would then
-        // panic again while it is dropped, and a double panic aborts the process.
-        let (mut content, has_sum) = Content::read(&write.open_table(ABOUT)?)?;
-        apply_rows(write, delta, &mut content)?;
-        apply_meta(write, &delta.meta, &mut content)?;
-        let mut about = write.open_table(ABOUT)?;
-        content.write(&mut about, has_sum)?;
-        if let Some(mark) = mark {
-            about.insert(MARK, &*value_checksum::seal(MARK.as_bytes(), &mark.encode()))?;
-        }
-        Ok(content.stored)
-    }
-
     /// Converts any of redb's error types to an error that names the file and the operation.
     pub(super) fn error<E: Into<redb::Error>>(
         &self,
@@ -268,112 +235,6 @@ impl Drop for Database {
         }) {
             tracing::error!(%error, "closing the database failed");
         }
-    }
-}
-
-/// Removes rows first and then appends the new ones. New rows always have the highest revisions, so redb can append
-/// them without a search.
-fn apply_rows(
-    write: &WriteTransaction,
-    Delta { rows, copied, .. }: &Delta,
-    content: &mut Content,
-) -> Result<(), redb::Error> {
-    let mut history = write.open_table(HISTORY)?;
-    for (revision, _) in rows.iter().filter(|(_, row)| row.is_none()) {
-        let key = revision.to_bytes();
-        if let Some(old) = history.remove(&key)? {
-            content.remove(&key, old.value());
-        }
-    }
-    let mut end = history.upper_bound_mut(Bound::<&[u8; 16]>::Unbounded)?;
-    for (revision, row) in rows {
-        let Some(row) = row else { continue };
-        let key = revision.to_bytes();
-        let value = value_checksum::seal(&key, &row.encode());
-        end.insert_before(&key, &*value)?;
-        content.add(&key, &value);
-    }
-    for (revision, value) in copied {
-        let key = revision.to_bytes();
-        end.insert_before(&key, &**value)?;
-        content.add(&key, value);
-    }
-    end.close()?;
-    Ok(())
-}
-
-fn apply_meta(
-    write: &WriteTransaction,
-    meta: &BTreeMap<MetaKey, Option<Bytes>>,
-    content: &mut Content,
-) -> Result<(), redb::Error> {
-    let mut table = write.open_table(META)?;
-    for (key, value) in meta {
-        let key = key.encode();
-        let Some(value) = value else {
-            if let Some(old) = table.remove(&*key)? {
-                content.remove(&key, old.value());
-            }
-            continue;
-        };
-        let value = value_checksum::seal(&key, value);
-        if let Some(old) = table.insert(&*key, &*value)? {
-            content.remove(&key, old.value());
-        }
-        content.add(&key, &value);
-    }
-    Ok(())
-}
-
-/// Totals over all stored keys and values. Each change updates them.
-#[derive(Debug, Clone, Copy, Default)]
-struct Content {
-    /// Total size of keys and values in bytes.
-    stored: u64,
-    sum: Checksum,
-}
-
-impl Content {
-    /// Reads the totals of the last commit, and whether the file has a checksum.
-    fn read(about: &redb::Table<'_, &str, &[u8]>) -> Result<(Self, bool), redb::Error> {
-        let number = |name: &str| -> Result<Option<[u8; 8]>, redb::Error> {
-            let Some(value) = about.get(name)? else { return Ok(None) };
-            let bytes = value_checksum::unseal(name.as_bytes(), value.value());
-            let bytes = bytes.and_then(|bytes| bytes.try_into().ok());
-            bytes
-                .map(Some)
-                .ok_or_else(|| redb::Error::Corrupted(format!("the {name} is not a number")))
-        };
-        let stored = number(STORED)?.map(u64::from_le_bytes);
-        let stored =
-            stored.ok_or_else(|| redb::Error::Corrupted("no count of stored bytes".to_owned()))?;
-        let sum = number(SUM)?.map(Checksum::from_bytes);
-        Ok((Self { stored, sum: sum.unwrap_or_default() }, sum.is_some()))
-    }
-
-    fn write(
-        self,
-        about: &mut redb::Table<'_, &str, &[u8]>,
-        has_sum: bool,
-    ) -> Result<(), redb::Error> {
-        about.insert(
-            STORED,
-            &*value_checksum::seal(STORED.as_bytes(), &self.stored.to_le_bytes()),
-        )?;
-        if has_sum {
-            about.insert(SUM, &*value_checksum::seal(SUM.as_bytes(), &self.sum.to_bytes()))?;
-        }
-        Ok(())
-    }
-
-    fn add(&mut self, key: &[u8], sealed: &[u8]) {
-        self.stored += (key.len() + sealed.len()) as u64;
-        self.sum.add(Checksum::of(sealed));
-    }
-
-    fn remove(&mut self, key: &[u8], sealed: &[u8]) {
-        self.stored = self.stored.saturating_sub((key.len() + sealed.len()) as u64);
-        self.sum.remove(Checksum::of(sealed));
     }
 }
 

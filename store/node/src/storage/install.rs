@@ -6,7 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use detcd_machine::{MetaKey, Revision, Row};
 
-use super::database::{Database, Delta, io_error};
+use super::database::{Database, io_error};
+use super::delta::Delta;
 use super::error::{Error, SnapshotError};
 use super::last_applied::Mark;
 use super::open::{self, new_name};

@@ -38,6 +38,7 @@ mod checksum;
 mod copy;
 mod database;
 mod defragment;
+mod delta;
 mod error;
 mod file;
 mod flusher;

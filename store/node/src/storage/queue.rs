@@ -8,7 +8,7 @@ use openraft_rt::Instant;
 
 use super::Options;
 use super::cache::{ROW_OVERHEAD, row_size};
-use super::database::Delta;
+use super::delta::Delta;
 use super::last_applied::Mark;
 
 /// The changes of one call to `stage`, which become durable together.
@@ -46,15 +46,11 @@ pub(super) struct Flush {
 impl Flush {
     /// Merges the changes of all batches.
     pub(super) fn into_delta(self) -> Delta {
-        let mut delta = Delta::default();
+        let (mut delta, mut rows) = (Delta::default(), Vec::new());
         for change in self.batches.into_iter().flat_map(|batch| batch.changes) {
             match change {
-                Change::Put { revision, row } => {
-                    delta.rows.insert(revision, Some(row));
-                }
-                Change::Remove { revision } => {
-                    delta.rows.insert(revision, None);
-                }
+                Change::Put { revision, row } => rows.push((revision, Some(row))),
+                Change::Remove { revision } => rows.push((revision, None)),
                 Change::SetMeta { key, value } => {
                     delta.meta.insert(key, Some(value));
                 }
@@ -63,7 +59,10 @@ impl Flush {
                 }
             }
         }
-        delta
+        // A row that is put and then removed occurs twice. Only its removal is kept.
+        rows.sort_by_key(|(revision, row)| (*revision, row.is_some()));
+        rows.dedup_by_key(|(revision, _)| *revision);
+        Delta { rows: rows.into_iter().collect(), ..delta }
     }
 }
 

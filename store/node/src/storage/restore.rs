@@ -4,7 +4,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use detcd_machine::{Machine, MetaKey, RestoreError, Restorer, Revision, Row, RowHeader};
+use detcd_machine::{Machine, MetaKey, RestoreError, Restorer, Revision, RowRef};
 
 use super::checksum::Checksum;
 use super::database::damaged;
@@ -19,7 +19,7 @@ pub trait Replay: Send + 'static {
     /// Receives a metadata value. All metadata comes before the first row.
     fn meta(&mut self, key: MetaKey, value: Bytes) -> Result<(), String>;
     /// Receives the next row, in revision order.
-    fn row(&mut self, revision: Revision, row: Row) -> Result<(), String>;
+    fn row(&mut self, revision: Revision, row: RowRef<'_>) -> Result<(), String>;
 }
 
 impl<R: Runtime> Storage<R> {
@@ -73,10 +73,12 @@ impl<T: Replay> Walk<T> {
     /// Reads the next chunk of rows.
     fn advance(mut self, rows_max: usize) -> Result<Self, Error> {
         let mut left = rows_max;
-        for entry in self.view.rows_summed(self.next, Bound::Unbounded)?.take(rows_max) {
-            let (revision, row, sum) = entry?;
-            self.sum.add(sum);
-            self.target.row(revision, row).map_err(|reason| self.view.damaged(&reason))?;
+        let take = |revision, row: RowRef<'_>, stored: &[u8]| {
+            self.sum.add(Checksum::of(stored));
+            self.target.row(revision, row).map(|()| revision)
+        };
+        for taken in self.view.map_rows(self.next, Bound::Unbounded, take)?.take(rows_max) {
+            let revision = taken?.map_err(|reason| self.view.damaged(&reason))?;
             self.next = Bound::Excluded(revision);
             self.rows += 1;
             left -= 1;
@@ -110,7 +112,7 @@ impl Replay for Rebuilding {
         Ok(())
     }
 
-    fn row(&mut self, revision: Revision, row: Row) -> Result<(), String> {
+    fn row(&mut self, revision: Revision, row: RowRef<'_>) -> Result<(), String> {
         let restorer = match &mut self.restorer {
             Some(restorer) => restorer,
             None => {
@@ -118,11 +120,7 @@ impl Replay for Rebuilding {
                 self.restorer.insert(Restorer::new(meta).map_err(text)?)
             }
         };
-        let mut header = RowHeader::of(&row);
-        // Copy the key, because the in-memory index keeps it. The decoded key shares a buffer with the value, so it
-        // would keep the whole value in memory too.
-        header.key = Bytes::copy_from_slice(&header.key);
-        restorer.row(revision, &header).map_err(text)
+        restorer.row_ref(revision, row).map_err(text)
     }
 }
 

@@ -1,11 +1,12 @@
 //! Keeps rows in memory: changes that are not durable yet, and a cache.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use detcd_machine::{Change, Revision, Row};
 
 use super::cache::Cache;
-use super::database::Delta;
+use super::delta::Delta;
 
 /// What is known in memory about the row at a revision.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,11 +63,11 @@ impl Rows {
     /// cache.
     pub(super) fn settle(&mut self, sequence: u64, delta: Delta) {
         for (revision, row) in delta.rows {
-            let pending = self.pending.get(&revision);
-            if pending.is_none_or(|pending| pending.sequence > sequence) {
+            let Entry::Occupied(pending) = self.pending.entry(revision) else { continue };
+            if pending.get().sequence > sequence {
                 continue;
             }
-            self.pending.remove(&revision);
+            pending.remove();
             match row {
                 Some(row @ Row::Value(_)) => self.cache.insert(revision, row),
                 Some(Row::Tombstone { .. }) => {}

@@ -9,7 +9,8 @@ use tokio::sync::Notify;
 
 use super::Options;
 use super::catch_panic::guarded;
-use super::database::{Database, Delta, Size};
+use super::database::{Database, Size};
+use super::delta::Delta;
 use super::error::{Error, SnapshotError};
 use super::last_applied::{Identity, Mark};
 use super::meter::StorageMeter;

@@ -4,7 +4,7 @@
 //! damaged page is detected when it is read.
 
 use bytes::{Buf, BufMut};
-use detcd_machine::Revision;
+use detcd_machine::{Revision, RowRef};
 
 const CRC_BYTES: usize = 4;
 
@@ -14,6 +14,14 @@ pub(super) fn seal(key: &[u8], payload: &[u8]) -> Vec<u8> {
     out.put_u32_le(checksum(key, payload));
     out.put_slice(payload);
     out
+}
+
+/// Replaces the content of `out` with the checksum and the encoded row.
+pub(super) fn seal_row(key: &[u8], row: RowRef<'_>, out: &mut Vec<u8>) {
+    out.resize(CRC_BYTES, 0);
+    row.encode(out);
+    let (crc, payload) = out.split_at_mut(CRC_BYTES);
+    crc.copy_from_slice(&checksum(key, payload).to_le_bytes());
 }
 
 /// Returns the payload; `None` if the checksum does not match.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use detcd_machine::{Change, KeyValue, MetaKey, Revision, Row};
+use detcd_machine::{Change, KeyValue, MetaKey, Revision, Row, RowRef};
 use detcd_node::runtime::tokio::TokioRuntime;
 use detcd_node::storage::{Mark, Position, Replay, Storage};
 
@@ -49,9 +49,9 @@ impl Replay for Model {
         Ok(())
     }
 
-    fn row(&mut self, revision: Revision, row: Row) -> Result<(), String> {
+    fn row(&mut self, revision: Revision, row: RowRef<'_>) -> Result<(), String> {
         assert!(self.rows.keys().next_back().is_none_or(|last| *last < revision));
-        self.rows.insert(revision, row);
+        self.rows.insert(revision, row.to_row());
         Ok(())
     }
 }
