@@ -1,6 +1,9 @@
 //! Receives a snapshot from the leader, in chunks.
 
+use std::time::Duration;
+
 use detcd_api::peer;
+use openraft_rt::Instant;
 use tonic::{Status, Streaming};
 
 use super::service::{PeerService, Served};
@@ -8,6 +11,9 @@ use crate::raft::PeerMeter;
 use crate::raft::inbound::{self, missing};
 use crate::runtime::Runtime;
 use crate::storage;
+
+/// The leader retries a failed transfer at least once a second, so only some failures are logged.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 impl<R: Runtime> PeerService<R> {
     /// Installs a snapshot after all its chunks have arrived undamaged.
@@ -18,15 +24,22 @@ impl<R: Runtime> PeerService<R> {
         let mut chunk = chunks.message().await?.ok_or_else(|| missing("first chunk"))?;
         let header = chunk.header.take().ok_or_else(|| missing("header"))?;
         self.local_ids.check(header.cluster_id, header.recipient)?;
-        let _one_at_a_time = self
+        let mut warned_at = self
             .receiving
-            .try_acquire()
+            .try_lock()
             .map_err(|_| Status::resource_exhausted("a snapshot is being received already"))?;
         let member = self.member()?;
         let sender = header.vote.as_ref().map_or(0, |vote| vote.node_id);
         let meters = member.replica.peer_meters().clone();
         let receiving = receive(member, header, chunk, chunks, meters.of(sender));
-        meters.received_snapshots.measure::<R, _, _>(sender, receiving).await
+        let received = meters.received_snapshots.measure::<R, _, _>(sender, receiving).await;
+        if let Err(status) = &received
+            && warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL)
+        {
+            *warned_at = Some(R::Instant::now());
+            tracing::warn!(error = status.message(), "receiving a snapshot failed");
+        }
+        received
     }
 }
 

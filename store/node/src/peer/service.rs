@@ -8,7 +8,7 @@ use detcd_api::peer::peer_server::Peer;
 use futures_util::stream::BoxStream;
 use futures_util::{StreamExt, TryStreamExt};
 use prost::Message;
-use tokio::sync::Semaphore;
+use tokio::sync::Mutex;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::recipient_check::Addressee;
@@ -34,8 +34,8 @@ pub struct PeerService<R: Runtime> {
     pub(super) local_ids: Addressee,
     /// Whether the member has no data and is bootstrapping a new cluster.
     is_founding: Arc<AtomicBool>,
-    /// Ensures that only one snapshot is received at a time.
-    pub(super) receiving: Arc<Semaphore>,
+    /// Ensures that only one snapshot is received at a time. Holds the time of the last warning about a failed one.
+    pub(super) receiving: Arc<Mutex<Option<R::Instant>>>,
 }
 
 /// The parts of a member that serve its peers.
@@ -56,7 +56,7 @@ impl<R: Runtime> PeerService<R> {
     ) -> Self {
         let (cluster_id, member_id) = ids;
         let local_ids = Addressee::new(cluster_id, member_id);
-        Self { member, local_ids, is_founding, receiving: Arc::new(Semaphore::new(1)) }
+        Self { member, local_ids, is_founding, receiving: Arc::default() }
     }
 
     pub(super) fn member(&self) -> Result<&Served<R>, Status> {

@@ -22,8 +22,8 @@ pub(super) struct OutageLog<I> {
     silences: Arc<Mutex<BTreeMap<u64, Silence<I>>>>,
     /// An outage is logged only after it has lasted this long.
     patience: Duration,
-    /// If this member sends a peer no request for longer than this, the peer's outage is timed from zero again. Time
-    /// without requests does not show that the peer is down.
+    /// A longer pause between two requests resets the start of an outage. Time without requests does not show that the
+    /// peer is down.
     pause_max: Duration,
 }
 
