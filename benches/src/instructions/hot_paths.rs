@@ -15,7 +15,9 @@ use detcd_machine::{
 use detcd_node::runtime::tokio::{DirectoryDisk, TokioRuntime};
 use detcd_node::stop::Stop;
 use detcd_node::wal::{self, Entry, Identity, Log, Position};
-use detcd_node::watch::{self, Batch, History, HistoryError, Hub, Limits, Member, WatchService};
+use detcd_node::watch::{
+    self, Batch, History, HistoryError, Hub, Limits, Member, ResponseStream, WatchService,
+};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
 use prost::Message;
@@ -27,6 +29,7 @@ use crate::failure::{Result, ensure};
 pub(super) const OPERATIONS: u64 = 2_000;
 /// With half as many keys as puts, every key is created once and overwritten once.
 const KEYS: u64 = OPERATIONS / 2;
+const OTHER_WATCHERS: usize = 20_000;
 const VALUE: &[u8] = &[b'v'; 256];
 
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
@@ -37,6 +40,8 @@ pub enum HotPath {
     Range,
     /// Publishes an event to a watcher and encodes the response.
     EventEncoding,
+    /// Creates a watcher on a stream that has 20,000 others. A pass over all watchers would multiply the count.
+    WatchCreation,
     /// Appends an entry to the write-ahead log as part of a batch.
     WalFraming,
 }
@@ -49,6 +54,7 @@ impl HotPath {
             Self::Apply => apply(operations),
             Self::Range => range(operations),
             Self::EventEncoding => runtime.block_on(encode_events(operations)),
+            Self::WatchCreation => runtime.block_on(create_watchers(operations)),
             Self::WalFraming => runtime.block_on(append(operations)),
         }
     }
@@ -105,17 +111,30 @@ fn range(operations: usize) -> Result<()> {
     Ok(())
 }
 
-async fn encode_events(operations: usize) -> Result<()> {
-    let mut machine = Machine::new();
-    let applied: Vec<_> = puts().iter().map(|put| apply_put(&mut machine, put)).collect();
+/// Opens a stream with `count` watchers of all keys.
+async fn open_watchers(count: usize) -> Result<(Hub, ResponseStream)> {
     let hub = Hub::new(Arc::new(EmptyStore), Limits::default());
     let (member, options) = (Arc::new(EmptyStore), watch::Options::default());
     let service = WatchService::<TokioRuntime>::new(hub.clone(), member, options, Stop::default());
     let create =
         WatchCreateRequest { key: "key/".into(), range_end: "key0".into(), ..Default::default() };
     let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-    let mut responses = service.open(MetadataMap::new(), stream::iter([Ok(create)]))?;
-    responses.next().await.ok_or("the watcher was not created")??;
+    let mut responses = service.open(MetadataMap::new(), stream::repeat(Ok(create)).take(count))?;
+    for _ in 0..count {
+        let response = responses.next().await.ok_or("the watch stream ended")??;
+        ensure!(response.created && !response.canceled, "a watcher was not created");
+    }
+    Ok((hub, responses))
+}
+
+async fn create_watchers(operations: usize) -> Result<()> {
+    open_watchers(OTHER_WATCHERS + operations).await.map(drop)
+}
+
+async fn encode_events(operations: usize) -> Result<()> {
+    let mut machine = Machine::new();
+    let applied: Vec<_> = puts().iter().map(|put| apply_put(&mut machine, put)).collect();
+    let (hub, mut responses) = open_watchers(1).await?;
     // Publishing many events at a time keeps tokio's task switches a small part of the count.
     for batch in applied[..operations].chunks(100) {
         batch.iter().for_each(|applied| hub.publish(applied.revision, &applied.events));

@@ -7,5 +7,4 @@ mod lag;
 mod lifecycle;
 mod model;
 mod progress;
-mod scaling;
 mod world;
