@@ -59,6 +59,7 @@ impl<T: Message> tonic::codec::Encoder for Encoder<T> {
 
     fn encode(&mut self, message: T, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
         buffer.reserve(message.encoded_len());
-        message.encode(buffer).map_err(|error| Status::internal(error.to_string()))
+        message.encode_raw(buffer);
+        Ok(())
     }
 }

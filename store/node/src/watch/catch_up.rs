@@ -67,9 +67,15 @@ impl Subscription {
         let limits = self.hub.limits();
         let mut bytes = 0;
         let mut caught_up = Vec::new();
+        // Watchers that share this batch use up their turns, until one needs another batch.
+        let mut is_in_turn = self.turn == watch_id.wrapping_add(1);
         for lagging in self.queue.lagging_from(watch_id, limits.batch_watchers_max) {
             if !(from..=through).contains(&lagging.next) {
+                is_in_turn = false;
                 continue;
+            }
+            if is_in_turn {
+                self.turn = lagging.watcher.id.watch.wrapping_add(1);
             }
             if bytes >= limits.queue_bytes_max {
                 self.kept = Some((Reading { watch_id: lagging.watcher.id.watch, from, to }, batch));

@@ -61,7 +61,7 @@ impl<W: Deref<Target = Watcher>> Roster<W> {
         self.watchers.keys().copied()
     }
 
-    /// The highest start revision of all watchers, or 0 if there are no watchers.
+    /// The highest start revision of all watchers, or 0 if no watcher has one.
     pub(super) fn latest_start(&self) -> i64 {
         self.starts.last().map_or(0, |(start, _)| *start)
     }

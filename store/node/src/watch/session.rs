@@ -78,27 +78,27 @@ impl<R: Runtime> Session<R> {
             let sends = !self.subscription.is_quiet();
             // Branches are polled in order. The busiest come last, so that they do not starve the others.
             tokio::select! {
-                            biased;
-                            end = &mut ends => return end,
-                            () = finished(&mut tick) => {
-                                tick = None;
-                                self.subscription.tick();
-                            }
-                            request = requests.next(), if accepts => match request {
-                                Some(request) => self.accept(request.map_err(broken)?).await,
-                                None => requests_open = false,
-                            },
-                            (done, read) = finished(&mut reading) => {
-                                reading = None;
-                                self.feed(done, read)?;
-                            }
-                            permit = responses.reserve(), if sends => {
-                                let Ok(permit) = permit else { return Ok(()) };
-                                let group = self.next_group().await?;
-            permit.send(Ok(group));
-                            }
-                            () = self.subscription.changed() => {}
-                        }
+                biased;
+                end = &mut ends => return end,
+                () = finished(&mut tick) => {
+                    tick = None;
+                    self.subscription.tick();
+                }
+                request = requests.next(), if accepts => match request {
+                    Some(request) => self.accept(request.map_err(broken)?).await,
+                    None => requests_open = false,
+                },
+                (done, read) = finished(&mut reading) => {
+                    reading = None;
+                    self.feed(done, read)?;
+                }
+                permit = responses.reserve(), if sends => {
+                    let Ok(permit) = permit else { return Ok(()) };
+                    let group = self.next_group().await?;
+                    permit.send(Ok(group));
+                }
+                () = self.subscription.changed() => {}
+            }
         }
     }
 
@@ -168,7 +168,7 @@ impl<R: Runtime> Session<R> {
 
     /// Takes the next messages from the queue, and converts them to responses.
     async fn next_group(&mut self) -> Group {
-        // Counting first ensures that the header is not older than any message of the group.
+        // Counting first ensures that the header's term is not older than any message of the group.
         let count = self.subscription.queue.len().min(GROUP_MESSAGES_MAX);
         let header = self.service.member.header();
         let mut group: Vec<WatchResponse> = Vec::with_capacity(count);
@@ -183,8 +183,8 @@ impl<R: Runtime> Session<R> {
                 ),
                 _ => (Vec::new(), false),
             };
-            let reads = !needed.is_empty();
-            let previous = if reads { self.previous(needed).await? } else { Previous::new() };
+            let previous = self.previous(needed).await?;
+            bytes += previous.values().map(|kv| kv.key.len() + kv.value.len()).sum::<usize>();
             let response = response(header, output, &previous);
             events += response.events.len() as u64;
             if fragmented {
@@ -192,8 +192,7 @@ impl<R: Runtime> Session<R> {
             } else {
                 group.push(response);
             }
-            // A read ends the group, because it may be slow, and `bytes` does not include the previous values.
-            if reads || bytes >= GROUP_BYTES_MAX {
+            if bytes >= GROUP_BYTES_MAX {
                 break;
             }
         }
@@ -202,6 +201,9 @@ impl<R: Runtime> Session<R> {
     }
 
     async fn previous(&self, needed: Vec<Revision>) -> Result<Previous, Status> {
+        if needed.is_empty() {
+            return Ok(Previous::new());
+        }
         match self.service.hub.history().previous(needed).await {
             Ok(previous) => Ok(previous),
             // A compaction has removed previous values, so the events are sent without them (G46).

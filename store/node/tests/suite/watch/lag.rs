@@ -206,6 +206,21 @@ async fn long_replay_does_not_starve_a_nearly_synced_watcher() {
     assert_eq!((count(0).sum::<usize>(), count(1).sum::<usize>()), (1000, 2));
 }
 
+#[tokio::test]
+async fn watchers_that_share_a_read_use_up_their_turns() {
+    let world =
+        World::with(Limits { batch_revisions_max: 10, queue_bytes_max: 1, ..Limits::default() });
+    put_many(&world, 200).await;
+    world.history.hold_reads();
+    let mut client = world.connect();
+    for start in [2; 10].into_iter().chain([200]) {
+        client.create(from(start, key("a")));
+    }
+    client.rest().await;
+    world.history.release_reads();
+    assert_eq!(client.rest().await.iter().position(|response| response.watch_id == 10), Some(10));
+}
+
 /// Applies requests as if their result arrived in a snapshot: the hub learns the new revision, but gets no events.
 fn install_snapshot(world: &World, requests: &[&[Change<'_>]]) {
     let revision = requests.iter().map(|changes| world.history.apply(changes).0).max().unwrap();

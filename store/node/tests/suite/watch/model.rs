@@ -116,7 +116,7 @@ impl Run {
             queue_bytes_max: 500,
             batch_revisions_max: 3,
             batch_bytes_max: 40,
-            batch_watchers_max: 2,
+            batch_watchers_max: 3,
         });
         let listener = |_| Listener {
             client: world.connect(),
