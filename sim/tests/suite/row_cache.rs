@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use detcd_machine::{Change, KeyValue, Revision, Row};
 use detcd_node::config::Sizes;
+use detcd_node::runtime::{Disk, Runtime};
 use detcd_node::storage::{Identity, Mark, Options, Storage};
-use openraft_rt::{AsyncRuntime, Watch};
+use futures_util::future::BoxFuture;
+use openraft_rt::Watch;
 use sim::network::NetworkOptions;
 use sim::{SimRuntime, Trace, World, run};
 
@@ -24,22 +26,29 @@ fn put(revision: Revision, value: &[u8]) -> Change {
     Change::Put { revision, row: Row::Value(Arc::new(kv)) }
 }
 
+/// Opens a storage whose commits never wait for a log.
+fn open<R: Runtime>(disk: Arc<dyn Disk>, options: Options) -> BoxFuture<'static, Storage<R>> {
+    let (_, durable) = R::Watch::channel(Some(u64::MAX));
+    let identity = Identity { cluster_id: 1, member_id: 1 };
+    Box::pin(async move {
+        Storage::open(disk, identity, options, durable).await.expect("the disk works").0
+    })
+}
+
 /// The allocated bytes of a storage after it has written `rows` rows, and after it has read them back.
 fn live_bytes(row_cache_bytes: usize, rows: usize, value_bytes: usize) -> [u64; 2] {
     run(1, move || async move {
         let world = World::new(Trace::default(), NetworkOptions::default());
         world.measure_memory();
         let host = world.host("member", "10.0.0.1");
-        let disk = Arc::new(host.disk().mount());
-        let (_log, durable) = <SimRuntime as AsyncRuntime>::Watch::channel(Some(u64::MAX));
+        let disk: Arc<dyn Disk> = Arc::new(host.disk().mount());
         let sizes = Sizes { row_cache_bytes, page_cache_bytes: 0, ..Sizes::default() };
         let options = Options { flush_interval: Duration::from_secs(1), sizes };
         let revisions: Vec<_> = (2..).take(rows).map(|main| Revision { main, sub: 0 }).collect();
 
+        let opening = open::<SimRuntime>(disk, options);
         let writing = host.spawn(async move {
-            let identity = Identity { cluster_id: 1, member_id: 1 };
-            let opened = Storage::<SimRuntime>::open(disk, identity, options, durable).await;
-            let (storage, _) = opened.expect("the disk works");
+            let storage = opening.await;
             let (mut mark, value) = (Mark::default(), vec![b'v'; value_bytes]);
             for batch in revisions.chunks(BATCH_ROWS) {
                 mark.position.index += 1;

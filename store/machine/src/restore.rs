@@ -126,21 +126,8 @@ impl Restorer {
         })
     }
 
-    pub fn row(&mut self, revision: Revision, header: &RowHeader) -> Result<(), RestoreError> {
-        self.add(revision, &header.key, header.value)
-    }
-
-    /// Like [`row`](Self::row), but the caller need not copy the row.
-    pub fn row_ref(&mut self, revision: Revision, row: RowRef<'_>) -> Result<(), RestoreError> {
-        self.add(revision, row.key, row.value.map(|(header, _)| header))
-    }
-
-    fn add(
-        &mut self,
-        revision: Revision,
-        key: &[u8],
-        value: Option<ValueHeader>,
-    ) -> Result<(), RestoreError> {
+    pub fn row(&mut self, revision: Revision, row: RowRef<'_>) -> Result<(), RestoreError> {
+        let (key, value) = (row.key, row.value.map(|(header, _)| header));
         if revision <= self.last || revision.sub < 0 {
             return Err(RestoreError::Order { previous: self.last, row: revision });
         }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use detcd_machine::{
     Change, Command, Compare, CompareResult, CompareTarget, KeyValue, Machine, MetaKey, Outcome,
-    Put, RestoreError, Restorer, Revision, Row, RowHeader, Txn,
+    Put, RestoreError, Restorer, Revision, Row, RowRef, Txn,
 };
 
 use self::support::Store;
@@ -39,7 +39,7 @@ fn tombstone() -> Row {
 fn restore(rows: &[(Revision, Row)]) -> Result<Machine, RestoreError> {
     let mut restorer = Restorer::new(meta(9))?;
     for (revision, row) in rows {
-        restorer.row_ref(*revision, row.into())?;
+        restorer.row(*revision, row.into())?;
     }
     restorer.finish()
 }
@@ -142,8 +142,10 @@ fn put_detaches_the_lease_unless_ignore_lease_is_set() {
     let keeping_value = Put { key: "k".into(), ignore_value: true, ..Put::default() };
     store.apply(&mut machine, &Command::Put(keeping_value)).outcome.unwrap();
     assert_eq!(lease_of_k(&machine, &store), 0);
-    let kept: Vec<_> =
-        store.rows().map(|(_, row)| RowHeader::of(&row).value.map(|value| value.lease)).collect();
+    let kept: Vec<_> = store
+        .rows()
+        .map(|(_, row)| RowRef::from(&row).value.map(|(header, _)| header.lease))
+        .collect();
     assert_eq!(kept, [Some(7), Some(7), Some(0)]);
 }
 

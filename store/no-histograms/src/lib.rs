@@ -3,7 +3,7 @@
 //! openraft always records histograms, although only its feature `runtime-stats` can read them. The first histogram of
 //! `base2histogram` 0.2.4 builds 26 MB of lookup tables, which is more than the rest of an idle member needs.
 //!
-//! This crate has only the items that openraft uses. detcd also works with the original.
+//! This crate has only the items that openraft uses. Projects that depend on detcd get the original, which also works.
 
 use std::fmt;
 use std::marker::PhantomData;

@@ -1,7 +1,6 @@
 //! The stored format of rows.
 //!
-//! A row consists of a tag and the key. Unless the row is a tombstone, the metadata and then the value follow. A
-//! restart reads only the part before the value.
+//! A row consists of a tag and the key. Unless the row is a tombstone, the metadata and then the value follow.
 
 use std::sync::Arc;
 
@@ -115,22 +114,6 @@ impl Row {
     }
 }
 
-impl RowHeader {
-    /// Decodes only the header of a row, so the value in `bytes` may be truncated.
-    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        let (key, value) = read_header(&mut Reader::new(bytes))?;
-        Ok(Self { key: Bytes::copy_from_slice(key), value })
-    }
-
-    #[must_use]
-    pub fn of(row: &Row) -> Self {
-        match row {
-            Row::Value(kv) => Self { key: kv.key.clone(), value: Some(kv.header()) },
-            Row::Tombstone { key } => Self { key: key.clone(), value: None },
-        }
-    }
-}
-
 fn read_header<'a>(
     reader: &mut Reader<'a>,
 ) -> Result<(&'a [u8], Option<ValueHeader>), DecodeError> {
@@ -197,8 +180,7 @@ mod tests {
         #[test]
         fn row_survives_its_encoding(row in arbitrary_row()) {
             let bytes = Bytes::from(row.encode());
-            prop_assert_eq!(Row::decode(&bytes).unwrap(), row.clone());
-            prop_assert_eq!(RowHeader::decode(&bytes).unwrap(), RowHeader::of(&row));
+            prop_assert_eq!(Row::decode(&bytes).unwrap(), row);
         }
 
         #[test]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use detcd_machine::{
     Applied, Change, Chunk, Command, KeyValue, Machine, MetaKey, Range, RangeOutcome, RangeReader,
-    Rejection, Requester, Restorer, Revision, Row, RowHeader, Rows,
+    Rejection, Requester, Restorer, Revision, Row, RowRef, Rows,
 };
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -99,8 +99,8 @@ impl Store {
         });
         let mut restorer = Restorer::new(meta).expect("stored metadata is consistent");
         for (revision, bytes) in &self.rows {
-            let header = RowHeader::decode(bytes).expect("freshly encoded bytes decode");
-            restorer.row(Revision::from_bytes(*revision), &header).expect("stored rows are valid");
+            let row = RowRef::decode(bytes).expect("freshly encoded bytes decode");
+            restorer.row(Revision::from_bytes(*revision), row).expect("stored rows are valid");
         }
         restorer.finish().expect("stored data can be restored")
     }

@@ -114,7 +114,7 @@ impl<'a> SnapshotContent<'a> {
     /// Builds the state machine from the rows of the file and `state`. Fails if the rows are inconsistent.
     pub fn machine(&self, state: Import) -> Result<Machine, ImportError> {
         let mut restorer = Restorer::new(state.into_meta())?;
-        self.rows(|revision, row| Ok(restorer.row_ref(revision, row)?))?;
+        self.rows(|revision, row| Ok(restorer.row(revision, row)?))?;
         Ok(restorer.finish()?)
     }
 

@@ -9,6 +9,7 @@
 //! confirmed its leadership, and the next leader restarts the TTL of every lease. For a lease with a checkpoint (a
 //! replicated remaining TTL), the next leader would restart only that shorter time. So the leader clears the checkpoint
 //! before it acknowledges the renewal.
+//! The only member of a cluster needs no confirmation.
 //!
 //! A revocation is only proposed in the term in which it was decided, so a decision of a former leader is never
 //! executed.

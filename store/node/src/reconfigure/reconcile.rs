@@ -48,6 +48,7 @@ impl<R: Runtime> Reconfigurer<R> {
         }
     }
 
+    /// `lease/sole_member` requires that these metrics show a new member before it becomes a voter.
     fn next_step(&self) -> Option<Steps> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();

@@ -95,7 +95,7 @@ impl<R: Runtime> State<R> {
         let mut uncommitted = 0;
         while changes.peek().is_some() {
             if uncommitted >= UNCOMMITTED_MAX {
-                // After an error, the member stops, and `compacted` reports the error.
+                // The storage reports its own failure, which stops the member.
                 let _ = self.storage.flush().await;
                 uncommitted = 0;
             }

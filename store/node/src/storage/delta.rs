@@ -12,7 +12,7 @@ use super::database::{ABOUT, HISTORY, MARK, META, STORED, SUM};
 use super::last_applied::Mark;
 use super::value_checksum;
 
-/// Removals that are at most this many revisions apart share one pass over the table.
+/// A pass that removes rows skips at most this many rows of a transaction to reach the next one.
 const GAP_MAX: i64 = 8;
 
 /// The changes of one commit. Only the last change of each item is kept.
@@ -97,10 +97,11 @@ fn remove_rows(
     Ok(())
 }
 
+/// A revision between the two could hold any number of rows, so it ends the pass.
 fn are_close(last: &Revision, next: &Revision) -> bool {
     let skipped_in_transaction =
         if next.main == last.main { next.sub - last.sub } else { next.sub };
-    next.main - last.main <= GAP_MAX && skipped_in_transaction <= GAP_MAX
+    next.main - last.main <= 1 && skipped_in_transaction <= GAP_MAX
 }
 
 fn apply_meta(

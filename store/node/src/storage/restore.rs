@@ -120,7 +120,7 @@ impl Replay for Rebuilding {
                 self.restorer.insert(Restorer::new(meta).map_err(text)?)
             }
         };
-        restorer.row_ref(revision, row).map_err(text)
+        restorer.row(revision, row).map_err(text)
     }
 }
 

@@ -6,6 +6,7 @@ mod failure;
 mod format_versions;
 mod install;
 mod lost_write;
+mod many_rows;
 mod model;
 mod power_loss;
 mod reads;
