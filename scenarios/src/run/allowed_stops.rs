@@ -3,10 +3,17 @@
 //! The code that injects such a fault adds a permission to stop (an `Excuse`). A stop without permission is a
 //! violation.
 
+use std::io::ErrorKind;
 use std::time::Duration;
 
 /// A time that is longer than any run.
 pub(super) const FOREVER: Duration = Duration::from_secs(86_400);
+
+/// Whether a member stopped because of a full disk, which only an injected fault causes. Such a stop has no time limit,
+/// because pauses and slow disks delay it.
+pub(super) fn is_full_disk(reason: &str) -> bool {
+    reason.contains(&ErrorKind::StorageFull.to_string())
+}
 
 #[derive(Debug, Clone, Copy)]
 struct Excuse {

@@ -14,6 +14,7 @@ use sim::network::NetworkOptions;
 use sim::trace::{Digest, Recording};
 use sim::{SimRuntime, Trace, World};
 
+use super::allowed_stops::is_full_disk;
 use super::discovery;
 use super::fault_log::FaultRecord;
 use super::fault_sites::{self, Calls};
@@ -347,7 +348,9 @@ impl Run {
         let mut excused_stops = 0;
         for record in &records {
             let Observation::Failed { reason } = &record.observation else { continue };
-            if self.members.allowed_stops.lock().take(record.member, record.time) {
+            if self.members.allowed_stops.lock().take(record.member, record.time)
+                || is_full_disk(reason)
+            {
                 excused_stops += 1;
             } else {
                 let message = format!(
