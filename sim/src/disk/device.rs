@@ -111,7 +111,9 @@ impl SimDisk {
     }
 
     pub fn set_faults(&self, change: impl FnOnce(&mut Faults)) {
-        change(&mut self.shared.state().faults);
+        let mut state = self.shared.state();
+        state.faults.expire(context::true_nanos());
+        change(&mut state.faults);
     }
 
     /// Like [`Self::set_faults`], but stalls and slowdowns end after `lasting`. This limit also applies to operations

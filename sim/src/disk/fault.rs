@@ -111,3 +111,14 @@ pub struct Faults {
     /// they are switched off.
     pub(super) slow_until: Option<u64>,
 }
+
+impl Faults {
+    /// Removes the stall and the slowdown if their time is over.
+    pub(super) fn expire(&mut self, now: u64) {
+        if self.slow_until.is_some_and(|until| until <= now) {
+            self.sync_stalls = Stall::default();
+            self.slowdown = 0;
+            self.slow_until = None;
+        }
+    }
+}

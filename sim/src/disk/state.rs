@@ -167,6 +167,7 @@ impl State {
 
     /// Makes the calling task wait for the simulated duration of a sync.
     pub(super) fn charge_sync(&mut self, place: Place) {
+        self.faults.expire(context::true_nanos());
         let drawn = self.draw("sync time", self.counters.syncs).duration(&self.timing.sync);
         let Stall { time, files } = &self.faults.sync_stalls;
         let (stall, everything_stalls) = (*time, files.are_all());

@@ -374,6 +374,27 @@ fn concurrent_disk_operations_are_served_sequentially() {
 }
 
 #[test]
+fn an_expired_stall_is_not_counted_and_does_not_limit_the_next_stall() {
+    run(0, || async {
+        let world = World::new(Trace::default(), NetworkOptions::default());
+        let host = world.host("n1", "10.0.0.1");
+        let second = Duration::from_secs(1);
+        for stalls_again in [false, true] {
+            host.disk()
+                .set_faults_for(second, |faults| faults.sync_stalls = Stall::new(second, ""));
+            R::sleep(2 * second).await;
+            if stalls_again {
+                host.disk().set_faults(|faults| faults.sync_stalls = Stall::new(second, ""));
+            }
+            let (mount, begin) = (host.disk().mount(), SimInstant::now());
+            host.spawn(R::blocking(move || mount.sync_dir())).await.unwrap().unwrap();
+            assert_eq!(begin.elapsed() >= second, stalls_again);
+            assert_eq!(host.disk().strikes().len(), usize::from(stalls_again));
+        }
+    });
+}
+
+#[test]
 fn a_stalled_file_does_not_delay_other_files() {
     for seed in 0..20 {
         run(seed, || async {
