@@ -5,6 +5,7 @@
 //! Fault model, in addition to the contract of [`detcd_node::runtime::Disk`]:
 //! - Killing a process loses no data, because the operating system keeps its writes.
 //! - When power is lost, each 512-byte sector written since the last sync of its file survives or not, independently.
+//!   A sector that was written several times may keep any of these versions.
 //!   A `set_len` survives completely or not at all, but an append may survive in part. Unsynced creations, renames and
 //!   removals may be lost. If one is lost, so are all later changes to the same file name.
 //! - A sync may fail. Its data can still be read but never becomes durable, not even by a later successful sync. A

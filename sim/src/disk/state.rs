@@ -238,6 +238,10 @@ impl State {
             let draw = |decision| match decision {
                 Decision::Length(part) => draw("length", file.0, part),
                 Decision::Sector(sector) => draw("sector", file.0, sector as u64),
+                Decision::Intermediate { sector, version } => {
+                    let key = key.text("version").number(file.0).number(sector as u64);
+                    streams.draw(Stream::Disk, key.number(version as u64))
+                }
             };
             stored.image.crash(Survival { per_million, draw });
         }

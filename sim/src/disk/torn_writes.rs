@@ -1,9 +1,10 @@
 //! The content of one file, now and after a power loss.
 //!
-//! A sector written since the last sync is *pending*. Only for these sectors does the image keep a second copy, the old
-//! durable content. A sync drops the copy, and a power loss may restore it.
+//! A sector written since the last sync is *pending*. Only for these sectors does the image keep older versions. A sync
+//! drops them, and a power loss may restore any of them.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::io;
 
 use crate::disk::SECTOR_BYTES;
@@ -41,6 +42,8 @@ enum Cause {
 struct Pending {
     /// The durable content, padded with zeros.
     durable: Box<[u8; SECTOR]>,
+    /// The versions between the durable and the current content, oldest first.
+    intermediate: Vec<[u8; SECTOR]>,
     /// Whether a sync failed after this sector was written. If so, later syncs do not make the sector durable unless it
     /// is written again.
     abandoned: bool,
@@ -59,6 +62,7 @@ pub(super) struct Survival<D> {
 pub(super) enum Decision {
     Length(u64),
     Sector(usize),
+    Intermediate { sector: usize, version: usize },
 }
 
 impl Image {
@@ -116,19 +120,22 @@ impl Image {
         self.current.resize(len, 0);
     }
 
-    /// Saves the durable content before a sector changes.
+    /// Saves the content of a sector before it changes.
     fn touch(&mut self, sector: usize) {
-        let start = sector * SECTOR;
-        let (current, durable_len) = (&self.current, self.durable_len);
-        let pending = self.pending.entry(sector).or_insert_with(|| {
-            let mut durable = Box::new([0; SECTOR]);
-            let end = (start + SECTOR).min(current.len()).min(durable_len);
-            if start < end {
-                durable[..end - start].copy_from_slice(&current[start..end]);
+        match self.pending.entry(sector) {
+            Entry::Vacant(entry) => {
+                let synced = &self.current[..self.current.len().min(self.durable_len)];
+                let durable = Box::new(padded(synced, sector));
+                entry.insert(Pending { durable, intermediate: Vec::new(), abandoned: false });
             }
-            Pending { durable, abandoned: false }
-        });
-        pending.abandoned = false;
+            Entry::Occupied(entry) => {
+                let (pending, content) = (entry.into_mut(), padded(&self.current, sector));
+                if !pending.abandoned && pending.intermediate.last() != Some(&content) {
+                    pending.intermediate.push(content);
+                }
+                pending.abandoned = false;
+            }
+        }
     }
 
     pub(super) fn sync(&mut self) {
@@ -141,6 +148,7 @@ impl Image {
     pub(super) fn abandon(&mut self) {
         for pending in self.pending.values_mut() {
             pending.abandoned = true;
+            pending.intermediate.clear();
         }
     }
 
@@ -149,7 +157,7 @@ impl Image {
         let mut bytes = self.current.clone();
         bytes.resize(self.durable_len, 0);
         for (sector, pending) in &self.pending {
-            restore(&mut bytes, *sector, pending);
+            restore(&mut bytes, *sector, &pending.durable);
         }
         bytes
     }
@@ -160,8 +168,10 @@ impl Image {
         let differs = |(sector, pending): (&usize, &Pending)| {
             let start = sector * SECTOR;
             let current = self.current.get(start..bytes.min(start + SECTOR)).unwrap_or_default();
-            let at = current.iter().zip(pending.durable.iter()).position(|(a, b)| a != b);
-            at.map(|at| start + at)
+            let versions = pending.intermediate.iter().chain([&*pending.durable]);
+            let changes =
+                versions.filter_map(|old| current.iter().zip(old).position(|(a, b)| a != b));
+            changes.min().map(|at| start + at)
         };
         let sectors = bytes.div_ceil(SECTOR);
         let pending = self.pending.range(..sectors).find_map(differs);
@@ -175,14 +185,18 @@ impl Image {
     /// Applies a power loss. All data that survives is durable afterwards.
     pub(super) fn crash(&mut self, mut survival: Survival<impl FnMut(Decision) -> Draw>) {
         let len = self.surviving_len(&mut survival.draw);
-        self.current.resize(self.durable_len.max(self.current.len()), 0);
+        self.current.resize(len, 0);
         for (sector, pending) in std::mem::take(&mut self.pending) {
             let draw = (survival.draw)(Decision::Sector(sector));
             if pending.abandoned || !draw.chance(survival.per_million) {
-                restore(&mut self.current, sector, &pending);
+                let newest = (0..pending.intermediate.len()).rfind(|&version| {
+                    let draw = (survival.draw)(Decision::Intermediate { sector, version });
+                    draw.chance(survival.per_million)
+                });
+                let content = newest.map_or(&*pending.durable, |at| &pending.intermediate[at]);
+                restore(&mut self.current, sector, content);
             }
         }
-        self.current.resize(len, 0);
         self.durable_len = len;
         self.lengths.clear();
     }
@@ -213,6 +227,9 @@ impl Image {
         self.current[offset] ^= mask;
         if let Some(pending) = self.pending.get_mut(&(offset / SECTOR)) {
             pending.durable[offset % SECTOR] ^= mask;
+            for version in &mut pending.intermediate {
+                version[offset % SECTOR] ^= mask;
+            }
         }
     }
 
@@ -235,11 +252,20 @@ impl Image {
     }
 }
 
-fn restore(bytes: &mut [u8], sector: usize, pending: &Pending) {
+/// A sector of `bytes`, padded with zeros.
+fn padded(bytes: &[u8], sector: usize) -> [u8; SECTOR] {
+    let rest = bytes.get(sector * SECTOR..).unwrap_or_default();
+    let count = rest.len().min(SECTOR);
+    let mut content = [0; SECTOR];
+    content[..count].copy_from_slice(&rest[..count]);
+    content
+}
+
+fn restore(bytes: &mut [u8], sector: usize, content: &[u8; SECTOR]) {
     let start = sector * SECTOR;
     let end = (start + SECTOR).min(bytes.len());
     if start < end {
-        bytes[start..end].copy_from_slice(&pending.durable[..end - start]);
+        bytes[start..end].copy_from_slice(&content[..end - start]);
     }
 }
 
@@ -328,17 +354,20 @@ mod tests {
         }
 
         #[test]
-        fn a_crash_leaves_each_sector_old_or_new(
+        fn a_crash_leaves_each_sector_in_a_version_since_the_last_sync(
             steps in proptest::collection::vec(step(), 0..20),
             seed: u64,
             per_million in 0u32..=1_000_000,
         ) {
-            let (mut image, mut current, mut durable) = perform(&steps);
+            let (mut image, _, _) = perform(&steps);
             let streams = Streams::new(seed);
             let draw = |decision| {
                 let key = match decision {
                     Decision::Length(part) => Key::of("length").number(part),
                     Decision::Sector(sector) => Key::of("sector").number(sector as u64),
+                    Decision::Intermediate { sector, version } => {
+                        Key::of("version").number(sector as u64).number(version as u64)
+                    }
                 };
                 streams.draw(Stream::Disk, key)
             };
@@ -347,12 +376,14 @@ mod tests {
             let legal = legal_lengths(&steps);
             prop_assert!(legal.iter().any(|range| range.contains(&len)), "{} of {:?}", len, legal);
             prop_assert_eq!(image.durable(), image.current());
-            current.resize(len, 0);
-            durable.resize(len, 0);
+            let synced = steps.iter().rposition(|step| matches!(step, Step::Sync)).unwrap_or(0);
+            let mut versions: Vec<Vec<u8>> =
+                (synced..=steps.len()).map(|done| perform(&steps[..done]).1).collect();
+            versions.iter_mut().for_each(|version| version.resize(len, 0));
             for sector in 0..len.div_ceil(SECTOR) {
                 let range = sector * SECTOR..len.min((sector + 1) * SECTOR);
                 let found = &image.current()[range.clone()];
-                prop_assert!(found == &current[range.clone()] || found == &durable[range]);
+                prop_assert!(versions.iter().any(|version| found == &version[range.clone()]));
             }
         }
     }

@@ -55,6 +55,32 @@ fn any_subset_of_unsynced_sectors_may_survive_a_power_loss() {
 }
 
 #[test]
+fn any_version_of_a_sector_since_the_sync_may_survive_a_power_loss() {
+    let mut survived = [false; 5];
+    for seed in 0..400 {
+        let disk = disk(seed);
+        let file = prepared(&disk);
+        for version in 2..=4 {
+            file.write_at(0, &[version; 512]).unwrap();
+        }
+        disk.power_loss();
+        let bytes = disk.current_bytes("f").unwrap();
+        assert_eq!(bytes[..512], [bytes[0]; 512]);
+        survived[usize::from(bytes[0])] = true;
+    }
+    assert_eq!(survived, [false, true, true, true, true]);
+}
+
+#[test]
+fn a_byte_that_was_changed_and_changed_back_is_at_risk() {
+    let disk = disk(1);
+    let file = prepared(&disk);
+    file.write_at(7, &[2]).unwrap();
+    file.write_at(7, &[1]).unwrap();
+    assert_eq!(disk.at_risk("f", 512), Some(7));
+}
+
+#[test]
 fn a_kill_loses_nothing_and_makes_old_handles_fail() {
     let disk = disk(1);
     let file = prepared(&disk);
