@@ -139,6 +139,12 @@ impl Pipe {
             || self.segments.back().is_some_and(|segment| segment.arrival == Arrival::Held)
     }
 
+    /// Whether a closed reader answers with a reset. Only data causes one, and not while it waits behind a cut link.
+    /// Data in a silent pipe never arrives, so there the reset stands in for the writer's retransmission timeout.
+    pub(super) fn causes_reset(&self) -> bool {
+        self.segments.front().is_some_and(|first| self.is_silent || first.arrival != Arrival::Held)
+    }
+
     /// Caps all scheduled arrival times at `latest`. Returns whether any of them changed.
     pub(super) fn hasten(&mut self, latest: u64) -> bool {
         let mut is_changed = false;

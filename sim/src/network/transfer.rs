@@ -116,8 +116,7 @@ impl State {
     pub(super) fn refuse(&mut self, id: u64, side: Side, at: u64, wakers: &mut Wakers) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let is_gone = connection.end(side).status != Status::Open;
-        // Only data causes a reset. The end of the stream (FIN) does not.
-        if is_gone && !connection.pipe_from(side.other()).segments.is_empty() {
+        if is_gone && connection.pipe_from(side.other()).causes_reset() {
             self.send_reset(id, side, at, wakers);
         }
     }
@@ -196,10 +195,11 @@ impl State {
         }
         connection.end(side).status = Status::Closed;
         let incoming = connection.pipe_from(side.other());
+        let causes_reset = incoming.causes_reset();
         match incoming.segments.back().map(|last| last.arrival) {
             Some(Arrival::At(at)) => self.send_reset(id, side, at.max(now), wakers),
-            Some(Arrival::Held) => self.send_reset(id, side, now, wakers),
-            None => {}
+            Some(Arrival::Held) if causes_reset => self.send_reset(id, side, now, wakers),
+            Some(Arrival::Held) | None => {}
         }
         self.send_end(id, side, wakers);
         self.forget_if_over(id);

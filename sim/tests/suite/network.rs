@@ -250,6 +250,26 @@ fn a_reset_that_was_lost_in_a_cut_link_is_repeated_after_it_is_healed() {
 }
 
 #[test]
+fn data_behind_a_cut_link_causes_a_reset_only_after_the_link_is_healed() {
+    simulate(|pair| async move {
+        let (mut client, mut server) = pair.connect().await;
+        pair.cut();
+        client.write_all(b"x").await.unwrap();
+        server.write_all(b"y").await.unwrap();
+        drop(server);
+        // Healing the opposite direction does not deliver the data either.
+        pair.world.network().cut(pair.server.id(), pair.client.id());
+        pair.world.network().heal(pair.server.id(), pair.client.id());
+        R::sleep(SECOND).await;
+        assert_eq!(client.read_u8().await.unwrap(), b'y');
+        assert_eq!(client.read_u8().await.unwrap_err().kind(), ErrorKind::UnexpectedEof);
+        pair.heal();
+        R::sleep(SECOND).await;
+        assert_eq!(client.read_u8().await.unwrap_err().kind(), ErrorKind::ConnectionReset);
+    });
+}
+
+#[test]
 fn a_vanished_host_leaves_its_peers_half_open_until_it_is_back() {
     simulate(|pair| async move {
         let (mut client, server) = pair.connect().await;
