@@ -120,6 +120,12 @@ mod tests {
     }
 
     #[test]
+    fn a_restart_is_skipped_if_no_selected_member_is_down() {
+        let ran = ran("at 1s kill 1\nat 2s restart 2\nat 3s restart all");
+        assert_eq!(ran.spared["restart"]["no selected member was down"], 1);
+    }
+
+    #[test]
     fn completed_membership_changes_and_requests_count_as_steps_but_not_as_faults() {
         let ran =
             ran("at 1s add-member\nat 2s compact\nat 2s hash all\nat 3s move-leader follower");

@@ -78,11 +78,7 @@ impl Steps {
             Action::Link(fault) => self.hit_links(fault, dice).await,
             Action::Membership(change) => self.membership(change, dice).await,
             Action::Upkeep(who, upkeep) => self.upkeep(who, *upkeep, dice).await,
-            Action::Restart(who) => {
-                for member in self.selector.resolve(who, dice).await {
-                    self.members.processes.restart(member);
-                }
-            }
+            Action::Restart(who) => self.restart(who, dice).await,
             Action::Reload(who, reload) => self.reload(who, *reload, dice).await,
             Action::Heal => healing::heal_links(&self.members),
             Action::Compact { keep } => self.compact(*keep).await,
@@ -96,6 +92,16 @@ impl Steps {
                 }
             }
             Action::Serves { via, within } => self.serves(via.as_ref(), *within, dice).await,
+        }
+    }
+
+    async fn restart(&mut self, who: &Who, dice: &mut Dice) {
+        let selected = self.selector.resolve(who, dice).await;
+        if selected.iter().all(|member| self.members.is_up(*member)) {
+            self.members.steps.count_skipped(OtherKind::Restart, "no selected member was down");
+        }
+        for member in selected {
+            self.members.processes.restart(member);
         }
     }
 
