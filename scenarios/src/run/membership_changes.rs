@@ -217,6 +217,13 @@ struct Working {
 
 impl Working {
     async fn carry_out(&mut self, order: &Order) {
+        if let Order::Promote(member) = *order
+            && !self.changes.members.roster.is_learner(member)
+        {
+            let reason = format!("member {member} was not a learner");
+            self.changes.members.steps.count_skipped(order.kind(), &reason);
+            return;
+        }
         tracing::info!(target: "scenario", ?order, "membership change started");
         let end = match order {
             Order::Add { newcomer, is_learner } => self.add(newcomer, *is_learner).await,

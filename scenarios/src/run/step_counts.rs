@@ -139,6 +139,13 @@ mod tests {
     }
 
     #[test]
+    fn promoting_a_voter_is_not_a_membership_change() {
+        let ran = ran("at 1s promote 2");
+        assert_eq!(ran.spared["promote"]["member 2 was not a learner"], 1);
+        assert_eq!((ran.struck.get("promote"), ran.counts.changes), (None, 0));
+    }
+
+    #[test]
     fn fail_disk_counts_as_executed_only_if_a_call_failed() {
         let ran = ran("at 1s fail-disk leader sync\nat 3s kill 1\nat 3s fail-disk 1 read");
         assert_eq!(ran.struck["fail-disk"] + ran.spared.get("fail-disk").map_or(0, count), 2);
