@@ -10,7 +10,7 @@ use super::misdirected_writes;
 
 /// Reconnects all cut links between members, and between members and clients.
 pub(super) fn heal_links(members: &Members) {
-    members.cluster.heal_all();
+    members.links.heal_all();
     members.log.end_place(Place::Network, None);
 }
 

@@ -9,8 +9,7 @@ use sim::SimRuntime;
 use sim::network::HostId;
 
 use super::fault_log::Place;
-use super::healing;
-use super::links::Link;
+use super::links::{Link, both_directions};
 use super::steps::Steps;
 use crate::dice::Dice;
 use crate::step::{Degradation, LinkEnd, LinkFault, Who};
@@ -119,17 +118,15 @@ impl Steps {
         let faults: Vec<_> = pairs.iter().map(flapping).collect();
         drop(SimRuntime::spawn(async move {
             while world.true_time() < end && !over.is_raised() {
-                for (one, other) in &pairs {
-                    members.links.cut(*one, *other);
-                    members.links.cut(*other, *one);
+                for (fault, pair) in faults.iter().zip(&pairs) {
+                    members.links.hold(*fault, &both_directions([*pair]));
                 }
                 SimRuntime::sleep(every).await;
                 if over.is_raised() {
                     return;
                 }
-                for (one, other) in &pairs {
-                    members.links.heal(*one, *other);
-                    members.links.heal(*other, *one);
+                for fault in &faults {
+                    members.links.release(*fault, |_| true);
                 }
                 SimRuntime::sleep(every).await;
             }
@@ -184,29 +181,22 @@ impl Steps {
         let text = format!("swizzle {leaving:?}, {returning:?}");
         let fault = members.log.begin_curable(Place::Network, None, None, text);
         drop(SimRuntime::spawn(async move {
-            let others = |member: usize| members.all().filter(move |other| *other != member);
             for member in leaving {
                 if over.is_raised() {
                     return;
                 }
-                for other in others(member) {
-                    members.links.cut(member, other);
-                    members.links.cut(other, member);
-                }
+                let others = members.all().filter(|other| *other != member);
+                members.links.hold(fault, &both_directions(others.map(|other| (member, other))));
                 SimRuntime::sleep(every).await;
             }
             for member in returning {
                 if over.is_raised() {
                     return;
                 }
-                for other in others(member) {
-                    members.links.heal(member, other);
-                    members.links.heal(other, member);
-                }
+                members.links.release(fault, |link| link.touches(member));
                 SimRuntime::sleep(every).await;
             }
             if !over.is_raised() {
-                healing::heal_links(&members);
                 members.log.end(fault);
             }
         }));

@@ -6,7 +6,7 @@ use sim::World;
 use sim::cluster::{ClientHost, Cluster};
 use sim::network::{HostId, LinkOptions};
 
-use super::fault_log::Slot;
+use super::fault_log::{FaultId, Slot};
 use super::shared::Shared;
 use crate::speeds::half_open;
 use crate::step::Degradation;
@@ -32,6 +32,10 @@ impl Link {
         Self { one: self.other, other: self.one }
     }
 
+    pub(super) fn touches(self, member: usize) -> bool {
+        self.one == member || self.other == member
+    }
+
     pub(super) fn slot(self) -> Slot {
         let (low, high) = (self.one.min(self.other), self.one.max(self.other));
         if low == 0 { Slot::Link(high, low) } else { Slot::Link(low, high) }
@@ -43,17 +47,25 @@ impl Link {
     }
 }
 
-/// The controls of the links among members and clients. Clones share the list of clients.
+/// Both directions between each pair of members.
+pub(super) fn both_directions(pairs: impl IntoIterator<Item = (usize, usize)>) -> Vec<Link> {
+    let links = pairs.into_iter().map(|(one, other)| Link::between(one, other));
+    links.flat_map(|link| [link, link.reversed()]).collect()
+}
+
+/// The controls of the links among members and clients. Clones share their state.
 #[derive(Debug, Clone)]
 pub(super) struct Links {
     world: World,
     cluster: Cluster,
     clients: Shared<Vec<HostId>>,
+    /// Each cut link with the fault that cut it.
+    cuts: Shared<Vec<(FaultId, Link)>>,
 }
 
 impl Links {
     pub(super) fn new(world: World, cluster: Cluster) -> Self {
-        Self { world, cluster, clients: Shared::default() }
+        Self { world, cluster, clients: Shared::default(), cuts: Shared::default() }
     }
 
     /// Creates a machine for a client. Later faults of the links to clients also affect this machine.
@@ -87,19 +99,43 @@ impl Links {
         }
     }
 
-    pub(super) fn heal(&self, from: usize, to: usize) {
+    /// Cuts links until `fault` releases them, or until all links are healed.
+    pub(super) fn hold(&self, fault: FaultId, links: &[Link]) {
+        links.iter().for_each(|link| self.cut_link(*link));
+        self.cuts.lock().extend(links.iter().map(|link| (fault, *link)));
+    }
+
+    /// Releases the selected links of `fault`, and heals those that no other fault holds.
+    pub(super) fn release(&self, fault: FaultId, is_selected: impl Fn(Link) -> bool) {
+        let mut cuts = self.cuts.lock();
+        let (released, held): (Vec<_>, Vec<_>) =
+            cuts.iter().copied().partition(|(holder, link)| *holder == fault && is_selected(*link));
+        *cuts = held;
+        for (_, link) in released {
+            if cuts.iter().all(|(_, held)| *held != link) {
+                self.heal_link(link);
+            }
+        }
+    }
+
+    pub(super) fn heal_all(&self) {
+        self.cuts.lock().clear();
+        self.cluster.heal_all();
+    }
+
+    fn heal(&self, from: usize, to: usize) {
         if from != to {
             self.cluster.heal(from, to);
         }
     }
 
     /// Cuts one direction between two members, or both directions between a member and the clients.
-    pub(super) fn cut_link(&self, Link { one, other }: Link) {
+    fn cut_link(&self, Link { one, other }: Link) {
         if other == 0 { self.cut_clients(one) } else { self.cut(one, other) }
     }
 
     /// Undoes [`Self::cut_link`].
-    pub(super) fn heal_link(&self, link: Link) {
+    fn heal_link(&self, link: Link) {
         if link.other != 0 {
             return self.heal(link.one, link.other);
         }

@@ -7,7 +7,7 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
 use super::fault_log::Place;
-use super::links::Link;
+use super::links::{Link, both_directions};
 use super::steps::Steps;
 use crate::dice::Dice;
 use crate::step::{Split, Who};
@@ -15,10 +15,9 @@ use crate::step::{Split, Who};
 impl Steps {
     /// Cuts `links` as one fault. After `lasting`, heals the links that no other active cut includes.
     pub(super) fn cut(&self, links: Vec<Link>, text: String, lasting: Option<Duration>) {
-        let (members, cuts, over) = (self.members.clone(), self.cuts.clone(), self.over.clone());
-        links.iter().for_each(|link| members.links.cut_link(*link));
+        let (members, over) = (self.members.clone(), self.over.clone());
         let fault = members.log.begin(Place::Network, None, text);
-        cuts.lock().extend(links.iter().map(|link| (fault, *link)));
+        members.links.hold(fault, &links);
         let Some(lasting) = lasting else { return };
         drop(SimRuntime::spawn(async move {
             SimRuntime::sleep(lasting).await;
@@ -26,10 +25,7 @@ impl Steps {
                 return;
             }
             members.log.end(fault);
-            let mut cuts = cuts.lock();
-            cuts.retain(|(fault, _)| members.log.lasts(*fault));
-            let is_free = |link: &Link| cuts.iter().all(|(_, held)| held != link);
-            links.into_iter().filter(is_free).for_each(|link| members.links.heal_link(link));
+            members.links.release(fault, |_| true);
         }));
     }
 
@@ -40,9 +36,7 @@ impl Steps {
         dice: &mut Dice,
     ) {
         let cut = |pairs: Vec<(usize, usize)>, split: &Split| {
-            let links = pairs.into_iter().map(|(one, other)| Link::between(one, other));
-            let both_ways = links.flat_map(|link| [link, link.reversed()]).collect();
-            self.cut(both_ways, format!("partition {split}"), lasting);
+            self.cut(both_directions(pairs), format!("partition {split}"), lasting);
         };
         let groups = match split {
             Split::Groups(groups) => {

@@ -324,7 +324,6 @@ impl Run {
             keys: self.plan.workload.keys,
             findings: self.findings.clone(),
             desk,
-            cuts: Default::default(),
             over: StopSign::default(),
         }
     }

@@ -6,17 +6,14 @@ use jepsen_like::history::{CompactRequest, PutRequest, Request};
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
 
-use super::fault_log::FaultId;
 use super::findings::{Findings, seconds};
 use super::healing;
 use super::healthy_cluster::{self, may_depose, settling_time};
-use super::links::Link;
 use super::maintenance::Desk;
 use super::members::Members;
 use super::membership_changes::Changes;
 use super::schedule::{Moment, moments};
 use super::selection::Selector;
-use super::shared::Shared;
 use crate::dice::Dice;
 use crate::plan::Plan;
 use crate::step::{Action, GRANTERS, OtherKind, Who};
@@ -33,8 +30,6 @@ pub struct Steps {
     /// Sessions for the steps that send requests.
     pub(super) sessions: Vec<Session>,
     pub(super) keys: usize,
-    /// Each cut link with the fault that cut it.
-    pub(super) cuts: Shared<Vec<(FaultId, Link)>>,
     pub(super) findings: Findings,
     /// The machine that sends maintenance requests, if the plan has any.
     pub(super) desk: Option<Desk>,

@@ -41,3 +41,14 @@ fn a_timed_cut_ends_unless_another_cut_holds_its_links() {
         assert!(serves("for 2s") && !serves("for 1m"), "{cut}");
     }
 }
+
+#[test]
+fn a_swizzle_or_flap_heals_only_its_own_cuts() {
+    for fault in ["swizzle every 100ms", "flap all - all every 100ms for 500ms"] {
+        let serves = |cut: &str| {
+            let steps = format!("{cut}\nat 1s {fault}\nat 3s check serves within 6s");
+            ran(0, &format!("duration 10s\n{steps}")).findings.is_empty()
+        };
+        assert!(serves("") && !serves("at 1s partition {1} {2} {3}"), "{fault}");
+    }
+}
