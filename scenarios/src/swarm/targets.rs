@@ -42,9 +42,14 @@ impl Schedule {
     /// Splits the members into two or three random, non-empty groups.
     fn groups(&mut self) -> Split {
         let count = if self.members > 3 && self.dice.percent(30) { 3 } else { 2 };
+        let mut places: Vec<usize> = (0..count).collect();
+        for positions in count + 1..=self.members {
+            // One draw selects both the group and the position. A second draw would change the plans of recorded seeds.
+            let drawn = self.dice.index(count * positions);
+            places.insert(drawn % positions, drawn / positions);
+        }
         let mut groups = vec![BTreeSet::new(); count];
-        for member in 1..=self.members {
-            let place = if member <= count { member - 1 } else { self.dice.index(count) };
+        for (member, place) in (1..=self.members).zip(places) {
             groups[place].insert(member);
         }
         Split::Groups(groups)
@@ -60,5 +65,25 @@ impl Schedule {
         }
         let (one, other) = self.two();
         (LinkEnd::Members(one), LinkEnd::Members(other))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::step::{Action, LinkFault};
+    use crate::swarm::plan;
+
+    #[test]
+    fn random_groups_can_isolate_each_member() {
+        let plans = (0..2_000).map(plan).filter(|plan| plan.cluster.members == 3);
+        let mut isolated: BTreeSet<usize> = BTreeSet::new();
+        for step in plans.flat_map(|plan| plan.steps) {
+            if let Action::Link(LinkFault::Partition(Split::Groups(groups), _)) = step.action {
+                assert!(groups.iter().all(|group| !group.is_empty()), "{groups:?}");
+                isolated.extend(groups.into_iter().filter(|group| group.len() == 1).flatten());
+            }
+        }
+        assert_eq!(isolated, BTreeSet::from([1, 2, 3]));
     }
 }
