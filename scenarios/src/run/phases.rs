@@ -37,6 +37,7 @@ use super::steps::Steps;
 use crate::dice::Dice;
 use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
 use crate::plan::Plan;
+use crate::step::Action;
 use crate::workload::{
     Crew, Machine, Operator, Progress, Recorder, Session, StopSign, Tasks, Version, restore_saved,
     set_up,
@@ -307,7 +308,11 @@ impl Run {
 
     pub fn steps(&self) -> Steps {
         let (crew, machine) = (self.crew(), self.machine("script"));
-        let needed = self.plan.steps.iter().map(|step| step.action.sessions()).sum();
+        let actions = || self.plan.steps.iter().map(|step| &step.action);
+        // A membership step adds at most one member.
+        let changes = actions().filter(|action| matches!(action, Action::Membership(_))).count();
+        let members = self.plan.cluster.members + changes;
+        let needed = actions().map(|action| action.sessions(members)).sum();
         let session = |_| crew.session(&machine);
         let has_upkeep = self.plan.steps.iter().any(|step| step.action.is_upkeep());
         let desk = has_upkeep.then(|| Desk {

@@ -166,27 +166,46 @@ impl Steps {
             self.findings.add("availability", message);
             return;
         }
-        let Some(mut session) = self.sessions.pop() else { return };
-        let (world, findings) = (self.world.clone(), self.findings.clone());
+        let (start, served) = (self.world.true_time(), StopSign::default());
+        let deadline = start + within;
+        // The members are tried in parallel, so that an unreachable member does not use up the time of the others.
+        for member in &via {
+            let session = self.sessions.pop().expect("the check has a session for each member");
+            let probing = probe(self.world.clone(), session, *member, deadline, served.clone());
+            drop(SimRuntime::spawn(probing));
+        }
+        let findings = self.findings.clone();
         drop(SimRuntime::spawn(async move {
-            let start = world.true_time();
-            while world.true_time() < start + within {
-                for member in &via {
-                    let put = serving_put(&session);
-                    if session.call(*member, put, SERVING_PATIENCE).await.is_some() {
-                        return;
-                    }
-                }
-                SimRuntime::sleep(Duration::from_millis(50)).await;
+            SimRuntime::sleep(within).await;
+            if served.is_raised() {
+                return;
             }
             let message = format!(
                 "none of the members {via:?} acknowledged a write between {} and {}, \
                  although the script expects the cluster to be available",
                 seconds(start),
-                seconds(start + within)
+                seconds(deadline)
             );
             findings.add_since(start, "availability", message);
         }));
+    }
+}
+
+/// Writes through `member` until `served` is raised or the deadline passes. An acknowledged write raises `served`.
+async fn probe(
+    world: World,
+    mut session: Session,
+    member: usize,
+    deadline: Duration,
+    served: StopSign,
+) {
+    while !served.is_raised() && world.true_time() < deadline {
+        let put = serving_put(&session);
+        if session.call(member, put, SERVING_PATIENCE).await.is_some() {
+            served.raise();
+            return;
+        }
+        SimRuntime::sleep(Duration::from_millis(50)).await;
     }
 }
 

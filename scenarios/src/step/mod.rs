@@ -103,12 +103,13 @@ impl Action {
         })
     }
 
-    /// The number of additional clients that the step needs.
-    pub fn sessions(&self) -> usize {
+    /// The number of additional clients that the step needs in a cluster of at most `members` members.
+    pub fn sessions(&self, members: usize) -> usize {
         match self {
             Self::Burst { .. } => 4,
             Self::GrantLeases { .. } => GRANTERS,
-            Self::Compact { .. } | Self::Serves { .. } => 1,
+            Self::Compact { .. } => 1,
+            Self::Serves { .. } => members,
             _ => 0,
         }
     }

@@ -54,6 +54,18 @@ fn check_serves_fails_if_it_selects_no_member() {
 }
 
 #[test]
+fn check_serves_needs_an_acknowledgement_before_its_deadline() {
+    let serves = |fault: &str| {
+        let script = format!(
+            "members 3\nclients 1\nduration 2s\nat 1s {fault}\nat 1s check serves within 200ms"
+        );
+        simulate(&plan(&script), 7, &Options::default()).findings.is_empty()
+    };
+    assert!(!serves("clog all - clients for 300ms"));
+    assert!(serves("cut 1 from clients"), "the other members serve in time");
+}
+
+#[test]
 fn a_run_with_a_harmless_fault_passes() {
     let run = run(plan(QUIET));
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", found(&run));
