@@ -9,6 +9,7 @@ use jepsen_like::history::{Event, Micros, OpId};
 use reports::{Finding, Verdict};
 
 use super::Ran;
+use super::findings::seconds;
 use super::rare_states::{Reached, UNKNOWN_DID_NOT, UNKNOWN_TOOK_EFFECT};
 use crate::plan::Plan;
 use crate::step::{Action, StepKind};
@@ -192,5 +193,6 @@ fn statistics(ran: &Ran, report: &Report) -> Vec<(String, String)> {
         report.verdicts.iter().map(|(name, verdict)| (format!("checker {name}"), word(verdict)));
     let stopped =
         ran.stopped.iter().map(|by| ("ended early by".to_owned(), by.guarantee.to_owned()));
-    numbers.into_iter().chain(verdicts).chain(stopped).chain(spared(ran)).collect()
+    let start = ran.script_start.map(|at| ("the script starts at".to_owned(), seconds(at)));
+    numbers.into_iter().chain(start).chain(verdicts).chain(stopped).chain(spared(ran)).collect()
 }

@@ -32,6 +32,7 @@ use super::panic_verdict;
 use super::quorum_recovery;
 use super::rare_states::{self, Reached};
 use super::selection::Selector;
+use super::shared::Shared;
 use super::step_counts::{Spared, Struck};
 use super::steps::Steps;
 use crate::dice::Dice;
@@ -77,6 +78,8 @@ pub struct Ran {
     pub recording: Recording,
     /// True simulated time from start to end.
     pub simulated: Duration,
+    /// The time from which the steps count. `None` if the run ended earlier.
+    pub script_start: Option<Duration>,
     /// How often each kind of step was executed.
     pub struck: Struck,
     /// Steps that were not executed, with the reasons.
@@ -123,6 +126,7 @@ pub struct Run {
     changes: Changes,
     pub recorder: Recorder,
     findings: Findings,
+    script_start: Shared<Option<Duration>>,
     panics: Option<Slot>,
 }
 
@@ -149,7 +153,16 @@ impl Run {
         let findings = Findings::new(world.clone());
         let changes = Changes::new(world.clone(), members.clone(), findings.clone());
         let panics = options.panics.clone();
-        Self { world, plan, members, changes, recorder, findings, panics }
+        Self {
+            world,
+            plan,
+            members,
+            changes,
+            recorder,
+            findings,
+            script_start: Shared::default(),
+            panics,
+        }
     }
 
     pub fn cluster(&self) -> &Cluster {
@@ -307,6 +320,8 @@ impl Run {
     }
 
     pub fn steps(&self) -> Steps {
+        *self.script_start.lock() = Some(self.world.true_time());
+        tracing::info!(target: "scenario", "the script starts");
         let (crew, machine) = (self.crew(), self.machine("script"));
         let actions = || self.plan.steps.iter().map(|step| &step.action);
         // A membership step adds at most one member.
@@ -392,12 +407,7 @@ impl Run {
         let events = member_events::merge(&names, &records, &faults, self.recorder.take());
         let expired = |event: &&Event| matches!(event, Event::Lease(line) if line.change == LeaseChange::Expired);
         let expired_leases = events.iter().filter(expired).count() as u64;
-        let compacted = events.iter().filter_map(|event| match event {
-            Event::CompactedAt { revision, .. } => Some(*revision),
-            _ => None,
-        });
-        let compactions = compacted.collect::<BTreeSet<_>>().len() as u64;
-        let counts = Counts { expired_leases, compactions, ..counts };
+        let counts = Counts { expired_leases, compactions: compactions(&events), ..counts };
         let findings = self.findings.list();
         let mut reached = rare_states::look(&records, &faults, &events);
         reached.extend(fault_sites::injected_faults(&self.members));
@@ -411,6 +421,7 @@ impl Run {
             digest: self.world.trace().digest(),
             recording: self.world.trace().recording(),
             simulated: self.world.true_time(),
+            script_start: *self.script_start.lock(),
             stopped,
             is_cut_off: false,
             findings,
@@ -421,4 +432,12 @@ impl Run {
                 .collect(),
         }
     }
+}
+
+fn compactions(events: &[Event]) -> u64 {
+    let compacted = events.iter().filter_map(|event| match event {
+        Event::CompactedAt { revision, .. } => Some(*revision),
+        _ => None,
+    });
+    compacted.collect::<BTreeSet<_>>().len() as u64
 }

@@ -111,6 +111,12 @@ mod tests {
     }
 
     #[test]
+    fn step_times_count_from_the_reported_start_of_the_script() {
+        let ran = ran("at 1s kill 1");
+        assert_eq!((ran.faults[0].from - ran.script_start.unwrap()).as_millis(), 1_000);
+    }
+
+    #[test]
     fn a_skipped_step_records_its_reason_and_no_fault() {
         let ran = ran("at 1s kill 1\nat 1500ms kill 1\nat 2s lose-disk 2\nat 3s lose-disk 3");
         assert_eq!((ran.struck["kill"], ran.struck["lose-disk"]), (1, 1));
