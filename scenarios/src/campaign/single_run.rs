@@ -7,7 +7,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use jepsen_like::history::{History, Writer};
+use jepsen_like::history::{Event, History, Writer};
 use reports::{Counts, Finding, Run, Story, Verdict, failure_name};
 
 use super::Subject;
@@ -58,6 +58,22 @@ pub fn run_one(subject: &Subject, seed: u64, details: &Details) -> Run {
     run
 }
 
+/// Like [`run_one`], but builds no story. Also returns the number of operations that began until the first finding.
+pub fn probe(plan: &Plan, seed: u64) -> (Run, usize) {
+    let mut operations = 0;
+    let run = guarded(plan, seed, |slot| {
+        let options = run::Options { panics: Some(slot.clone()), ..Default::default() };
+        let ran = run::simulate(plan, seed, &options);
+        let judged = run::judge(plan, &ran);
+        let when = judged.findings.first().and_then(|finding| finding.when);
+        let end = when.map_or(u64::MAX, |when| when.noticed_us);
+        let calls = ran.history.events.iter().filter(|event| matches!(event, Event::Invoke { .. }));
+        operations = calls.filter(|call| call.time() <= end).count();
+        summary(seed, ran, judged)
+    });
+    (run, operations)
+}
+
 /// Returns the result of `work`. If `work` panics, the result is a failed run that describes the panic.
 fn guarded(plan: &Plan, seed: u64, work: impl FnOnce(&Slot) -> Run) -> Run {
     let start = Instant::now();
@@ -70,19 +86,22 @@ fn guarded(plan: &Plan, seed: u64, work: impl FnOnce(&Slot) -> Run) -> Run {
     Run { wall_us, ..run }
 }
 
-pub fn record(plan: &Plan, seed: u64, ran: Ran, judged: run::Judged, details: &Details) -> Run {
+pub fn record(plan: &Plan, seed: u64, ran: Ran, mut judged: run::Judged, details: &Details) -> Run {
     let passed = judged.verdict == Verdict::Pass;
     let ledger = ledger(plan, &ran);
     let story =
         (!passed || details.keeps_passes).then(|| story::tell(plan, &ran, &judged, &ledger));
-    let mut findings = judged.findings;
     if let Some(folder) = &details.histories
         && let Err(error) =
             replace_history(folder, &plan.name, seed, (!passed).then_some(&ran.history))
     {
         let message = format!("the history could not be written: {error}");
-        findings.push(Finding::new("report", message));
+        judged.findings.push(Finding::new("report", message));
     }
+    Run { ledger: Some(ledger), story, ..summary(seed, ran, judged) }
+}
+
+fn summary(seed: u64, ran: Ran, judged: run::Judged) -> Run {
     Run {
         seed,
         verdict: judged.verdict,
@@ -91,13 +110,13 @@ pub fn record(plan: &Plan, seed: u64, ran: Ran, judged: run::Judged, details: &D
         wall_us: 0,
         digest: ran.digest.to_string(),
         replay: String::new(),
-        findings,
+        findings: judged.findings,
         struck: named(ran.struck),
         reached: judged.reached,
         spared: named(ran.spared),
         repeats: None,
-        ledger: Some(ledger),
-        story,
+        ledger: None,
+        story: None,
     }
 }
 

@@ -10,30 +10,32 @@ use super::arguments::Common;
 use super::screen::{complain, say};
 use super::values::RunName;
 use super::{Trouble, campaigns, signals};
-use crate::campaign::{Details, Subject, find, run_one};
-use crate::plan::{Action, Plan};
+use crate::campaign::{find, probe};
+use crate::plan::Plan;
 use crate::script::with_seed;
-use crate::shrink::{Case, Search};
+use crate::shrink::{Case, Failure, Search};
 
 /// Searches for the smallest plan that fails in the same way as `run`. Saves that plan as a script, and runs the script
 /// to write its report page.
 pub(super) fn shrink(common: &Common, run: &RunName, budget: Duration) -> Result<Verdict, Trouble> {
     let end = Instant::now() + budget;
-    let original = Case { plan: find(&run.scenario)?.plan(run.seed), seed: run.seed };
-    let failed = simulate(&original);
+    let plan = find(&run.scenario)?.plan(run.seed);
+    let (failed, operations) = probe(&plan, run.seed);
     let wanted = symptom(&failed).ok_or(Trouble::NothingToShrink(failed.verdict))?;
+    let original = Case { failure: failure(&plan, &failed, operations), plan, seed: run.seed };
     let stop = signals::flag()
         .map_err(|source| Trouble::File { what: "cannot listen for signals".to_owned(), source })?;
     let search = Search {
         jobs: campaigns::jobs(common),
-        reproduces: &|case| {
-            is_fair(&case.plan, &original.plan)
-                && symptom(&simulate(case)).as_ref() == Some(&wanted)
+        reproduce: &|plan, seed| {
+            let (run, operations) = probe(plan, seed);
+            (symptom(&run).as_ref() == Some(&wanted)).then(|| failure(plan, &run, operations))
         },
         is_over: &|| Instant::now() >= end || stop.load(Ordering::Relaxed),
-        found: &|case| complain(&size(&case.plan)),
+        found: &|case| complain(&size(case)),
     };
-    let Case { mut plan, seed } = search.shrink(original.clone());
+    let best = search.shrink(original.clone());
+    let Case { mut plan, seed, .. } = best.clone();
     let remark = match (search.is_over)() {
         true => "The search was cut short; shrink the script to continue it.",
         false => "Each remaining fault is necessary.",
@@ -49,13 +51,15 @@ pub(super) fn shrink(common: &Common, run: &RunName, budget: Duration) -> Result
     )?;
     let saved = RunName { scenario: path.display().to_string(), seed };
     let verdict = campaigns::single(common, &saved, 0)?;
-    say(&format!("\n{script}\nbefore: {}\nafter:  {}", size(&original.plan), size(&plan)));
+    say(&format!("\n{script}\nbefore: {}\nafter:  {}", size(&original), size(&best)));
     say(&format!("{remark}\nscript: {}:{seed}", saved.scenario));
     Ok(verdict)
 }
 
-fn simulate(case: &Case) -> Run {
-    run_one(&Subject::Script(case.plan.clone()), case.seed, &Details::default())
+fn failure(plan: &Plan, run: &Run, operations: usize) -> Failure {
+    let when = run.findings.first().and_then(|finding| finding.when);
+    let noticed = when.map_or(plan.duration, |when| Duration::from_micros(when.noticed_us));
+    Failure { noticed, operations }
 }
 
 /// Identifies a run's first violation by its checker and the broken rule. If the violation names no rule, its message
@@ -66,30 +70,15 @@ fn symptom(run: &Run) -> Option<(String, String)> {
     Some((finding.checker.clone(), text.chars().filter(|letter| letter.is_alphabetic()).collect()))
 }
 
-/// Whether a correct store could still pass the reduced `plan`. A plan with `check serves` must keep the original
-/// cluster, duration and repair steps, because the check could fail without them even on a correct store.
-fn is_fair(plan: &Plan, original: &Plan) -> bool {
-    let count = |plan: &Plan, counts: fn(&Action) -> bool| {
-        plan.steps.iter().filter(|step| counts(&step.action)).count()
-    };
-    let repairs = |plan| {
-        count(plan, |action| {
-            !matches!(action, Action::Machine(..) | Action::Link(_) | Action::Serves { .. })
-        })
-    };
-    count(plan, |action| matches!(action, Action::Serves { .. })) == 0
-        || (plan.cluster == original.cluster
-            && plan.duration == original.duration
-            && repairs(plan) == repairs(original))
-}
-
-fn size(Plan { cluster, workload, duration, steps, .. }: &Plan) -> String {
+fn size(case: &Case) -> String {
+    let Plan { cluster, workload, duration, steps, .. } = &case.plan;
     let others = workload.slow_watchers + workload.holders + workload.lockers + workload.electors;
     format!(
-        "members {}, clients {}, faults {}, pace {:?}, duration {duration:?}",
+        "members {}, clients {}, faults {}, pace {:?}, duration {duration:?}, operations {}",
         cluster.members,
         workload.clients + workload.watchers + others,
         steps.iter().filter(|step| step.action.hurts()).count(),
-        workload.pace
+        workload.pace,
+        case.failure.operations
     )
 }

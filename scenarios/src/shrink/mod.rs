@@ -1,50 +1,72 @@
 //! Shrinks a failing plan: searches for a smaller plan that fails in the same way.
 //!
 //! Any change to a plan shifts the timing of later events, so the original seed often stops reproducing a rare failure.
-//! When no smaller plan fails with that seed, the search therefore tries each candidate plan with more seeds.
+//! The search therefore makes runs cheap first, and then tries each candidate plan with more and more seeds.
 
 mod reductions;
+mod renumber;
+#[cfg(test)]
+mod tests;
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
+use self::reductions::{COARSE, FINE, Reduction};
 use crate::campaign;
-use crate::plan::Plan;
+use crate::plan::{Action, Plan};
 use crate::script::parse;
 
-/// The number of seeds per candidate in each stage of the search.
-const STAGES: [u64; 3] = [1, 4, 12];
+/// The reductions of each stage, with the number of seeds per candidate.
+const STAGES: [(&[&[Reduction]], u64); 5] =
+    [(&[COARSE], 1), (&[COARSE], 2), (&[FINE], 3), (&[COARSE, FINE], 6), (&[COARSE, FINE], 16)];
+/// A simpler plan may need more operations than the plan before it, up to this number.
+const FEW_OPERATIONS: usize = 12;
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Failure {
+    /// The time of the finding, counted from the start of the run.
+    pub noticed: Duration,
+    /// The number of operations that began until then.
+    pub operations: usize,
+}
+
+/// A run that reproduces the failure.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Case {
     pub plan: Plan,
     pub seed: u64,
+    pub failure: Failure,
 }
 
 pub struct Search<'a> {
     /// The number of parallel runs. It does not change the result.
     pub jobs: usize,
-    pub reproduces: &'a (dyn Fn(&Case) -> bool + Sync),
+    /// Runs a plan with a seed. Returns `None` unless the run has the wanted finding.
+    pub reproduce: &'a (dyn Fn(&Plan, u64) -> Option<Failure> + Sync),
     /// Once this returns true, no further run starts.
     pub is_over: &'a (dyn Fn() -> bool + Sync),
     pub found: &'a (dyn Fn(&Case) + Sync),
 }
 
+/// The results of earlier runs, by script and seed.
+type Tried = BTreeMap<(String, u64), Option<Failure>>;
+
 impl Search<'_> {
-    /// Returns the smallest case found that still reproduces the failure. Each of its steps is needed for the failure,
-    /// unless `is_over` ended the search early.
+    /// Returns the smallest case found.
     pub fn shrink(&self, mut best: Case) -> Case {
-        for seeds in STAGES {
+        let mut tried = Tried::new();
+        for (reductions, seeds) in STAGES {
             let mut before = None;
-            while before.as_ref() != Some(&best) {
+            while before.as_ref() != Some(&best) && !(self.is_over)() {
                 before = Some(best.clone());
-                for reduction in reductions::ALL {
+                for reduction in reductions.concat() {
                     // The number of candidates to skip, because they did not reproduce the failure. The next pass of
-                    // the `while` loop tries them again.
+                    // the outer loop tries them again.
                     let mut failed = 0;
-                    loop {
-                        let untried = reduction(&best.plan).into_iter().enumerate().skip(failed);
-                        let Some(smaller) = self.first(&best, untried, seeds) else { break };
-                        (failed, best) = smaller;
+                    while let Some(next) = self.first(&best, reduction, failed, seeds, &mut tried) {
+                        (failed, best) = next;
                         (self.found)(&best);
                     }
                 }
@@ -53,64 +75,78 @@ impl Search<'_> {
         best
     }
 
-    /// Tries each of `plans` with `seeds` different seeds. Returns the first case that reproduces the failure, with its
-    /// plan's number.
+    /// Returns the first candidate of `reduction` that improves on `best`, with its number.
     fn first(
         &self,
         best: &Case,
-        plans: impl Iterator<Item = (usize, Plan)> + Send,
+        reduction: Reduction,
+        skipped: usize,
         seeds: u64,
+        tried: &mut Tried,
     ) -> Option<(usize, Case)> {
         let is_found = AtomicBool::new(false);
-        let cases = plans
-            .filter(|(_, plan)| *plan != best.plan && parse(&plan.name, &plan.to_string()).is_ok())
+        let runs = reduction(best)
+            .into_iter()
+            .enumerate()
+            .skip(skipped)
+            .filter(|(_, plan)| is_candidate(plan, &best.plan))
             .flat_map(|(number, plan)| {
-                (0..seeds).map(move |offset| {
-                    (number, Case { plan: plan.clone(), seed: best.seed ^ offset })
-                })
+                // A much lighter load shifts every event, but its runs are cheap.
+                let is_cheap = plan.workload.pace >= best.plan.workload.pace * 4;
+                let seeds = if is_cheap { 3 * seeds } else { seeds };
+                (0..seeds).map(move |offset| (number, plan.clone(), best.seed ^ offset))
             })
             .take_while(|_| !is_found.load(Ordering::Relaxed) && !(self.is_over)());
-        let attempt = |numbered: (usize, Case)| {
-            let reproduces = (self.reproduces)(&numbered.1);
-            is_found.fetch_or(reproduces, Ordering::Relaxed);
-            reproduces.then_some(numbered)
+        let known = Mutex::new(tried);
+        let known = || known.lock().unwrap_or_else(PoisonError::into_inner);
+        let attempt = |(number, plan, seed): (usize, Plan, u64)| {
+            let key = (plan.to_string(), seed);
+            let earlier = known().get(&key).copied();
+            let result = earlier.unwrap_or_else(|| (self.reproduce)(&plan, seed));
+            known().insert(key, result);
+            let case = result.map(|failure| Case { plan, seed, failure });
+            let case = case.filter(|case| improves(case, best));
+            is_found.fetch_or(case.is_some(), Ordering::Relaxed);
+            case.map(|case| (number, case))
         };
-        let mut found = std::collections::BTreeMap::new();
-        campaign::each(self.jobs, cases, attempt, |order, case| {
-            found.extend(case.map(|it| (order, it)))
+        let mut found = BTreeMap::new();
+        campaign::each(self.jobs, runs, attempt, |order, case| {
+            found.extend(case.map(|it| (order, it)));
         });
         found.into_values().next()
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// A shorter or slower workload can move the finding into the final checks, which add many operations.
+fn improves(case: &Case, best: &Case) -> bool {
+    case.plan.steps.len() < best.plan.steps.len()
+        || case.plan.cluster != best.plan.cluster
+        || case.failure.operations <= best.failure.operations.max(FEW_OPERATIONS)
+}
 
-    fn shrunk(jobs: usize, reproduces: impl Fn(&Case) -> bool + Sync) -> Case {
-        let script = "# A test.\nmembers 5\nfsync 9ms\nduration 20s\nat 2s pause 5 for 1s\nat 4s kill 2\n\
-                      at 5s restart all\nat 6s compact\nat 9s swizzle every 1s\nat 15s heal";
-        let search = Search { jobs, reproduces: &reproduces, is_over: &|| false, found: &|_| () };
-        search.shrink(Case { plan: parse("test", script).unwrap(), seed: 0 })
-    }
+fn is_candidate(plan: &Plan, original: &Plan) -> bool {
+    plan != original && is_fair(plan, original) && parse(&plan.name, &plan.to_string()).is_ok()
+}
 
-    #[test]
-    fn only_the_necessary_parts_remain() {
-        let needs_three_things = |Case { plan, .. }: &Case| {
-            let has = |name| plan.steps.iter().any(|step| step.action.kind().name() == name);
-            has("kill") && has("compact") && plan.workload.watchers > 0
-        };
-        let Case { plan, .. } = shrunk(1, needs_three_things);
-        let steps: Vec<_> = plan.steps.iter().map(ToString::to_string).collect();
-        assert_eq!(steps, ["at 1s kill 2", "at 3s compact"]);
-        assert_eq!((plan.workload.clients, plan.workload.watchers), (0, 1));
-        assert_eq!((plan.duration.as_secs(), &plan.cluster), (3, &Default::default()));
-        assert_eq!(shrunk(4, needs_three_things).plan, plan);
-    }
-
-    #[test]
-    fn a_failure_that_vanishes_under_its_seed_is_found_under_another() {
-        let case = shrunk(2, |case| case.plan.steps.len() == 6 || case.seed == 9);
-        assert_eq!((case.plan.steps.len(), case.seed), (0, 9));
-    }
+/// Whether a correct store could still pass the reduced `plan`. A plan with `check serves` must keep the original
+/// cluster, duration and repair steps, because the check could fail without them even on a correct store.
+fn is_fair(plan: &Plan, original: &Plan) -> bool {
+    let count = |plan: &Plan, counts: fn(&Action) -> bool| {
+        plan.steps.iter().filter(|step| counts(&step.action)).count()
+    };
+    let repairs = |plan| {
+        count(plan, |action| {
+            !matches!(
+                action,
+                Action::Machine(..)
+                    | Action::Link(_)
+                    | Action::Remember(..)
+                    | Action::Serves { .. }
+            )
+        })
+    };
+    count(plan, |action| matches!(action, Action::Serves { .. })) == 0
+        || (plan.cluster == original.cluster
+            && plan.duration == original.duration
+            && repairs(plan) == repairs(original))
 }

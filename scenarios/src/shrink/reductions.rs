@@ -1,16 +1,40 @@
 //! Functions that make a plan smaller. Each function returns candidate plans, the smallest first. A candidate may be
 //! invalid or unchanged.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::plan::{ClusterPlan, Plan};
+use super::Case;
+use super::renumber::renumber;
+use crate::plan::{Action, ClusterPlan, Plan, Workload};
 
-/// All reductions. Those that shorten a run the most come first, so that the later reductions are tested on faster
-/// runs.
-pub(super) const ALL: [fn(&Plan) -> Vec<Plan>; 6] =
-    [end_earlier, fewer_steps, fewer_clients, plainer_cluster, fewer_requests, begin_earlier];
+pub(super) type Reduction = fn(&Case) -> Vec<Plan>;
 
-const SECOND: Duration = Duration::from_secs(1);
+/// Reductions that remove what the failure does not need. Those that save the most real time come first.
+pub(super) const COARSE: &[Reduction] =
+    &[end_at_finding, lighter_load, fewer_steps, fewer_client_kinds, plainer_cluster];
+/// Reductions that leave fewer chances for the failure. They come last, because few seeds reproduce it afterwards.
+pub(super) const FINE: &[Reduction] = &[
+    exact_times,
+    shorter_waits,
+    smaller_bursts,
+    end_earlier,
+    fewer_requests,
+    fewer_clients,
+    plainer_requests,
+];
+
+/// The shortest duration and the shortest wait that a reduction produces.
+const TICK: Duration = Duration::from_millis(100);
+/// The numbers of clients of each kind. Ordinary clients come last.
+const CLIENTS: [fn(&mut Plan) -> &mut usize; 6] = [
+    |plan| &mut plan.workload.holders,
+    |plan| &mut plan.workload.lockers,
+    |plan| &mut plan.workload.electors,
+    |plan| &mut plan.workload.slow_watchers,
+    |plan| &mut plan.workload.watchers,
+    |plan| &mut plan.workload.clients,
+];
 
 fn changed(plan: &Plan, change: impl FnOnce(&mut Plan)) -> Plan {
     let mut plan = plan.clone();
@@ -18,46 +42,103 @@ fn changed(plan: &Plan, change: impl FnOnce(&mut Plan)) -> Plan {
     plan
 }
 
-fn end_earlier(plan: &Plan) -> Vec<Plan> {
-    let shortened = |quarters: u64| {
-        changed(plan, |plan| {
-            plan.duration = Duration::from_secs(plan.duration.as_secs() * quarters / 4);
-            plan.steps.retain(|step| *step.at.end() <= plan.duration);
-        })
-    };
-    (1..4).map(shortened).collect()
+fn round_down(time: Duration, unit: Duration) -> Duration {
+    unit * u32::try_from(time.as_micros() / unit.as_micros()).unwrap_or(u32::MAX)
+}
+
+fn ended_at(plan: &Plan, end: Duration) -> Plan {
+    let end = round_down(end, TICK).min(plan.duration);
+    changed(plan, |plan| {
+        plan.duration = end;
+        plan.steps.retain(|step| *step.at.start() <= end);
+        for step in &mut plan.steps {
+            step.at = *step.at.start()..=end.min(*step.at.end());
+        }
+    })
+}
+
+/// The steps begin after the first election, so the new end leaves that much time for a finding that shifts.
+fn end_at_finding(Case { plan, failure, .. }: &Case) -> Vec<Plan> {
+    vec![ended_at(plan, failure.noticed + TICK)]
+}
+
+fn end_earlier(Case { plan, .. }: &Case) -> Vec<Plan> {
+    let last = plan.steps.last().map_or(Duration::ZERO, |step| *step.at.end());
+    let rest = plan.duration.saturating_sub(last);
+    [TICK, rest / 2, rest * 3 / 4].map(|rest| ended_at(plan, last + rest.max(TICK))).into()
+}
+
+/// Slows the clients so that they send about this many requests, if that at least halves their rate.
+fn paced(plan: &Plan, requests: u32) -> Option<Plan> {
+    let Workload { clients, holders, lockers, electors, .. } = plan.workload;
+    let senders = u32::try_from(clients + holders + lockers + electors).ok()?;
+    let pace = round_down(plan.duration * senders / requests, Duration::from_millis(1));
+    (pace >= plan.workload.pace * 2).then(|| changed(plan, |plan| plan.workload.pace = pace))
+}
+
+/// Requests take most of a run's real time. A few hundred cost as much as the rest of the run.
+fn lighter_load(Case { plan, .. }: &Case) -> Vec<Plan> {
+    [250, 1_000].into_iter().filter_map(|requests| paced(plan, requests)).collect()
+}
+
+fn fewer_requests(Case { plan, .. }: &Case) -> Vec<Plan> {
+    let half = changed(plan, |plan| plan.workload.pace *= 2);
+    let plans = [10, 40].into_iter().filter_map(|requests| paced(plan, requests)).chain([half]);
+    plans.filter(|plan| plan.workload.pace <= plan.duration).collect()
 }
 
 /// Returns plans with steps removed: first all steps, then each half of them, each quarter, and so on.
-fn fewer_steps(plan: &Plan) -> Vec<Plan> {
-    let count = plan.steps.len();
-    let sizes =
-        std::iter::successors(Some(count.max(1)), |size| (*size > 1).then(|| size.div_ceil(2)));
-    let omitted = sizes.flat_map(|size| {
-        // Removes late steps first. This leaves the earlier events unchanged, so the failure is more likely to remain.
-        (0..count).step_by(size).rev().map(move |first| first..count.min(first + size))
+fn fewer_steps(Case { plan, .. }: &Case) -> Vec<Plan> {
+    let places: Vec<usize> = (0..plan.steps.len())
+        .filter(|place| !matches!(plan.steps[*place].action, Action::Remember(..)))
+        .collect();
+    let sizes = std::iter::successors(Some(places.len().max(1)), |size| {
+        (*size > 1).then(|| size.div_ceil(2))
     });
-    omitted.map(|range| changed(plan, |plan| drop(plan.steps.drain(range)))).collect()
+    // Removes late steps first. This leaves the earlier events unchanged, so the failure is more likely to remain.
+    let omitted = sizes.flat_map(|size| places.chunks(size).rev());
+    omitted.map(|omitted| without(plan, omitted)).chain([without(plan, &[])]).collect()
 }
 
-fn fewer_clients(plan: &Plan) -> Vec<Plan> {
-    let counts: [fn(&mut Plan) -> &mut usize; 6] = [
-        |plan| &mut plan.workload.holders,
-        |plan| &mut plan.workload.lockers,
-        |plan| &mut plan.workload.electors,
-        |plan| &mut plan.workload.slow_watchers,
-        |plan| &mut plan.workload.watchers,
-        |plan| &mut plan.workload.clients,
-    ];
-    let none = counts.map(|count| changed(plan, |plan| *count(plan) = 0));
-    let half = counts.map(|count| changed(plan, |plan| *count(plan) = count(plan).div_ceil(2)));
-    [changed(plan, |plan| plan.workload.users = 0)].into_iter().chain(none).chain(half).collect()
+/// Removes the steps with these indexes, and each `remember` whose name no remaining step uses.
+fn without(plan: &Plan, omitted: &[usize]) -> Plan {
+    let mut later_words: BTreeSet<String> = BTreeSet::new();
+    let mut steps = Vec::new();
+    for (place, step) in plan.steps.iter().enumerate().rev() {
+        let kept = match &step.action {
+            Action::Remember(who, name) => later_words.remove(name).then(|| who.to_string()),
+            action => (!omitted.contains(&place)).then(|| action.to_string()),
+        };
+        if let Some(text) = kept {
+            later_words.extend(text.split(' ').map(str::to_owned));
+            steps.push(step.clone());
+        }
+    }
+    steps.reverse();
+    changed(plan, |plan| plan.steps = steps)
 }
 
-fn plainer_cluster(plan: &Plan) -> Vec<Plan> {
-    let changes: [fn(&mut ClusterPlan); 8] = [
-        |cluster| cluster.members = 1,
-        |cluster| cluster.members = cluster.members.min(3),
+fn fewer_client_kinds(Case { plan, .. }: &Case) -> Vec<Plan> {
+    let no_users = changed(plan, |plan| plan.workload.users = 0);
+    let [special @ .., _] = CLIENTS;
+    let ordinary = changed(&no_users, |plan| special.iter().for_each(|count| *count(plan) = 0));
+    let each = CLIENTS.map(|count| changed(plan, |plan| *count(plan) = 0));
+    [ordinary, no_users].into_iter().chain(each).collect()
+}
+
+fn fewer_clients(Case { plan, .. }: &Case) -> Vec<Plan> {
+    CLIENTS.map(|count| changed(plan, |plan| *count(plan) = count(plan).div_ceil(2))).into()
+}
+
+fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
+    let sizes = [1, 3].into_iter().filter(|members| *members < plan.cluster.members);
+    let smaller = sizes.map(|members| {
+        changed(plan, |plan| {
+            plan.cluster.members = members;
+            plan.steps.iter_mut().for_each(|step| renumber(&mut step.action, members));
+        })
+    });
+    let changes: [fn(&mut ClusterPlan); 6] = [
         |cluster| *cluster = ClusterPlan { members: cluster.members, ..ClusterPlan::default() },
         |cluster| cluster.overwrites = 0,
         |cluster| cluster.speeds = Default::default(),
@@ -65,14 +146,10 @@ fn plainer_cluster(plan: &Plan) -> Vec<Plan> {
         |cluster| cluster.clock_offsets = Duration::ZERO,
         |cluster| (cluster.tls, cluster.discovery) = (false, false),
     ];
-    changes.map(|change| changed(plan, |plan| change(&mut plan.cluster))).into()
+    smaller.chain(changes.map(|change| changed(plan, |plan| change(&mut plan.cluster)))).collect()
 }
 
-fn fewer_requests(plan: &Plan) -> Vec<Plan> {
-    let paces = [8, 2].map(|times| plan.workload.pace * times).into_iter();
-    let slower = paces
-        .filter(|pace| *pace <= plan.duration)
-        .map(|pace| changed(plan, |plan| plan.workload.pace = pace));
+fn plainer_requests(Case { plan, .. }: &Case) -> Vec<Plan> {
     let fewer_keys = [1, plan.workload.keys.div_ceil(2)]
         .map(|keys| changed(plan, |plan| plan.workload.keys = keys));
     let fewer_kinds = plan.workload.mix.weights().map(|(kind, _)| {
@@ -80,17 +157,46 @@ fn fewer_requests(plan: &Plan) -> Vec<Plan> {
             plan.workload.mix.set(kind, 0);
         })
     });
-    slower.chain(fewer_keys).chain(fewer_kinds).collect()
+    fewer_keys.into_iter().chain(fewer_kinds).collect()
 }
 
-/// Shortens the time before the first step to a second.
-fn begin_earlier(plan: &Plan) -> Vec<Plan> {
-    let idle =
-        plan.steps.first().map_or(Duration::ZERO, |step| step.at.start().saturating_sub(SECOND));
+fn smaller_bursts(Case { plan, .. }: &Case) -> Vec<Plan> {
+    let divided = |place: usize, divisor: u64| {
+        changed(plan, |plan| {
+            if let Action::Burst { puts: count, .. }
+            | Action::GrantLeases { leases: count, .. }
+            | Action::Fill(count) = &mut plan.steps[place].action
+            {
+                *count = count.div_ceil(divisor);
+            }
+        })
+    };
+    (0..plan.steps.len()).flat_map(|place| [divided(place, 16), divided(place, 2)]).collect()
+}
+
+fn exact_times(Case { plan, .. }: &Case) -> Vec<Plan> {
     vec![changed(plan, |plan| {
-        plan.duration -= idle;
         for step in &mut plan.steps {
-            step.at = *step.at.start() - idle..=*step.at.end() - idle;
+            step.at = *step.at.start()..=*step.at.start();
         }
     })]
+}
+
+/// Shortens the wait before each step. Later steps keep their distances.
+fn shorter_waits(Case { plan, .. }: &Case) -> Vec<Plan> {
+    let mut plans = Vec::new();
+    let mut previous = Duration::ZERO;
+    for (place, step) in plan.steps.iter().enumerate() {
+        let wait = step.at.start().saturating_sub(previous);
+        previous = *step.at.start();
+        for cut in [wait.saturating_sub(TICK), round_down(wait / 2, TICK)] {
+            plans.push(changed(plan, |plan| {
+                plan.duration = plan.duration.saturating_sub(cut);
+                for step in &mut plan.steps[place..] {
+                    step.at = *step.at.start() - cut..=*step.at.end() - cut;
+                }
+            }));
+        }
+    }
+    plans
 }

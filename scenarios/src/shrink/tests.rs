@@ -1,0 +1,78 @@
+//! Tests the search with predicates in place of simulations.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+use super::*;
+
+const FAILURE: Failure = Failure { noticed: Duration::from_secs(7), operations: 5 };
+
+fn original() -> Case {
+    let script = "# A test.\nmembers 5\nfsync 9ms\nclients 8\npace 5ms\nduration 20s\n\
+                  at 1s remember any as old\nat 2s pause old for 1s\nat 3s..4s kill 5\n\
+                  at 5s restart all\nat 6s burst 900\nat 9s swizzle every 1s\nat 15s heal";
+    Case { plan: parse("test", script).unwrap(), seed: 0, failure: FAILURE }
+}
+
+fn shrunk(jobs: usize, fails: impl Fn(&Plan, u64) -> bool + Sync) -> Case {
+    let reproduce = |plan: &Plan, seed: u64| fails(plan, seed).then_some(FAILURE);
+    Search { jobs, reproduce: &reproduce, is_over: &|| false, found: &|_| () }.shrink(original())
+}
+
+fn has(plan: &Plan, name: &str) -> bool {
+    plan.steps.iter().any(|step| step.action.kind().name() == name)
+}
+
+fn steps(plan: &Plan) -> Vec<String> {
+    plan.steps.iter().map(ToString::to_string).collect()
+}
+
+#[test]
+fn only_the_necessary_parts_remain() {
+    let fails = |plan: &Plan, _: u64| {
+        let is_large = plan.workload.watchers > 0 && plan.cluster.members > 1;
+        is_large && has(plan, "kill") && has(plan, "burst")
+    };
+    let Case { plan, .. } = shrunk(1, fails);
+    assert_eq!(steps(&plan), ["at 100ms kill 2", "at 200ms burst 1"]);
+    assert_eq!((plan.workload.clients, plan.workload.watchers), (0, 1));
+    assert_eq!((plan.duration.as_millis(), &plan.cluster), (300, &Default::default()));
+    assert_eq!(shrunk(4, fails).plan, plan);
+}
+
+#[test]
+fn a_name_stays_while_a_step_uses_it() {
+    let Case { plan, .. } = shrunk(1, |plan, _| has(plan, "pause"));
+    assert_eq!(steps(&plan), ["at 100ms remember any as old", "at 200ms pause old for 1s"]);
+}
+
+#[test]
+fn a_failure_that_vanishes_under_its_seed_is_found_under_another() {
+    let case = shrunk(2, |_, seed| seed == 9);
+    assert_eq!((case.plan.steps.len(), case.seed), (0, 9));
+}
+
+#[test]
+fn only_one_run_has_the_full_load_and_none_is_repeated() {
+    let runs = Mutex::new(Vec::new());
+    shrunk(1, |plan, seed| {
+        runs.lock().unwrap().push((plan.clone(), seed));
+        has(plan, "kill")
+    });
+    let runs: Vec<(Plan, u64)> = runs.into_inner().unwrap();
+    assert!(runs.iter().all(|(plan, _)| plan.duration.as_secs() <= 7));
+    assert!(runs[1..].iter().all(|(plan, _)| plan.workload.pace.as_millis() > 200));
+    let distinct: BTreeSet<_> = runs.iter().map(|(plan, seed)| (plan.to_string(), seed)).collect();
+    assert_eq!(distinct.len(), runs.len());
+}
+
+#[test]
+fn a_shorter_plan_that_needs_more_operations_is_rejected() {
+    let reproduce = |plan: &Plan, _: u64| {
+        let operations = if plan.duration.as_secs() < 2 { 70 } else { 5 };
+        Some(Failure { operations, ..FAILURE })
+    };
+    let search = Search { jobs: 1, reproduce: &reproduce, is_over: &|| false, found: &|_| () };
+    let case = search.shrink(original());
+    assert_eq!((case.plan.duration.as_secs(), case.failure.operations), (2, 5));
+}
