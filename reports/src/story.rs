@@ -33,6 +33,24 @@ pub struct Story {
     pub script: String,
     /// The log around the finding, one line per event.
     pub log: Vec<String>,
+    /// The command that shrinks the run, if it can be shrunk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shrink_command: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shrunk: Option<Shrunk>,
+}
+
+/// The smallest known script with the same finding.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shrunk {
+    /// The path of the script, relative to the page.
+    pub script: String,
+    pub seed: u64,
+    /// The size of the original run, in words.
+    pub before: String,
+    pub after: String,
+    /// The faults of the script, and whether each is necessary.
+    pub faults: Table,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]

@@ -110,6 +110,15 @@ pub fn failure_text(campaign: &Campaign, scenario: &Scenario, run: &Run) -> Stri
 }
 
 fn story_text(out: &mut String, story: &Story) {
+    if let Some(shrunk) = &story.shrunk {
+        put!(out, "\nshrunk script: {} with seed {}\n", shrunk.script, shrunk.seed);
+        put!(out, "  before: {}\n  after:  {}\n", shrunk.before, shrunk.after);
+        if !shrunk.faults.rows.is_empty() {
+            text_table::aligned(out, &shrunk.faults);
+        }
+    } else if let Some(command) = &story.shrink_command {
+        put!(out, "shrink: {command}\n");
+    }
     plot(out, &story.plot);
     if !story.log.is_empty() {
         out.push_str("\nevents around the finding\n");

@@ -29,6 +29,7 @@ pub fn failure_page(campaign: &Campaign, scenario: &Scenario, run: &Run) -> Stri
     );
     verdict(&mut body, campaign, run);
     if let Some(story) = &run.story {
+        shrunk(&mut body, story);
         plot(&mut body, &story.plot);
         timelines(&mut body, story);
         charts(&mut body, &story.charts);
@@ -94,6 +95,29 @@ fn finding_text(finding: &Finding) -> String {
         put!(&mut out, "<pre>{}</pre>\n", Escaped(fit(&details, 4 * SENTENCE_MAX)));
     }
     out
+}
+
+fn shrunk(body: &mut String, story: &Story) {
+    if let Some(shrunk) = &story.shrunk {
+        // The leading `./` keeps a browser from reading the path as a URL with a scheme.
+        put!(
+            body,
+            "<h2>Shrunk script</h2>\n\
+             <p><a href=\"./{}\">This script</a> reproduces the finding with seed {}.</p>\n\
+             <pre>before: {}\nafter:  {}</pre>\n",
+            Escaped(fit(&shrunk.script, SENTENCE_MAX)),
+            shrunk.seed,
+            Escaped(fit(&shrunk.before, TITLE_MAX)),
+            Escaped(fit(&shrunk.after, TITLE_MAX))
+        );
+        table(body, "Faults of the shrunk script", &shrunk.faults);
+    } else if let Some(command) = &story.shrink_command {
+        put!(
+            body,
+            "<p class=\"faint\">Find a small script and the necessary faults:</p>\n<pre>{}</pre>\n",
+            Escaped(fit(command, SENTENCE_MAX))
+        );
+    }
 }
 
 /// Writes the table of events that led to the finding. If not all rows fit, rows with evidence have priority.

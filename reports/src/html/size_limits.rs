@@ -22,7 +22,7 @@ pub(super) const TITLE_MAX: usize = 400;
 /// Checks at compile time that the size limits of all parts add up to less than `PAGE_MAX`. The 40,000 bytes are for
 /// the text between the parts.
 const _: () = assert!(
-    FINDINGS_MAX + STORY_MAX + 2 * TIMELINE_MAX + LOG_MAX + 4 * TABLE_MAX + SCRIPT_MAX + 40_000
+    FINDINGS_MAX + STORY_MAX + 2 * TIMELINE_MAX + LOG_MAX + 5 * TABLE_MAX + SCRIPT_MAX + 40_000
         < PAGE_MAX
 );
 

@@ -66,6 +66,8 @@ fn story() -> Story {
         },
         statistics: vec![("operations".into(), "3".into())],
         charts: Vec::new(),
+        shrink_command: None,
+        shrunk: None,
         script: "members 3\nat 2s partition {1} {2 3}\n".into(),
         log: vec!["2.100 client 1 put a".into()],
     }
@@ -457,4 +459,27 @@ fn a_text_page_omits_later_findings_and_says_where_they_are() {
     run.story = None;
     let note = reports::omitted_findings(&run).expect("there are later findings");
     assert!(note.ends_with("see campaign.json"), "a run without a story has no page: {note}");
+}
+
+/// The HTML page and the text page of a failed run with this story.
+fn pages_with(story: Story) -> (String, String) {
+    let campaign = campaign();
+    let scenario = &campaign.scenarios[0];
+    let run = Run { story: Some(story), ..scenario.runs[1].clone() };
+    (failure_page(&campaign, scenario, &run), failure_text(&campaign, scenario, &run))
+}
+
+#[test]
+fn the_link_to_a_shrunk_script_is_always_a_relative_path() {
+    let shrunk = reports::Shrunk {
+        script: "data:\"<x>".into(),
+        seed: 4,
+        before: "<many>".into(),
+        after: "<few>".into(),
+        faults: Table { columns: vec!["fault".into()], rows: vec![vec!["kill <9>".into()]] },
+    };
+    let (page, text) = pages_with(Story { shrunk: Some(shrunk), ..story() });
+    assert_balanced(&page);
+    assert!(page.contains("href=\"./data:&quot;&lt;x&gt;\""), "{page}");
+    assert!(page.contains("kill &lt;9&gt;") && text.contains("kill <9>"), "{text}");
 }

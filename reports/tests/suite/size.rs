@@ -92,6 +92,8 @@ fn large_run() -> Run {
             ledger: table(200),
             statistics: vec![("name".into(), long_text(9_000)); 200],
             charts: Vec::new(),
+            shrink_command: None,
+            shrunk: None,
             script: long_text(2_000_000),
             log: vec![long_text(5_000); 10_000],
         }),

@@ -55,6 +55,12 @@ pub fn run_one(subject: &Subject, seed: u64, details: &Details) -> Run {
         record(&plan, seed, ran, judged, details)
     });
     run.replay = format!("{} -- run {} --seed {seed}", invocation(), subject.name());
+    if run.verdict == Verdict::Violation
+        && let Some(story) = &mut run.story
+    {
+        let name = subject.name().replace('\'', r"'\''");
+        story.shrink_command = Some(format!("{} -- shrink '{name}:{seed}'", invocation()));
+    }
     run
 }
 

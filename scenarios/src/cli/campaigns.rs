@@ -52,21 +52,25 @@ pub(super) fn swarm(
 }
 
 /// The subfolder for the pages of `run`, so that replaying a failure does not overwrite the campaign's report.
-const RUNS: &str = "runs";
+pub(super) const RUNS: &str = "runs";
 
 /// Runs one seed and writes its page, even if the run passes.
 pub(super) fn single(common: &Common, run: &RunName, verbose: u8) -> Result<Verdict, Trouble> {
+    let mut campaign = run_single(common, run, verbose)?;
+    conclude(&common.report_dir.join(RUNS), &mut campaign, Times::Campaign)
+}
+
+pub(super) fn run_single(common: &Common, run: &RunName, verbose: u8) -> Result<Campaign, Trouble> {
     let (subject, seed) = (find(&run.scenario)?, run.seed);
     let title = format!("{} seed {seed}", subject.name());
     let mut settings = settings(common, &title, vec![subject], seed..seed + 1);
     settings.details.log = filter(verbose).map(str::to_owned);
     settings.details.keeps_passes = true;
-    let folder = common.report_dir.join(RUNS);
-    settings.details.histories = Some(folder.clone());
+    settings.details.histories = Some(common.report_dir.join(RUNS));
     let mut campaign = campaign::run(&settings, &mut Screen::new());
     campaign.commit = commit();
     campaign.program = fingerprint();
-    conclude(&folder, &mut campaign, Times::Campaign)
+    Ok(campaign)
 }
 
 fn filter(verbose: u8) -> Option<&'static str> {

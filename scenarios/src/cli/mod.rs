@@ -14,6 +14,7 @@ mod merge;
 mod mutate;
 mod screen;
 mod shrink;
+mod shrink_pages;
 mod signals;
 mod timed_campaigns;
 mod values;

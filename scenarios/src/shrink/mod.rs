@@ -75,6 +75,28 @@ impl Search<'_> {
         best
     }
 
+    /// Repeats the run without each fault, and removes the faults that the failure does not need. Returns the indexes
+    /// of the steps that proved necessary. Any other fault was not tested.
+    pub fn necessary_faults(&self, best: &mut Case) -> Vec<usize> {
+        let mut necessary = Vec::new();
+        let mut place = best.plan.steps.len();
+        while place > 0 && !(self.is_over)() {
+            place -= 1;
+            let plan = reductions::without(&best.plan, &[place]);
+            if !best.plan.steps[place].action.hurts() || !is_candidate(&plan, &best.plan) {
+                continue;
+            }
+            if let Some(failure) = (self.reproduce)(&plan, best.seed) {
+                place = plan.steps.len();
+                necessary.clear();
+                *best = Case { plan, seed: best.seed, failure };
+            } else {
+                necessary.push(place);
+            }
+        }
+        necessary
+    }
+
     /// Returns the first candidate of `reduction` that improves on `best`, with its number.
     fn first(
         &self,

@@ -101,7 +101,7 @@ fn fewer_steps(Case { plan, .. }: &Case) -> Vec<Plan> {
 }
 
 /// Removes the steps with these indexes, and each `remember` whose name no remaining step uses.
-fn without(plan: &Plan, omitted: &[usize]) -> Plan {
+pub(super) fn without(plan: &Plan, omitted: &[usize]) -> Plan {
     let mut later_words: BTreeSet<String> = BTreeSet::new();
     let mut steps = Vec::new();
     for (place, step) in plan.steps.iter().enumerate().rev() {

@@ -76,3 +76,17 @@ fn a_shorter_plan_that_needs_more_operations_is_rejected() {
     let case = search.shrink(original());
     assert_eq!((case.plan.duration.as_secs(), case.failure.operations), (2, 5));
 }
+
+#[test]
+fn a_fault_is_necessary_only_after_a_run_without_it() {
+    let reproduce = |plan: &Plan, _: u64| has(plan, "kill").then_some(FAILURE);
+    let late = Search { jobs: 1, reproduce: &reproduce, is_over: &|| true, found: &|_| () };
+    let mut case = original();
+    assert!(late.necessary_faults(&mut case).is_empty());
+    let in_time = Search { is_over: &|| false, ..late };
+    assert_eq!(in_time.necessary_faults(&mut case), [0]);
+    assert_eq!(
+        steps(&case.plan),
+        ["at 3s..4s kill 5", "at 5s restart all", "at 6s burst 900", "at 15s heal"]
+    );
+}

@@ -190,9 +190,18 @@ fn a_failing_run_shrinks_to_a_script_that_fails() {
     let steps =
         "at 500ms pause 1 for 10ms\nat 1s cut 1 from clients\nat 1s check serves within 100ms";
     let own = script(&folder, &format!("members 1\nclients 1\nwatchers 0\nduration 3s\n{steps}"));
+    let name = format!("{}.html", reports::failure_name(&own, 0));
+    done(&folder, &["scripted", &own, "--seeds", "0..1"]);
+    assert!(fs::read_to_string(folder.join(&name)).unwrap().contains(" -- shrink "));
     let output = done(&folder, &["shrink", &own, "--budget", "1h"]);
     let said = text(&output.stdout);
     assert_eq!(output.status.code(), Some(1), "{said}");
+    for pages in [folder.clone(), folder.join("runs")] {
+        let page = fs::read_to_string(pages.join(&name)).unwrap();
+        let link = page.split_once("href=\"./").unwrap().1.split_once('"').unwrap().0;
+        assert!(pages.join(link).is_file(), "{link}");
+        assert!(page.contains("cut 1 from clients</code></td><td><code>yes"), "{page}");
+    }
     let saved = said.lines().find_map(|line| line.strip_prefix("script: ")).unwrap();
     let shown = text(&done(&folder, &["show", saved]).stdout);
     assert!(shown.contains("clients 0") && !shown.contains("pause"), "{shown}");

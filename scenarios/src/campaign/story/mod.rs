@@ -38,6 +38,8 @@ pub(super) fn tell(plan: &Plan, ran: &Ran, judged: &Judged, accounts: &Ledger) -
         ledger: fault_assumptions::table(accounts),
         statistics: judged.statistics.clone(),
         charts: Vec::new(),
+        shrink_command: None,
+        shrunk: None,
         script: plan.to_string(),
         log: log::around(ran, focus),
     };

@@ -1,0 +1,42 @@
+//! Adds the result of `shrink` to report pages.
+
+use std::fs;
+use std::path::Path;
+
+use reports::{Campaign, Run, Shrunk};
+
+use super::Trouble;
+use super::campaigns::RUNS;
+
+/// Adds `shrunk` to a campaign whose pages are in the subfolder for single runs.
+pub(super) fn attach(campaign: &mut Campaign, shrunk: &Shrunk) {
+    for story in runs(campaign).filter_map(|run| run.story.as_mut()) {
+        story.shrunk = Some(Shrunk { script: format!("../{}", shrunk.script), ..shrunk.clone() });
+    }
+}
+
+/// Writes the page of the original run. If the campaign in `folder` has a page for the same run, updates that too.
+pub(super) fn write_original(
+    folder: &Path,
+    mut original: Campaign,
+    shrunk: &Shrunk,
+) -> Result<(), Trouble> {
+    attach(&mut original, shrunk);
+    write(&folder.join(RUNS), &original)?;
+    let saved = fs::read(folder.join("campaign.json")).unwrap_or_default();
+    let Ok(mut campaign) = serde_json::from_slice::<Campaign>(&saved) else { return Ok(()) };
+    let same = runs(&mut campaign)
+        .find(|run| original.runs().any(|it| it.replay == run.replay && it.digest == run.digest));
+    let Some(story) = same.and_then(|run| run.story.as_mut()) else { return Ok(()) };
+    story.shrunk = Some(shrunk.clone());
+    write(folder, &campaign)
+}
+
+fn runs(campaign: &mut Campaign) -> impl Iterator<Item = &mut Run> {
+    campaign.scenarios.iter_mut().flat_map(|scenario| &mut scenario.runs)
+}
+
+fn write(folder: &Path, campaign: &Campaign) -> Result<(), Trouble> {
+    let what = format!("cannot write the report to {}", folder.display());
+    reports::write(folder, campaign).map(drop).map_err(|source| Trouble::File { what, source })
+}
