@@ -35,7 +35,8 @@ pub use self::results::{Origin, Results, ResultsError, ResultsWriter};
 pub use self::shard::{Shard, ShardError};
 pub use self::skipped_steps::{SparedSteps, spared_steps};
 pub use self::story::{
-    Bar, Lane, LaneGroup, Mark, Plot, PlotRow, Shrunk, Story, Table, TableAt, Timeline, Tone,
+    Bar, Lane, LaneGroup, Mark, Plot, PlotRow, Section, Shrunk, Story, Table, TableAt, Timeline,
+    Tone,
 };
 pub use self::text::{failure_text, grouped, omitted_findings, seconds};
 pub use self::text_index::index_text;

@@ -38,6 +38,17 @@ pub struct Story {
     pub shrink_command: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shrunk: Option<Shrunk>,
+    /// Further tables about the finding, such as the log of one member.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sections: Vec<Section>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Section {
+    pub title: String,
+    /// The explanation below the table.
+    pub note: String,
+    pub table: Table,
 }
 
 /// The smallest known script with the same finding.

@@ -126,6 +126,11 @@ fn story_text(out: &mut String, story: &Story) {
             put!(out, "  {line}\n");
         }
     }
+    for section in &story.sections {
+        put!(out, "\n{}\n", section.title.to_lowercase());
+        text_table::aligned(out, &section.table);
+        put!(out, "  {}\n", section.note);
+    }
     if let Some(then) = &story.members_then {
         put!(out, "\nmembers at {} s, at the time of the finding\n", seconds(then.at_us));
         text_table::aligned(out, &then.table);

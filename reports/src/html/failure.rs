@@ -3,8 +3,8 @@
 use super::chart::charts;
 use super::index::{badge, verdict_class};
 use super::size_limits::{
-    FINDINGS_MAX, LOG_MAX, SCRIPT_MAX, SENTENCE_MAX, STORY_MAX, TABLE_MAX, TIMELINE_MAX, TITLE_MAX,
-    fit,
+    FINDINGS_MAX, LOG_MAX, SCRIPT_MAX, SECTIONS_MAX, SENTENCE_MAX, STORY_MAX, TABLE_MAX,
+    TIMELINE_MAX, TITLE_MAX, fit,
 };
 use super::timeline::{self, View};
 use super::{Escaped, page, put};
@@ -34,6 +34,7 @@ pub fn failure_page(campaign: &Campaign, scenario: &Scenario, run: &Run) -> Stri
         timelines(&mut body, story);
         charts(&mut body, &story.charts);
         log(&mut body, story);
+        sections(&mut body, story);
         if let Some(then) = &story.members_then {
             let title = format!("Members at {} s, at the time of the finding", seconds(then.at_us));
             table(&mut body, &title, &then.table);
@@ -218,6 +219,14 @@ fn log(body: &mut String, story: &Story) {
     lines.reverse();
     put!(body, "<h2>Events around the finding</h2>\n<pre>{}</pre>\n", lines.join("\n"));
     left_out(body, story.log.len() - lines.len(), "lines before them");
+}
+
+fn sections(body: &mut String, story: &Story) {
+    for section in story.sections.iter().take(SECTIONS_MAX) {
+        table(body, &Escaped(fit(&section.title, TITLE_MAX)).to_string(), &section.table);
+        put!(body, "<p class=\"faint\">{}</p>\n", Escaped(fit(&section.note, TITLE_MAX)));
+    }
+    left_out(body, story.sections.len().saturating_sub(SECTIONS_MAX), "further tables");
 }
 
 fn script(body: &mut String, script: &str) {

@@ -12,7 +12,9 @@ pub(super) const STORY_MAX: usize = 120_000;
 /// The size limit of the log excerpt around the finding.
 pub(super) const LOG_MAX: usize = 60_000;
 pub(super) const SCRIPT_MAX: usize = 60_000;
-pub(super) const TABLE_MAX: usize = 30_000;
+pub(super) const TABLE_MAX: usize = 19_000;
+/// The maximum number of further tables about the finding.
+pub(super) const SECTIONS_MAX: usize = 3;
 pub(super) const FINDINGS_MAX: usize = 80_000;
 /// The size limit of one sentence or table cell.
 pub(super) const SENTENCE_MAX: usize = 2_000;
@@ -22,7 +24,13 @@ pub(super) const TITLE_MAX: usize = 400;
 /// Checks at compile time that the size limits of all parts add up to less than `PAGE_MAX`. The 40,000 bytes are for
 /// the text between the parts.
 const _: () = assert!(
-    FINDINGS_MAX + STORY_MAX + 2 * TIMELINE_MAX + LOG_MAX + 5 * TABLE_MAX + SCRIPT_MAX + 40_000
+    FINDINGS_MAX
+        + STORY_MAX
+        + 2 * TIMELINE_MAX
+        + LOG_MAX
+        + (5 + SECTIONS_MAX) * TABLE_MAX
+        + SCRIPT_MAX
+        + 40_000
         < PAGE_MAX
 );
 

@@ -68,6 +68,7 @@ fn story() -> Story {
         charts: Vec::new(),
         shrink_command: None,
         shrunk: None,
+        sections: Vec::new(),
         script: "members 3\nat 2s partition {1} {2 3}\n".into(),
         log: vec!["2.100 client 1 put a".into()],
     }
@@ -482,4 +483,15 @@ fn the_link_to_a_shrunk_script_is_always_a_relative_path() {
     assert_balanced(&page);
     assert!(page.contains("href=\"./data:&quot;&lt;x&gt;\""), "{page}");
     assert!(page.contains("kill &lt;9&gt;") && text.contains("kill <9>"), "{text}");
+}
+
+#[test]
+fn sections_appear_as_text_on_both_pages() {
+    let table = Table { columns: vec!["event".into()], rows: vec![vec!["<cell>".into()]] };
+    let section = reports::Section { title: "<name>".into(), note: "<note>".into(), table };
+    let (page, text) = pages_with(Story { sections: vec![section], ..story() });
+    for word in ["name", "note", "cell"] {
+        assert!(page.contains(&format!("&lt;{word}&gt;")), "{page}");
+        assert!(text.contains(&format!("<{word}>")), "{text}");
+    }
 }

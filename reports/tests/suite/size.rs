@@ -94,6 +94,14 @@ fn large_run() -> Run {
             charts: Vec::new(),
             shrink_command: None,
             shrunk: None,
+            sections: vec![
+                reports::Section {
+                    title: long_text(9_000),
+                    note: long_text(9_000),
+                    table: table(200)
+                };
+                4
+            ],
             script: long_text(2_000_000),
             log: vec![long_text(5_000); 10_000],
         }),

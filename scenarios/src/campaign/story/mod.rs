@@ -5,6 +5,7 @@ mod event_table;
 mod focus;
 mod leases;
 mod log;
+mod member_details;
 mod member_table;
 mod roles;
 mod table_events;
@@ -12,7 +13,7 @@ mod timeline;
 
 use std::time::Duration;
 
-use reports::{Ledger, Story, TableAt, Timeline};
+use reports::{Ledger, Section, Story, TableAt, Timeline, Verdict, When};
 
 use super::fault_assumptions;
 use super::single_run::profile;
@@ -40,11 +41,21 @@ pub(super) fn tell(plan: &Plan, ran: &Ran, judged: &Judged, accounts: &Ledger) -
         charts: Vec::new(),
         shrink_command: None,
         shrunk: None,
+        sections: sections(ran, judged),
         script: plan.to_string(),
         log: log::around(ran, focus),
     };
     story.trim();
     story
+}
+
+fn sections(ran: &Ran, judged: &Judged) -> Vec<Section> {
+    if judged.verdict != Verdict::Violation {
+        return Vec::new();
+    }
+    let when = judged.findings.first().and_then(|finding| finding.when);
+    let when = when.unwrap_or(When::at(micros(ran.simulated)));
+    member_details::of(ran, judged, when).into()
 }
 
 fn micros(time: Duration) -> u64 {
@@ -74,6 +85,7 @@ mod tests {
         judged.witnesses = vec![witness.op];
         let story = tell(&plan, &ran, &judged, &fault_assumptions::ledger(&plan, &ran));
 
+        assert!(story.sections.is_empty(), "the run has no violation");
         let plot = story.plot;
         assert_eq!(plot.actors.len(), 1 + 3 + 1, "{:?}", plot.actors);
         assert!(plot.rows.len() <= 30, "{} rows", plot.rows.len());
@@ -115,6 +127,7 @@ mod tests {
         assert!(focus.0 < when.began_us && when.noticed_us < focus.1, "{focus:?}");
         assert!(focus.1 < story.timeline.end_us / 2, "{focus:?}");
 
+        assert_eq!(story.sections[1].title, "Log of member 1");
         let then = story.members_then.expect("the run went on");
         assert_eq!(then.at_us, when.noticed_us);
         let roles = |table: &reports::Table| {

@@ -268,7 +268,7 @@ fn of_finding(finding: &Finding) -> impl Iterator<Item = Moment> {
 
 /// Describes a fact that a member reported. `durable` is the last log index that the member reported as durable. `None`
 /// if the fact needs no row.
-fn of_member(fact: &Fact, durable: &mut u64) -> Option<(Weight, String)> {
+pub(super) fn of_member(fact: &Fact, durable: &mut u64) -> Option<(Weight, String)> {
     Some(match fact {
         Fact::Role { role, term } => (Weight::Turn, format!("{} of term {term}", word(*role))),
         Fact::Started { term, last_log, applied, .. } => {
