@@ -3,6 +3,7 @@
 mod descriptions;
 mod event_table;
 mod focus;
+mod forwarded_requests;
 mod leases;
 mod log;
 mod member_details;
@@ -55,7 +56,8 @@ fn sections(ran: &Ran, judged: &Judged) -> Vec<Section> {
     }
     let when = judged.findings.first().and_then(|finding| finding.when);
     let when = when.unwrap_or(When::at(micros(ran.simulated)));
-    member_details::of(ran, judged, when).into()
+    let forwarded = forwarded_requests::of(&ran.history, &judged.witnesses, when.noticed_us);
+    member_details::of(ran, judged, when).into_iter().chain(forwarded).collect()
 }
 
 fn micros(time: Duration) -> u64 {
