@@ -62,6 +62,7 @@ pub(crate) fn report(
             story.focus = Some((found_us.saturating_sub(FOCUS_US), story.timeline.end_us));
             story.plot = plot(last(&events, PAGE_EVENTS), found_us, &failure.message);
             story.log.clear();
+            story.sections.clear();
         }
         story.trim();
     }
