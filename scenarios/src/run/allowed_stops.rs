@@ -1,7 +1,7 @@
 //! Records when a member is allowed to stop by itself, for example because its disk fails.
 //!
 //! The code that injects such a fault adds a permission to stop (an `Excuse`). A stop without permission is a
-//! violation.
+//! violation, unless its reason is a full disk.
 
 use std::io::ErrorKind;
 use std::time::Duration;

@@ -112,7 +112,8 @@ impl Links {
             cuts.iter().copied().partition(|(holder, link)| *holder == fault && is_selected(*link));
         *cuts = held;
         for (_, link) in released {
-            if cuts.iter().all(|(_, held)| *held != link) {
+            // A member and its replacement share a machine.
+            if cuts.iter().all(|(_, held)| self.machines(*held) != self.machines(link)) {
                 self.heal_link(link);
             }
         }

@@ -22,7 +22,7 @@ use crate::step::{MachineFault, Who};
 
 /// The reason to report when a disk fault is skipped because the next membership may need that disk.
 const CHANGING: &str = "the membership is being changed";
-/// How long a member is still allowed to stop after its full disk has free space again.
+/// How long a member is still allowed to stop for any reason after its full disk has free space again.
 const NOTICE: Duration = Duration::from_secs(2);
 
 impl Steps {

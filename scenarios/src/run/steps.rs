@@ -16,7 +16,7 @@ use super::schedule::{Moment, moments};
 use super::selection::Selector;
 use crate::dice::Dice;
 use crate::plan::Plan;
-use crate::step::{Action, GRANTERS, OtherKind, Who};
+use crate::step::{Action, GRANTERS, OtherKind, PROBES, Who};
 use crate::workload::{Session, StopSign, burst, grant_many};
 
 /// The timeout of a write in a healthy cluster of fast machines.
@@ -169,10 +169,15 @@ impl Steps {
         let (start, served) = (self.world.true_time(), StopSign::default());
         let deadline = start + within;
         // The members are tried in parallel, so that an unreachable member does not use up the time of the others.
-        for member in &via {
-            let session = self.sessions.pop().expect("the check has a session for each member");
+        for (member, number) in
+            via.iter().flat_map(|member| (0..PROBES).map(move |number| (member, number)))
+        {
+            let session = self.sessions.pop().expect("the check has a session for each probe");
             let probing = probe(self.world.clone(), session, *member, deadline, served.clone());
-            drop(SimRuntime::spawn(probing));
+            drop(SimRuntime::spawn(async move {
+                SimRuntime::sleep(within * u32::from(number) / u32::from(PROBES)).await;
+                probing.await;
+            }));
         }
         let findings = self.findings.clone();
         drop(SimRuntime::spawn(async move {

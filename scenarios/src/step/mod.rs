@@ -27,6 +27,9 @@ use crate::span::Span;
 
 /// The number of parallel client sessions that a `grant` step uses to grant its leases.
 pub const GRANTERS: usize = 40;
+/// The number of clients per member that `check serves` starts one after another. A write that an old leader has lost
+/// blocks its client until the timeout.
+pub const PROBES: u8 = 4;
 
 /// An action with its time, counted from the start of the workload.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -109,7 +112,7 @@ impl Action {
             Self::Burst { .. } => 4,
             Self::GrantLeases { .. } => GRANTERS,
             Self::Compact { .. } => 1,
-            Self::Serves { .. } => members,
+            Self::Serves { .. } => members * usize::from(PROBES),
             _ => 0,
         }
     }
