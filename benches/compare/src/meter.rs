@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use crate::failure::Result;
 use crate::metric::{Metric, Sample};
-use crate::process::{bytes_written, cpu_time, peak_memory, reset_peak_memory};
+use crate::process::{bytes_written, cpu_time, peak_memory, reaped_cpu_time, reset_peak_memory};
 
 /// `/proc` counts CPU time in steps of 10 ms, so a CPU time below this limit is too coarse to report.
 const CPU_MIN: Duration = Duration::from_millis(50);
@@ -63,18 +63,48 @@ impl Meter {
     }
 
     fn cost(&self, operations: u64) -> Result<Sample> {
-        let [disk, calls] = bytes_written(&self.pids)?;
-        let mut sample = Sample::from([
-            (Metric::PeakMb, peak_mb(&self.pids)?),
-            (Metric::DiskMb, disk.saturating_sub(self.written[0]) as f64 / 1e6),
-            (Metric::WriteCallsMb, calls.saturating_sub(self.written[1]) as f64 / 1e6),
-        ]);
         let cpu = cpu_time(&self.pids)?.saturating_sub(self.cpu);
-        if cpu >= CPU_MIN {
-            sample.insert(Metric::CpuPerThousand, cpu.as_secs_f64() * 1e3 / operations as f64);
-        }
+        let mut sample = usage(cpu, self.written, bytes_written(&self.pids)?, operations);
+        sample.insert(Metric::PeakMb, peak_mb(&self.pids)?);
         Ok(sample)
     }
+}
+
+/// Measures a child that exits. Linux adds a reaped child's CPU time and writes to the counters of its parent, so this
+/// process must not write or reap another child during the measurement.
+pub(crate) struct ChildMeter {
+    start: Instant,
+    cpu: Duration,
+    written: [u64; 2],
+}
+
+impl ChildMeter {
+    pub(crate) fn start() -> Result<Self> {
+        Ok(Self {
+            cpu: reaped_cpu_time()?,
+            written: bytes_written(&[std::process::id()])?,
+            start: Instant::now(),
+        })
+    }
+
+    pub(crate) fn finish(self, operations: u64) -> Result<Sample> {
+        let seconds = self.start.elapsed().as_secs_f64();
+        let cpu = reaped_cpu_time()?.saturating_sub(self.cpu);
+        let written = bytes_written(&[std::process::id()])?;
+        let mut sample = usage(cpu, self.written, written, operations);
+        sample.insert(Metric::Seconds, seconds);
+        Ok(sample)
+    }
+}
+
+fn usage(cpu: Duration, written_before: [u64; 2], written: [u64; 2], operations: u64) -> Sample {
+    let [disk, calls] =
+        [0, 1].map(|at: usize| written[at].saturating_sub(written_before[at]) as f64 / 1e6);
+    let mut sample = Sample::from([(Metric::DiskMb, disk), (Metric::WriteCallsMb, calls)]);
+    if cpu >= CPU_MIN {
+        sample.insert(Metric::CpuPerThousand, cpu.as_secs_f64() * 1e3 / operations as f64);
+    }
+    sample
 }
 
 pub(crate) fn peak_mb(pids: &[u32]) -> Result<f64> {

@@ -9,12 +9,25 @@ use std::time::Duration;
 
 /// The unit of the CPU times in `/proc/<pid>/stat`: `USER_HZ`, which is 100 on all common Linux architectures.
 const TICKS_PER_SECOND: u64 = 100;
+/// The numbers of the fields `utime` and `cutime` in `/proc/<pid>/stat`. `stime` and `cstime` follow them.
+const UTIME_FIELD: usize = 14;
+const CUTIME_FIELD: usize = 16;
+const LOG_TAIL_LINES: usize = 5;
 
 /// The processes' total CPU time in user and kernel mode.
 pub fn cpu_time(pids: &[u32]) -> io::Result<Duration> {
+    cpu_time_at(pids, UTIME_FIELD)
+}
+
+/// The total CPU time of the children that this process has reaped.
+pub fn reaped_cpu_time() -> io::Result<Duration> {
+    cpu_time_at(&[std::process::id()], CUTIME_FIELD)
+}
+
+fn cpu_time_at(pids: &[u32], field: usize) -> io::Result<Duration> {
     pids.iter().try_fold(Duration::ZERO, |sum, pid| {
         let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
-        let ticks = ticks_of(&stat).ok_or_else(|| {
+        let ticks = ticks_of(&stat, field).ok_or_else(|| {
             io::Error::new(
                 io::ErrorKind::InvalidData,
                 format!("/proc/{pid}/stat has an unexpected format"),
@@ -53,11 +66,11 @@ pub fn bytes_written(pids: &[u32]) -> io::Result<[u64; 2]> {
     Ok(totals)
 }
 
-/// Returns `utime + stime` (fields 14 and 15). Counts from the last `)`, because field 2, the program name in
+/// Returns the sum of `field` and the next field. Counts from the last `)`, because field 2, the program name in
 /// parentheses, may itself contain spaces and parentheses.
-fn ticks_of(stat: &str) -> Option<u64> {
+fn ticks_of(stat: &str, field: usize) -> Option<u64> {
     let (_, fields) = stat.rsplit_once(')')?;
-    let mut fields = fields.split_whitespace().skip(11);
+    let mut fields = fields.split_whitespace().skip(field - 3);
     let utime: u64 = fields.next()?.parse().ok()?;
     let stime: u64 = fields.next()?.parse().ok()?;
     Some(utime + stime)
@@ -176,9 +189,18 @@ impl Servers {
         Ok(None)
     }
 
-    pub fn last_log_line(&self, member: usize) -> String {
-        let log = fs::read_to_string(self.log_path(member)).unwrap_or_default();
-        log.lines().next_back().unwrap_or("its log is empty").to_owned()
+    /// The last lines of each member's log, as a suffix for an error message. The folder is replaced with `PATH`,
+    /// because reports are published.
+    pub fn log_tails(&self) -> String {
+        let tails = (0..self.client_ports.len()).filter_map(|member| {
+            let log = fs::read(self.log_path(member)).ok()?;
+            let log = String::from_utf8_lossy(&log);
+            let mut lines: Vec<_> = log.lines().rev().take(LOG_TAIL_LINES).collect();
+            lines.reverse();
+            let tail = lines.join("\n").replace(&self.folder.display().to_string(), "PATH");
+            (!tail.is_empty()).then(|| format!("\nthe log of m{member} ends with:\n{tail}"))
+        });
+        tails.collect()
     }
 
     fn log_path(&self, member: usize) -> PathBuf {
@@ -223,9 +245,10 @@ mod tests {
 
     #[test]
     fn a_program_may_have_any_name() {
-        let stat = "42 (a ) 7 (b) S 1 42 42 0 -1 4194560 100 0 0 0 12 30 0 0 20 0 5 0 9 9 9";
-        assert_eq!(ticks_of(stat), Some(42));
-        assert_eq!(ticks_of("42 (a) S 1"), None);
+        let stat = "42 (a ) 7 (b) S 1 42 42 0 -1 4194560 100 0 0 0 12 30 3 4 20 0 5 0 9 9 9";
+        assert_eq!(ticks_of(stat, UTIME_FIELD), Some(42));
+        assert_eq!(ticks_of(stat, CUTIME_FIELD), Some(7));
+        assert_eq!(ticks_of("42 (a) S 1", UTIME_FIELD), None);
     }
 
     #[test]

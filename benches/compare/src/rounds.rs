@@ -147,19 +147,29 @@ impl Rounds<'_> {
             for server in order(round, self.programs.len()) {
                 let (program, cluster) = (&self.programs[server], &mut clusters[server]);
                 let sample = limited(flags, async {
-                    let mut servers = match cluster.take() {
+                    let is_new = cluster.is_none();
+                    let servers = match cluster.take() {
                         Some(servers) => servers,
-                        None => {
-                            let servers = startup::start(program, members, &flags.folder).await?;
-                            workload.prepare(&servers, flags).await?;
-                            servers
-                        }
+                        None => startup::start(program, members, &flags.folder).await?,
                     };
-                    let sample = workload.run(&mut servers, flags, round).await;
-                    *cluster = (!workload.needs_new_cluster()).then_some(servers);
-                    sample
+                    let servers = cluster.insert(servers);
+                    if is_new {
+                        workload.prepare(servers, flags).await?;
+                    }
+                    workload.run(servers, flags, round).await
+                })
+                .await;
+                let sample = sample.map_err(|error| match cluster.as_ref() {
+                    Some(servers) => format!("{error}{}", servers.log_tails()).into(),
+                    None => error,
                 });
-                self.record(index, program, sample.await)?;
+                if sample.is_err() {
+                    // The data may have filled the disk that the results are saved on.
+                    clusters = [None, None];
+                } else if workload.needs_new_cluster() {
+                    *cluster = None;
+                }
+                self.record(index, program, sample)?;
                 if self.run.cases[index].rejected.is_some() {
                     return Ok(());
                 }
@@ -179,8 +189,8 @@ impl Rounds<'_> {
 
     /// Runs the large cases on one server. The other server is not running, so it takes no memory or page cache.
     ///
-    /// A failed step rejects its case and the cases that need it. The remaining cases continue on a new store, because
-    /// the server may be dead or still busy with the failed step. A case stays pending until its data is verified.
+    /// A failed step rejects its case, the cases that need it, and the case whose data it had to verify. The remaining
+    /// cases continue on a new store, because the server may be dead or still busy with the failed step.
     async fn run_large(&mut self, program: &Program, round: u64) -> Result<()> {
         let (flags, mut pending) = (self.flags, self.large_steps());
         while !pending.is_empty() {
@@ -199,10 +209,16 @@ impl Rounds<'_> {
                         }
                     }
                     Err(error) => {
-                        let depends = |other: Step| other == step || other.needs(step);
+                        let error = format!("{name}: {error}{}", store.log_tails());
+                        // The store may have filled the disk that the results are saved on.
+                        drop(store);
+                        let depends = |other: Step| {
+                            other == step
+                                || other.needs(step)
+                                || unverified.iter().any(|(earlier, _)| *earlier == other)
+                        };
                         for (index, _) in pending.extract_if(.., |(_, other)| depends(*other)) {
-                            let error = format!("{name}: {error}");
-                            self.record(index, program, Err(error.into()))?;
+                            self.record(index, program, Err(error.as_str().into()))?;
                         }
                         break;
                     }

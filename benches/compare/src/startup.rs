@@ -22,7 +22,8 @@ const ATTEMPT_LIMIT: Duration = Duration::from_secs(1);
 pub(crate) async fn start(program: &Program, members: usize, folder: &Path) -> Result<Servers> {
     let mut servers = Servers::new(program, members, folder)?.with_flag(QUOTA_FLAG);
     servers.spawn()?;
-    wait_until_ready(&mut servers).await?;
+    let outcome = wait_until_ready(&mut servers).await;
+    outcome.map_err(|error| format!("{error}{}", servers.log_tails()))?;
     Ok(servers)
 }
 
@@ -39,8 +40,7 @@ pub(crate) async fn wait_until_ready(servers: &mut Servers) -> Result<()> {
                 break;
             }
             if let Some((member, status)) = servers.exited()? {
-                let line = servers.last_log_line(member);
-                return Err(format!("a member ended with {status}: {line}").into());
+                return Err(format!("a member ended with {status} (m{member})").into());
             }
             sleep(RETRY_INTERVAL).await;
         }

@@ -102,6 +102,9 @@ impl<'a> Summary<'a> {
                 !entry.is_usual() && !entry.measured.alone && has_target(row)
             }),
             self.alone(),
+            self.ratios("Targets of detcd alone", |entry, row| {
+                entry.measured.alone && has_target(row)
+            }),
             self.ratios("Puts during long operations", |_, row| row.metric == Metric::PutP99Ms),
             self.growth(),
             self.warnings(),
@@ -151,16 +154,17 @@ impl<'a> Summary<'a> {
     }
 
     /// Compares detcd's cost per key in each large store with its cost per key in the smallest store that has the same
-    /// value size. The cost per key must not grow.
+    /// value size, machine and detcd binary, with or without etcd. The cost per key must not grow.
     fn growth(&self) -> Table<'_> {
         let (mut smallest, mut lines) = (BTreeMap::new(), Vec::new());
         for entry in &self.entries {
             let Size::Large { keys, value_bytes } = entry.measured.size else { continue };
+            let setup = &self.runs[entry.runs[0]].setup;
             for (metric, unit) in [(Metric::Seconds, "µs"), (Metric::PeakMb, "bytes of memory")] {
                 let Some(total) = entry.row(metric).and_then(|row| row.detcd) else { continue };
                 let cost = total * 1e6 / keys as f64;
                 // The entries are sorted by size, so the smallest store is inserted first.
-                let series = (entry.case.name, value_bytes, metric);
+                let series = (entry.case.name, value_bytes, metric, &setup.machine, &setup.detcd);
                 let (base_keys, base) = *smallest.entry(series).or_insert((keys, cost));
                 if keys > base_keys {
                     let cells = vec![

@@ -53,6 +53,8 @@ fn a_defragmentation_with_one_failed_put_misses_its_target() {
     runs[0].cases[0].detcd[1].insert(Metric::FailedPuts, 1.0);
     assert_shows(&runs, "0 met, 1 missed");
     assert_shows(&runs, "concurrent puts to detcd failed");
+    runs[0].cases[0].alone = true;
+    assert_shows(&runs, "| detcd ≤ 0.5 | missed |");
 }
 
 #[test]
@@ -81,6 +83,12 @@ fn a_larger_store_must_not_take_longer_per_key() {
     let runs = [load(10_000_000, 120.0), load(1_000_000, 10.0), load(2_000_000, 18.0)];
     assert_shows(&runs, "| 12.0 | 10.0 at 1,000,000 keys | 1.20 | ≤ 1 | missed |");
     assert_shows(&runs, "| 9.00 | 10.0 at 1,000,000 keys | 0.900 | ≤ 1 | met |");
+
+    let (mut other_machine, mut other_binary) = (runs.clone(), runs);
+    other_machine[1].setup.machine = "another".into();
+    other_binary[1].setup.detcd = "another".into();
+    assert_shows(&other_machine, "| 12.0 | 9.00 at 2,000,000 keys |");
+    assert_shows(&other_binary, "| 12.0 | 9.00 at 2,000,000 keys |");
 }
 
 #[test]
@@ -104,7 +112,8 @@ fn runs_without_etcd_show_growth_and_put_latency_and_change_no_ratio() {
             .push(Sample::from([(Metric::Seconds, seconds), (Metric::PutP99Ms, 7.0)]));
         run
     };
-    let beside = run("load", Size::USUAL_LARGE, Metric::Seconds, &[[10.0, 40.0]]);
+    let mut beside = run("load", Size::USUAL_LARGE, Metric::Seconds, &[[10.0, 40.0]]);
+    beside.setup.etcd = "version 3.7".into();
     let runs = [beside, alone(10_000_000, 80.0), alone(10_000_000, 100.0), alone(1_000_000, 20.0)];
     assert_shows(&runs[..3], "| 9.00 | 10.0 at 1,000,000 keys | 0.900 | ≤ 1 | met |");
     assert_shows(&runs, "| 9.00 | 20.0 at 1,000,000 keys |");

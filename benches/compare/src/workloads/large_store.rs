@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use detcd_api::etcdserverpb::{
     CompactionRequest, DefragmentRequest, RangeRequest, SnapshotRequest, SnapshotResponse,
@@ -15,7 +15,7 @@ use crate::dataset::{Dataset, PAGE_KEYS};
 use crate::failure::{Result, ensure};
 use crate::fields::{self, tag};
 use crate::flags::CompareFlags;
-use crate::meter::{Meter, peak_mb, wait_for_commit};
+use crate::meter::{ChildMeter, Meter, peak_mb, wait_for_commit};
 use crate::metric::{Metric, Sample};
 use crate::probe::Probe;
 use crate::process::{Program, Servers};
@@ -62,19 +62,21 @@ pub(crate) struct LargeStore<'a> {
     data: Dataset,
     /// Whether the process has served no scan or write since its restart.
     is_fresh: bool,
-    last_step: Option<Step>,
 }
 
 impl<'a> LargeStore<'a> {
     pub(crate) async fn start(program: &'a Program, flags: &'a CompareFlags) -> Result<Self> {
         let server = start(program, 1, &flags.folder).await?;
         let data = Dataset::new(PREFIX, flags.keys, flags.value_bytes, 0);
-        Ok(Self { program, flags, server, data, is_fresh: false, last_step: None })
+        Ok(Self { program, flags, server, data, is_fresh: false })
+    }
+
+    pub(crate) fn log_tails(&self) -> String {
+        self.server.log_tails()
     }
 
     pub(crate) async fn run(&mut self, step: Step, next: Option<Step>) -> Result<Sample> {
-        let follows_whole_scan = self.last_step.replace(step) == Some(Step::WholeScan);
-        let needs_fresh = follows_whole_scan || matches!(step, Step::RangeStream | Step::WholeScan);
+        let needs_fresh = matches!(step, Step::RangeStream | Step::WholeScan | Step::Compact);
         if needs_fresh && !self.is_fresh {
             // The server keeps memory from earlier scans and verifications, which would count towards this step's peak.
             self.restart().await?;
@@ -187,7 +189,12 @@ impl<'a> LargeStore<'a> {
     async fn restore(&self) -> Result<Sample> {
         let mut restored =
             Servers::new(self.program, 1, self.server.folder())?.with_flag(QUOTA_FLAG);
-        let (begin, mut peak) = (Instant::now(), 0.0);
+        let sample = self.restore_into(&mut restored).await;
+        sample.map_err(|error| format!("{error}{}", restored.log_tails()).into())
+    }
+
+    async fn restore_into(&self, restored: &mut Servers) -> Result<Sample> {
+        let (meter, mut peak) = (ChildMeter::start()?, 0.0);
         restored.spawn_restore(&self.snapshot_path())?;
         let status = loop {
             // `/proc` shows the peak memory of a process only until the process exits.
@@ -197,13 +204,14 @@ impl<'a> LargeStore<'a> {
             }
             tokio::time::sleep(Duration::from_millis(2)).await;
         };
-        let seconds = begin.elapsed().as_secs_f64();
-        ensure!(status.success(), "the restore ended with {status}: {}", restored.last_log_line(0));
+        let mut sample = meter.finish(self.data.keys)?;
+        sample.insert(Metric::PeakMb, peak);
+        ensure!(status.success(), "the restore ended with {status}");
         fs::remove_file(self.snapshot_path())?;
         restored.spawn()?;
-        wait_until_ready(&mut restored).await?;
+        wait_until_ready(restored).await?;
         self.data.verify(&restored.endpoints()).await?;
-        Ok(Sample::from([(Metric::Seconds, seconds), (Metric::PeakMb, peak)]))
+        Ok(sample)
     }
 
     /// First overwrites every key, so that the compaction has one old version of each key to remove.
@@ -212,6 +220,13 @@ impl<'a> LargeStore<'a> {
         self.data.write(&self.server.endpoints()).await?;
         wait_for_commit(&self.server.pids()).await?;
         let request = CompactionRequest { revision: client.revision().await?, physical: true };
-        self.measure_write(client.unary(method!("KV/Compact"), &request)).await
+        let sample = self.measure_write(client.unary(method!("KV/Compact"), &request)).await?;
+        let revision = request.revision - 1;
+        let read = RangeRequest { key: self.data.key(0), revision, ..RangeRequest::default() };
+        match client.range(&read).await {
+            Err(error) if error.to_string().contains("revision has been compacted") => Ok(sample),
+            Err(error) => Err(error),
+            Ok(_) => Err(format!("the compacted revision {revision} is still readable").into()),
+        }
     }
 }
