@@ -38,6 +38,6 @@ pub use self::story::{
     Bar, Lane, LaneGroup, Mark, Plot, PlotRow, Section, Shrunk, Story, Table, TableAt, Timeline,
     Tone,
 };
-pub use self::text::{failure_text, grouped, omitted_findings, seconds};
+pub use self::text::{failure_text, grouped, omitted_findings, seconds, shown_findings};
 pub use self::text_index::index_text;
 pub use self::write::{Written, failure_name, write};

@@ -1,7 +1,7 @@
 //! The text version of a failure page, for terminals.
 
 use crate::html::put;
-use crate::record::{Campaign, Run, Scenario, When};
+use crate::record::{Campaign, Finding, Run, Scenario, Verdict, When};
 use crate::story::{Plot, Story};
 use crate::text_table;
 
@@ -60,22 +60,30 @@ pub(crate) fn time_of(when: When) -> String {
     }
 }
 
-/// The line that replaces all findings after the first. `None` if there are no such findings.
+/// The findings that text output shows. It omits those after a violation, because they often follow from it. An error
+/// in writing the report never does.
+pub fn shown_findings(run: &Run) -> impl Iterator<Item = &Finding> {
+    let shows_all = run.verdict != Verdict::Violation;
+    let later = run.findings.iter().skip(1).filter(move |it| shows_all || it.checker == "report");
+    run.findings.first().into_iter().chain(later)
+}
+
+/// The line that replaces the findings that [`shown_findings`] omits. `None` if it omits none.
 pub fn omitted_findings(run: &Run) -> Option<String> {
-    let later = match run.findings.len() {
-        0 | 1 => return None,
-        2 => "1 later finding".to_owned(),
-        all => format!("{} later findings", grouped(all as u64 - 1)),
+    let later = match run.findings.len() - shown_findings(run).count() {
+        0 => return None,
+        1 => "1 later finding".to_owned(),
+        count => format!("{} later findings", grouped(count as u64)),
     };
     let page = if run.story.is_some() { "the run's HTML page or " } else { "" };
-    Some(format!("omitted: {later}, which may follow from this one; see {page}campaign.json"))
+    Some(format!("omitted: {later}, which may follow from the first; see {page}campaign.json"))
 }
 
 pub fn failure_text(campaign: &Campaign, scenario: &Scenario, run: &Run) -> String {
     let mut out = String::new();
     put!(&mut out, "{} seed {}: {}\n", scenario.name, run.seed, run.verdict);
     put!(&mut out, "{}\n\n", scenario.about);
-    if let Some(finding) = run.findings.first() {
+    for finding in shown_findings(run) {
         put!(&mut out, "{}: {}\n", finding.checker, finding.message);
         if !finding.rule.is_empty() {
             put!(&mut out, "    broken rule: {}\n", finding.rule);

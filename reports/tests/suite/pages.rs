@@ -462,6 +462,18 @@ fn a_text_page_omits_later_findings_and_says_where_they_are() {
     assert!(note.ends_with("see campaign.json"), "a run without a story has no page: {note}");
 }
 
+#[test]
+fn a_text_page_shows_independent_findings() {
+    let campaign = campaign();
+    let scenario = &campaign.scenarios[0];
+    for (verdict, checker) in [(Verdict::Violation, "report"), (Verdict::Inconclusive, "watch")] {
+        let mut run = Run { verdict, ..scenario.runs[1].clone() };
+        run.findings.push(Finding::new(checker, "another cause".into()));
+        let text = failure_text(&campaign, scenario, &run);
+        assert!(text.contains("another cause") && !text.contains("later finding"), "{text}");
+    }
+}
+
 /// The HTML page and the text page of a failed run with this story.
 fn pages_with(story: Story) -> (String, String) {
     let campaign = campaign();

@@ -1,8 +1,8 @@
 //! The pages of very large runs stay small.
 
 use reports::{
-    Bar, Campaign, Counts, Finding, Lane, LaneGroup, Mark, Plot, PlotRow, Run, Scenario, Story,
-    Table, Timeline, Tone, Verdict, failure_page,
+    Bar, Campaign, Counts, Finding, Lane, LaneGroup, Mark, Plot, PlotRow, Run, Scenario, Shrunk,
+    Story, Table, Timeline, Tone, Verdict, failure_page,
 };
 
 /// The maximum size of the page of a failed run.
@@ -93,7 +93,13 @@ fn large_run() -> Run {
             statistics: vec![("name".into(), long_text(9_000)); 200],
             charts: Vec::new(),
             shrink_command: None,
-            shrunk: None,
+            shrunk: Some(Shrunk {
+                script: long_text(100_000),
+                seed: 1,
+                before: long_text(100_000),
+                after: long_text(100_000),
+                faults: table(200),
+            }),
             sections: vec![
                 reports::Section {
                     title: long_text(9_000),
@@ -128,6 +134,7 @@ fn page_of(run: &Run) -> String {
 #[test]
 fn a_page_is_smaller_than_a_megabyte_whatever_happened() {
     let page = page_of(&large_run());
+    assert!(page.contains("Faults of the shrunk script"));
     assert!(page.len() < PAGE_MAX, "{} bytes", page.len());
 }
 

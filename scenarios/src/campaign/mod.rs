@@ -26,7 +26,7 @@ pub use self::base_seed::base_seed;
 use self::ordered_results::Gathered;
 pub use self::pool::for_each as each;
 pub use self::scenario_lookup::{Subject, UnknownScenario, find, scripted};
-pub use self::single_run::{Details, invocation, probe, record, run_one};
+pub use self::single_run::{Details, invocation, probe, record, run_and_locate, run_one};
 pub use self::story_quota::StoryQuota;
 use self::tasks::Longest;
 pub use self::tasks::{Batch, Until};

@@ -5,7 +5,7 @@ use std::fs;
 use std::io::BufWriter;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use jepsen_like::history::{Event, History, Writer};
 use reports::{Counts, Finding, Run, Story, Verdict, failure_name};
@@ -16,6 +16,7 @@ use super::story;
 use crate::panics::{Judged, MEMBER_PANIC, Slot, is_of_member};
 use crate::plan::Plan;
 use crate::run::{self, Ran};
+use crate::shrink::Failure;
 use crate::step::StepKind;
 
 /// Which details of a run are kept.
@@ -41,7 +42,13 @@ pub(super) fn profile() -> &'static str {
 /// Runs and judges one seed. A panic in a member's code is a violation, and any other panic is an error of the
 /// harness.
 pub fn run_one(subject: &Subject, seed: u64, details: &Details) -> Run {
+    run_and_locate(subject, seed, details).0
+}
+
+/// Like [`run_one`], but also returns how far the run got until its first finding.
+pub fn run_and_locate(subject: &Subject, seed: u64, details: &Details) -> (Run, Failure) {
     let plan = subject.plan(seed);
+    let mut failure = Failure { noticed: plan.duration, operations: 0 };
     let mut run = guarded(&plan, seed, |slot| {
         let log = details.log.clone();
         let options = run::Options {
@@ -52,6 +59,7 @@ pub fn run_one(subject: &Subject, seed: u64, details: &Details) -> Run {
         };
         let ran = run::simulate(&plan, seed, &options);
         let judged = run::judge(&plan, &ran);
+        failure = locate(&plan, &ran, &judged);
         record(&plan, seed, ran, judged, details)
     });
     run.replay = format!("{} -- run {} --seed {seed}", invocation(), subject.name());
@@ -61,23 +69,33 @@ pub fn run_one(subject: &Subject, seed: u64, details: &Details) -> Run {
         let name = subject.name().replace('\'', r"'\''");
         story.shrink_command = Some(format!("{} -- shrink '{name}:{seed}'", invocation()));
     }
-    run
+    (run, failure)
 }
 
-/// Like [`run_one`], but builds no story. Also returns the number of operations that began until the first finding.
-pub fn probe(plan: &Plan, seed: u64) -> (Run, usize) {
-    let mut operations = 0;
+/// Like [`run_and_locate`], but builds no story.
+pub fn probe(plan: &Plan, seed: u64) -> (Run, Failure) {
+    let mut failure = Failure { noticed: plan.duration, operations: 0 };
     let run = guarded(plan, seed, |slot| {
         let options = run::Options { panics: Some(slot.clone()), ..Default::default() };
         let ran = run::simulate(plan, seed, &options);
         let judged = run::judge(plan, &ran);
-        let when = judged.findings.first().and_then(|finding| finding.when);
-        let end = when.map_or(u64::MAX, |when| when.noticed_us);
-        let calls = ran.history.events.iter().filter(|event| matches!(event, Event::Invoke { .. }));
-        operations = calls.filter(|call| call.time() <= end).count();
+        failure = locate(plan, &ran, &judged);
         summary(seed, ran, judged)
     });
-    (run, operations)
+    (run, failure)
+}
+
+fn locate(plan: &Plan, ran: &Ran, judged: &run::Judged) -> Failure {
+    let when = judged.findings.first().and_then(|finding| finding.when);
+    let end = when.map_or(u64::MAX, |when| when.noticed_us);
+    let calls = ran.history.events.iter().filter(|event| matches!(event, Event::Invoke { .. }));
+    let noticed = ran
+        .script_start
+        .map_or(Duration::ZERO, |start| Duration::from_micros(end).saturating_sub(start));
+    Failure {
+        noticed: noticed.min(plan.duration),
+        operations: calls.filter(|call| call.time() <= end).count(),
+    }
 }
 
 /// Returns the result of `work`. If `work` panics, the result is a failed run that describes the panic.

@@ -175,14 +175,14 @@ fn spared_line(campaign: &Campaign) -> Option<String> {
 
 fn failure(scenario: &str, run: &Run) {
     say(&format!("\n{scenario} seed {}: {}", run.seed, run.verdict));
-    if let Some(first) = run.findings.first() {
-        say(&format!("  {}: {}", first.checker, first.message));
-        if !first.rule.is_empty() {
-            say(&format!("  broken rule: {}", first.rule));
+    for finding in reports::shown_findings(run) {
+        say(&format!("  {}: {}", finding.checker, finding.message));
+        if !finding.rule.is_empty() {
+            say(&format!("  broken rule: {}", finding.rule));
         }
-        if let Some(note) = reports::omitted_findings(run) {
-            say(&format!("  {note}"));
-        }
+    }
+    if let Some(note) = reports::omitted_findings(run) {
+        say(&format!("  {note}"));
     }
     say(&format!("  replay: {}", run.replay));
 }

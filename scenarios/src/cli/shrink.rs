@@ -4,35 +4,36 @@ use std::fs;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use reports::{Run, Shrunk, Table, Verdict, failure_name};
+use reports::{Run, Scenario, Shrunk, Table, Verdict, failure_name};
 
 use super::arguments::Common;
 use super::campaigns::RUNS;
 use super::screen::{Times, complain, say};
 use super::values::RunName;
 use super::{Trouble, campaigns, shrink_pages, signals};
-use crate::campaign::{find, probe};
+use crate::campaign::{Details, find, probe, run_and_locate};
 use crate::plan::Plan;
 use crate::script::with_seed;
-use crate::shrink::{Case, Failure, Search};
+use crate::shrink::{Case, Search};
 
 /// Searches for the smallest plan that fails in the same way as `run`. Saves that plan as a script, and runs the script
 /// to write its report page. The pages of both runs link to the script.
 pub(super) fn shrink(common: &Common, run: &RunName, budget: Duration) -> Result<Verdict, Trouble> {
     let start = Instant::now();
-    let plan = find(&run.scenario)?.plan(run.seed);
-    let (failed, operations) = probe(&plan, run.seed);
+    let subject = find(&run.scenario)?;
+    let folder = common.report_dir.join(RUNS);
+    let details = Details { histories: Some(folder.clone()), ..Details::default() };
+    let (failed, failure) = run_and_locate(&subject, run.seed, &details);
     let wanted = symptom(&failed).ok_or(Trouble::NothingToShrink(failed.verdict))?;
-    let original = Case { failure: failure(&plan, &failed, operations), plan, seed: run.seed };
-    let original_report = campaigns::run_single(common, run, 0)?;
+    let original = Case { plan: subject.plan(run.seed), seed: run.seed, failure };
     let stop = signals::flag()
         .map_err(|source| Trouble::File { what: "cannot listen for signals".to_owned(), source })?;
     let is_past = |limit: Duration| start.elapsed() >= limit || stop.load(Ordering::Relaxed);
     let search = Search {
         jobs: campaigns::jobs(common),
         reproduce: &|plan, seed| {
-            let (run, operations) = probe(plan, seed);
-            (symptom(&run).as_ref() == Some(&wanted)).then(|| failure(plan, &run, operations))
+            let (run, failure) = probe(plan, seed);
+            (symptom(&run).as_ref() == Some(&wanted)).then_some(failure)
         },
         // The last tenth of the budget tests which faults are necessary.
         is_over: &|| is_past(budget - budget / 10),
@@ -42,9 +43,13 @@ pub(super) fn shrink(common: &Common, run: &RunName, budget: Duration) -> Result
     let is_cut_short = (search.is_over)();
     let necessary = Search { is_over: &|| is_past(budget), ..search }.necessary_faults(&mut best);
     let Case { mut plan, seed, .. } = best.clone();
-    let remark = match is_cut_short {
-        true => "The search was cut short; shrink the script to continue it.",
-        false => "Each remaining fault is necessary.",
+    let remaining = plan.steps.iter().filter(|step| step.action.hurts()).count();
+    let remark = if is_cut_short {
+        "The search was cut short; shrink the script to continue it."
+    } else if necessary.len() < remaining {
+        "Some remaining faults were not tested; the page lists them."
+    } else {
+        "Each remaining fault is necessary."
     };
     plan.floors.clear();
     plan.about = format!("Reproduces the {} finding of {}:{}.", wanted.0, run.scenario, run.seed);
@@ -63,11 +68,20 @@ pub(super) fn shrink(common: &Common, run: &RunName, budget: Duration) -> Result
         |source| Trouble::File { what: format!("cannot write {}", path.display()), source },
     )?;
     let saved = RunName { scenario: path.display().to_string(), seed };
-    shrink_pages::write_original(&common.report_dir, original_report, &shrunk)?;
+    shrink_pages::update_campaign(&common.report_dir, &failed, &shrunk)?;
     let mut report = campaigns::run_single(common, &saved, 0)?;
+    report.title = format!("{} seed {} and its shrunk script", subject.name(), run.seed);
+    report.wall_us += failed.wall_us;
+    // The exit code tells whether the saved script fails.
+    let verdict = std::mem::replace(&mut report.verdict, failed.verdict);
+    let scenario = Scenario {
+        name: subject.name().to_owned(),
+        about: subject.about().to_owned(),
+        runs: vec![failed],
+    };
+    report.scenarios.insert(0, scenario);
     shrink_pages::attach(&mut report, &shrunk);
-    let folder = common.report_dir.join(RUNS);
-    let verdict = campaigns::conclude(&folder, &mut report, Times::Campaign)?;
+    campaigns::conclude(&folder, &mut report, Times::Campaign)?;
     say(&format!("\n{script}\nbefore: {}\nafter:  {}", shrunk.before, shrunk.after));
     say(&format!("page: {}.html", folder.join(name).display()));
     say(&format!("{remark}\nscript: {}:{seed}", saved.scenario));
@@ -84,12 +98,6 @@ fn faults(plan: &Plan, necessary: &[usize]) -> Table {
         vec![step.to_string(), answer.to_owned()]
     });
     Table { columns: vec!["fault".to_owned(), "necessary".to_owned()], rows: rows.collect() }
-}
-
-fn failure(plan: &Plan, run: &Run, operations: usize) -> Failure {
-    let when = run.findings.first().and_then(|finding| finding.when);
-    let noticed = when.map_or(plan.duration, |when| Duration::from_micros(when.noticed_us));
-    Failure { noticed, operations }
 }
 
 /// Identifies a run's first violation by its checker and the broken rule. If the violation names no rule, its message

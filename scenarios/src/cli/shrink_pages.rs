@@ -6,7 +6,6 @@ use std::path::Path;
 use reports::{Campaign, Run, Shrunk};
 
 use super::Trouble;
-use super::campaigns::RUNS;
 
 /// Adds `shrunk` to a campaign whose pages are in the subfolder for single runs.
 pub(super) fn attach(campaign: &mut Campaign, shrunk: &Shrunk) {
@@ -15,18 +14,16 @@ pub(super) fn attach(campaign: &mut Campaign, shrunk: &Shrunk) {
     }
 }
 
-/// Writes the page of the original run. If the campaign in `folder` has a page for the same run, updates that too.
-pub(super) fn write_original(
+/// If the campaign in `folder` has a page for the original run, adds `shrunk` to that page.
+pub(super) fn update_campaign(
     folder: &Path,
-    mut original: Campaign,
+    original: &Run,
     shrunk: &Shrunk,
 ) -> Result<(), Trouble> {
-    attach(&mut original, shrunk);
-    write(&folder.join(RUNS), &original)?;
     let saved = fs::read(folder.join("campaign.json")).unwrap_or_default();
     let Ok(mut campaign) = serde_json::from_slice::<Campaign>(&saved) else { return Ok(()) };
     let same = runs(&mut campaign)
-        .find(|run| original.runs().any(|it| it.replay == run.replay && it.digest == run.digest));
+        .find(|run| original.replay == run.replay && original.digest == run.digest);
     let Some(story) = same.and_then(|run| run.story.as_mut()) else { return Ok(()) };
     story.shrunk = Some(shrunk.clone());
     write(folder, &campaign)

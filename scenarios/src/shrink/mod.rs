@@ -26,7 +26,7 @@ const FEW_OPERATIONS: usize = 12;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Failure {
-    /// The time of the finding, counted from the start of the run.
+    /// The time of the finding, counted from the start of the script.
     pub noticed: Duration,
     /// The number of operations that began until then.
     pub operations: usize,

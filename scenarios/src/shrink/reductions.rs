@@ -26,6 +26,8 @@ pub(super) const FINE: &[Reduction] = &[
 
 /// The shortest duration and the shortest wait that a reduction produces.
 const TICK: Duration = Duration::from_millis(100);
+/// How long a run continues after the time of the finding, because a changed plan may delay the finding.
+const FINDING_MARGIN: Duration = Duration::from_millis(500);
 /// The numbers of clients of each kind. Ordinary clients come last.
 const CLIENTS: [fn(&mut Plan) -> &mut usize; 6] = [
     |plan| &mut plan.workload.holders,
@@ -57,9 +59,8 @@ fn ended_at(plan: &Plan, end: Duration) -> Plan {
     })
 }
 
-/// The steps begin after the first election, so the new end leaves that much time for a finding that shifts.
 fn end_at_finding(Case { plan, failure, .. }: &Case) -> Vec<Plan> {
-    vec![ended_at(plan, failure.noticed + TICK)]
+    vec![ended_at(plan, failure.noticed + FINDING_MARGIN)]
 }
 
 fn end_earlier(Case { plan, .. }: &Case) -> Vec<Plan> {
@@ -175,6 +176,10 @@ fn smaller_bursts(Case { plan, .. }: &Case) -> Vec<Plan> {
 }
 
 fn exact_times(Case { plan, .. }: &Case) -> Vec<Plan> {
+    // An earlier `check serves` could precede its `heal`, and then a correct store would fail.
+    if plan.steps.iter().any(|step| matches!(step.action, Action::Serves { .. })) {
+        return Vec::new();
+    }
     vec![changed(plan, |plan| {
         for step in &mut plan.steps {
             step.at = *step.at.start()..=*step.at.start();

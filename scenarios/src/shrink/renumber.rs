@@ -46,7 +46,20 @@ fn link_end(end: &mut LinkEnd, members: usize) {
 }
 
 fn selection(who: &mut Who, members: usize) {
-    if let Who::Member(number) = who {
-        *number = (*number - 1) % members + 1;
+    let wrapped = |number: usize| (number - 1) % members + 1;
+    match who {
+        Who::Member(number) => *number = wrapped(*number),
+        Who::Listed(numbers) => {
+            *numbers = numbers.iter().copied().map(wrapped).collect();
+            // The saved script must parse to the same plan.
+            if let (1, Some(only)) = (numbers.len(), numbers.first().copied()) {
+                *who = Who::Member(only);
+            }
+        }
+        Who::Except(chosen, spared) => {
+            selection(chosen, members);
+            selection(spared, members);
+        }
+        _ => {}
     }
 }

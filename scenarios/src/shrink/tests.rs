@@ -41,6 +41,23 @@ fn only_the_necessary_parts_remain() {
 }
 
 #[test]
+fn lists_and_exceptions_are_renumbered() {
+    use crate::step::Who::{Except, Listed, Member};
+    let restart = |chosen, spared| Action::Restart(Except(Box::new(chosen), Box::new(spared)));
+    let mut action = restart(Listed([4, 5].into()), Listed([1, 4].into()));
+    renumber::renumber(&mut action, 3);
+    assert_eq!(action, restart(Listed([1, 2].into()), Member(1)));
+}
+
+#[test]
+fn a_check_keeps_its_time_range() {
+    let script = "# A test.\nduration 9s\nat 1s..3s heal\nat 4s..5s check serves within 1s";
+    let case = Case { plan: parse("test", script).unwrap(), ..original() };
+    let plans = FINE.iter().flat_map(|reduction| reduction(&case));
+    assert!(plans.flat_map(|plan| plan.steps).all(|step| step.at.start() < step.at.end()));
+}
+
+#[test]
 fn a_name_stays_while_a_step_uses_it() {
     let Case { plan, .. } = shrunk(1, |plan, _| has(plan, "pause"));
     assert_eq!(steps(&plan), ["at 100ms remember any as old", "at 200ms pause old for 1s"]);

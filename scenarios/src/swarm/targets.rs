@@ -44,7 +44,7 @@ impl Schedule {
         let count = if self.members > 3 && self.dice.percent(30) { 3 } else { 2 };
         let mut places: Vec<usize> = (0..count).collect();
         for positions in count + 1..=self.members {
-            // One draw selects both the group and the position. A second draw would change the plans of recorded seeds.
+            // One draw selects both the group and the position. A second draw would shift all later draws.
             let drawn = self.dice.index(count * positions);
             places.insert(drawn % positions, drawn / positions);
         }

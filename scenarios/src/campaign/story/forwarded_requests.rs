@@ -5,7 +5,8 @@
 use std::collections::BTreeMap;
 
 use jepsen_like::history::{
-    Applied, Event, History, LeaseRequest, MemberId, Micros, OpId, Operation, Outcome, Request,
+    Applied, Event, History, LeaseRequest, MemberId, Micros, OpId, Operation, Outcome, RefusalKind,
+    Request, RequestOp,
 };
 use jepsen_like::observation::{Fact, Role};
 use reports::{Section, Table, seconds};
@@ -105,10 +106,17 @@ impl<'h> Routes<'h> {
 
 /// Whether an operation without a known log entry needs the leader.
 fn needs_leader(operation: &Operation<'_>) -> bool {
+    if matches!(operation.outcome, Outcome::Fail(refusal) if refusal.kind == RefusalKind::NotServed)
+    {
+        return false;
+    }
     match operation.request {
         Request::Range(range) => !range.serializable,
-        // The member may have answered a transaction of reads alone.
-        Request::Txn(_) => matches!(operation.outcome, Outcome::Info(_)),
+        Request::Txn(txn) => {
+            let is_local =
+                |op: &RequestOp| matches!(op, RequestOp::Range(range) if range.serializable);
+            !txn.success.iter().chain(&txn.failure).all(is_local)
+        }
         Request::Lease(LeaseRequest::List) => false,
         _ => true,
     }
