@@ -66,8 +66,8 @@ fn needed(counter: Counter, subjects: &[&Subject], campaign: &Campaign) -> u64 {
     let of_scenario = |(subject, scenario): (&&Subject, &reports::Scenario)| {
         let runs = scenario.runs.len() as u64;
         match subject {
-            // A small number of runs may lack a kind of event by chance, so only acknowledged writes are required.
-            Subject::Swarm if runs < SWARM_RUNS_MIN && counter != Counter::Acks => 0,
+            // A small number of runs may lack a kind of event by chance, and a slow cluster acknowledges few writes.
+            Subject::Swarm if runs < SWARM_RUNS_MIN => runs * u64::from(counter == Counter::Acks),
             Subject::Swarm => runs * per_hundred(counter) / 100,
             Subject::Script(plan) => {
                 let floors = plan.floors.iter().filter(|floor| floor.counter == counter);

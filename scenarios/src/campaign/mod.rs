@@ -282,6 +282,17 @@ mod tests {
     }
 
     #[test]
+    fn a_single_swarm_run_needs_only_one_acknowledged_write() {
+        let floors =
+            minimum_counts::of(&[&Subject::Swarm], &campaign(&[(Verdict::Pass, 1)], Vec::new()));
+        let needed = floors
+            .iter()
+            .filter(|floor| floor.needed > 0)
+            .map(|floor| (&*floor.name, floor.needed));
+        assert_eq!(needed.collect::<Vec<_>>(), [(Counter::Acks.title(), 1)]);
+    }
+
+    #[test]
     fn a_violation_outweighs_everything_and_a_failed_run_is_no_pass() {
         use Verdict::{HarnessError, Pass, Violation};
         assert_eq!(verdict_of(&[(Pass, 999), (HarnessError, 1)]), HarnessError);

@@ -92,9 +92,11 @@ fn locate(plan: &Plan, ran: &Ran, judged: &run::Judged) -> Failure {
     let noticed = ran
         .script_start
         .map_or(Duration::ZERO, |start| Duration::from_micros(end).saturating_sub(start));
+    let noticed = noticed.min(plan.duration);
+    let until = ran.script_start.unwrap_or_default() + noticed;
     Failure {
-        noticed: noticed.min(plan.duration),
-        operations: calls.filter(|call| call.time() <= end).count(),
+        noticed,
+        operations: calls.filter(|call| Duration::from_micros(call.time()) <= until).count(),
     }
 }
 

@@ -134,10 +134,11 @@ pub(super) fn summary(campaign: &Campaign, times: Times) {
         grouped(campaign.simulated_us() / campaign.wall_us.max(1)),
         grouped(campaign.counts().operations)
     ));
+    let width = campaign.floors.iter().map(|floor| floor.name.len()).fold(22, usize::max);
     for floor in &campaign.floors {
         let mark = if floor.holds() { "" } else { "  TOO FEW" };
         say(&format!(
-            "  {:<22} {:>10}   at least {:>8}{mark}",
+            "  {:<width$} {:>10}   at least {:>8}{mark}",
             floor.name,
             grouped(floor.reached),
             grouped(floor.needed)

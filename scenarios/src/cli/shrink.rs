@@ -46,6 +46,8 @@ pub(super) fn shrink(common: &Common, run: &RunName, budget: Duration) -> Result
     let remaining = plan.steps.iter().filter(|step| step.action.hurts()).count();
     let remark = if is_cut_short {
         "The search was cut short; shrink the script to continue it."
+    } else if remaining == 0 {
+        "The finding needs no fault."
     } else if necessary.len() < remaining {
         "Some remaining faults were not tested; the page lists them."
     } else {
