@@ -5,8 +5,12 @@
 //! Members report only the last entry of their durable log. If that entry has the same term as a committed entry, and
 //! the same or a higher index, then the log contains the committed entry (log matching).
 //!
-//! There is one exception: a member whose disk was lost may start with an empty log, if the cluster no longer depends
-//! on the lost entries. detcd allows this only for a member of the initial cluster that never published its name.
+//! There are two exceptions:
+//!
+//! - A member whose disk was lost may start with an empty log, if the cluster no longer depends on the lost entries.
+//!   detcd allows this only for a member of the initial cluster that never published its name.
+//! - An entry of term 5 may be committed only in term 7. The leader of term 6 may lack it, and its late message removes
+//!   the entry from a member that has not seen term 7. That member was not part of the quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,6 +22,8 @@ use crate::observation::{Fact, LogId, Observation};
 #[derive(Debug, Default)]
 pub(super) struct CommittedKept {
     committed: BTreeMap<u64, u64>,
+    /// For each term, the term in which its last committed entry was committed.
+    committed_in: BTreeMap<u64, u64>,
     ends: BTreeMap<MemberId, LogId>,
     /// The last committed entry that each member certainly holds.
     held: BTreeMap<MemberId, LogId>,
@@ -27,6 +33,7 @@ pub(super) struct CommittedKept {
 
 impl Property for CommittedKept {
     fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>) {
+        let term = known.of(seen.member).term;
         match &seen.fact {
             Fact::Damaged => {
                 self.damaged.insert(seen.member);
@@ -40,10 +47,16 @@ impl Property for CommittedKept {
                 }
                 self.ends(seen.member, *last_log, report);
             }
-            Fact::Durable { last } | Fact::Truncated { last } => {
+            Fact::Durable { last } => self.ends(seen.member, *last, report),
+            Fact::Truncated { last } => {
+                if self.leader_may_lack_held(seen.member, term) {
+                    self.held.remove(&seen.member);
+                }
                 self.ends(seen.member, *last, report);
             }
-            Fact::Committed { last } | Fact::Applied { entry: last, .. } => self.committed(*last),
+            Fact::Committed { last } | Fact::Applied { entry: last, .. } => {
+                self.committed(*last, term)
+            }
             _ => {}
         }
     }
@@ -60,12 +73,19 @@ impl CommittedKept {
         configuration.is_some_and(|configuration| configuration.lacks(is_ahead).is_none())
     }
 
-    fn committed(&mut self, last: LogId) {
+    fn leader_may_lack_held(&self, member: MemberId, leader_term: u64) -> bool {
+        self.held.get(&member).is_some_and(|held| {
+            held.term < leader_term && Some(&leader_term) < self.committed_in.get(&held.term)
+        })
+    }
+
+    fn committed(&mut self, last: LogId, term: u64) {
         let index = self.committed.entry(last.term).or_default();
         if *index >= last.index {
             return;
         }
         *index = last.index;
+        self.committed_in.insert(last.term, term);
         for (member, end) in &self.ends {
             hold(&mut self.held, &self.committed, *member, *end);
         }

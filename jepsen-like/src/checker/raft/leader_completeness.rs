@@ -10,7 +10,8 @@ use crate::observation::{Fact, Observation, Role};
 
 #[derive(Debug, Default)]
 pub(super) struct LeaderCompleteness {
-    /// The term of each committed index, with the first member that reported it.
+    /// The term in which each index was committed, which may be later than the entry's term, with the first member that
+    /// reported it.
     committed: BTreeMap<u64, (u64, MemberId)>,
 }
 
@@ -18,17 +19,18 @@ impl Property for LeaderCompleteness {
     fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>) {
         match &seen.fact {
             Fact::Committed { last } | Fact::Applied { entry: last, .. } => {
-                self.committed.entry(last.index).or_insert((last.term, seen.member));
+                let term = last.term.max(known.of(seen.member).term);
+                self.committed.entry(last.index).or_insert((term, seen.member));
             }
             Fact::Role { role: Role::Leader, term } => {
-                let earlier = self.committed.iter().rev().find(|(_, (entry, _))| entry < term);
-                if let (Some((&index, &(entry, by))), Some(last)) =
+                let earlier = self.committed.iter().rev().find(|(_, (since, _))| since < term);
+                if let (Some((&index, &(since, by))), Some(last)) =
                     (earlier, known.of(seen.member).last)
                     && last.index < index
                 {
                     let text = format!(
                         "it leads term {term} with a log that ends at index {}, but member {by} knew \
-                         index {index} of term {entry} as committed",
+                         index {index} as committed in term {since}",
                         last.index
                     );
                     report("LEADER_COMPLETENESS", text);

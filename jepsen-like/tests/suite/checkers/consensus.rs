@@ -269,6 +269,29 @@ fn a_committed_entry_lost_from_a_log_is_reported() {
 }
 
 #[test]
+fn only_a_leader_from_before_the_commit_may_lack_an_entry() {
+    let follows = |term| Fact::Role { role: Role::Follower, term };
+    let truncation_in = |term| {
+        [
+            (1, durable(5, 9)),
+            (4, follows(7)),
+            (4, committed(5, 9)),
+            (1, follows(term)),
+            (1, Fact::Truncated { last: id(4, 6) }),
+        ]
+    };
+    told(&truncation_in(6)).is_legal();
+    for term in [5, 7, 8] {
+        breaks(&truncation_in(term), "COMMITTED_KEPT", &["index 9 of term 5"]);
+    }
+    let short = Fact::Started { term: 5, vote: None, last_log: id(4, 6), applied: 0 };
+    let election_in =
+        |term| [(4, follows(7)), (4, committed(5, 9)), (2, short.clone()), (2, leads(term))];
+    told(&election_in(6)).is_legal();
+    breaks(&election_in(8), "LEADER_COMPLETENESS", &["index 9", "in term 7"]);
+}
+
+#[test]
 fn a_lost_disk_is_accepted_only_after_the_other_voters_committed_in_a_later_term() {
     let voters = Fact::Membership { index: 0, voters: vec![vec![1, 2, 3]], learners: vec![] };
     let empty = Fact::Started { term: 0, vote: None, last_log: id(0, 0), applied: 0 };
@@ -329,7 +352,7 @@ fn a_leader_without_committed_entries_is_reported() {
             (2, leads(2)),
         ],
         "LEADER_COMPLETENESS",
-        &["ends at index 5", "index 6 of term 1"],
+        &["ends at index 5", "index 6 as committed in term 1"],
     );
 }
 
