@@ -15,8 +15,10 @@
 
 #[cfg(not(any(madsim, doc, doctest)))]
 compile_error!(
-    "sim needs `--cfg madsim`: build inside the workspace, where .cargo/config.toml sets it, and \
-     unset RUSTFLAGS, which silently replaces that setting"
+    r#"the simulator needs `--cfg madsim`.
+To install it, run: RUSTFLAGS="--cfg madsim" cargo install --locked --git URL scenarios
+In your own project, add this line to .cargo/config.toml: build.rustflags = ["--cfg", "madsim", "--cfg", "tokio_unstable"]
+In a clone of detcd, unset RUSTFLAGS, which replaces the flags of .cargo/config.toml."#
 );
 
 mod clock;
