@@ -13,7 +13,7 @@ use crate::story::{Plot, PlotRow, Story, Table};
 use crate::text::{grouped, program, seconds, time_of};
 
 const OVERVIEW_PIXELS_PER_SECOND: f64 = 60.0;
-const WIDTH: f64 = 1_020.0;
+const WIDTH: f64 = 960.0;
 
 /// Returns the page of a run. Its size is limited; the page states how much was omitted.
 pub fn failure_page(campaign: &Campaign, scenario: &Scenario, run: &Run) -> String {
@@ -58,9 +58,10 @@ fn verdict(body: &mut String, campaign: &Campaign, run: &Run) {
         }
         if shown == 1 {
             let count = grouped(run.findings.len() as u64 - 1);
+            let plural = if run.findings.len() > 2 { "s" } else { "" };
             put!(
                 body,
-                "<details><summary>{count} later findings, which may follow from this one</summary>\n"
+                "<details><summary>{count} later finding{plural}, which may follow from this one</summary>\n"
             );
         }
         body.push_str(&text);

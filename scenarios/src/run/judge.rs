@@ -56,7 +56,7 @@ pub fn judge(plan: &Plan, ran: &Ran) -> Judged {
         ran.stopped
     );
     // The earliest finding comes first, because it often causes the later ones.
-    findings.sort_by_key(|finding| finding.when.map_or(Micros::MAX, |when| when.noticed_us));
+    findings.sort_by_key(sort_time);
     let mut verdict = if findings.is_empty() { Verdict::Pass } else { Verdict::Violation };
     if verdict == Verdict::Pass {
         findings = doubts(plan, ran, &report);
@@ -71,6 +71,12 @@ pub fn judge(plan: &Plan, ran: &Ran) -> Judged {
         reached: reached(ran, &report),
         statistics: statistics(ran, &report),
     }
+}
+
+/// A member's stop counts a millisecond later, because a panic is recorded just after the stop that it causes.
+fn sort_time(finding: &Finding) -> Micros {
+    let delay = if finding.checker == "member failure" { 1_000 } else { 0 };
+    finding.when.map_or(Micros::MAX, |when| when.noticed_us.saturating_add(delay))
 }
 
 /// Derives the checkers' options, such as clock tolerances, from the plan.
