@@ -15,10 +15,18 @@
 
 #[cfg(not(any(madsim, doc, doctest)))]
 compile_error!(
-    r#"the simulator needs `--cfg madsim`.
-To install it, run: RUSTFLAGS="--cfg madsim" cargo install --locked --git URL scenarios
-In your own project, add this line to .cargo/config.toml: build.rustflags = ["--cfg", "madsim", "--cfg", "tokio_unstable"]
-In a clone of detcd, unset RUSTFLAGS, which replaces the flags of .cargo/config.toml."#
+    r#"the simulator needs `--cfg madsim`. The missing flag also causes the errors below.
+
+To install the simulator, run this with the URL of the detcd repository:
+
+    RUSTFLAGS="--cfg madsim" cargo install --locked --git URL scenarios
+
+In a project that depends on detcd-sim, add this at the top of .cargo/config.toml:
+
+    build.rustflags = ["--cfg", "madsim", "--cfg", "tokio_unstable"]
+
+The detcd repository already sets the flag in its .cargo/config.toml.
+A RUSTFLAGS variable or a `target.*.rustflags` setting replaces `build.rustflags`. Remove it, or add the flags to it."#
 );
 
 mod clock;

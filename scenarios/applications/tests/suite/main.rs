@@ -2,6 +2,7 @@
 
 #![cfg(test)]
 
+mod build_flags;
 mod checks;
 mod faults;
 mod invalid;
