@@ -22,8 +22,8 @@ use crate::observation::{Fact, LogId, Observation};
 #[derive(Debug, Default)]
 pub(super) struct CommittedKept {
     committed: BTreeMap<u64, u64>,
-    /// For each term, the term in which its last committed entry was committed.
-    committed_in: BTreeMap<u64, u64>,
+    /// For each term, the last entry that a member in that term knew as committed.
+    committed_in: BTreeMap<u64, LogId>,
     ends: BTreeMap<MemberId, LogId>,
     /// The last committed entry that each member certainly holds.
     held: BTreeMap<MemberId, LogId>,
@@ -49,9 +49,7 @@ impl Property for CommittedKept {
             }
             Fact::Durable { last } => self.ends(seen.member, *last, report),
             Fact::Truncated { last } => {
-                if self.leader_may_lack_held(seen.member, term) {
-                    self.held.remove(&seen.member);
-                }
+                self.forget_later_commits(seen.member, term);
                 self.ends(seen.member, *last, report);
             }
             Fact::Committed { last } | Fact::Applied { entry: last, .. } => {
@@ -73,19 +71,21 @@ impl CommittedKept {
         configuration.is_some_and(|configuration| configuration.lacks(is_ahead).is_none())
     }
 
-    fn leader_may_lack_held(&self, member: MemberId, leader_term: u64) -> bool {
-        self.held.get(&member).is_some_and(|held| {
-            held.term < leader_term && Some(&leader_term) < self.committed_in.get(&held.term)
-        })
+    /// Allows the leader of `term` to remove older entries that were committed only in a later term.
+    fn forget_later_commits(&mut self, member: MemberId, term: u64) {
+        let Some(held) = self.held.get_mut(&member).filter(|held| held.term < term) else { return };
+        let required = self.committed_in.range(..=term).map(|(_, last)| *last).max();
+        *held = required.unwrap_or_default().min(*held);
     }
 
     fn committed(&mut self, last: LogId, term: u64) {
+        let known = self.committed_in.entry(term.max(last.term)).or_default();
+        *known = last.max(*known);
         let index = self.committed.entry(last.term).or_default();
         if *index >= last.index {
             return;
         }
         *index = last.index;
-        self.committed_in.insert(last.term, term);
         for (member, end) in &self.ends {
             hold(&mut self.held, &self.committed, *member, *end);
         }

@@ -281,6 +281,8 @@ fn only_a_leader_from_before_the_commit_may_lack_an_entry() {
         ]
     };
     told(&truncation_in(6)).is_legal();
+    let too_deep = [&[(2, committed(5, 8))], &truncation_in(6)[..]].concat();
+    breaks(&too_deep, "COMMITTED_KEPT", &["index 8 of term 5"]);
     for term in [5, 7, 8] {
         breaks(&truncation_in(term), "COMMITTED_KEPT", &["index 9 of term 5"]);
     }
