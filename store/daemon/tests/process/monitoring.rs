@@ -82,8 +82,9 @@ async fn a_process_reports_its_resources() {
     let member = member(&scratch);
     member.start();
     connected(&member).await;
+    // The kernel counts CPU time in steps of 10 ms, and a member may start in less. Each request uses some more.
+    assert!((0..10_000).any(|_| value(&member, "process_cpu_seconds_total").unwrap() > 0.0));
     for series in [
-        "process_cpu_seconds_total",
         "process_resident_memory_bytes",
         "process_virtual_memory_bytes",
         "process_start_time_seconds",
