@@ -60,15 +60,15 @@ pub(crate) fn time_of(when: When) -> String {
     }
 }
 
-/// The findings that text output shows. It omits those after a violation, because they often follow from it. An error
-/// in writing the report never does.
+/// The findings for text output. The first violation often causes the later ones, so they are omitted. Errors in
+/// writing the report are always shown.
 pub fn shown_findings(run: &Run) -> impl Iterator<Item = &Finding> {
     let shows_all = run.verdict != Verdict::Violation;
     let later = run.findings.iter().skip(1).filter(move |it| shows_all || it.checker == "report");
     run.findings.first().into_iter().chain(later)
 }
 
-/// The line that replaces the findings that [`shown_findings`] omits. `None` if it omits none.
+/// A note with the number of omitted findings. `None` if all findings are shown.
 pub fn omitted_findings(run: &Run) -> Option<String> {
     let later = match run.findings.len() - shown_findings(run).count() {
         0 => return None,

@@ -112,7 +112,7 @@ impl Links {
             cuts.iter().copied().partition(|(holder, link)| *holder == fault && is_selected(*link));
         *cuts = held;
         for (_, link) in released {
-            // A member and its replacement share a machine.
+            // Machines are compared, because a replacement member has a new number but the same machine.
             if cuts.iter().all(|(_, held)| self.machines(*held) != self.machines(link)) {
                 self.heal_link(link);
             }

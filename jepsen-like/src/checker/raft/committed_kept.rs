@@ -9,8 +9,8 @@
 //!
 //! - A member whose disk was lost may start with an empty log, if the cluster no longer depends on the lost entries.
 //!   detcd allows this only for a member of the initial cluster that never published its name.
-//! - An entry of term 5 may be committed only in term 7. The leader of term 6 may lack it, and its late message removes
-//!   the entry from a member that has not seen term 7. That member was not part of the quorum.
+//! - A former leader may remove an entry from a member outside the quorum that committed it. For example, an entry of
+//!   term 5 is committed in term 7. The leader of term 6 lacks it, and overwrites it on a member still in term 6.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -71,7 +71,7 @@ impl CommittedKept {
         configuration.is_some_and(|configuration| configuration.lacks(is_ahead).is_none())
     }
 
-    /// Allows the leader of `term` to remove older entries that were committed only in a later term.
+    /// Stops requiring the entries that were committed after `term`. The leader of `term` may lack and overwrite them.
     fn forget_later_commits(&mut self, member: MemberId, term: u64) {
         let Some(held) = self.held.get_mut(&member).filter(|held| held.term < term) else { return };
         let required = self.committed_in.range(..=term).map(|(_, last)| *last).max();

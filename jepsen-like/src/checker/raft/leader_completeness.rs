@@ -10,8 +10,7 @@ use crate::observation::{Fact, Observation, Role};
 
 #[derive(Debug, Default)]
 pub(super) struct LeaderCompleteness {
-    /// The term in which each index was committed, which may be later than the entry's term, with the first member that
-    /// reported it.
+    /// For each index, the term of its commit and the first member that reported it. The entry's own term may be earlier.
     committed: BTreeMap<u64, (u64, MemberId)>,
 }
 

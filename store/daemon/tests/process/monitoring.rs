@@ -82,7 +82,7 @@ async fn a_process_reports_its_resources() {
     let member = member(&scratch);
     member.start();
     connected(&member).await;
-    // The kernel counts CPU time in steps of 10 ms, and a member may start in less. Each request uses some more.
+    // The kernel counts CPU time in steps of 10 ms, so a new member may report 0 until it has served some requests.
     assert!((0..10_000).any(|_| value(&member, "process_cpu_seconds_total").unwrap() > 0.0));
     for series in [
         "process_resident_memory_bytes",

@@ -35,8 +35,8 @@ pub trait Disk: Send + Sync + Debug + 'static {
 /// An open file.
 ///
 /// Fault model: a write is visible to later reads at once, but survives a crash only after [`File::sync`] has returned.
-/// Before that, each 512-byte sector may keep any of its versions since the last sync, and a change of the length may
-/// survive or not. Reads may fail or return damaged data.
+/// After a crash, each unsynced 512-byte sector holds its synced content or any later version. An unsynced change of
+/// the length may be lost. Reads may fail or return damaged data.
 ///
 /// Calls are synchronous, because the storage engine and fsync are synchronous.
 #[expect(clippy::len_without_is_empty, reason = "no caller needs it")]

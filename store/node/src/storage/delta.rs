@@ -12,7 +12,7 @@ use super::database::{ABOUT, HISTORY, MARK, META, STORED, SUM};
 use super::last_applied::Mark;
 use super::value_checksum;
 
-/// A removal starts a new pass over the table if more of its transaction's rows stay directly before it.
+/// Within one transaction, removals share a scan of the table if they are at most this many rows apart.
 const GAP_MAX: i64 = 8;
 
 /// The changes of one commit. Only the last change of each item is kept.
