@@ -12,6 +12,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, sleep};
 
 use super::resources::{LogLines, Usage};
+use super::wall_clock::{self, WallClock};
 
 /// Grace period between SIGTERM and SIGKILL.
 const STOP_PATIENCE: Duration = Duration::from_secs(30);
@@ -86,6 +87,7 @@ pub(crate) struct Member {
     data: PathBuf,
     log: PathBuf,
     log_lines: LogLines,
+    clock: Option<WallClock>,
     child: Option<Child>,
     state: MemberState,
     disk: Disk,
@@ -97,6 +99,7 @@ impl Member {
         number: usize,
         command: Vec<String>,
         addresses: Addresses,
+        clock: Option<WallClock>,
         folder: &Path,
     ) -> Self {
         let log = folder.join(format!("log-{number}"));
@@ -107,6 +110,7 @@ impl Member {
             data: folder.join(format!("data-{number}")),
             log_lines: LogLines::new(&log),
             log,
+            clock,
             child: None,
             state: MemberState::Down,
             disk: Disk::Healthy,
@@ -143,6 +147,7 @@ impl Member {
         let log = OpenOptions::new().create(true).append(true).open(&self.log)?;
         let mut words = end_with_parent();
         words.extend(disk.tracer());
+        words.extend(self.clock.iter().flat_map(WallClock::prefix));
         words.extend(self.command.iter().cloned());
         let (program, arguments) = words.split_first().expect("a command has a program");
         let mut command = Command::new(program);
@@ -197,6 +202,11 @@ impl Member {
         }
     }
 
+    /// Sets the difference between the member's wall clock and the true time, if the clock can be stepped.
+    pub(crate) fn set_clock_offset(&self, seconds: i64) -> io::Result<()> {
+        self.clock.as_ref().map_or(Ok(()), |clock| clock.set_offset(seconds))
+    }
+
     /// The current resource usage; `None` if the member is down.
     pub(crate) fn usage(&mut self) -> Option<Usage> {
         let process = self.process()?;
@@ -231,9 +241,15 @@ impl Member {
     /// Reaps the process if it has exited, and returns its exit status.
     fn ended(&mut self) -> Option<ExitStatus> {
         let status = self.child.as_mut()?.try_wait().ok()??;
-        self.child = None;
-        self.state = MemberState::Down;
+        self.forget_process();
         Some(status)
+    }
+
+    fn forget_process(&mut self) {
+        if let (Some(child), Some(_)) = (self.child.take(), &self.clock) {
+            wall_clock::clean_up_after(child.id());
+        }
+        self.state = MemberState::Down;
     }
 
     fn signal(&self, signal: Signal) {
@@ -263,6 +279,7 @@ impl Drop for Member {
             let _ = child.kill();
             let _ = child.wait();
         }
+        self.forget_process();
     }
 }
 

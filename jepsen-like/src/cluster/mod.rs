@@ -13,8 +13,10 @@ mod network;
 mod ports;
 mod resources;
 mod server;
+mod wall_clock;
 
 use std::io;
+use std::path::Path;
 
 pub(crate) use self::member::{Disk, Incident, Member, MemberState, which};
 pub(crate) use self::network::{Link, Network};
@@ -23,6 +25,7 @@ pub(crate) use self::server::Server;
 
 use self::folder::Folder;
 use self::member::Addresses;
+use self::wall_clock::WallClock;
 
 /// The member processes and the network between them. Members are numbered from 1.
 #[derive(Debug)]
@@ -34,11 +37,16 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the members, which then need some time to elect a leader.
+    /// Starts the members, which then need some time to elect a leader. Their wall clocks can be stepped only with a
+    /// `clock_library` from [`Server::clock_library`].
     ///
     /// Call this function on a thread that lives as long as the cluster: the kernel kills the members when the thread
     /// that started them ends.
-    pub(crate) async fn start(server: &Server, count: usize) -> io::Result<Self> {
+    pub(crate) async fn start(
+        server: &Server,
+        count: usize,
+        clock_library: Option<&Path>,
+    ) -> io::Result<Self> {
         let folder = Folder::create()?;
         let mut addresses = Vec::new();
         for _ in 0..count {
@@ -57,7 +65,10 @@ impl Cluster {
                 peer_url: cluster.network.peer_url(number),
                 initial_cluster: initial_cluster.join(","),
             });
-            let member = Member::new(number, command, addresses, cluster.folder.path());
+            let folder = cluster.folder.path();
+            let clock = |library| WallClock::new(library, folder.join(format!("clock-{number}")));
+            let clock = clock_library.map(clock).transpose()?;
+            let member = Member::new(number, command, addresses, clock, folder);
             cluster.members.push(member);
             cluster.start_member(number)?;
         }

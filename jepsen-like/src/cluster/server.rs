@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use super::member::Identity;
+use super::wall_clock;
 
 /// A program with etcd's flags, and the extra flags for every member.
 #[derive(Debug, Clone)]
@@ -59,6 +60,16 @@ impl Server {
     /// The release of the program, if it is etcd itself.
     pub(crate) fn etcd_release(&self) -> Option<&str> {
         self.is_go.then_some(&self.version)
+    }
+
+    /// The library that steps the program's wall clock, or the reason why the clock cannot be stepped.
+    pub(crate) fn clock_library(&self) -> Result<PathBuf, String> {
+        if self.is_go {
+            return Err(
+                "Go programs read the clock without libc, so libfaketime has no effect".to_owned()
+            );
+        }
+        wall_clock::library_for(&self.binary)
     }
 
     pub(super) fn command(&self, member: &Identity) -> Vec<String> {

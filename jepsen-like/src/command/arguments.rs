@@ -87,6 +87,8 @@ pub(super) struct Settings {
     /// The file of the schedule; `None` if the schedule was drawn from the seed.
     pub(super) faults: Option<PathBuf>,
     pub(super) veteran: Option<usize>,
+    /// The library that steps wall clocks; `None` if the schedule steps none.
+    pub(super) clock_library: Option<PathBuf>,
     pub(super) report_dir: PathBuf,
     pub(super) limits: Limits,
 }
@@ -107,11 +109,19 @@ impl Options {
         // A soak test never restarts one of the members, because restarts would hide a slow leak.
         let veteran = (is_soak && self.members > 1)
             .then(|| usize::try_from(self.seed % self.members as u64).unwrap_or_default() + 1);
-        let abilities = Abilities { members: self.members, has_tracer, veteran };
+        let clock_library = server.clock_library();
+        if let (Err(reason), None) = (&clock_library, &self.faults) {
+            super::complain(&format!("{reason}: there will be no clock steps"));
+        }
+        let can_step_clocks = clock_library.is_ok();
+        let abilities = Abilities { members: self.members, has_tracer, can_step_clocks, veteran };
         let schedule = match &self.faults {
             Some(file) => read_schedule(file, self.members)?,
             None => rounds(self.seed, &abilities, self.length, self.round),
         };
+        let clock_library = schedule.steps_clocks().then_some(clock_library).transpose();
+        let clock_library = clock_library
+            .map_err(|reason| format!("--faults contains `step-clock`, but {reason}"))?;
         Ok(Settings {
             is_soak,
             server,
@@ -123,6 +133,7 @@ impl Options {
             rate: self.rate,
             schedule,
             veteran,
+            clock_library,
             report_dir: self.report_dir,
             limits: self.limits,
         })
@@ -190,7 +201,8 @@ mod tests {
 
     #[test]
     fn no_fault_crosses_the_end_of_a_round() {
-        let abilities = Abilities { members: 3, has_tracer: true, veteran: Some(1) };
+        let abilities =
+            Abilities { members: 3, has_tracer: true, can_step_clocks: true, veteran: Some(1) };
         let round = Duration::from_secs(60);
         let schedule = rounds(5, &abilities, 10 * round, round);
         let number = |at: Duration| at.as_millis() / round.as_millis();

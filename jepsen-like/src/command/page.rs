@@ -217,7 +217,8 @@ fn member(fault: &Fault) -> Option<usize> {
         | Fault::Isolate(member)
         | Fault::SlowDisk(member, _)
         | Fault::FailingDisk(member, _)
-        | Fault::FullDisk(member, _) => Some(*member),
+        | Fault::FullDisk(member, _)
+        | Fault::StepClock(member, _) => Some(*member),
         Fault::KillAll
         | Fault::Cut(..)
         | Fault::OneWay(..)

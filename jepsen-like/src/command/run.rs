@@ -82,7 +82,8 @@ pub(super) async fn run(settings: &Settings) -> io::Result<Verdict> {
     if let Some(veteran) = settings.veteran {
         say(&format!("member {veteran} is never restarted, to show growth"));
     }
-    let cluster = Cluster::start(&settings.server, settings.members).await?;
+    let clock_library = settings.clock_library.as_deref();
+    let cluster = Cluster::start(&settings.server, settings.members, clock_library).await?;
     std::fs::create_dir_all(&settings.report_dir)?;
     let load = Rounds::new(
         TcpWorld::new(settings.seed, cluster.client_addresses()),

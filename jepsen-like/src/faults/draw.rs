@@ -17,6 +17,7 @@ pub(crate) struct Abilities {
     pub(crate) members: usize,
     /// Whether `strace` is installed, which is needed to make disks slow or fail.
     pub(crate) has_tracer: bool,
+    pub(crate) can_step_clocks: bool,
     /// A member that is never restarted, so that slow resource leaks become visible.
     pub(crate) veteran: Option<usize>,
 }
@@ -37,7 +38,29 @@ pub(crate) fn draw(seed: u64, abilities: &Abilities, length: Duration) -> Schedu
             lasting + millis(&mut random, 500..=5_000)
         };
     }
+    // Clock steps are drawn last, so the other faults of a seed are the same on machines without them.
+    if abilities.can_step_clocks {
+        steps.extend(clock_steps(&mut random, abilities.members, length));
+        steps.sort_by_key(|step| step.at);
+    }
     Schedule { steps }
+}
+
+/// Draws steps of a second to a day in either direction.
+fn clock_steps(random: &mut StdRng, members: usize, length: Duration) -> Vec<Step> {
+    let mut steps = Vec::new();
+    loop {
+        let last_end = steps.last().map_or(Duration::ZERO, |last: &Step| last.at + last.lasting);
+        let at = last_end + millis(random, 1_000..=40_000);
+        let lasting = millis(random, 2_000..=15_000);
+        if at + lasting + REST > length {
+            return steps;
+        }
+        let size = [1, 30, 3_600, 86_400][random.random_range(0..4)];
+        let seconds = if random.random() { size } else { -size };
+        let fault = Fault::StepClock(random.random_range(1..=members), seconds);
+        steps.push(Step { at, fault, lasting });
+    }
 }
 
 fn millis(random: &mut StdRng, range: RangeInclusive<u64>) -> Duration {
@@ -84,26 +107,35 @@ mod tests {
 
     const HOUR: Duration = Duration::from_secs(3_600);
 
+    const ALL: Abilities =
+        Abilities { members: 3, has_tracer: true, can_step_clocks: true, veteran: None };
+
+    #[test]
+    fn clock_steps_leave_the_other_faults_unchanged() {
+        let mut with = draw(7, &ALL, HOUR);
+        with.steps.retain(|step| !matches!(step.fault, Fault::StepClock(..)));
+        assert_eq!(with, draw(7, &Abilities { can_step_clocks: false, ..ALL }, HOUR));
+    }
+
     #[test]
     fn a_schedule_is_deterministic_and_round_trips_as_text() {
-        let abilities = Abilities { members: 3, has_tracer: true, veteran: None };
-        let schedule = draw(7, &abilities, HOUR);
-        assert_eq!(schedule, draw(7, &abilities, HOUR));
-        assert_ne!(schedule, draw(8, &abilities, HOUR));
+        let schedule = draw(7, &ALL, HOUR);
+        assert_eq!(schedule, draw(7, &ALL, HOUR));
+        assert_ne!(schedule, draw(8, &ALL, HOUR));
         assert_eq!(schedule.to_string().parse(), Ok(schedule.clone()));
         let kinds: std::collections::BTreeSet<&str> =
             schedule.steps.iter().map(|step| step.fault.kind()).collect();
-        assert_eq!(kinds.len(), 12, "an hour has every kind: {kinds:?}");
+        assert_eq!(kinds.len(), 13, "an hour has every kind: {kinds:?}");
         assert!(schedule.steps.iter().all(|step| step.at + step.lasting + REST <= HOUR));
     }
 
     #[test]
     fn impossible_or_excluded_faults_are_not_drawn() {
-        let alone = Abilities { members: 1, has_tracer: false, veteran: None };
+        let alone = Abilities { members: 1, has_tracer: false, can_step_clocks: false, ..ALL };
         let kinds = ["kill", "kill-all", "terminate", "pause"];
         let schedule = draw(1, &alone, HOUR);
         assert!(schedule.steps.iter().all(|step| kinds.contains(&step.fault.kind())));
-        let old = Abilities { members: 3, has_tracer: true, veteran: Some(2) };
+        let old = Abilities { veteran: Some(2), ..ALL };
         for step in draw(1, &old, HOUR).steps {
             let restarts = matches!(
                 step.fault,
@@ -120,8 +152,7 @@ mod tests {
 
     #[test]
     fn link_faults_name_two_different_members() {
-        let abilities = Abilities { members: 3, has_tracer: false, veteran: None };
-        for step in draw(3, &abilities, 4 * HOUR).steps {
+        for step in draw(3, &ALL, 4 * HOUR).steps {
             if let Fault::Cut(one, other) | Fault::OneWay(one, other) = step.fault {
                 assert_ne!(one, other);
             }

@@ -111,8 +111,9 @@ impl Injector {
         }
     }
 
-    /// Starts, restarts, pauses or resumes a member, so that its state matches the active faults.
+    /// Sets a member's clock, and starts, restarts, pauses or resumes it, so that its state matches the active faults.
     async fn settle(&self, cluster: &mut Cluster, number: usize) -> io::Result<()> {
+        cluster.member(number).set_clock_offset(clock_offset(self.active.values(), number))?;
         let Some(wanted) = condition(self.active.values(), number) else { return Ok(()) };
         let member = cluster.member(number);
         let is_leaving = member.state() == MemberState::Stopping;
@@ -163,6 +164,15 @@ fn condition<'a>(faults: impl Iterator<Item = &'a Fault>, number: usize) -> Opti
     Some(condition)
 }
 
+/// The combined effect of `faults` on the wall clock of member `number`, in seconds.
+fn clock_offset<'a>(faults: impl Iterator<Item = &'a Fault>, number: usize) -> i64 {
+    let offset = |fault: &Fault| match fault {
+        Fault::StepClock(member, seconds) if *member == number => *seconds,
+        _ => 0,
+    };
+    faults.map(offset).sum()
+}
+
 /// The combined effect of `faults` on messages from member `from` to member `to`.
 fn link<'a>(faults: impl Iterator<Item = &'a Fault>, from: usize, to: usize) -> Link {
     let mut link = Link::default();
@@ -196,6 +206,12 @@ mod tests {
         assert_eq!(condition(faults.iter(), 1), Some(Condition { is_paused: true, disk: slow }));
         assert_eq!(condition(faults.iter(), 2), None);
         assert_eq!(condition(faults.iter(), 3), Some(Condition::default()));
+    }
+
+    #[test]
+    fn steps_of_one_clock_add_up() {
+        let faults = [Fault::StepClock(1, 60), Fault::StepClock(2, 5), Fault::StepClock(1, -90)];
+        assert_eq!([1, 2, 3].map(|member| clock_offset(faults.iter(), member)), [-30, 5, 0]);
     }
 
     #[test]

@@ -28,7 +28,7 @@ pub(crate) struct Step {
     pub(crate) lasting: Duration,
 }
 
-/// A fault of a process, a link or a disk. Each `usize` is a member's number, starting at 1.
+/// A fault of a process, a link, a disk or a clock. Each `usize` is a member's number, starting at 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// Sends SIGKILL to a member, which stays down until the fault ends.
@@ -55,6 +55,8 @@ pub(crate) enum Fault {
     FailingDisk(usize, u32),
     /// Restarts the member with a disk that is full after this many writes.
     FullDisk(usize, u32),
+    /// Moves the member's wall clock by this many seconds, and moves it back when the fault ends.
+    StepClock(usize, i64),
 }
 
 impl Fault {
@@ -73,6 +75,7 @@ impl Fault {
             Self::SlowDisk(..) => "slow-disk",
             Self::FailingDisk(..) => "failing-disk",
             Self::FullDisk(..) => "full-disk",
+            Self::StepClock(..) => "step-clock",
         }
     }
 }
@@ -107,6 +110,7 @@ impl Display for Fault {
             Self::FailingDisk(member, after) | Self::FullDisk(member, after) => {
                 write!(out, " {member} after {after}")
             }
+            Self::StepClock(member, seconds) => write!(out, " {member} by {seconds}s"),
         }
     }
 }

@@ -33,11 +33,16 @@ impl Schedule {
             | Fault::Isolate(member)
             | Fault::SlowDisk(member, _)
             | Fault::FailingDisk(member, _)
-            | Fault::FullDisk(member, _) => *member,
+            | Fault::FullDisk(member, _)
+            | Fault::StepClock(member, _) => *member,
             Fault::Cut(one, other) | Fault::OneWay(one, other) => *one.max(other),
             Fault::KillAll | Fault::Delay { .. } | Fault::Lose(_) => 0,
         });
         members.max().unwrap_or(0)
+    }
+
+    pub(crate) fn steps_clocks(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.fault, Fault::StepClock(..)))
     }
 }
 
@@ -98,13 +103,14 @@ fn fault(kind: &str, arguments: &[&str]) -> Result<Fault, String> {
             Fault::FailingDisk(number(member)?, count(calls)?)
         }
         ("full-disk", [member, "after", calls]) => Fault::FullDisk(number(member)?, count(calls)?),
+        ("step-clock", [member, "by", by]) => Fault::StepClock(number(member)?, offset(by)?),
         _ => return Err(format!("`{kind} {}` is not a fault; {FAULTS}", arguments.join(" "))),
     })
 }
 
 const FAULTS: &str = "faults are `kill 1`, `kill-all`, `terminate 1`, `pause 1`, `isolate 1`, `cut 1 - 2`, \
     `one-way 1 - 2`, `delay by 50ms..250ms`, `lose 20 percent`, `slow-disk 1 by 200ms`, `failing-disk 1 after 50`, \
-    `full-disk 1 after 50`";
+    `full-disk 1 after 50`, `step-clock 1 by -90s`";
 
 fn count(word: &str) -> Result<u32, String> {
     word.parse().map_err(|_| format!("`{word}` is not a number"))
@@ -114,6 +120,15 @@ fn number(word: &str) -> Result<usize, String> {
     match word.parse() {
         Ok(number @ 1..) => Ok(number),
         _ => Err(format!("`{word}` is not the number of a member")),
+    }
+}
+
+/// Parses the size of a clock step in seconds, such as `-90s`.
+fn offset(word: &str) -> Result<i64, String> {
+    match word.strip_suffix('s').and_then(|digits| digits.parse::<i64>().ok()) {
+        Some(seconds) if seconds.unsigned_abs() <= SPAN_MAX.as_secs() => Ok(seconds),
+        Some(_) => Err(format!("{word} is longer than a week")),
+        None => Err(format!("`{word}` is not a number of seconds such as 90s or -90s")),
     }
 }
 
@@ -148,13 +163,14 @@ at 9s lose 20 percent for 4s
 at 10s slow-disk 2 by 200ms for 9s
 at 11s failing-disk 2 after 50 for 9s
 at 12s full-disk 3 after 9 for 9s
+at 13s step-clock 1 by -90s for 2s
 ";
 
     #[test]
     fn a_script_round_trips() {
         let schedule: Schedule = SCRIPT.parse().expect("the script is valid");
         assert_eq!(schedule.to_string(), SCRIPT);
-        assert_eq!((schedule.steps.len(), schedule.highest_member()), (12, 3));
+        assert_eq!((schedule.steps.len(), schedule.highest_member()), (13, 3));
     }
 
     #[test]
@@ -173,5 +189,7 @@ at 12s full-disk 3 after 9 for 9s
         assert!(problem("at 1s explode 1 for 1s").contains("`explode 1` is not a fault"));
         assert!(problem("kill 1").contains("at TIME FAULT for TIME"));
         assert!(problem("at 99999999s kill 1 for 1s").contains("longer than a week"));
+        assert!(problem("at 1s step-clock 1 by -700000s for 1s").contains("longer than a week"));
+        assert!(problem("at 1s step-clock 1 by 5ms for 1s").contains("not a number of seconds"));
     }
 }
