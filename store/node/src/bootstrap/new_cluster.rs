@@ -26,17 +26,19 @@ pub async fn confirm_new<R: Runtime>(
     loop {
         let asking =
             others.iter().map(|urls| ask::describe::<R>(dialer, urls, &request, patience(config)));
-        let replies: Vec<peer::DescribeReply> =
-            join_all(asking).await.into_iter().flatten().chain(proof).collect();
+        let mut replies: Vec<peer::DescribeReply> =
+            join_all(asking).await.into_iter().flatten().collect();
+        let answered = replies.len();
+        replies.extend(proof);
         if judge(flags, &replies)? {
             let own = replies.iter().filter(|reply| reply.cluster_id == flags.id);
             return Ok(own.map(|reply| reply.term).max().unwrap_or(0));
         }
         others.truncate(flags.members.len() - 1);
         learn(flags, &replies, &mut others);
-        if logged.replace(replies.len()) != Some(replies.len()) {
+        if logged.replace(answered) != Some(answered) {
             tracing::info!(
-                answered = replies.len(),
+                answered,
                 of = others.len(),
                 "waiting for a quorum of --initial-cluster, or for the leader if the cluster already exists"
             );
