@@ -74,6 +74,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("bits-flip"),
     script!("damaged-disks"),
     script!("late-appends"),
+    script!("late-founder-waits"),
     script!("last-entry-reaches-all"),
     script!("reads-of-a-new-leader"),
     script!("votes-and-power-losses"),

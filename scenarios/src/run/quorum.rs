@@ -93,10 +93,14 @@ pub(super) fn can_let_go(members: &Members, member: usize) -> bool {
 }
 
 /// Whether more than half of these voters have intact data. The member `without` counts as a voter without data.
+///
+/// So does a founder that has not joined yet. It cannot tell its first start from a start after a lost disk, so it waits
+/// for a leader and does not help to elect one.
 fn is_held(members: &Members, voters: impl Iterator<Item = usize> + Clone, without: usize) -> bool {
     let is_kept = |voter: &usize| {
         *voter > 0
             && *voter != without
+            && members.status(*voter).has_known_leader
             && !members.disks.is_lost(*voter)
             && !members.disks.is_damaged(*voter)
     };
