@@ -95,9 +95,8 @@ impl Liveness {
                 if self.members.roster.is_learner(member) {
                     continue;
                 }
-                let put = serving_put(&self.session);
                 let asked_at = self.world.true_time();
-                if self.session.call(member, put, patience).await.is_none() {
+                if !self.writes_in_time(member, patience, slack).await {
                     let message = format!(
                         "member {member} did not acknowledge a write in time, although the cluster had been \
                          free of faults for {}",
@@ -110,6 +109,21 @@ impl Liveness {
             }
         }
         check_leaders(&self.members, from, &self.findings);
+    }
+
+    /// Whether `member` acknowledges a write within `patience` and the `slack` that the session adds. A write that
+    /// meets a purge gets `slack` once more, because the log syncs the purge in a batch of its own.
+    async fn writes_in_time(&mut self, member: usize, patience: Duration, slack: Duration) -> bool {
+        let asked_at = self.world.true_time();
+        let put = serving_put(&self.session);
+        let is_acknowledged = self.session.call(member, put, patience + slack).await.is_some();
+        let meets_purge = || {
+            self.members.records().iter().any(|record| {
+                matches!(record.observation, Observation::Purged { .. })
+                    && record.time + slack >= asked_at
+            })
+        };
+        is_acknowledged && (self.world.true_time() <= asked_at + patience + slack || meets_purge())
     }
 }
 
