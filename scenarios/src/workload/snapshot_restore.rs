@@ -61,8 +61,7 @@ fn restore_state(
     database: &[u8],
 ) -> Result<(), restore::RestoreError> {
     let content = SnapshotContent::open(&database)?;
-    let state = content.state()?;
-    restore::restore_state(disk, cluster, &content, state)
+    restore::Draft::write(disk, cluster, &content)?.publish(content.state()?)
 }
 
 /// The current value of each key, without deleted keys. `rows` are sorted by revision.

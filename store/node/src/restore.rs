@@ -32,35 +32,36 @@ pub enum RestoreError {
     Membership(String),
 }
 
-/// Restores `content` into `disk`. `state` is the result of `content.state()`, possibly modified. The caller must have
-/// verified both `content` and `state`.
-pub async fn restore<R: Runtime>(
-    disk: Arc<dyn Disk>,
-    cluster: &InitialCluster,
-    content: &SnapshotContent<'_>,
-    state: Import,
-) -> Result<(), RestoreError> {
-    restore_state(&*disk, cluster, content, state)?;
-    restore_log::<R>(disk, cluster).await
+/// A database that has the rows of a snapshot, but no metadata yet. A member ignores its file.
+pub struct Draft<'a> {
+    builder: StateBuilder<'a>,
+    mark: Mark,
 }
 
-/// The first half of [`restore`]: creates the database. This blocks the thread.
-pub fn restore_state(
-    disk: &dyn Disk,
-    cluster: &InitialCluster,
-    content: &SnapshotContent<'_>,
-    state: Import,
-) -> Result<(), RestoreError> {
-    let identity = storage::Identity { cluster_id: cluster.id, member_id: cluster.local };
-    let mut builder = StateBuilder::new(disk, identity)?;
-    builder.meta(state.into_meta());
-    content.rows(|revision, row| {
-        builder.row(revision, row).map_err(|error| ImportError::Taken(error.to_string()))
-    })?;
-    Ok(builder.finish(&mark(cluster)?)?)
+impl<'a> Draft<'a> {
+    /// Writes the rows of `content` to `disk`. The caller may verify `content` meanwhile. This blocks the thread.
+    pub fn write(
+        disk: &'a dyn Disk,
+        cluster: &InitialCluster,
+        content: &SnapshotContent<'_>,
+    ) -> Result<Self, RestoreError> {
+        let identity = storage::Identity { cluster_id: cluster.id, member_id: cluster.local };
+        let mut builder = StateBuilder::new(disk, identity)?;
+        content.rows(|revision, row| {
+            builder.row(revision, row).map_err(|error| ImportError::Taken(error.to_string()))
+        })?;
+        Ok(Self { builder, mark: mark(cluster)? })
+    }
+
+    /// Completes the database. `state` is the result of `content.state()`, possibly modified. The caller must have
+    /// verified both `content` and `state`. This blocks the thread.
+    pub fn publish(mut self, state: Import) -> Result<(), RestoreError> {
+        self.builder.meta(state.into_meta());
+        Ok(self.builder.finish(&self.mark)?)
+    }
 }
 
-/// The second half of [`restore`]: creates an empty log that continues after the state in the database.
+/// Creates an empty log that continues after the state in the published database.
 pub async fn restore_log<R: Runtime>(
     disk: Arc<dyn Disk>,
     cluster: &InitialCluster,

@@ -61,6 +61,16 @@ impl SnapshotPath {
         })
     }
 
+    /// Another handle to the file, whose reads show no progress.
+    pub(super) fn without_progress(&self) -> Result<Self, Failure> {
+        Ok(Self {
+            file: self.file.try_clone().map_err(|error| Failure::error(error.to_string()))?,
+            pass: Mutex::default(),
+            read_error: OnceLock::new(),
+            ..*self
+        })
+    }
+
     /// Starts a progress line with the label `what`, which later reads advance.
     pub(super) fn begin(&self, what: &'static str) {
         let pass = Pass { progress: Progress::new(what), read_bytes: 0 };
@@ -90,13 +100,17 @@ impl SnapshotPath {
         }
     }
 
-    /// Verifies the database against the SHA-256 hash at the end of the file.
-    pub(super) fn check_hash(&self) -> Result<(), Failure> {
+    pub(super) fn require_hash(&self) -> Result<(), Failure> {
         if !self.has_hash {
             return Err(Failure::error("snapshot missing hash but --skip-hash-check=false"));
         }
+        Ok(())
+    }
+
+    /// Verifies the database against the SHA-256 hash at the end of the file.
+    pub(super) fn check_hash(&self) -> Result<(), Failure> {
+        self.require_hash()?;
         let failed = |error: io::Error| Failure::error(error.to_string());
-        self.begin("checking the hash");
         let mut hash = Sha256::new();
         let mut buffer = vec![0; CHUNK_BYTES];
         let mut offset = 0;

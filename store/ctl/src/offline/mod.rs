@@ -9,6 +9,7 @@ mod print;
 mod restore;
 mod status;
 pub mod verify;
+mod write_behind;
 
 use clap::CommandFactory as _;
 use detcd_node::etcd_format::{RowHasher, SnapshotContent};

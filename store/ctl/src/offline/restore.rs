@@ -1,21 +1,24 @@
 //! The `snapshot restore` command (C52).
 
 use std::path::Path;
+use std::sync::Arc;
+use std::thread::{self, ScopedJoinHandle};
 
 use detcd_machine::Import;
 use detcd_node::config::{Config, InitialCluster};
 use detcd_node::etcd_format::SnapshotContent;
-use detcd_node::restore;
+use detcd_node::restore::{self, Draft, RestoreError};
+use detcd_node::runtime::Disk;
 use detcd_node::runtime::tokio::TokioRuntime;
 
 use super::cli::Restore;
 use super::defrag::MEMBER;
 use super::file::{SnapshotPath, damaged};
-use super::folders;
+use super::folders::{self, NewFolders};
+use super::write_behind;
 use crate::failure::Failure;
 
-/// Creates a data directory from a snapshot. Validates the flags and the snapshot before it writes
-/// any file.
+/// Creates a data directory from a snapshot. A failed restore leaves no files behind.
 pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
     let path = super::one(&flags.arguments, "snapshot restore requires exactly one argument")?;
     if flags.mark_compacted != (flags.bump_revision > 0) {
@@ -32,13 +35,8 @@ pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
     }
     let file = SnapshotPath::open(path)?;
     if !flags.skip_hash_check {
-        file.check_hash()?;
+        file.require_hash()?;
     }
-    file.begin("checking the keys");
-    let content = SnapshotContent::open(&file).map_err(damaged)?;
-    let mut state = content.state().map_err(damaged)?;
-    bump(&mut state, flags)?;
-    content.machine(state.clone()).map_err(damaged)?;
 
     let member = Path::new(&data_dir).join(MEMBER);
     let wal_dir = if flags.wal_dir.is_empty() { &member } else { Path::new(&flags.wal_dir) };
@@ -47,12 +45,17 @@ pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
          {member:?}}}"
     );
     notice!("restoring snapshot\t{places}");
+    let new_folders = NewFolders::note([&member, wal_dir]);
     let disk = folders::open(&member, &flags.wal_dir)
         .map_err(|error| Failure::error(format!("cannot make {data_dir}: {error}")))?;
-    file.begin("writing the keys");
-    let restored = restore::restore::<TokioRuntime>(disk, &cluster, &content, state);
-    restored.await.map_err(|error| Failure::error(error.to_string()))?;
+    if !disk.list().is_ok_and(|files| files.is_empty()) {
+        // Another process filled the folders before they were locked. `undo` must not remove its files.
+        return Err(not_free("data-dir", &data_dir));
+    }
+    file.begin("restoring the keys");
+    let restored = fill(&disk, &cluster, &file, flags).await;
     file.end();
+    restored.inspect_err(|_| new_folders.undo(&*disk))?;
     for (id, member) in &cluster.members {
         notice!(
             "added member\t{{\"cluster-id\": \"{:x}\", \"local-member-id\": \"{:x}\", \
@@ -65,6 +68,43 @@ pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
     }
     notice!("restored snapshot\t{places}");
     Ok(())
+}
+
+/// Writes the database and the log. Other threads check the snapshot meanwhile.
+async fn fill(
+    disk: &Arc<dyn Disk>,
+    cluster: &InitialCluster,
+    file: &SnapshotPath,
+    flags: &Restore,
+) -> Result<(), Failure> {
+    let failed = |error: RestoreError| Failure::error(error.to_string());
+    let checked = file.without_progress()?;
+    thread::scope(|scope| {
+        let hash =
+            scope.spawn(|| if flags.skip_hash_check { Ok(()) } else { checked.check_hash() });
+        let state = scope.spawn(|| checked_state(&checked, flags));
+        let draft = write_behind::during(&**disk, || {
+            Draft::write(&**disk, cluster, &SnapshotContent::open(file)?)
+        });
+        // A wrong hash explains any later error, so it is reported first.
+        join(hash)?;
+        let state = join(state)?;
+        draft.and_then(|draft| draft.publish(state)).map_err(failed)
+    })?;
+    restore::restore_log::<TokioRuntime>(Arc::clone(disk), cluster).await.map_err(failed)
+}
+
+fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// The metadata of the restored store. Fails if a member could not start with it and the file's rows.
+fn checked_state(file: &SnapshotPath, flags: &Restore) -> Result<Import, Failure> {
+    let content = SnapshotContent::open(file).map_err(damaged)?;
+    let mut state = content.state().map_err(damaged)?;
+    bump(&mut state, flags)?;
+    content.machine(state.clone()).map_err(damaged)?;
+    Ok(state)
 }
 
 fn cluster(flags: &Restore) -> Result<InitialCluster, Failure> {
@@ -83,11 +123,11 @@ fn check_free(flag: &str, directory: &str) -> Result<(), Failure> {
         Ok(mut entries) => entries.next().is_none(),
         Err(error) => error.kind() == std::io::ErrorKind::NotFound,
     };
-    if !is_free {
-        let text = format!("{flag} {directory:?} not empty or could not be read");
-        return Err(Failure::error(text));
-    }
-    Ok(())
+    if is_free { Ok(()) } else { Err(not_free(flag, directory)) }
+}
+
+fn not_free(flag: &str, directory: &str) -> Failure {
+    Failure::error(format!("{flag} {directory:?} not empty or could not be read"))
 }
 
 /// Increases the revision by `--bump-revision`, and marks all earlier revisions as compacted.

@@ -24,6 +24,7 @@ pub fn verify(path: &str) -> io::Result<Verdict> {
 }
 
 fn check(file: &SnapshotPath) -> Verdict {
+    file.begin("checking the hash");
     if file.check_hash().is_err() {
         return Verdict::Damaged("its SHA-256 hash is missing or wrong".to_owned());
     }

@@ -83,7 +83,7 @@ async fn restore_bumps_the_revision_and_marks_it_compacted() {
 }
 
 #[tokio::test]
-async fn damaged_files_are_refused_and_nothing_is_written() {
+async fn damaged_files_are_refused_and_nothing_is_left_behind() {
     let folder = directory("damaged");
     std::fs::create_dir_all(&folder).unwrap();
     let (file, to) = (folder.join("file.db"), folder.join("to"));
@@ -105,6 +105,15 @@ async fn damaged_files_are_refused_and_nothing_is_written() {
         assert!(refused.contains(text), "{refused}");
         assert!(!to.exists());
     }
+
+    std::fs::write(&file, damaged(4096 * 20)).unwrap();
+    std::fs::create_dir(&to).unwrap();
+    let wal_dir = folder.join("logs/wal");
+    let flags = ["--wal-dir", wal_dir.to_str().unwrap()];
+    restore(file.to_str().unwrap(), &to, &flags).await.unwrap_err();
+    assert_eq!(std::fs::read_dir(&to).unwrap().count(), 0, "the user's folder stays, and is empty");
+    assert!(!folder.join("logs").exists());
+    restore(SNAPSHOT, &to, &flags).await.unwrap();
     std::fs::remove_dir_all(&folder).unwrap();
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use crate::runtime::{Disk, File};
 
 /// A process that uses the directory holds a lock on this file.
-const LOCK_FILE: &str = "lock";
+pub const LOCK_FILE: &str = "lock";
 
 /// Modes of new directories and files. Only the owner can read the data. The umask can restrict access further.
 const DIRECTORY_MODE: u32 = 0o700;

@@ -26,7 +26,7 @@ use openraft_rt_tokio::{
 use super::{Process, Runtime};
 
 pub use self::descriptors::raise_descriptor_limit;
-pub use self::disk::DirectoryDisk;
+pub use self::disk::{DirectoryDisk, LOCK_FILE};
 pub use self::network::TcpNetwork;
 pub use self::read_only::ReadOnlyDirectory;
 pub use self::wal_dir::SplitDisk;
