@@ -33,7 +33,7 @@ pub trait Network: Send + Sync + 'static {
         let _ = name;
         Box::pin(ready(Err(io::ErrorKind::Unsupported.into())))
     }
-    /// Maximum number of client connections that leaves enough file descriptors for the store's own files.
+    /// Maximum number of accepted connections that leaves enough file descriptors for the store's own files.
     fn connections_max(&self) -> usize {
         usize::MAX
     }

@@ -16,12 +16,16 @@ use crate::tasks::Tasks;
 use crate::tls::Acceptor;
 use crate::watch::{self, Hub, WatchService};
 
-/// Maximum number of connections from peers. Each peer opens one connection for each kind of traffic, and a few
-/// short-lived ones to query the member list.
-const PEER_CONNECTIONS_MAX: usize = 128;
+/// Maximum number of connections from peers, and again for metrics and health checks. Each peer opens one connection for
+/// each kind of traffic, and a few short-lived ones to query the member list.
+fn side_connections_max(environment: &Environment) -> usize {
+    (environment.network.connections_max() / 8).min(128)
+}
 
-/// Maximum number of connections for metrics and health checks. A few monitoring systems and probes use them.
-const PAGE_CONNECTIONS_MAX: usize = 128;
+/// Clients get the connections that peers and monitors cannot use.
+fn client_connections_max(environment: &Environment) -> usize {
+    environment.network.connections_max() - 2 * side_connections_max(environment)
+}
 
 /// Runs the server on all URLs and returns the bound addresses, which contain the real port if a URL has port 0.
 async fn listen<R: Runtime>(
@@ -58,7 +62,7 @@ pub(super) async fn to_peers<R: Runtime>(
 ) -> Result<(), StartError> {
     let handler = peer::handler(PeerService::new(ids, is_founding, served));
     let options = ServerOptions {
-        connections_max: PEER_CONNECTIONS_MAX,
+        connections_max: side_connections_max(environment),
         // Keep-alive pings detect a peer that died while it sent a snapshot, so that the partial snapshot is freed.
         keep_alive_interval: 2 * config.election_timeout(),
         keep_alive_timeout: 2 * config.election_timeout(),
@@ -77,8 +81,10 @@ pub(super) async fn to_monitors<R: Runtime>(
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
 ) -> Result<Answers<R>, StartError> {
     let pages = api::pages(replica.clone(), meters, environment.observer.clone());
-    let options =
-        ServerOptions { connections_max: PAGE_CONNECTIONS_MAX, ..ServerOptions::default() };
+    let options = ServerOptions {
+        connections_max: side_connections_max(environment),
+        ..ServerOptions::default()
+    };
     let (urls, handler) = (&config.listen_metrics_urls, pages.handler());
     listen::<R>(environment, urls, Server::new(handler, options), (tls, tasks)).await?;
     Ok(pages)
@@ -98,7 +104,7 @@ pub(super) async fn to_clients<R: Runtime>(
     let watch = WatchService::<R>::new(hub.clone(), member, watching, stop);
     let answers = api::answers(pages, replica.clone(), watch, config, tasks);
     let options = ServerOptions {
-        connections_max: environment.network.connections_max(),
+        connections_max: client_connections_max(environment),
         concurrent_streams_max: config.max_concurrent_streams,
         ..keep_alive(config)
     };

@@ -2,7 +2,7 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Descriptors reserved for the log, the database, snapshots and peer connections.
+/// Descriptors reserved for the log, the database, snapshots and connections to peers.
 const RESERVED: u64 = 256;
 
 /// The soft limit to request if the hard limit is unlimited, as it usually is on macOS. macOS may refuse a soft limit
@@ -22,7 +22,7 @@ pub fn raise_descriptor_limit() {
     }
 }
 
-/// How many client connections the limit on open file descriptors allows.
+/// How many accepted connections the limit on open file descriptors allows.
 pub(super) fn connections_max() -> usize {
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     usize::try_from(limit - RESERVED.min(limit / 2)).unwrap_or(usize::MAX)
