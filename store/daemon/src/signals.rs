@@ -17,6 +17,7 @@ use tokio::sync::oneshot;
 pub(crate) const STOP_LIMIT: Duration = Duration::from_secs(17);
 /// Longest time from the signal to the end of the process.
 const END_LIMIT: Duration = Duration::from_secs(18);
+const _: () = assert!(END_LIMIT.as_secs() < 20, "a member must end within 20 s of the signal");
 
 /// Receives the first SIGTERM or SIGINT. Later signals are ignored, as in etcd.
 pub(crate) struct EndSignal {

@@ -22,6 +22,7 @@ pub mod peer;
 pub mod raft;
 pub mod reconfigure;
 mod reload;
+mod reminder;
 pub mod replica;
 pub mod restore;
 pub mod runtime;

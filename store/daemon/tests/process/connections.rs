@@ -9,11 +9,13 @@ use detcd_api::etcdserverpb::{
     AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest, DefragmentRequest, PutRequest,
     RangeRequest,
 };
+use detcd_api::peer::VoteRequest;
+use detcd_api::peer::peer_client::PeerClient;
 use detcd_node::grpc::{self, Channel, KeepAlive};
 use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
 
 use super::BINARY;
-use super::daemon::{Member, PATIENCE, Scratch, eventually};
+use super::daemon::{Member, PATIENCE, Scratch, eventually, free_port};
 
 const KEEP_ALIVE: KeepAlive =
     KeepAlive { interval: Duration::from_secs(60), timeout: PATIENCE, while_idle: false };
@@ -78,12 +80,18 @@ pub(super) async fn connected(member: &Member) -> Client<Channel> {
 }
 
 /// Connects and sends a request. `None` if the member refuses the connection.
-fn user(address: &str) -> Option<TcpStream> {
+fn requester(address: &str) -> Option<(TcpStream, [u8; 12])> {
     let mut connection = TcpStream::connect(address).unwrap();
     connection.set_read_timeout(Some(PATIENCE)).unwrap();
     connection.write_all(b"GET /version HTTP/1.1\r\nhost: member\r\n\r\n").ok()?;
     let mut answer = [0; 12];
     connection.read_exact(&mut answer).ok()?;
+    Some((connection, answer))
+}
+
+/// Like [`requester`], for a port that answers the request with success.
+fn user(address: &str) -> Option<TcpStream> {
+    let (connection, answer) = requester(address)?;
     assert_eq!(answer, *b"HTTP/1.1 200");
     Some(connection)
 }
@@ -102,6 +110,37 @@ async fn clients_cannot_use_up_the_file_descriptors() {
     client.maintenance().defragment(DefragmentRequest {}).await.unwrap();
     drop(users);
     eventually("a connection is accepted again", async || user(&member.address())).await;
+}
+
+#[tokio::test]
+async fn all_ports_together_cannot_use_up_the_file_descriptors() {
+    let scratch = Scratch::new();
+    let mut member = member(&scratch);
+    let metrics = format!("127.0.0.1:{}", free_port());
+    member.flags.push(format!("--listen-metrics-urls=http://{metrics}"));
+    member.ulimit = Some("-n 300");
+    member.start();
+    let client = connected(&member).await;
+    let peers = member.peer_url().replace("http://", "");
+    let fill = |address: &String| (0..150).filter_map(|_| requester(address)).collect::<Vec<_>>();
+    let open = [member.address(), peers, metrics].each_ref().map(fill);
+    assert_eq!(open.each_ref().map(Vec::len)[1..], [18, 18]);
+    client.maintenance().defragment(DefragmentRequest {}).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_peer_of_another_cluster_causes_one_warning() {
+    let scratch = Scratch::new();
+    let member = started(&scratch, &[]);
+    connected(&member).await;
+    let channel = channel(&member.peer_url().replace("http://", "")).await;
+    let mut peer = PeerClient::with_origin(channel, "http://peer".parse().unwrap());
+    for _ in 0..10 {
+        let refused = peer.vote(VoteRequest::default()).await.unwrap_err();
+        assert!(refused.message().contains("cluster ID mismatch"), "{refused}");
+    }
+    logged(&member, "cluster ID mismatch", 1).await;
+    assert_eq!(member.log().matches("cluster ID mismatch").count(), 1);
 }
 
 #[tokio::test]

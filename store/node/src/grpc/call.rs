@@ -75,7 +75,10 @@ mod tests {
             let request = Request::builder().version(version).method(method);
             request.header(header::CONTENT_TYPE, "application/grpc").body(()).unwrap()
         };
-        assert!(is_call(&request(Version::HTTP_2, Method::POST)));
+        let mut call = request(Version::HTTP_2, Method::POST);
+        assert!(is_call(&call));
+        call.headers_mut().insert(header::CONTENT_TYPE, TEXT);
+        assert!(!is_call(&call));
         for (version, method, status) in [
             (Version::HTTP_11, Method::POST, StatusCode::NOT_FOUND),
             (Version::HTTP_2, Method::GET, StatusCode::METHOD_NOT_ALLOWED),

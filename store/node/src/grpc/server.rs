@@ -3,11 +3,12 @@
 use std::io;
 use std::time::Duration;
 
-use openraft_rt::{AsyncRuntime, Instant, Select2};
+use openraft_rt::Select2;
 
 use super::connection::{self, CertificateUser};
 use super::connection_limit::{Admission, Place};
 use super::handler::Handler;
+use crate::reminder::Reminder;
 use crate::runtime::{Connection, Listener, Network, Runtime};
 use crate::stop::Stop;
 use crate::tasks::Tasks;
@@ -204,31 +205,13 @@ impl Pause {
     }
 }
 
-/// Limits a frequent log message to one per minute.
-struct Reminder<R: Runtime>(Option<<R as AsyncRuntime>::Instant>);
-
-impl<R: Runtime> Default for Reminder<R> {
-    fn default() -> Self {
-        Self(None)
-    }
-}
-
-impl<R: Runtime> Reminder<R> {
-    fn is_due(&mut self) -> bool {
-        let is_due = self.0.is_none_or(|last| last.elapsed() >= Duration::from_secs(60));
-        if is_due {
-            self.0 = Some(<R as AsyncRuntime>::Instant::now());
-        }
-        is_due
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use futures_util::future::BoxFuture;
+    use openraft_rt::AsyncRuntime;
 
     use super::*;
     use crate::runtime::Connection;

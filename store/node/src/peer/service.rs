@@ -31,7 +31,7 @@ const FORWARDED_MAX: usize = 8192;
 #[derive(Clone)]
 pub struct PeerService<R: Runtime> {
     member: Arc<OnceLock<Served<R>>>,
-    pub(super) local_ids: Addressee,
+    pub(super) local_ids: Addressee<R>,
     /// Whether the member has no data and is bootstrapping a new cluster.
     is_founding: Arc<AtomicBool>,
     /// Ensures that only one snapshot is received at a time. Holds the time of the last warning about a failed one.
@@ -107,7 +107,8 @@ impl<R: Runtime> Peer for PeerService<R> {
         request: Request<Streaming<peer::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
         let member = self.member()?;
-        let (leader_contact, ids) = (member.replica.leader_contact().stream(), self.local_ids);
+        let (leader_contact, ids) =
+            (member.replica.leader_contact().stream(), self.local_ids.clone());
         let (meters, leader) = (member.replica.peer_meters().clone(), Arc::new(OnceLock::new()));
         let answered = leader.clone();
         let requests = request.into_inner().map(move |message| {
