@@ -4,6 +4,7 @@
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 use detcd_bolt::ReadAt;
@@ -27,6 +28,7 @@ pub(super) struct SnapshotPath {
     has_hash: bool,
     pass: Mutex<Option<Pass>>,
     read_error: OnceLock<String>,
+    is_abandoned: AtomicBool,
 }
 
 /// Progress of one scan of the file. A scan reads each page about once, so `read_bytes` approximates its progress.
@@ -58,6 +60,7 @@ impl SnapshotPath {
             has_hash,
             pass: Mutex::default(),
             read_error: OnceLock::new(),
+            is_abandoned: AtomicBool::new(false),
         })
     }
 
@@ -67,8 +70,14 @@ impl SnapshotPath {
             file: self.file.try_clone().map_err(|error| Failure::error(error.to_string()))?,
             pass: Mutex::default(),
             read_error: OnceLock::new(),
+            is_abandoned: AtomicBool::new(false),
             ..*self
         })
+    }
+
+    /// Makes all further reads of pages through this handle fail, which ends a scan on another thread.
+    pub(super) fn abandon(&self) {
+        self.is_abandoned.store(true, Ordering::Relaxed);
     }
 
     /// Starts a progress line with the label `what`, which later reads advance.
@@ -143,6 +152,9 @@ impl ReadAt for SnapshotPath {
     }
 
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        if self.is_abandoned.load(Ordering::Relaxed) {
+            return Err(io::Error::other("the file is no longer needed"));
+        }
         let end = offset.checked_add(buffer.len() as u64);
         if end.is_none_or(|end| end > self.database_bytes) {
             return Err(io::ErrorKind::UnexpectedEof.into());

@@ -7,6 +7,7 @@ mod folders;
 mod migrate;
 mod print;
 mod restore;
+mod rollback;
 mod status;
 pub mod verify;
 mod write_behind;

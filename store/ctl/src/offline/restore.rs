@@ -14,11 +14,12 @@ use detcd_node::runtime::tokio::TokioRuntime;
 use super::cli::Restore;
 use super::defrag::MEMBER;
 use super::file::{SnapshotPath, damaged};
-use super::folders::{self, NewFolders};
+use super::folders;
+use super::rollback::Rollback;
 use super::write_behind;
 use crate::failure::Failure;
 
-/// Creates a data directory from a snapshot. A failed restore leaves no files behind.
+/// Creates a data directory from a snapshot. After an error, it removes what it has created.
 pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
     let path = super::one(&flags.arguments, "snapshot restore requires exactly one argument")?;
     if flags.mark_compacted != (flags.bump_revision > 0) {
@@ -45,17 +46,22 @@ pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
          {member:?}}}"
     );
     notice!("restoring snapshot\t{places}");
-    let new_folders = NewFolders::note([&member, wal_dir]);
-    let disk = folders::open(&member, &flags.wal_dir)
-        .map_err(|error| Failure::error(format!("cannot make {data_dir}: {error}")))?;
-    if !disk.list().is_ok_and(|files| files.is_empty()) {
-        // Another process filled the folders before they were locked. `undo` must not remove its files.
-        return Err(not_free("data-dir", &data_dir));
+    let rollback = Rollback::before_creating(&[&member, wal_dir]);
+    let disk = folders::open(&member, &flags.wal_dir).map_err(|error| {
+        // If only `--wal-dir` failed, the member's folder already exists.
+        if let Some(disk) = folders::open(&member, "").ok().filter(|disk| is_empty(&**disk)) {
+            rollback.run(&*disk, &[&member]);
+        }
+        Failure::error(format!("cannot make {data_dir}: {error}"))
+    })?;
+    // The first check held no lock, and a rollback must never remove the files of another process.
+    if !is_empty(&*disk) {
+        return Err(Failure::error(format!("{member:?} or {wal_dir:?} is not empty")));
     }
     file.begin("restoring the keys");
     let restored = fill(&disk, &cluster, &file, flags).await;
     file.end();
-    restored.inspect_err(|_| new_folders.undo(&*disk))?;
+    restored.inspect_err(|_| rollback.run(&*disk, &[&member, wal_dir]))?;
     for (id, member) in &cluster.members {
         notice!(
             "added member\t{{\"cluster-id\": \"{:x}\", \"local-member-id\": \"{:x}\", \
@@ -79,16 +85,19 @@ async fn fill(
 ) -> Result<(), Failure> {
     let failed = |error: RestoreError| Failure::error(error.to_string());
     let checked = file.without_progress()?;
+    let check_hash = || if flags.skip_hash_check { Ok(()) } else { checked.check_hash() };
+    let stop_writing = |_: &Failure| file.abandon();
     thread::scope(|scope| {
-        let hash =
-            scope.spawn(|| if flags.skip_hash_check { Ok(()) } else { checked.check_hash() });
-        let state = scope.spawn(|| checked_state(&checked, flags));
+        let hash = scope.spawn(|| check_hash().inspect_err(stop_writing));
+        let state = scope.spawn(|| checked_state(&checked, flags).inspect_err(stop_writing));
         let draft = write_behind::during(&**disk, || {
             Draft::write(&**disk, cluster, &SnapshotContent::open(file)?)
         });
         // A wrong hash explains any later error, so it is reported first.
         join(hash)?;
         let state = join(state)?;
+        let draft =
+            draft.map_err(|error| Failure::error(format!("cannot sync the database: {error}")))?;
         draft.and_then(|draft| draft.publish(state)).map_err(failed)
     })?;
     restore::restore_log::<TokioRuntime>(Arc::clone(disk), cluster).await.map_err(failed)
@@ -123,11 +132,15 @@ fn check_free(flag: &str, directory: &str) -> Result<(), Failure> {
         Ok(mut entries) => entries.next().is_none(),
         Err(error) => error.kind() == std::io::ErrorKind::NotFound,
     };
-    if is_free { Ok(()) } else { Err(not_free(flag, directory)) }
+    if !is_free {
+        let text = format!("{flag} {directory:?} not empty or could not be read");
+        return Err(Failure::error(text));
+    }
+    Ok(())
 }
 
-fn not_free(flag: &str, directory: &str) -> Failure {
-    Failure::error(format!("{flag} {directory:?} not empty or could not be read"))
+fn is_empty(disk: &dyn Disk) -> bool {
+    disk.list().is_ok_and(|files| files.is_empty())
 }
 
 /// Increases the revision by `--bump-revision`, and marks all earlier revisions as compacted.

@@ -9,20 +9,19 @@ use detcd_node::runtime::Disk;
 
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Runs `write` while another thread syncs all files of `disk` again and again.
-pub(super) fn during<T>(disk: &dyn Disk, write: impl FnOnce() -> T) -> T {
+/// Runs `write` while another thread syncs all files of `disk` again and again. Fails if one of those syncs fails,
+/// because some kernels report a failed write to only one caller.
+pub(super) fn during<T>(disk: &dyn Disk, write: impl FnOnce() -> T) -> io::Result<T> {
     thread::scope(|scope| {
-        let (_writing, ended) = mpsc::channel::<()>();
-        scope.spawn(move || {
-            // Errors need no report, because the writer's own sync reports a failed write too.
-            while ended.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout) && sync(disk).is_ok()
-            {
+        let (writing, ended) = mpsc::channel::<()>();
+        let syncing = scope.spawn(move || -> io::Result<()> {
+            while ended.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout) {
+                disk.list()?.iter().try_for_each(|name| disk.open(name, false)?.sync())?;
             }
+            Ok(())
         });
-        write()
+        let written = write();
+        drop(writing);
+        syncing.join().expect("syncing does not panic").map(|()| written)
     })
-}
-
-fn sync(disk: &dyn Disk) -> io::Result<()> {
-    disk.list()?.iter().try_for_each(|name| disk.open(name, false)?.sync())
 }

@@ -110,10 +110,37 @@ async fn damaged_files_are_refused_and_nothing_is_left_behind() {
     std::fs::create_dir(&to).unwrap();
     let wal_dir = folder.join("logs/wal");
     let flags = ["--wal-dir", wal_dir.to_str().unwrap()];
-    restore(file.to_str().unwrap(), &to, &flags).await.unwrap_err();
+    let refused = restore(file.to_str().unwrap(), &to, &flags).await.unwrap_err();
+    assert!(refused.contains("expected sha256"), "{refused}");
     assert_eq!(std::fs::read_dir(&to).unwrap().count(), 0, "the user's folder stays, and is empty");
     assert!(!folder.join("logs").exists());
     restore(SNAPSHOT, &to, &flags).await.unwrap();
+    std::fs::remove_dir_all(&folder).unwrap();
+}
+
+#[tokio::test]
+async fn a_restore_can_be_repeated_after_the_wal_dir_could_not_be_created() {
+    let folder = directory("no-wal-dir");
+    std::fs::create_dir_all(&folder).unwrap();
+    let (dangling, to) = (folder.join("link"), folder.join("to"));
+    std::os::unix::fs::symlink("nowhere", &dangling).unwrap();
+    let flags = ["--wal-dir", dangling.to_str().unwrap()];
+    let refused = restore(SNAPSHOT, &to, &flags).await.unwrap_err();
+    assert!(refused.contains("cannot make") && refused.contains("--wal-dir"), "{refused}");
+    restore(SNAPSHOT, &to, &[]).await.unwrap();
+    std::fs::remove_dir_all(&folder).unwrap();
+}
+
+#[tokio::test]
+async fn a_refused_restore_keeps_data_that_it_finds_only_after_locking() {
+    let folder = directory("found-late");
+    restore(SNAPSHOT, &folder.join("to"), &[]).await.unwrap();
+    let database = || std::fs::read(folder.join("to/member/state.redb")).unwrap();
+    let before = database();
+    // This path leads to the data only after the restore has created `missing`.
+    let refused = restore(SNAPSHOT, &folder.join("missing/../to"), &[]).await.unwrap_err();
+    assert!(refused.ends_with("is not empty"), "{refused}");
+    assert!(database() == before);
     std::fs::remove_dir_all(&folder).unwrap();
 }
 
