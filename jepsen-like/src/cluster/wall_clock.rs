@@ -13,7 +13,7 @@ pub(super) fn library_for(program: &Path) -> Result<PathBuf, String> {
     let library =
         folders.iter().map(|folder| Path::new(folder).join(LIBRARY)).find(|it| it.exists());
     let library = library.ok_or("libfaketime is not installed")?;
-    // With the second variable, the loader lists the libraries instead of running the program.
+    // With `LD_TRACE_LOADED_OBJECTS`, the loader lists the libraries instead of running the program.
     let listed = Command::new(program)
         .arg("--version")
         .env("LD_PRELOAD", &library)
@@ -23,7 +23,8 @@ pub(super) fn library_for(program: &Path) -> Result<PathBuf, String> {
     if listed.is_ok_and(|listed| String::from_utf8_lossy(&listed.stdout).contains(LIBRARY)) {
         Ok(library)
     } else {
-        Err("libfaketime cannot be loaded into a static program".to_owned())
+        Err("libfaketime cannot be loaded into the server, which may be a static program"
+            .to_owned())
     }
 }
 

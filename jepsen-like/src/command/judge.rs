@@ -25,7 +25,8 @@ pub(super) struct Judged {
 pub(super) fn judge(round: &Round, file: &Path) -> Judged {
     let missed = round.missed.iter().map(|missed| {
         let when = When { began_us: micros(missed.since), noticed_us: micros(missed.until) };
-        Finding { when: Some(when), ..Finding::new("availability", missed.what.clone()) }
+        let rule = "After all faults have ended, the members serve requests and agree.".to_owned();
+        Finding { rule, when: Some(when), ..Finding::new("availability", missed.what.clone()) }
     });
     let report = round.judge();
     let violations = report.violations().map(|violation| finding(violation, &round.history));

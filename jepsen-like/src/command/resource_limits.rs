@@ -84,10 +84,10 @@ pub(super) fn judge(samples: &Samples, members: usize, limits: &Limits) -> Vec<F
             };
             let problem = problem.or_else(|| grows(resource, &series));
             findings.extend(problem.map(|problem| {
-                Finding::new(
-                    "resources",
-                    format!("member {member}, {}: {problem}", resource.title()),
-                )
+                let message = format!("member {member}, {}: {problem}", resource.title());
+                let rule =
+                    "A member's use of resources stays level and within its limits.".to_owned();
+                Finding { rule, ..Finding::new("resources", message) }
             }));
         }
     }

@@ -223,7 +223,7 @@ impl Run<'_> {
                 matches!(incident, Incident::Ended(_)) && self.injector.excuses_end(member);
             if !is_excused {
                 let words = self.cluster.member(member).last_words(LAST_WORDS);
-                self.found("process", format!("member {member} {incident}"), words);
+                self.report_incident(format!("member {member} {incident}"), words);
             }
             if !self.injector.holds_down(member) {
                 self.cluster.start_member(member)?;
@@ -247,9 +247,15 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn found(&mut self, by: &str, message: String, details: Vec<String>) {
+    fn report_incident(&mut self, message: String, details: Vec<String>) {
         let at = u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX);
-        self.add(Finding { details, when: Some(When::at(at)), ..Finding::new(by, message) });
+        let rule = "A member with a working disk runs until a signal ends it.".to_owned();
+        self.add(Finding {
+            rule,
+            details,
+            when: Some(When::at(at)),
+            ..Finding::new("process", message)
+        });
     }
 
     fn add(&mut self, finding: Finding) {

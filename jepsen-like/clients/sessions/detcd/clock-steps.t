@@ -1,15 +1,22 @@
-A test of real processes steps the wall clock of one member, and the cluster stays correct.
+A test of real processes steps the wall clock of a running member, and the cluster stays correct.
 
   $ cat >faults.txt <<EOF
-  > at 1s step-clock 1 by -604800s for 8s
-  > at 4s kill 1 for 1s
+  > at 1s step-clock 1 by -604800s for 9s
+  > at 5s terminate 1 for 1s
+  > at 14s terminate 1 for 1s
   > EOF
   $ server=$(realpath "$(command -v etcd)")
-  $ "${server%/*}/jepsen-like" run --server "$server" --for 12s --faults faults.txt --report-dir report | tail -n 1
+  $ "${server%/*}/jepsen-like" run --server "$server" --for 17s --faults faults.txt --report-dir report | tail -n 1
   pass: * requests; report/index.html (glob)
 
-The member restarted during the step, so its log has lines from a week ago. The other members kept the true time.
+The member logged the first signal a week ago. It restarted during the step, and logged the second at the true time.
 
-  $ is_old='select(.ts[:19] + "Z" | fromdate < now - 6 * 86400) | input_filename'
-  $ jq --raw-output "$is_old" report/member-?.log | sort --unique
-  report/member-1.log
+  $ age='(now - (.ts[:19] + "Z" | fromdate)) / 86400 | round'
+  $ jq "select(.msg | test(\"received signal\")) | $age" report/member-1.log
+  7
+  0
+
+The other members kept the true time.
+
+  $ jq "$age" report/member-[23].log | sort --unique
+  0

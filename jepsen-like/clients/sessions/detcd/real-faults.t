@@ -1,0 +1,24 @@
+The faults of a test with real processes reach the members.
+
+  $ server=$(realpath "$(command -v etcd)")
+  $ jepsen() { "${server%/*}/jepsen-like" "$@" --server "$server" --faults faults.txt --report-dir report; }
+  $ cat >faults.txt <<EOF
+  > at 1s isolate 1 for 5s
+  > at 7s failing-disk 2 after 0 for 4s
+  > at 7s full-disk 3 after 0 for 4s
+  > EOF
+  $ jepsen run --members 5 --for 13s | tail -n 1
+  pass: * requests; report/index.html (glob)
+  $ grep -q 'a member does not answer' report/member-?.log
+  $ grep -l 'Input/output error' report/member-?.log
+  report/member-2.log
+  $ grep -l 'No space left on device' report/member-?.log
+  report/member-3.log
+
+A soak test fails if a member exceeds a limit.
+
+  $ : >faults.txt
+  $ jepsen soak --members 1 --for 10s --max-threads 1 >soak.log 2>&1
+  [1]
+  $ grep -o 'member 1, threads: [0-9]* is more than the limit of 1' report/index.html | sort --unique
+  member 1, threads: * is more than the limit of 1 (glob)
