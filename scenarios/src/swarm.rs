@@ -181,6 +181,17 @@ mod tests {
     }
 
     #[test]
+    fn slow_machines_and_tiny_sizes_are_drawn_often() {
+        let plans: Vec<String> = (0..500).map(|seed| plan(seed).to_string()).collect();
+        let speeds = ["round-trip", "fsync", "bandwidth", "slow-members"];
+        let sizes = ["chunk-rows", "cache-bytes", "segment-bytes", "checkpoint-interval"];
+        for setting in speeds.into_iter().chain(sizes).chain(["overwrites"]) {
+            let count = plans.iter().filter(|plan| plan.contains(&format!("\n{setting} "))).count();
+            assert!(count >= 10, "{count} of 500 plans set {setting}");
+        }
+    }
+
+    #[test]
     fn every_plan_has_a_fault() {
         let without = |seed: &u64| !plan(*seed).steps.iter().any(|step| step.action.hurts());
         assert_eq!((0..2_000).find(without), None);

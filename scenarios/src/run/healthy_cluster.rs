@@ -111,20 +111,24 @@ impl Liveness {
         check_leaders(&self.members, from, &self.findings);
     }
 
-    /// Whether `member` acknowledges a write within `patience` and the `slack` that the session adds. A write that
-    /// meets a purge gets `slack` once more, because the log syncs the purge in a batch of its own.
+    /// Whether `member` acknowledges a write within `patience + slack`.
+    ///
+    /// During a purge, the write gets a second `slack`. The log syncs a purge in a batch of its own, and that batch can
+    /// take as long as the write's batch.
     async fn writes_in_time(&mut self, member: usize, patience: Duration, slack: Duration) -> bool {
         let asked_at = self.world.true_time();
         let put = serving_put(&self.session);
+        // The session adds one more `slack`.
         let is_acknowledged = self.session.call(member, put, patience + slack).await.is_some();
-        let meets_purge = || {
-            self.members.records().iter().any(|record| {
-                matches!(record.observation, Observation::Purged { .. })
-                    && record.time + slack >= asked_at
-            })
-        };
-        is_acknowledged && (self.world.true_time() <= asked_at + patience + slack || meets_purge())
+        is_acknowledged
+            && (self.world.true_time() <= asked_at + patience + slack
+                || has_purged_since(&self.members.records(), asked_at.saturating_sub(slack)))
     }
+}
+
+fn has_purged_since(records: &[Record], since: Duration) -> bool {
+    let is_purge = |record: &Record| matches!(record.observation, Observation::Purged { .. });
+    records.iter().any(|record| is_purge(record) && record.time >= since)
 }
 
 #[cfg(test)]
@@ -135,6 +139,14 @@ mod tests {
         let observation = Observation::Role { term, leader: None, is_leader, is_candidate: false };
         let time = Duration::from_secs(seconds);
         Record { time, member, incarnation: 1, observation, witness: None }
+    }
+
+    #[test]
+    fn only_a_recent_purge_excuses_a_slow_write() {
+        let observation = Observation::Purged { index: 9, term: 1 };
+        let records = [Record { observation, ..role(5, 1, 1, true) }, role(8, 1, 1, true)];
+        assert!(has_purged_since(&records, Duration::from_secs(5)));
+        assert!(!has_purged_since(&records, Duration::from_secs(6)));
     }
 
     #[test]

@@ -66,21 +66,6 @@ fn check_serves_needs_an_acknowledgement_before_its_deadline() {
 }
 
 #[test]
-fn no_disk_is_lost_while_the_quorum_lacks_a_founder_that_has_not_joined() {
-    let loses_disk = |first_step: &str| {
-        let script = format!(
-            "members 3\nfsync 350ms\nslow-members 3\nclients 1\nduration 13s\n\
-             {first_step}\nat 12s lose-disk 1"
-        );
-        let ran = simulate(&plan(&script), 7, &Options::default());
-        assert_eq!(ran.findings, []);
-        ran.members[0].has_lost_disk
-    };
-    assert!(!loses_disk("at 0s kill 3"));
-    assert!(loses_disk(""), "member 3 has joined by then");
-}
-
-#[test]
 fn a_run_with_a_harmless_fault_passes() {
     let run = run(plan(QUIET));
     assert_eq!(run.verdict, Verdict::Pass, "{:?}", found(&run));

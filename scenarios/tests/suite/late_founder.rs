@@ -1,0 +1,33 @@
+//! Tests a founder that starts for the first time after the other founders have formed the cluster.
+
+use scenarios::run::{Options, Ran, simulate};
+use scenarios::script::parse;
+
+fn run(steps: &str) -> Ran {
+    let cluster = "members 3\nfsync 350ms\nslow-members 3\nclients 1\nduration 16s";
+    let plan = parse("late-founder", &format!("# A late founder.\n{cluster}\n{steps}"));
+    simulate(&plan.unwrap_or_else(|error| panic!("{error}")), 7, &Options::default())
+}
+
+#[test]
+fn a_late_founder_does_not_help_to_elect_a_leader() {
+    let serves = |first_kill: &str| {
+        let steps = "at 8s kill 1\nat 8s restart 3\nat 12s check serves within 4s";
+        let findings = run(&format!("at {first_kill} kill 3\n{steps}")).findings;
+        assert!(findings.iter().all(|it| it.checker == "availability"), "{findings:?}");
+        findings.is_empty()
+    };
+    assert!(!serves("0s"));
+    assert!(serves("7s"), "member 3 has joined by then");
+}
+
+#[test]
+fn no_disk_is_lost_while_a_founder_has_not_joined() {
+    let loses_disk = |first_step: &str| {
+        let ran = run(&format!("{first_step}\nat 12s lose-disk 1"));
+        assert_eq!(ran.findings, []);
+        ran.members[0].has_lost_disk
+    };
+    assert!(!loses_disk("at 0s kill 3"));
+    assert!(loses_disk(""), "member 3 has joined by then");
+}

@@ -1,0 +1,16 @@
+//! Tests how long writes wait after the leader of a cluster with slow disks is killed.
+
+use scenarios::run::{Options, simulate};
+use scenarios::script::parse;
+
+/// etcd needs 7.5 s. The seeds are fixed, because repeated split votes can make any Raft cluster take longer.
+#[test]
+fn with_fsyncs_of_350_ms_writes_resume_sooner_than_in_etcd() {
+    let script = "# A slow failover.\nmembers 3\nfsync 350ms\nclients 2\nwatchers 1\nduration 16s\n\
+                  at 8s kill leader\nat 8s check serves within 7500ms";
+    let plan = parse("slow-failover", script).unwrap_or_else(|error| panic!("{error}"));
+    for seed in 0..10 {
+        let ran = simulate(&plan, seed, &Options::default());
+        assert_eq!((ran.counts.crashes, ran.findings), (1, Vec::new()), "seed {seed}");
+    }
+}
