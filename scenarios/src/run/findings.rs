@@ -7,6 +7,7 @@ use reports::{Finding, When};
 use sim::World;
 
 use super::judge::micros;
+use super::rules::rule_of;
 
 /// Formats a time or duration as report pages do, such as `1.250 s`.
 pub(super) fn seconds(time: Duration) -> String {
@@ -46,7 +47,8 @@ impl Findings {
     }
 
     fn push(&self, checker: &str, message: String, when: When) {
-        let finding = Finding { when: Some(when), ..Finding::new(checker, message) };
+        let rule = rule_of(checker).expect("`rule_of` knows every check of a run").to_owned();
+        let finding = Finding { rule, when: Some(when), ..Finding::new(checker, message) };
         self.list.lock().unwrap_or_else(PoisonError::into_inner).push(finding);
     }
 }

@@ -19,9 +19,9 @@ use crate::swarm;
 pub struct Judged {
     pub verdict: Verdict,
     pub findings: Vec<Finding>,
-    /// Operations that are evidence of a violation.
+    /// Operations that are evidence of the first finding.
     pub witnesses: Vec<OpId>,
-    /// The timestamps of other events that are evidence of a violation.
+    /// The timestamps of other events that are evidence of the first finding.
     pub times: Vec<Micros>,
     /// The number of operations and watch events that were checked.
     pub checked: u64,
@@ -38,13 +38,13 @@ pub struct Judged {
 /// If the history does not show the violation that ended the run.
 pub fn judge(plan: &Plan, ran: &Ran) -> Judged {
     let report = checker::check(&ran.history, &options(plan));
-    let mut findings = ran.findings.clone();
-    if ran.is_cut_off {
-        let found = checker::check_beginning(&ran.history, &options(plan));
-        findings.extend(found.iter().map(|it| finding(it, &ran.history)));
+    let violations: Vec<Violation> = if ran.is_cut_off {
+        Vec::from_iter(checker::check_beginning(&ran.history, &options(plan)))
     } else {
-        findings.extend(report.violations().map(|it| finding(it, &ran.history)));
-    }
+        report.violations().cloned().collect()
+    };
+    let mut found: Vec<_> = ran.findings.iter().map(|it| (it.clone(), None)).collect();
+    found.extend(violations.iter().map(|it| (finding(it, &ran.history), Some(it))));
     // If a violation ended the run, the final check must find it too, or the harness has a bug. Only the checkers'
     // names are compared, because each checker reports only its first violation, and simultaneous violations may change
     // order.
@@ -56,7 +56,9 @@ pub fn judge(plan: &Plan, ran: &Ran) -> Judged {
         ran.stopped
     );
     // The earliest finding comes first, because it often causes the later ones.
-    findings.sort_by_key(sort_time);
+    found.sort_by_key(|(finding, _)| sort_time(finding));
+    let first = found.first().and_then(|(_, violation)| *violation);
+    let mut findings: Vec<Finding> = found.into_iter().map(|(finding, _)| finding).collect();
     let mut verdict = if findings.is_empty() { Verdict::Pass } else { Verdict::Violation };
     if verdict == Verdict::Pass {
         findings = doubts(plan, ran, &report);
@@ -65,8 +67,8 @@ pub fn judge(plan: &Plan, ran: &Ran) -> Judged {
     Judged {
         verdict,
         findings,
-        witnesses: report.violations().flat_map(|found| found.operations.clone()).collect(),
-        times: report.violations().flat_map(|found| found.times.clone()).collect(),
+        witnesses: first.map(|first| first.operations.clone()).unwrap_or_default(),
+        times: first.map(|first| first.times.clone()).unwrap_or_default(),
         checked: report.statistics.operations as u64 + ran.counts.watch_events,
         reached: reached(ran, &report),
         statistics: statistics(ran, &report),

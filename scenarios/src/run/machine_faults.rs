@@ -12,6 +12,7 @@ use super::allowed_stops::FOREVER;
 use super::data_corruption;
 use super::disk_call_faults::{self, Effect};
 use super::fault_log::{Place, Slot};
+use super::findings::seconds;
 use super::members::Members;
 use super::misdirected_writes;
 use super::power_loss_in_write;
@@ -88,11 +89,7 @@ impl Steps {
                     let slot = Some(Slot::Rate(member));
                     members.log.begin_curable(Place::Process, None, slot, text);
                 }
-                MachineFault::StepClock { millis } => {
-                    members.host(member).step_wall_clock(millis.saturating_mul(1_000_000));
-                    let text = format!("wall clock of {member} jumps by {millis} ms");
-                    members.log.blink(Place::Process, text);
-                }
+                MachineFault::StepClock { millis } => step_clock(members, member, *millis),
             }
         }
         if *fault == MachineFault::PowerLossInWrite {
@@ -194,4 +191,13 @@ pub(super) fn lose_disk(members: &Members, member: usize) {
         // A restarted member may stop at once, because it must not join the cluster with an empty disk.
         members.may_stop(member, Some(FOREVER));
     }
+}
+
+fn step_clock(members: &Members, member: usize, millis: i64) {
+    members.host(member).step_wall_clock(millis.saturating_mul(1_000_000));
+    let size = seconds(Duration::from_millis(millis.unsigned_abs()));
+    let direction = if millis < 0 { "back" } else { "forward" };
+    members
+        .log
+        .blink(Place::Process, format!("wall clock of {member} jumps {direction} by {size}"));
 }

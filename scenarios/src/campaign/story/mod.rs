@@ -66,7 +66,7 @@ fn micros(time: Duration) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use jepsen_like::history::{Outcome, Request};
+    use jepsen_like::history::{Event, LeaseChange, Outcome, Request};
 
     use super::*;
     use crate::run::{Options, judge, simulate};
@@ -109,6 +109,47 @@ mod tests {
             let column = column.unwrap_or_else(|| panic!("no {name}"));
             assert!(story.members.rows.iter().all(|row| !row[column].is_empty()), "{name}");
         }
+    }
+
+    #[test]
+    fn later_findings_stay_out_of_the_table_and_the_focus() {
+        let outage = |at: u64| {
+            format!(
+                "at {at}s kill all\nat {at}s check serves within 1s\nat {}s restart all\n",
+                at + 2
+            )
+        };
+        let script = format!("# A test.\nclients 2\nduration 16s\n{}{}", outage(1), outage(7));
+        let plan = parse("story", &script).expect("it is a script");
+        let falsified_from = Some(Duration::from_secs(14));
+        let ran = simulate(&plan, 7, &Options { falsified_from, ..Options::default() });
+        let judged = judge(&plan, &ran);
+        assert!(judged.findings.len() >= 3, "{:?}", judged.findings);
+        assert!(judged.findings.iter().all(|it| !it.rule.is_empty()), "{:?}", judged.findings);
+        let first = judged.findings[0].when.expect("the run knows when it asked");
+        let story = tell(&plan, &ran, &judged, &fault_assumptions::ledger(&plan, &ran));
+        assert_eq!(story.members_then.map(|then| then.at_us), Some(first.noticed_us));
+        let witnesses = story.plot.rows.iter().filter(|row| row.is_witness).map(|row| row.at_us);
+        assert_eq!(witnesses.collect::<Vec<_>>(), [first.began_us, first.noticed_us]);
+    }
+
+    #[test]
+    fn the_table_shows_which_leader_proposed_the_end_of_a_lease() {
+        let script = "# A test.\nclients 1\nholders 4\nduration 8s\n";
+        let plan = parse("story", script).expect("it is a script");
+        let ran = simulate(&plan, 7, &Options::default());
+        let expiry = ran.history.events.iter().find_map(|event| match event {
+            Event::Lease(line) if line.change == LeaseChange::Expired => Some(line),
+            _ => None,
+        });
+        let expiry = expiry.expect("a lease expired");
+        let judged = Judged { times: vec![expiry.time], ..judge(&plan, &ran) };
+        let plot = tell(&plan, &ran, &judged, &fault_assumptions::ledger(&plan, &ran)).plot;
+        let proposal = format!("proposes entry {}", expiry.index);
+        let mut rows = plot.rows.iter();
+        let column = rows.find_map(|row| row.cells.iter().position(|it| it.contains(&proposal)));
+        let proposer = &plot.actors[column.expect("the proposal has a row")];
+        assert!(proposer.contains("leader"), "{proposer}");
     }
 
     /// A failed `check serves` cites no client operation. The report must still show the time of the check in detail,

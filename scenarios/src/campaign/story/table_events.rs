@@ -158,7 +158,8 @@ pub(super) fn of(ran: &Ran, judged: &Judged) -> Vec<Moment> {
     moments.extend(changes.iter().flat_map(of_lease));
     let end = micros(ran.simulated);
     moments.extend(ran.faults.iter().flat_map(|fault| of_fault(fault, end)));
-    moments.extend(ran.findings.iter().flat_map(of_finding));
+    let first = judged.findings.first().filter(|first| ran.findings.contains(first));
+    moments.extend(first.into_iter().flat_map(of_finding));
     let mut durable = BTreeMap::new();
     let mut leads = BTreeMap::new();
     for event in &ran.history.events {

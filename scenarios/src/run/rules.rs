@@ -1,0 +1,33 @@
+//! States the rule behind each finding that a run detects without a history checker.
+
+/// The rule that findings of `checker` violate. `None` for the history checkers, which state their own rules.
+pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
+    Some(match checker {
+        "availability" => {
+            "The cluster acknowledges a write within the time that `check serves` allows."
+        }
+        "bounded growth" => "A member without load keeps only a bounded amount of log and data.",
+        "growth" => "Memory and disk space stay level while the same keys are overwritten.",
+        "liveness: convergence" => "Healed members reach the same state.",
+        "liveness: discovery" => "Founders find each other once the discovery service works.",
+        "liveness: healthy cluster serves" => {
+            "A cluster without faults acknowledges every write in time."
+        }
+        "liveness: leader" => "A quorum of healthy members elects a leader.",
+        "liveness: leader is kept" => "A cluster without faults keeps its leader.",
+        "liveness: leases" => "A lease that nobody renews expires.",
+        "liveness: membership" => "A healed cluster completes its membership change.",
+        "liveness: quorum" => "A healed quorum serves without the other members.",
+        "liveness: removal" => "A removed member stops.",
+        "liveness: service" => "Every healed member serves requests.",
+        "liveness: users" => "A cluster without faults accepts new users.",
+        "liveness: watch" => "After healing, every watch receives all events.",
+        "member failure" => "A member stops by itself only after a fault of its disk.",
+        "member panic" => "A member never panics.",
+        "membership" => "The member list reflects every acknowledged membership change.",
+        "move-leader" => "After an acknowledged leadership transfer, the chosen member is leader.",
+        "reload" => "A member accepts valid settings and refuses invalid ones.",
+        "undetected damage" => "A member detects damaged data before it uses that data.",
+        _ => return None,
+    })
+}
