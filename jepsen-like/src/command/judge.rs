@@ -25,7 +25,8 @@ pub(super) struct Judged {
 pub(super) fn judge(round: &Round, file: &Path) -> Judged {
     let missed = round.missed.iter().map(|missed| {
         let when = When { began_us: micros(missed.since), noticed_us: micros(missed.until) };
-        let rule = "After all faults have ended, the members serve requests and agree.".to_owned();
+        let rule = "A cluster without faults serves requests and watches, and lets leases expire."
+            .to_owned();
         Finding { rule, when: Some(when), ..Finding::new("availability", missed.what.clone()) }
     });
     let report = round.judge();

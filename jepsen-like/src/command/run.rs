@@ -249,7 +249,8 @@ impl Run<'_> {
 
     fn report_incident(&mut self, message: String, details: Vec<String>) {
         let at = u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX);
-        let rule = "A member with a working disk runs until a signal ends it.".to_owned();
+        let rule =
+            "A member with a working disk runs until SIGTERM, and then ends in time.".to_owned();
         self.add(Finding {
             rule,
             details,

@@ -102,8 +102,8 @@ fn faults(plan: &Plan, necessary: &[usize]) -> Table {
     Table { columns: vec!["fault".to_owned(), "necessary".to_owned()], rows: rows.collect() }
 }
 
-/// Identifies a run's first violation by its checker and the broken rule. Other checks than the history checkers have
-/// broad rules, so their message is used. Only letters are kept, because numbers vary between runs.
+/// Identifies a run's first violation by its checker and the broken rule. The run's own checks have broad rules,
+/// so their message is used. Only letters are kept, because numbers vary between runs.
 fn symptom(run: &Run) -> Option<(String, String)> {
     let finding = run.findings.first().filter(|_| run.verdict == Verdict::Violation)?;
     let is_broad = finding.rule.is_empty() || crate::run::rule_of(&finding.checker).is_some();

@@ -47,7 +47,7 @@ impl Findings {
     }
 
     fn push(&self, checker: &str, message: String, when: When) {
-        let rule = rule_of(checker).expect("`rule_of` knows every check of a run").to_owned();
+        let rule = rule_of(checker).unwrap_or_default().to_owned();
         let finding = Finding { rule, when: Some(when), ..Finding::new(checker, message) };
         self.list.lock().unwrap_or_else(PoisonError::into_inner).push(finding);
     }

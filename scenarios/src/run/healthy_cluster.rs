@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_recent_purge_excuses_a_slow_write() {
+    fn earlier_purges_and_other_records_are_no_recent_purge() {
         let observation = Observation::Purged { index: 9, term: 1 };
         let records = [Record { observation, ..role(5, 1, 1, true) }, role(8, 1, 1, true)];
         assert!(has_purged_since(&records, Duration::from_secs(5)));

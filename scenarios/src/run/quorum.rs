@@ -94,8 +94,8 @@ pub(super) fn can_let_go(members: &Members, member: usize) -> bool {
 
 /// Whether more than half of these voters have intact data. The member `without` counts as a voter without data.
 ///
-/// A voter that has never known a leader has no data either. If it is a founder, it waits for a leader and does not help
-/// to elect one.
+/// A voter that has never known a leader has no data either. If it is a founder, it waits for a leader and does not
+/// help to elect one.
 fn is_held(members: &Members, voters: impl Iterator<Item = usize> + Clone, without: usize) -> bool {
     let is_kept = |voter: &usize| {
         *voter > 0

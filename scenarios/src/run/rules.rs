@@ -3,11 +3,11 @@
 /// The rule that findings of `checker` violate. `None` for the history checkers, which state their own rules.
 pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
     Some(match checker {
-        "availability" => {
-            "The cluster acknowledges a write within the time that `check serves` allows."
+        "availability" => "A member that `check serves` selects acknowledges a write in time.",
+        "bounded growth" => "An idle member keeps no surplus log entries, watch events or leases.",
+        "growth" => {
+            "A healed cluster overwrites the same keys without growing in memory or on disk."
         }
-        "bounded growth" => "A member without load keeps only a bounded amount of log and data.",
-        "growth" => "Memory and disk space stay level while the same keys are overwritten.",
         "liveness: convergence" => "Healed members reach the same state.",
         "liveness: discovery" => "Founders find each other once the discovery service works.",
         "liveness: healthy cluster serves" => {

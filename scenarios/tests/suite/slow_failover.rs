@@ -3,7 +3,8 @@
 use scenarios::run::{Options, simulate};
 use scenarios::script::parse;
 
-/// etcd needs 7.5 s. The seeds are fixed, because repeated split votes can make any Raft cluster take longer.
+/// The limit is the 7.5 s that real processes of etcd 3.7.1 took with such disks. The seeds are fixed, because repeated
+/// split votes can make any Raft cluster take longer.
 #[test]
 fn with_fsyncs_of_350_ms_writes_resume_sooner_than_in_etcd() {
     let script = "# A slow failover.\nmembers 3\nfsync 350ms\nclients 2\nwatchers 1\nduration 16s\n\

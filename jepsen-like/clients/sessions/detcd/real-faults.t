@@ -2,14 +2,17 @@ The faults of a test with real processes reach the members.
 
   $ server=$(realpath "$(command -v etcd)")
   $ jepsen() { "${server%/*}/jepsen-like" "$@" --server "$server" --faults faults.txt --report-dir report; }
-  $ cat >faults.txt <<EOF
-  > at 1s isolate 1 for 5s
-  > at 7s failing-disk 2 after 0 for 4s
-  > at 7s full-disk 3 after 0 for 4s
-  > EOF
-  $ jepsen run --members 5 --for 13s | tail -n 1
+  $ echo 'at 1s isolate 1 for 7s' >faults.txt
+  $ jepsen run --for 10s | tail -n 1
   pass: * requests; report/index.html (glob)
   $ grep -q 'a member does not answer' report/member-?.log
+
+  $ cat >faults.txt <<EOF
+  > at 3s failing-disk 2 after 0 for 5s
+  > at 3s full-disk 3 after 0 for 5s
+  > EOF
+  $ jepsen run --members 5 --for 10s | tail -n 1
+  pass: * requests; report/index.html (glob)
   $ grep -l 'Input/output error' report/member-?.log
   report/member-2.log
   $ grep -l 'No space left on device' report/member-?.log

@@ -19,7 +19,7 @@ use super::rollback::Rollback;
 use super::write_behind;
 use crate::failure::Failure;
 
-/// Creates a data directory from a snapshot. After an error, it removes what it has created.
+/// Creates a data directory from a snapshot. Removes its files if the snapshot is damaged or a write fails.
 pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
     let path = super::one(&flags.arguments, "snapshot restore requires exactly one argument")?;
     if flags.mark_compacted != (flags.bump_revision > 0) {
@@ -48,7 +48,7 @@ pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
     notice!("restoring snapshot\t{places}");
     let rollback = Rollback::before_creating(&[&member, wal_dir]);
     let disk = folders::open(&member, &flags.wal_dir).map_err(|error| {
-        // If only `--wal-dir` failed, the member's folder already exists.
+        // If only `--wal-dir` failed, this restore has already created the member's folder.
         if let Some(disk) = folders::open(&member, "").ok().filter(|disk| is_empty(&**disk)) {
             rollback.run(&*disk, &[&member]);
         }

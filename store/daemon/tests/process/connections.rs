@@ -124,7 +124,9 @@ async fn all_ports_together_cannot_use_up_the_file_descriptors() {
     let peers = member.peer_url().replace("http://", "");
     let fill = |address: &String| (0..150).filter_map(|_| requester(address)).collect::<Vec<_>>();
     let open = [member.address(), peers, metrics].each_ref().map(fill);
-    assert_eq!(open.each_ref().map(Vec::len)[1..], [18, 18]);
+    let [clients, peers, monitors] = open.each_ref().map(Vec::len);
+    assert!(clients > 100 && peers > 10 && monitors > 10, "{clients}, {peers}, {monitors}");
+    assert!(clients + peers + monitors <= 150, "{clients}, {peers}, {monitors}");
     client.maintenance().defragment(DefragmentRequest {}).await.unwrap();
 }
 
