@@ -16,13 +16,12 @@ use crate::tasks::Tasks;
 use crate::tls::Acceptor;
 use crate::watch::{self, Hub, WatchService};
 
-/// Maximum number of connections from peers, and again for metrics and health checks. Each peer opens one connection for
-/// each kind of traffic, and a few short-lived ones to query the member list.
+/// The connection limit of the peer port, and of the metrics port. Both need few: a peer opens one connection for each
+/// kind of traffic. With a low limit on descriptors, clients still get three quarters of the connections.
 fn side_connections_max(environment: &Environment) -> usize {
     (environment.network.connections_max() / 8).min(128)
 }
 
-/// Clients get the connections that peers and monitors cannot use.
 fn client_connections_max(environment: &Environment) -> usize {
     environment.network.connections_max() - 2 * side_connections_max(environment)
 }
