@@ -7,15 +7,19 @@ The faults of a test with real processes reach the members.
   pass: * requests; report/index.html (glob)
   $ grep -q 'a member does not answer' report/member-?.log
 
+A disk fault needs a restart. The kills avoid a graceful stop, which can outlast the fault.
+
   $ cat >faults.txt <<EOF
-  > at 3s failing-disk 2 after 0 for 5s
-  > at 3s full-disk 3 after 0 for 5s
+  > at 2s kill 2 for 1s
+  > at 2s kill 3 for 1s
+  > at 2s failing-disk 2 after 0 for 7s
+  > at 2s full-disk 3 after 0 for 7s
   > EOF
   $ jepsen run --members 5 --for 10s | tail -n 1
   pass: * requests; report/index.html (glob)
   $ grep -l 'Input/output error' report/member-?.log
   report/member-2.log
-  $ grep -l 'No space left on device' report/member-?.log
+  $ grep -il 'no space left on device' report/member-?.log
   report/member-3.log
 
 A soak test fails if a member exceeds a limit.
