@@ -18,6 +18,8 @@ pub struct Options {
     pub clocks: Clocks,
     /// Extra time that a request may take because the machines are slow, even without faults.
     pub slack: Micros,
+    /// The servers' `--max-request-bytes`.
+    pub request_bytes_max: usize,
     /// Whether the history is unfinished. A refusal that looks wrong may then be explained by a
     /// later event.
     pub is_beginning: bool,
@@ -31,6 +33,7 @@ impl Default for Options {
             minimum: Minimum::default(),
             clocks: Clocks::default(),
             slack: 0,
+            request_bytes_max: 3 << 19,
             is_beginning: false,
         }
     }

@@ -89,7 +89,12 @@ pub fn options(plan: &Plan) -> checker::Options {
     };
     let slack = micros(plan.cluster.speeds.slack());
     let usual = checker::Options::default();
-    checker::Options { clocks, slack, watch_grace: usual.watch_grace + slack, ..usual }
+    let request_bytes_max = match plan.cluster.max_request_bytes {
+        0 => usual.request_bytes_max,
+        bytes => bytes,
+    };
+    let watch_grace = usual.watch_grace + slack;
+    checker::Options { clocks, slack, watch_grace, request_bytes_max, ..usual }
 }
 
 fn reached(ran: &Ran, report: &Report) -> Reached {

@@ -94,7 +94,7 @@ pub fn check<'h>(
         compactions,
     );
     if !options.is_beginning {
-        refusal::check(&committed, &mut findings);
+        refusal::check(&committed, options, &mut findings);
     }
     Analysis { verdict: findings.verdict(), committed: Some(committed), statistics }
 }

@@ -2,6 +2,7 @@
 //! `ErrCompacted`, `ErrFutureRev` and others). Also checks that no read of a compacted revision succeeds after the
 //! compaction was acknowledged (etcd's API guarantees, history window).
 
+use super::super::Options;
 use super::super::txn::{executed, operations};
 use super::anchor::{Effect, effect, may_delete, puts};
 use super::{Committed, Findings, violation};
@@ -11,9 +12,21 @@ use crate::history::{
 };
 use crate::model::validate;
 
-pub(super) fn check(committed: &Committed<'_>, findings: &mut Findings) {
+/// Whether the request's size can explain the refusal. Servers differ in the bytes that they add to a request. Its JSON
+/// form is larger than any of their encodings.
+fn may_be_too_large(request: &Request, refusal: &Refusal, options: &Options) -> bool {
+    refusal.kind == RefusalKind::Invalid
+        && serde_json::to_vec(request).is_ok_and(|json| json.len() > options.request_bytes_max)
+}
+
+pub(super) fn check(committed: &Committed<'_>, options: &Options, findings: &mut Findings) {
     for operation in committed.operations {
         let problem = match (operation.outcome, operation.end) {
+            (Outcome::Fail(refusal), _)
+                if may_be_too_large(operation.request, refusal, options) =>
+            {
+                None
+            }
             (Outcome::Fail(refusal), Some(end)) => {
                 let problem = unjust(committed, operation, refusal, end);
                 problem.map(|why| ("REFUSAL", why))

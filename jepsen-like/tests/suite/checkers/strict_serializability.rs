@@ -259,6 +259,15 @@ fn a_compaction_forbids_older_reads_once_it_is_acknowledged() {
 }
 
 #[test]
+fn only_a_request_near_the_limit_may_be_refused_for_its_size() {
+    let refused = |bytes| {
+        story().ok(put("k", "1"), done(2)).fail(put("k", &"v".repeat(bytes)), RefusalKind::Invalid)
+    };
+    refused(3 << 19).is_legal();
+    refused(1 << 20).breaks(CHECKER, "REFUSAL", &["was refused as invalid"]);
+}
+
+#[test]
 fn errors_must_have_been_right_at_some_moment() {
     let begin = || story().ok(put("k", "1"), done(2));
     begin().fail(get_at("k", 9), RefusalKind::FutureRevision).is_legal();
