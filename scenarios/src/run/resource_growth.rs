@@ -39,6 +39,8 @@ const DISK_SLACK: u64 = 1 << 20;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Weight {
     memory: u64,
+    /// The events that wait for watch clients. A client that has vanished lets its queue grow up to the queue's limit.
+    queued: u64,
     disk: u64,
 }
 
@@ -127,7 +129,8 @@ impl Liveness {
         let cluster = &self.members.cluster;
         let weight = |member| {
             let memory = cluster.host(member).live_bytes()?;
-            Some((member, Weight { memory, disk: cluster.disk_bytes(member) }))
+            let queued = cluster.look(member, 0).map_or(0, |view| view.queued_bytes as u64);
+            Some((member, Weight { memory, queued, disk: cluster.disk_bytes(member) }))
         };
         self.members.serving().into_iter().filter_map(weight).collect()
     }
@@ -148,10 +151,11 @@ fn excesses(writes: u64, logged: u64, before: Weight, full: Weight, after: Weigh
     };
     let writing = format!("{writes} overwrites of {KEYS} keys: memory");
     let log = logged * MEMORY_PER_WRITE;
-    let allowed = writes * MEMORY_PER_WRITE + log + MEMORY_SLACK;
+    let slack = |later: Weight| MEMORY_SLACK + later.queued.saturating_sub(before.queued);
+    let allowed = writes * MEMORY_PER_WRITE + log + slack(full);
     compare(&writing, before.memory, full.memory, allowed);
     let kept = format!("{writes} overwrites of {KEYS} keys and a compaction");
-    compare(&format!("{kept}: memory"), before.memory, after.memory, log + MEMORY_SLACK);
+    compare(&format!("{kept}: memory"), before.memory, after.memory, log + slack(after));
     compare(&format!("{kept}: disk usage"), before.disk, after.disk, DISK_SLACK);
     found
 }
