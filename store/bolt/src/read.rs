@@ -134,10 +134,10 @@ impl<'a> Database<'a> {
             return Err(Error::Short { page: id });
         }
         let at = id * page_bytes;
-        let mut header = [0; HEADER_BYTES];
-        self.source.read_at(at, &mut header)?;
+        let mut bytes = vec![0; self.meta.page_bytes as usize];
+        self.source.read_at(at, &mut bytes)?;
         let broken = |reason| Error::Page { page: id, reason };
-        let header = Header::decode(&header).ok_or(broken("no header"))?;
+        let header = Header::decode(&bytes).ok_or(broken("no header"))?;
         if header.id != id {
             return Err(broken("its header has the wrong page number"));
         }
@@ -148,8 +148,11 @@ impl<'a> Database<'a> {
         if len > PAGE_BYTES_MAX || at + len > self.len {
             return Err(Error::Short { page: id });
         }
-        let mut bytes = vec![0; usize::try_from(len).map_err(|_| broken("too large"))?];
-        self.source.read_at(at, &mut bytes)?;
+        if header.overflow > 0 {
+            let first = bytes.len();
+            bytes.resize(usize::try_from(len).map_err(|_| broken("too large"))?, 0);
+            self.source.read_at(at + page_bytes, &mut bytes[first..])?;
+        }
         Ok(bytes)
     }
 }

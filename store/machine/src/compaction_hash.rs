@@ -13,7 +13,6 @@ use bytes::Bytes;
 use crate::encoding::{DecodeError, Reader};
 use crate::machine::Machine;
 use crate::outcome::{Change, MetaKey, Rejection};
-use crate::row::Revision;
 
 /// The number of hashes that etcd keeps.
 const HASHES_MAX: usize = 10;
@@ -120,14 +119,6 @@ impl Machine {
         let Some((_, hash)) = owed else { return Vec::new() };
         *hash = Some(computed.hash);
         vec![self.hashes.change()]
-    }
-
-    /// Whether a read of `key` at revision `at` returns the row written at `revision`.
-    #[must_use]
-    pub fn is_seen_at(&self, key: &[u8], revision: Revision, at: i64) -> bool {
-        let bound = Revision { main: at, sub: i64::MAX };
-        let seen = self.index().get(key).and_then(|history| history.seen_at(bound));
-        seen.is_some_and(|seen| seen.revision == revision)
     }
 }
 

@@ -19,6 +19,7 @@ mod encoding;
 mod import;
 mod index;
 mod inspect;
+mod kept_rows;
 mod lease;
 mod machine;
 mod outcome;
@@ -43,6 +44,7 @@ pub use compaction_hash::{HashSource, HashSpan, SpanHash};
 pub use encoding::{DecodeError, RowHeader, RowRef, ValueHeader};
 pub use import::Import;
 pub use inspect::LiveKey;
+pub use kept_rows::KeptRows;
 pub use lease::{Lease, LeaseCheckpoint, LeaseCommand, LeaseGrant, LeaseOutcome, LeaseTable};
 pub use machine::Machine;
 pub use outcome::{
@@ -50,5 +52,5 @@ pub use outcome::{
     RangeOutcome, Rejection, TxnOutcome,
 };
 pub use reader::{Chunk, RangeReader};
-pub use restore::{RestoreError, Restorer};
+pub use restore::{RestoreError, Restorer, RowHeaders};
 pub use row::{KeyValue, Revision, Row, Rows};

@@ -252,6 +252,7 @@ impl Machine {
         if let Err(rejection) = txn::check(self, &plan) {
             return self.rejected(rejection);
         }
+        self.index.warm(plan.keys_of_puts());
         let mut write = self.write(rows);
         let outcome = txn::execute(&plan, &mut write);
         let effects = write.into_effects();

@@ -1,6 +1,6 @@
 //! Rebuilds the machine from stored data, after a restart or from a snapshot.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
 use bytes::Bytes;
 
@@ -38,6 +38,31 @@ pub enum RestoreError {
     History { row: Revision, header: RowHeader },
     #[error("key {key:?} has lease {lease}, which is unknown")]
     Lease { key: Bytes, lease: i64 },
+}
+
+/// The index nodes for this many rows fit into the processor's fastest caches.
+const WARMED_ROWS: usize = 32;
+
+/// Rows without their values, which a [`Restorer`] does not need.
+#[derive(Debug, Default)]
+pub struct RowHeaders {
+    keys: Vec<u8>,
+    /// Each row has the range of its key in `keys`.
+    rows: Vec<(Revision, Range<usize>, Option<ValueHeader>)>,
+}
+
+impl RowHeaders {
+    pub fn push(&mut self, revision: Revision, row: RowRef<'_>) {
+        let start = self.keys.len();
+        self.keys.extend_from_slice(row.key);
+        self.rows.push((revision, start..self.keys.len(), row.value.map(|(header, _)| header)));
+    }
+
+    /// The memory that the rows take.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.keys.len() + size_of_val(self.rows.as_slice())
+    }
 }
 
 /// Builds the machine from stored metadata and rows. The rows must come in revision order.
@@ -124,6 +149,18 @@ impl Restorer {
             hashes,
             alarms,
         })
+    }
+
+    /// Adds rows as [`Self::row`] does, but faster.
+    pub fn rows(&mut self, headers: &RowHeaders) -> Result<(), RestoreError> {
+        for rows in headers.rows.chunks(WARMED_ROWS) {
+            self.index.warm(rows.iter().map(|(_, key, _)| &headers.keys[key.clone()]));
+            for (revision, key, header) in rows {
+                let value = header.map(|header| (header, &[][..]));
+                self.row(*revision, RowRef { key: &headers.keys[key.clone()], value })?;
+            }
+        }
+        Ok(())
     }
 
     pub fn row(&mut self, revision: Revision, row: RowRef<'_>) -> Result<(), RestoreError> {

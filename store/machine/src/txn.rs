@@ -26,6 +26,16 @@ enum Step<'a> {
     Nested(Plan<'a>),
 }
 
+impl Plan<'_> {
+    /// The keys of the puts outside nested transactions.
+    pub(crate) fn keys_of_puts(&self) -> impl Iterator<Item = &[u8]> {
+        self.steps.iter().filter_map(|step| match step {
+            Step::Op(TxnOp::Put(put)) => Some(&put.key[..]),
+            Step::Op(_) | Step::Nested(_) => None,
+        })
+    }
+}
+
 /// Evaluates all comparisons and selects the operations to execute.
 pub(crate) fn decide<'a>(txn: &'a Txn, index: &Index, rows: &dyn Rows) -> Plan<'a> {
     let succeeded = txn.compare.iter().all(|compare| holds(compare, index, rows));

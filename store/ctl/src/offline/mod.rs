@@ -89,12 +89,12 @@ fn hash(path: &str, revision: i64) -> Result<Hash, Failure> {
         detcd_machine::HashSource::Known(known) => known.span,
         detcd_machine::HashSource::Rows(span) => span,
     };
-    let mut hasher = RowHasher::new(span);
+    let mut kept = detcd_machine::KeptRows::new(span);
+    while kept.step(&machine, usize::MAX) {}
+    let mut hasher = RowHasher::new(span.compact_revision, kept.finish());
     let hashed = content.rows(|revision, row| {
         if revision.main <= span.revision {
-            let row = row.to_row();
-            let seen = hasher.look(&machine, revision, &row);
-            hasher.take(revision, &row, seen);
+            hasher.take(revision, row);
         }
         Ok(())
     });

@@ -84,9 +84,15 @@ impl<'a> RowRef<'a> {
 impl<'a> From<&'a Row> for RowRef<'a> {
     fn from(row: &'a Row) -> Self {
         match row {
-            Row::Value(kv) => Self { key: &kv.key, value: Some((kv.header(), &kv.value)) },
+            Row::Value(kv) => Self::from(&**kv),
             Row::Tombstone { key } => Self { key, value: None },
         }
+    }
+}
+
+impl<'a> From<&'a KeyValue> for RowRef<'a> {
+    fn from(kv: &'a KeyValue) -> Self {
+        Self { key: &kv.key, value: Some((kv.header(), &kv.value)) }
     }
 }
 

@@ -49,6 +49,11 @@ impl Index {
         self.tree.get(key)
     }
 
+    /// Makes the following lookups and changes of `keys` faster. Has no other effect.
+    pub(crate) fn warm<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
+        self.tree.warm(keys);
+    }
+
     pub(crate) fn latest(&self, key: &[u8]) -> Option<Seen> {
         self.tree.get(key)?.latest()
     }

@@ -1,5 +1,6 @@
 //! The nodes of the B+ tree: splitting, merging and counting.
 
+use std::hint::black_box;
 use std::ops::{ControlFlow, Range};
 
 use super::growth::{insert_tightly, split_tightly};
@@ -11,6 +12,8 @@ use crate::span::Span;
 const FANOUT_MAX: usize = 32;
 /// A node with fewer entries or children is merged with a neighbour.
 const FANOUT_MIN: usize = FANOUT_MAX / 4;
+/// Maximum number of keys for one call of [`Node::warm`].
+pub(super) const WARMED_KEYS_MAX: usize = 16;
 
 #[derive(Debug)]
 pub(super) enum Node<V> {
@@ -79,6 +82,35 @@ impl<V: Liveness> Node<V> {
         match self {
             Self::Leaf(leaf) => leaf.keys.find(key).ok().map(|at| &leaf.values[at]),
             Self::Inner(inner) => inner.children[inner.child_of(key)].get(key),
+        }
+    }
+
+    /// Loads the paths to `keys` into the processor's cache, one level for all keys at a time. Their cache misses then
+    /// overlap, whereas separate searches would wait for each miss. All leaves have the same depth.
+    pub(super) fn warm(&self, keys: &[&[u8]]) {
+        let mut nodes = [self; WARMED_KEYS_MAX];
+        let nodes = &mut nodes[..keys.len()];
+        let mut is_leaf = keys.is_empty();
+        while !is_leaf {
+            black_box(nodes.iter().map(|node| node.live() + node.fanout()).sum::<usize>());
+            black_box(nodes.iter().map(|node| node.keys().touch()).sum::<usize>());
+            for (node, key) in nodes.iter_mut().zip(keys) {
+                match node {
+                    Self::Inner(inner) => *node = &inner.children[inner.child_of(key)],
+                    Self::Leaf(leaf) => {
+                        // An insertion moves the values after the key.
+                        black_box(count_live(&leaf.values[leaf.keys.rank(key)..]));
+                        is_leaf = true;
+                    }
+                }
+            }
+        }
+    }
+
+    fn keys(&self) -> &SortedKeys {
+        match self {
+            Self::Leaf(leaf) => &leaf.keys,
+            Self::Inner(inner) => &inner.separators,
         }
     }
 

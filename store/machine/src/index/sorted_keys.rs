@@ -9,6 +9,8 @@ use thin_vec::ThinVec;
 
 use super::growth::insert_tightly;
 
+const CACHE_LINE_BYTES: usize = 64;
+
 /// Holds at most 256 keys.
 #[derive(Debug, Default)]
 pub(super) struct SortedKeys {
@@ -93,6 +95,14 @@ impl SortedKeys {
         at
     }
 
+    /// Reads from each cache line that a search may need. The result is meaningless.
+    pub(super) fn touch(&self) -> usize {
+        let slots = self.slots.iter().step_by(CACHE_LINE_BYTES / size_of::<Slot>());
+        let packed = self.packed.iter().step_by(CACHE_LINE_BYTES);
+        slots.map(|slot| usize::from(slot.head[0])).sum::<usize>()
+            + packed.map(|byte| usize::from(*byte)).sum::<usize>()
+    }
+
     /// `at` must be the position at which `key` belongs.
     pub(super) fn insert(&mut self, at: usize, key: &[u8]) {
         if self.slots.is_empty() {
@@ -122,7 +132,9 @@ impl SortedKeys {
     }
 
     fn prefix(&self) -> &[u8] {
-        &self.get(0)[..self.prefix_len]
+        // Every key has the prefix. Reading the first packed key need not wait for a cache miss in `slots`.
+        let key = if self.packed.is_empty() { self.get(0) } else { &self.packed };
+        &key[..self.prefix_len]
     }
 
     /// A short head is padded with zeros, so a lesser key never has a greater head.

@@ -7,8 +7,11 @@
 
 use std::ops::ControlFlow;
 
-use super::node::{Leaf, Node, Updated};
+use super::node::{Leaf, Node, Updated, WARMED_KEYS_MAX};
 use crate::span::Span;
+
+/// A tree with fewer entries mostly stays in the processor's cache.
+const COLD_LEN_MIN: usize = 20_000;
 
 pub(crate) trait Liveness {
     /// Whether the entry is counted as live, and visited by walks over live keys.
@@ -48,6 +51,17 @@ impl<V: Liveness> Tree<V> {
 
     pub(crate) fn get(&self, key: &[u8]) -> Option<&V> {
         self.root.get(key)
+    }
+
+    /// Makes the following searches for `keys` faster. Has no other effect.
+    pub(crate) fn warm<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
+        if self.len < COLD_LEN_MIN {
+            return;
+        }
+        let keys: Vec<_> = keys.collect();
+        for keys in keys.chunks(WARMED_KEYS_MAX).filter(|keys| keys.len() > 1) {
+            self.root.warm(keys);
+        }
     }
 
     pub(crate) fn count_live(&self, span: &Span) -> usize {

@@ -146,6 +146,7 @@ proptest! {
                 }
                 Step::Check(from, to, max) => {
                     prop_assert_eq!(tree.get(&from), model.get(&from));
+                    tree.root.warm(&[&from, &to, b""]);
                     check(&tree, &model, &span(&from, &to), max);
                 }
             }

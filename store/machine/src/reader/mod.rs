@@ -142,7 +142,7 @@ impl RangeReader {
     /// The result. Call this only after [`Chunk::Done`].
     #[must_use]
     pub fn finish(self) -> RangeOutcome {
-        assert!(self.is_done(), "the range at {} is not read to its end", self.pinned);
+        let RangeOutcome { more, count, .. } = self.totals();
         assert!(self.awaited.is_empty(), "{} rows were not accepted", self.awaited.len());
         let mut kvs: Vec<_> = self.slots.into_iter().flatten().collect();
         self.request.sort_by_value(&mut kvs);
@@ -152,9 +152,23 @@ impl RangeReader {
         if self.request.keys_only && !self.request.drops_values_early() {
             kvs = kvs.iter().map(|kv| bare(kv)).collect();
         }
+        RangeOutcome { kvs, more, count }
+    }
+
+    /// Whether the key-values of the result are exactly the requested rows, in the same order. The caller may then keep
+    /// the rows, and call [`Self::totals`] instead of `accept` and `finish`.
+    #[must_use]
+    pub fn returns_rows_as_they_are(&self) -> bool {
+        !self.request.keys_only && !self.request.is_sorted_by_value()
+    }
+
+    /// The result without its key-values. Call this only after [`Chunk::Done`].
+    #[must_use]
+    pub fn totals(&self) -> RangeOutcome {
+        assert!(self.is_done(), "the range at {} is not read to its end", self.pinned);
         let more =
             !self.request.count_only && self.request.limit.is_some_and(|limit| self.passed > limit);
-        RangeOutcome { kvs, more, count: self.count.unwrap_or(self.met) }
+        RangeOutcome { kvs: Vec::new(), more, count: self.count.unwrap_or(self.met) }
     }
 
     fn is_done(&self) -> bool {

@@ -106,13 +106,17 @@ impl Request {
         self.sort_key_in_index().is_some()
     }
 
+    pub(super) fn is_sorted_by_value(&self) -> bool {
+        self.target == SortTarget::Value
+    }
+
     /// Whether the reader needs no values, neither for the result nor for sorting.
     pub(super) fn drops_values_early(&self) -> bool {
-        self.keys_only && self.target != SortTarget::Value
+        self.keys_only && !self.is_sorted_by_value()
     }
 
     pub(super) fn sort_by_value(&self, kvs: &mut [Arc<KeyValue>]) {
-        if self.target == SortTarget::Value {
+        if self.is_sorted_by_value() {
             kvs.sort_by(|a, b| self.directed(a.value.cmp(&b.value)));
         }
     }

@@ -1,23 +1,21 @@
 //! The gRPC service `etcdserverpb.KV`. Each method validates and converts the request, calls the replica, and converts
 //! the result.
 
-use std::pin::Pin;
 use std::sync::Arc;
 
 use detcd_api::Error;
-use detcd_api::etcdserverpb::kv_server::Kv;
 use detcd_api::etcdserverpb::request_op::Request as Op;
 use detcd_api::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest,
-    PutResponse, RangeRequest, RangeResponse, RangeStreamResponse, RequestOp, TxnRequest,
-    TxnResponse,
+    PutResponse, RangeRequest, RequestOp, TxnRequest, TxnResponse,
 };
 use detcd_machine::{Command, Outcome, Requester};
-use futures_util::Stream;
+use futures_util::stream::BoxStream;
 use openraft_rt::Instant;
 use tonic::{Request, Response, Status};
 
 use super::prefixes::Reads;
+use super::range_reply::{RangeReply, StreamReply};
 use super::{
     Limits, error_mapping, header, identity, range_stream, request_cost, slow_requests, validate,
 };
@@ -88,15 +86,12 @@ fn path(txn: &TxnRequest) -> Path {
     result
 }
 
-#[tonic::async_trait]
-impl<R: Runtime> Kv for KvService<R> {
-    type RangeStreamStream =
-        Pin<Box<dyn Stream<Item = Result<RangeStreamResponse, Status>> + Send>>;
-
-    async fn range(
+/// The methods of the service. The generated trait does not fit, because ranges have their own response types.
+impl<R: Runtime> KvService<R> {
+    pub(super) async fn range(
         &self,
         request: Request<RangeRequest>,
-    ) -> Result<Response<RangeResponse>, Status> {
+    ) -> Result<Response<RangeReply>, Status> {
         let (metadata, _, request) = request.into_parts();
         // A learner may lag arbitrarily far behind the leader, so it refuses linearizable reads (G69).
         if !request.serializable && self.replica.is_learner() {
@@ -113,16 +108,16 @@ impl<R: Runtime> Kv for KvService<R> {
         let answer = self.replica.range(&by, range.clone()).await;
         let answer = answer.map_err(error_mapping::range)?;
         slow_requests::note_read(&self.replica, begin, "read-only range ", &range, || {
-            format!("range_response_count:{}", answer.outcome.kvs.len())
+            format!("range_response_count:{}", answer.kvs.count())
         });
         let header = header::at(&self.replica, answer.revision);
-        Ok(Response::new(convert::range_response(&answer.outcome, header)))
+        Ok(Response::new(RangeReply::new(header, answer)))
     }
 
-    async fn range_stream(
+    pub(super) async fn range_stream(
         &self,
         request: Request<RangeRequest>,
-    ) -> Result<Response<Self::RangeStreamStream>, Status> {
+    ) -> Result<Response<BoxStream<'static, Result<StreamReply, Status>>>, Status> {
         let (metadata, _, request) = request.into_parts();
         range_stream::check(&request)?;
         self.reads.note(&request.key);
@@ -134,7 +129,10 @@ impl<R: Runtime> Kv for KvService<R> {
         Ok(Response::new(Box::pin(chunks)))
     }
 
-    async fn put(&self, request: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {
+    pub(super) async fn put(
+        &self,
+        request: Request<PutRequest>,
+    ) -> Result<Response<PutResponse>, Status> {
         let (metadata, _, request) = request.into_parts();
         validate::put(&request)?;
         self.limits().check_size(&request)?;
@@ -149,7 +147,7 @@ impl<R: Runtime> Kv for KvService<R> {
         }
     }
 
-    async fn delete_range(
+    pub(super) async fn delete_range(
         &self,
         request: Request<DeleteRangeRequest>,
     ) -> Result<Response<DeleteRangeResponse>, Status> {
@@ -166,7 +164,10 @@ impl<R: Runtime> Kv for KvService<R> {
         }
     }
 
-    async fn txn(&self, request: Request<TxnRequest>) -> Result<Response<TxnResponse>, Status> {
+    pub(super) async fn txn(
+        &self,
+        request: Request<TxnRequest>,
+    ) -> Result<Response<TxnResponse>, Status> {
         let (metadata, _, request) = request.into_parts();
         validate::txn(&request, &self.limits())?;
         let path = path(&request);
@@ -199,7 +200,7 @@ impl<R: Runtime> Kv for KvService<R> {
         }
     }
 
-    async fn compact(
+    pub(super) async fn compact(
         &self,
         request: Request<CompactionRequest>,
     ) -> Result<Response<CompactionResponse>, Status> {

@@ -29,6 +29,7 @@ mod message_counter;
 mod metrics;
 mod monitor;
 mod prefixes;
+mod range_reply;
 mod range_stream;
 mod request_cost;
 mod router;

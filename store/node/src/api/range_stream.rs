@@ -7,15 +7,16 @@
 use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
-use detcd_api::etcdserverpb::{RangeRequest, RangeResponse, RangeStreamResponse, ResponseHeader};
+use detcd_api::etcdserverpb::{RangeRequest, ResponseHeader};
 use detcd_machine::{Range, Requester};
 use futures_util::{Stream, stream};
 use prost::Message;
 use tonic::Status;
 
+use super::range_reply::{RangeReply, StreamReply};
 use super::{Limits, error_mapping, header, validate};
 use crate::convert;
-use crate::replica::Replica;
+use crate::replica::{RangeAnswer, Replica};
 use crate::runtime::Runtime;
 
 /// Number of keys in the first chunk, as in etcd. Later chunks adapt to the size of the values.
@@ -51,7 +52,7 @@ pub(super) fn chunks<R: Runtime>(
     by: Requester,
     request: RangeRequest,
     limits: Limits,
-) -> impl Stream<Item = Result<RangeStreamResponse, Status>> {
+) -> impl Stream<Item = Result<StreamReply, Status>> {
     let reading = Reading::new(replica, by, request, limits.max_request_bytes);
     stream::try_unfold(Some(reading), async |reading| match reading {
         Some(reading) => reading.next().await.map(Some),
@@ -87,33 +88,32 @@ impl<R: Runtime> Reading<R> {
         Self { replica, by, range: convert::range(request), chunk_keys, chunk_bytes, whole: None }
     }
 
-    async fn next(mut self) -> Result<(RangeStreamResponse, Option<Self>), Status> {
+    async fn next(mut self) -> Result<(StreamReply, Option<Self>), Status> {
         let limited = self.range.limit > 0;
         let limit = if limited { self.chunk_keys.min(self.range.limit) } else { self.chunk_keys };
         let chunk = Range { limit, ..self.range.clone() };
         let answer = self.replica.range(&self.by, chunk).await.map_err(error_mapping::range)?;
         let whole = *self.whole.get_or_insert_with(|| Whole {
             header: header::at(&self.replica, answer.revision).unwrap_or_default(),
-            count: answer.outcome.count,
+            count: answer.count,
         });
         if self.range.revision <= 0 {
             self.range.revision = answer.revision;
         }
-        let mut response = convert::range_response(&answer.outcome, None);
-        let sent = i64::try_from(response.kvs.len()).unwrap_or(i64::MAX);
+        let sent = i64::try_from(answer.kvs.count()).unwrap_or(i64::MAX);
         let is_full = limited && sent >= self.range.limit;
-        match response.kvs.last() {
-            Some(last) if response.more && !is_full => self.range.key = behind(&last.key),
+        match answer.kvs.last_key() {
+            Some(last) if answer.more && !is_full => self.range.key = behind(last),
             _ => {
-                response.header = Some(whole.header);
-                response.count = whole.count;
-                return Ok((wrap(response), None));
+                let answer = RangeAnswer { count: whole.count, ..answer };
+                return Ok((StreamReply(RangeReply::new(Some(whole.header), answer)), None));
             }
         }
         self.range.limit -= if limited { sent } else { 0 };
-        self.adapt(response.encoded_len());
-        (response.count, response.more) = (0, false);
-        Ok((wrap(response), Some(self)))
+        let answer = RangeAnswer { count: 0, more: false, ..answer };
+        let reply = StreamReply(RangeReply::new(None, answer));
+        self.adapt(reply.encoded_len());
+        Ok((reply, Some(self)))
     }
 
     /// Doubles or halves the number of keys per chunk if the last chunk was much smaller or larger than `chunk_bytes`.
@@ -129,8 +129,4 @@ impl<R: Runtime> Reading<R> {
 /// The first key after `key`.
 fn behind(key: &[u8]) -> Bytes {
     [key, &[0]].concat().into()
-}
-
-fn wrap(response: RangeResponse) -> RangeStreamResponse {
-    RangeStreamResponse { range_response: Some(response) }
 }

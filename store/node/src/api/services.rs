@@ -2,9 +2,11 @@
 //!
 //! This module only routes calls; `guard` decides whether a call is allowed.
 
+use std::sync::Arc;
+
 use detcd_api::etcdserverpb::auth_server::{self, Auth};
 use detcd_api::etcdserverpb::cluster_server::{self, Cluster};
-use detcd_api::etcdserverpb::kv_server::{self, Kv};
+use detcd_api::etcdserverpb::kv_server;
 use detcd_api::etcdserverpb::lease_server::{self, Lease};
 use detcd_api::etcdserverpb::maintenance_server::{self, Maintenance};
 use detcd_api::etcdserverpb::watch_server::{self, Watch};
@@ -12,7 +14,9 @@ use detcd_api::health::health_server::{self, Health};
 use detcd_api::v3electionpb::election_server::{self, Election};
 use detcd_api::v3lockpb::lock_server::{self, Lock};
 
+use super::kv::KvService;
 use crate::grpc::{Methods, methods};
+use crate::runtime::Runtime;
 
 /// The full name of a service, and its methods.
 type Service = (&'static str, Methods);
@@ -30,15 +34,15 @@ impl Services {
     }
 }
 
-pub(super) fn kv(service: impl Kv) -> Service {
-    let methods = methods!(service, {
-        unary "Range" => range,
-        server_streaming "RangeStream" => range_stream,
-        unary "Put" => put,
-        unary "DeleteRange" => delete_range,
-        unary "Txn" => txn,
-        unary "Compact" => compact,
-    });
+pub(super) fn kv<R: Runtime>(service: KvService<R>) -> Service {
+    let kv = &Arc::new(service);
+    let methods = Methods::default()
+        .unary("Range", kv, |kv, request| Box::pin(kv.range(request)))
+        .server_streaming("RangeStream", kv, |kv, request| Box::pin(kv.range_stream(request)))
+        .unary("Put", kv, |kv, request| Box::pin(kv.put(request)))
+        .unary("DeleteRange", kv, |kv, request| Box::pin(kv.delete_range(request)))
+        .unary("Txn", kv, |kv, request| Box::pin(kv.txn(request)))
+        .unary("Compact", kv, |kv, request| Box::pin(kv.compact(request)));
     (kv_server::SERVICE_NAME, methods)
 }
 

@@ -13,7 +13,7 @@ fn key_values(kvs: &[Arc<KeyValue>]) -> Vec<mvccpb::KeyValue> {
     kvs.iter().map(|kv| wire::key_value(kv)).collect()
 }
 
-pub(crate) fn range_response(
+fn range_response(
     outcome: &RangeOutcome,
     header: Option<rpc::ResponseHeader>,
 ) -> rpc::RangeResponse {

@@ -5,13 +5,16 @@ use std::collections::BTreeMap;
 use detcd_api::{authpb, etcdserverpb as rpc, leasepb};
 use detcd_bolt::{Bucket, Database, ReadAt};
 use detcd_machine::{
-    Alarm, AlarmKind, Import, Machine, Permission, RestoreError, Restorer, Revision, Role, RowRef,
-    User,
+    Alarm, AlarmKind, Import, Machine, Permission, RestoreError, Restorer, Revision, Role,
+    RowHeaders, RowRef, User,
 };
 use prost::Message;
 
 use super::row::{RowKey, decode_row};
 use crate::wire;
+
+/// The index gets rows in batches of this size.
+const BATCH_BYTES: usize = 32 << 10;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
@@ -114,7 +117,15 @@ impl<'a> SnapshotContent<'a> {
     /// Builds the state machine from the rows of the file and `state`. Fails if the rows are inconsistent.
     pub fn machine(&self, state: Import) -> Result<Machine, ImportError> {
         let mut restorer = Restorer::new(state.into_meta())?;
-        self.rows(|revision, row| Ok(restorer.row(revision, row)?))?;
+        let mut headers = RowHeaders::default();
+        self.rows(|revision, row| {
+            headers.push(revision, row);
+            if headers.bytes() >= BATCH_BYTES {
+                restorer.rows(&std::mem::take(&mut headers))?;
+            }
+            Ok(())
+        })?;
+        restorer.rows(&headers)?;
         Ok(restorer.finish()?)
     }
 

@@ -1,5 +1,5 @@
 //! Encodes and decodes the state in the format of etcd's database files. The maintenance API uses this format for
-//! hashes and snapshots.
+//! hashes and snapshots. A row is an `mvccpb.KeyValue`, so the responses to ranges use [`encode_row`] too.
 //!
 //! This module does no I/O; its callers read and write the bytes.
 
@@ -10,8 +10,8 @@ mod membership;
 mod metadata;
 mod row;
 
-pub use self::hash::{RowHasher, RowSeen};
+pub use self::hash::RowHasher;
 pub use self::import::{ImportError, SnapshotContent};
 pub use self::membership::FileMembership;
 pub use self::metadata::{Entries, FileMember, FileState, before_rows, behind_rows};
-pub use self::row::{RowKey, decode_row, encode_row};
+pub use self::row::{RowKey, decode_row, encode_row, encoded_row_len};

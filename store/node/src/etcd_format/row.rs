@@ -5,7 +5,7 @@ use prost::DecodeError;
 use prost::bytes::BufMut;
 use prost::encoding::{
     DecodeContext, WireType, check_wire_type, decode_key, decode_varint, encode_key, encode_varint,
-    int64, skip_field,
+    encoded_len_varint, int64, skip_field,
 };
 
 const REVISION_BYTES: usize = 17;
@@ -50,7 +50,7 @@ impl RowKey {
 /// Appends the value of a row, which is an `mvccpb.KeyValue`. For a tombstone, this message has only a key.
 ///
 /// It is encoded by hand, because the generated message would need a copy of the key and the value.
-pub fn encode_row(row: RowRef<'_>, out: &mut Vec<u8>) {
+pub fn encode_row(row: RowRef<'_>, out: &mut impl BufMut) {
     put_bytes(1, row.key, out);
     let Some((header, value)) = row.value else { return };
     let ValueHeader { create_revision, mod_revision, version, lease } = header;
@@ -61,7 +61,24 @@ pub fn encode_row(row: RowRef<'_>, out: &mut Vec<u8>) {
     put_integer(6, lease, out);
 }
 
-fn put_bytes(field: u32, bytes: &[u8], out: &mut Vec<u8>) {
+/// The number of bytes that [`encode_row`] appends.
+pub fn encoded_row_len(row: RowRef<'_>) -> usize {
+    // The number and type of each field take one byte.
+    let bytes = |bytes: &[u8]| match bytes.len() {
+        0 => 0,
+        len => 1 + encoded_len_varint(len as u64) + len,
+    };
+    let integer = |value: i64| match value {
+        0 => 0,
+        value => 1 + encoded_len_varint(value.cast_unsigned()),
+    };
+    let Some((header, value)) = row.value else { return bytes(row.key) };
+    let ValueHeader { create_revision, mod_revision, version, lease } = header;
+    let integers = [create_revision, mod_revision, version, lease].map(integer);
+    bytes(row.key) + bytes(value) + integers.iter().sum::<usize>()
+}
+
+fn put_bytes(field: u32, bytes: &[u8], out: &mut impl BufMut) {
     if !bytes.is_empty() {
         encode_key(field, WireType::LengthDelimited, out);
         encode_varint(bytes.len() as u64, out);
@@ -69,7 +86,7 @@ fn put_bytes(field: u32, bytes: &[u8], out: &mut Vec<u8>) {
     }
 }
 
-fn put_integer(field: u32, value: i64, out: &mut Vec<u8>) {
+fn put_integer(field: u32, value: i64, out: &mut impl BufMut) {
     if value != 0 {
         encode_key(field, WireType::Varint, out);
         encode_varint(value.cast_unsigned(), out);
@@ -148,6 +165,7 @@ mod tests {
             };
             let mut bytes = Vec::new();
             encode_row(row, &mut bytes);
+            prop_assert_eq!(encoded_row_len(row), bytes.len());
             prop_assert_eq!(bytes, message.encode_to_vec());
         }
 

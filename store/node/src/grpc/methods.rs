@@ -19,6 +19,7 @@ use tonic::{Request, Response, Status, Streaming};
 use tower_service::Service;
 
 use super::handler::Answering;
+use super::reply::Reply;
 use super::unary;
 
 /// Builds the [`Methods`] of a service from lines of the form `kind "Name" => function,`.
@@ -69,7 +70,7 @@ impl Methods {
     where
         S: Send + Sync + 'static,
         I: Message + Default + 'static,
-        O: Message + 'static,
+        O: Reply + 'static,
     {
         self.with_unary(name, Arc::new(Bound { service: Arc::clone(service), function }))
     }

@@ -1,16 +1,14 @@
 //! Answers unary gRPC calls.
 //!
 //! Nearly every request is one uncompressed message in one HTTP/2 frame. Such a request is decoded directly, and the
-//! response is encoded into one buffer of the right size. tonic handles all other requests.
+//! response is encoded into buffers of the right size. tonic handles all other requests.
 
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 
 use bytes::{Buf, BufMut, Bytes};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
-use http::{HeaderMap, HeaderName, HeaderValue, header};
+use http::{HeaderName, header};
 use http_body::Frame;
 use http_body_util::{BodyExt, BodyStream, StreamBody};
 use prost::Message;
@@ -20,9 +18,8 @@ use tonic::metadata::{GRPC_CONTENT_TYPE, MetadataMap};
 use tonic::{Request, Response, Status};
 
 use super::methods::{Bound, MessageLimits};
+use super::reply::{InParts, PREFIX_BYTES, Reply, ReplyBody};
 
-/// Size of the prefix before each gRPC message: a compression flag and the message length.
-const PREFIX_BYTES: usize = 5;
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
 type Executing<'a> = BoxFuture<'a, Result<Box<dyn Reply>, Status>>;
@@ -38,7 +35,7 @@ impl<S, I, O> Method for Bound<S, I, O>
 where
     S: Send + Sync,
     I: Message + Default,
-    O: Message + 'static,
+    O: Reply + 'static,
 {
     fn call(&self, metadata: MetadataMap, message: Bytes) -> Executing<'_> {
         let executing = I::decode(message).map(|message| {
@@ -56,22 +53,6 @@ fn malformed(error: prost::DecodeError) -> Status {
     Status::internal(error.to_string())
 }
 
-/// A response message of any type.
-pub(super) trait Reply: Send {
-    fn size(&self) -> usize;
-    fn append_to(&self, buffer: &mut Vec<u8>);
-}
-
-impl<M: Message> Reply for M {
-    fn size(&self) -> usize {
-        self.encoded_len()
-    }
-
-    fn append_to(&self, buffer: &mut Vec<u8>) {
-        self.encode_raw(buffer);
-    }
-}
-
 pub(super) async fn answer(
     method: Arc<dyn Method>,
     mut request: http::Request<Body>,
@@ -82,12 +63,14 @@ pub(super) async fn answer(
     };
     let metadata = MetadataMap::from_headers(std::mem::take(request.headers_mut()));
     let reply = method.call(metadata, message).await;
-    match reply.and_then(|reply| frame(&*reply, limits.response)) {
-        Ok(message) => {
-            let body = OneMessage { message: Some(message), has_ended: false };
-            let mut response = http::Response::new(Body::new(body));
+    match reply.and_then(|reply| ReplyBody::new(reply, limits.response)) {
+        Ok(body) => {
+            let mut response = http::Response::new(body);
+            if response.body().has_several_parts() {
+                response.extensions_mut().insert(InParts);
+            }
             response.headers_mut().insert(header::CONTENT_TYPE, GRPC_CONTENT_TYPE);
-            response
+            response.map(Body::new)
         }
         Err(status) => status.into_http(),
     }
@@ -137,46 +120,6 @@ fn plain_message(data: &[u8], bytes_max: usize) -> Option<&[u8]> {
     (*compressed == 0 && length == message.len() && length <= bytes_max).then_some(message)
 }
 
-/// Encodes a response with its prefix.
-fn frame(reply: &dyn Reply, bytes_max: usize) -> Result<Bytes, Status> {
-    let size = reply.size();
-    let length = u32::try_from(size).ok().filter(|_| size <= bytes_max).ok_or_else(|| {
-        let text = format!("grpc: trying to send message larger than max ({size} vs. {bytes_max})");
-        Status::resource_exhausted(text)
-    })?;
-    let mut buffer = Vec::with_capacity(PREFIX_BYTES + size);
-    buffer.put_u8(0);
-    buffer.put_u32(length);
-    reply.append_to(&mut buffer);
-    Ok(buffer.into())
-}
-
-/// The body of a successful response: the message, then the trailers with the status OK.
-struct OneMessage {
-    message: Option<Bytes>,
-    has_ended: bool,
-}
-
-impl http_body::Body for OneMessage {
-    type Data = Bytes;
-    type Error = Status;
-
-    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Read> {
-        if let Some(message) = self.message.take() {
-            return Poll::Ready(Some(Ok(Frame::data(message))));
-        }
-        if std::mem::replace(&mut self.has_ended, true) {
-            return Poll::Ready(None);
-        }
-        let ok = HeaderMap::from_iter([(Status::GRPC_STATUS, HeaderValue::from_static("0"))]);
-        Poll::Ready(Some(Ok(Frame::trailers(ok))))
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.has_ended
-    }
-}
-
 fn answer_with_tonic(
     method: Arc<dyn Method>,
     request: http::Request<Body>,
@@ -199,7 +142,7 @@ impl Untyped {
     async fn call(&self, request: Request<Bytes>) -> Result<Response<Bytes>, Status> {
         let (metadata, _, message) = request.into_parts();
         let reply = self.method.call(metadata, message).await?;
-        Ok(Response::new(frame(&*reply, self.limits.response)?.slice(PREFIX_BYTES..)))
+        Ok(Response::new(ReplyBody::new(reply, self.limits.response)?.into_message()))
     }
 }
 
@@ -242,10 +185,16 @@ impl Decoder for Verbatim {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use futures_util::FutureExt;
+    use http_body_util::Full;
+    use openraft_rt::AsyncRuntime;
     use tonic::Code;
 
     use super::*;
+    use crate::grpc::{TIMEOUT, within_deadline};
+    use crate::runtime::tokio::TokioRuntime;
 
     /// The string "abc" as a gRPC message.
     const ABC: &[u8] = b"\0\0\0\0\x05\x0a\x03abc";
@@ -283,6 +232,45 @@ mod tests {
             let limits = MessageLimits { response: 4, ..LIMITS };
             assert_eq!(echo(&frames, limits).0, Code::ResourceExhausted);
         }
+    }
+
+    /// Sends its bytes one at a time.
+    struct Dripping(&'static [u8]);
+
+    impl Reply for Dripping {
+        fn size(&self) -> usize {
+            self.0.len()
+        }
+
+        fn part_size(&self) -> usize {
+            1
+        }
+
+        fn append_part(&mut self, buffer: &mut Vec<u8>) {
+            buffer.extend(self.0.split_off_first());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_deadline_does_not_interrupt_a_response_of_several_parts() {
+        let method = Arc::new(Bound {
+            service: Arc::new(()),
+            function: |(), _: Request<String>| {
+                Box::pin(async { Ok(Response::new(Dripping(&ABC[PREFIX_BYTES..]))) })
+            },
+        });
+        let request = http::Request::builder().header(TIMEOUT, "5m");
+        let request = request.body(Body::new(Full::new(Bytes::from(ABC)))).unwrap();
+        let answering = within_deadline::<TokioRuntime, _>(request, |request| {
+            Box::pin(answer(method, request, LIMITS).map(Ok))
+        });
+        // The timer cannot fire before this task yields.
+        let Ok(response) = answering.now_or_never().unwrap();
+        let mut body = response.into_body();
+        let first = body.frame().await.unwrap().unwrap().into_data().unwrap();
+        TokioRuntime::sleep(Duration::from_millis(20)).await;
+        let rest = body.collect().await.unwrap().to_bytes();
+        assert_eq!((&first[..], &rest[..]), ABC.split_at(PREFIX_BYTES + 1));
     }
 
     #[test]

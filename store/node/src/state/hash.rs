@@ -4,13 +4,13 @@
 //! removing the rows meanwhile. Members remove compacted rows at different times. So that they all get the same hash,
 //! rows that a compaction has made obsolete are skipped even if they are still stored.
 
-use detcd_machine::{HashSource, HashSpan, Revision, SpanHash};
+use detcd_machine::{HashSource, HashSpan, KeptRows, Revision, SpanHash};
 use openraft_rt::Instant;
 
 use super::State;
 use super::read::ReadError;
 use crate::config::Sizes;
-use crate::etcd_format::{RowHasher, RowSeen};
+use crate::etcd_format::RowHasher;
 use crate::runtime::Runtime;
 use crate::storage;
 
@@ -70,28 +70,35 @@ impl<R: Runtime> State<R> {
 
     /// Computes the hash of a span of revisions. `None` if a snapshot replaced the state during the computation.
     async fn hash_span(&self, span: HashSpan, epoch: u64) -> Result<Option<u32>, storage::Error> {
-        let mut hasher = RowHasher::new(span);
         if span.revision < 0 {
-            return Ok(Some(hasher.finish()));
+            return Ok(Some(RowHasher::new(span.compact_revision, Vec::new()).finish()));
         }
+        let Some(kept) = self.kept_rows(span, epoch).await else { return Ok(None) };
+        let mut hasher = RowHasher::new(span.compact_revision, kept);
         let end = Revision { main: span.revision.saturating_add(1), sub: 0 };
         let Sizes { chunk_rows, chunk_bytes, .. } = self.sizes();
         let mut from = Revision::default();
-        loop {
+        while self.is_still(epoch) {
             let rows = self.storage.scan(from, end, chunk_rows, chunk_bytes).await?;
             let Some((last, _)) = rows.last() else { break };
             from = Revision { main: last.main, sub: last.sub + 1 };
-            let seen: Vec<RowSeen> = {
-                let core = self.read_core();
-                if core.epoch != epoch {
-                    return Ok(None);
-                }
-                rows.iter().map(|(at, row)| hasher.look(&core.machine, *at, row)).collect()
-            };
-            for ((revision, row), seen) in rows.iter().zip(seen) {
-                hasher.take(*revision, row, seen);
+            for (revision, row) in &rows {
+                hasher.take(*revision, row.into());
             }
         }
         Ok(self.is_still(epoch).then(|| hasher.finish()))
+    }
+
+    /// The rows up to the compacted revision that the hash covers. `None` if a snapshot replaced the state meanwhile.
+    async fn kept_rows(&self, span: HashSpan, epoch: u64) -> Option<Vec<Revision>> {
+        let (mut kept, chunk_rows) = (KeptRows::new(span), self.sizes().chunk_rows);
+        while self.with_machine(|machine| kept.step(machine, chunk_rows)) {
+            R::yield_now().await;
+            if !self.is_still(epoch) {
+                return None;
+            }
+        }
+        let rows = R::blocking(move || kept.finish()).await;
+        self.is_still(epoch).then_some(rows)
     }
 }

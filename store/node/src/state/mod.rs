@@ -11,6 +11,7 @@ mod apply;
 mod compaction;
 mod hash;
 mod history;
+mod key_values;
 mod meter;
 mod read;
 mod watermark;
@@ -31,6 +32,7 @@ use crate::wal::Position;
 
 pub use hash::HashAnswer;
 pub use history::StateHistory;
+pub use key_values::KeyValues;
 pub(crate) use meter::StateMeter;
 pub use read::{RangeAnswer, ReadError};
 

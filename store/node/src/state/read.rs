@@ -8,6 +8,7 @@ use detcd_machine::{
 use openraft_rt::Instant;
 
 use super::apply::Fetched;
+use super::key_values::{KeyValues, Protobuf};
 use super::{Answer, State};
 use crate::runtime::Runtime;
 use crate::storage::Error;
@@ -15,11 +16,15 @@ use crate::storage::Error;
 /// Maximum number of attempts. An attempt fails if a snapshot replaces the state during the read.
 const ATTEMPTS_MAX: usize = 3;
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct RangeAnswer {
     /// The store's revision at the start of the read.
     pub revision: i64,
-    pub outcome: RangeOutcome,
+    pub kvs: KeyValues,
+    /// Whether the limit has cut off key-values.
+    pub more: bool,
+    /// The number of keys in the range, regardless of the limit and the filters.
+    pub count: i64,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -73,7 +78,7 @@ impl<R: Runtime> State<R> {
     /// Makes one attempt to read the range. `None` if a snapshot replaced the state during the read.
     async fn try_range(&self, range: &Range) -> Result<Option<RangeAnswer>, ReadError> {
         let epoch = self.settled().await;
-        let (mut reader, pin, revision) = {
+        let (mut reader, _pin, revision) = {
             let core = self.read_core();
             let reader = RangeReader::new(&core.machine, range)?;
             let pin = self.pin(reader.revision());
@@ -95,6 +100,14 @@ impl<R: Runtime> State<R> {
                 Chunk::Again => (true, false),
                 Chunk::Done => (false, true),
             };
+            if is_done && wanted.len() > chunk_rows && reader.returns_rows_as_they_are() {
+                let RangeOutcome { more, count, .. } = reader.totals();
+                drop(reader);
+                // This future is large and rarely needed. Boxing it keeps the future of every range small.
+                let rows = Box::pin(self.storage.packed_values::<Protobuf>(wanted)).await?;
+                let kvs = rows.filter(|_| self.is_still(epoch)).map(KeyValues::Packed);
+                return Ok(kvs.map(|kvs| RangeAnswer { revision, kvs, more, count }));
+            }
             // Normally, fetch all rows together at the end, so that each database page is read only once. A keys-only
             // read fetches after every chunk instead, so that it never holds all values in memory.
             if is_done || range.keys_only {
@@ -109,8 +122,8 @@ impl<R: Runtime> State<R> {
                 R::yield_now().await;
             }
         }
-        drop(pin);
-        Ok(Some(RangeAnswer { revision, outcome: reader.finish() }))
+        let RangeOutcome { kvs, more, count } = reader.finish();
+        Ok(Some(RangeAnswer { revision, kvs: KeyValues::Shared(kvs), more, count }))
     }
 
     /// Executes a read-only transaction and returns the result with its revision. Starts over if a concurrent write

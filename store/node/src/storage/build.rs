@@ -8,7 +8,6 @@ use super::delta::Delta;
 use super::error::Error;
 use super::last_applied::{Identity, Mark};
 use super::open::{STATE_FILE, new_name, publish};
-use super::value_checksum::seal_row;
 use crate::runtime::Disk;
 
 /// Maximum number of row bytes written between two syncs. The limit saves memory, because the database keeps a record
@@ -25,7 +24,6 @@ pub struct StateBuilder<'a> {
     disk: &'a dyn Disk,
     database: Database,
     delta: Delta,
-    unwritten_bytes: usize,
     unsynced_bytes: usize,
 }
 
@@ -38,7 +36,7 @@ impl<'a> StateBuilder<'a> {
         }
         let database = Database::create(disk, &new_name(0), CACHE_BYTES)?;
         database.initialize(identity)?;
-        Ok(Self { disk, database, delta: Delta::default(), unwritten_bytes: 0, unsynced_bytes: 0 })
+        Ok(Self { disk, database, delta: Delta::default(), unsynced_bytes: 0 })
     }
 
     pub fn meta(&mut self, meta: impl IntoIterator<Item = (MetaKey, Bytes)>) {
@@ -47,13 +45,10 @@ impl<'a> StateBuilder<'a> {
 
     /// Adds a row. Rows must be added in the order of their revisions.
     pub fn row(&mut self, revision: Revision, row: RowRef<'_>) -> Result<(), Error> {
-        let mut sealed = Vec::new();
-        seal_row(&revision.to_bytes(), row, &mut sealed);
-        self.unwritten_bytes += sealed.len();
-        self.delta.sealed.push((revision, sealed));
-        if self.unwritten_bytes >= CHUNK_BYTES {
+        self.delta.sealed.seal(revision, row);
+        if self.delta.sealed.bytes() >= CHUNK_BYTES {
+            self.unsynced_bytes += self.delta.sealed.bytes();
             self.database.write(&std::mem::take(&mut self.delta))?;
-            self.unsynced_bytes += std::mem::take(&mut self.unwritten_bytes);
         }
         if self.unsynced_bytes >= UNSYNCED_BYTES_MAX {
             self.database.sync()?;

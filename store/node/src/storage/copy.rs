@@ -3,7 +3,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use detcd_machine::Revision;
+use detcd_machine::{Revision, RowRef};
 use tokio::sync::OwnedMutexGuard;
 
 use super::checksum::Checksum;
@@ -31,8 +31,8 @@ pub(super) enum Left {
 }
 
 /// The exclusive permit to copy the database, with the name of the copy's file. While the permit exists, the storage
-/// records which rows are removed, so that the copy can remove them as well. The blocking task that copies owns the
-/// permit. So if a defragmentation is cancelled, the next one cannot begin until that task has ended.
+/// records which rows are removed, so that the copy can remove them as well. The blocking tasks that copy own the
+/// permit. So if a defragmentation is cancelled, the next one cannot begin until these tasks have ended.
 pub(super) struct Ticket<R: Runtime> {
     shared: Arc<Shared<R>>,
     number: u64,
@@ -71,58 +71,88 @@ impl<R: Runtime> Drop for Ticket<R> {
     }
 }
 
-/// A copy in progress.
-pub(super) struct Copy<R: Runtime> {
-    source: Arc<Database>,
-    target: Database,
-    last: Option<Revision>,
-    unsynced_bytes: usize,
-    uncommitted_bytes: usize,
-    // This must be the last field. Dropping the ticket lets the next copy begin, so `target` must be closed first.
-    ticket: Ticket<R>,
+/// Changes that the copy still lacks.
+pub(super) struct Chunk {
+    delta: Delta,
+    pub(super) left: Left,
 }
 
-impl<R: Runtime> Copy<R> {
-    /// Starts a copy of the current database. All methods of this type block the thread.
-    pub(super) fn create(ticket: Ticket<R>) -> Result<Self, Error> {
-        let shared = &ticket.shared;
-        let disk = &*shared.disk;
-        let installing = shared.state().installing.clone();
-        open::remove_unfinished(disk, |name| installing.contains(name))?;
-        let source = shared.state().database.clone().ok_or(Error::Stopped)?;
-        let cache = shared.options.sizes.page_cache_bytes.min(CACHE_BYTES_MAX);
-        let target = Database::create(disk, &ticket.name, cache).map_err(Error::in_unused_file)?;
-        target.initialize(shared.identity).map_err(Error::in_unused_file)?;
-        Ok(Self { source, target, last: None, unsynced_bytes: 0, uncommitted_bytes: 0, ticket })
-    }
+/// Reads the database that is being copied. All methods of this type block the thread.
+pub(super) struct Source<R: Runtime> {
+    database: Arc<Database>,
+    last: Option<Revision>,
+    ticket: Arc<Ticket<R>>,
+}
 
-    /// Copies the next chunk of rows, and replays on the copy the row removals committed since the last call.
-    pub(super) fn advance(&mut self) -> Result<Left, Error> {
+impl<R: Runtime> Source<R> {
+    /// Reads the next rows, and the removals that were committed since the last call. The copy must get all chunks in
+    /// order.
+    pub(super) fn read(&mut self) -> Result<Chunk, Error> {
         // Take the list of removed rows before opening the read transaction. In the opposite order, this call could
         // consume a row's removal and still copy that row from the older transaction. The next call handles later
         // removals.
         let removed = self.removed()?;
         let sizes = self.ticket.shared.options.sizes;
-        let view = self.source.view()?;
+        let view = self.database.view()?;
         let mut delta = Delta::default();
         let last = self.last;
         let copied = removed.into_iter().filter(|revision| Some(*revision) <= last);
         delta.rows.extend(copied.map(|revision| (revision, None)));
 
         let from = last.map_or(Bound::Unbounded, Bound::Excluded);
-        let (mut bytes, mut left) = (0, Left::Nothing);
-        for entry in view.map_rows(from, Bound::Unbounded, |at, _, stored| (at, stored.to_vec()))? {
-            let (revision, stored) = entry?;
-            bytes += stored.len();
+        let sealed = &mut delta.sealed;
+        let take = |revision, _: RowRef<'_>, stored: &[u8]| {
+            sealed.push(revision, stored);
+            (revision, sealed.rows() == sizes.chunk_rows || sealed.bytes() >= sizes.chunk_bytes)
+        };
+        let mut left = Left::Nothing;
+        for entry in view.map_rows(from, Bound::Unbounded, take)? {
+            let (revision, is_full) = entry?;
             self.last = Some(revision);
-            delta.sealed.push((revision, stored));
-            if delta.sealed.len() == sizes.chunk_rows || bytes >= sizes.chunk_bytes {
+            if is_full {
                 left = Left::More;
                 break;
             }
         }
-        self.write(&delta, bytes)?;
-        Ok(left)
+        Ok(Chunk { delta, left })
+    }
+
+    fn removed(&self) -> Result<Vec<Revision>, Error> {
+        let shared = &self.ticket.shared;
+        shared.check()?;
+        let mut state = shared.state();
+        let current = state.database.as_ref().ok_or(Error::Stopped)?;
+        if !Arc::ptr_eq(current, &self.database) {
+            return Err(Error::Replaced);
+        }
+        let removed = state.defragments.removed.as_mut();
+        Ok(std::mem::take(removed.expect("removals are noted as long as a copy is made")))
+    }
+}
+
+/// A copy in progress. All methods of this type block the thread.
+pub(super) struct Copy<R: Runtime> {
+    target: Database,
+    unsynced_bytes: usize,
+    uncommitted_bytes: usize,
+    // This must be the last field. Dropping the ticket lets the next copy begin, so `target` must be closed first.
+    ticket: Arc<Ticket<R>>,
+}
+
+impl<R: Runtime> Copy<R> {
+    /// Starts a copy of the current database.
+    pub(super) fn create(ticket: Ticket<R>) -> Result<(Source<R>, Self), Error> {
+        let ticket = Arc::new(ticket);
+        let shared = &ticket.shared;
+        let disk = &*shared.disk;
+        let installing = shared.state().installing.clone();
+        open::remove_unfinished(disk, |name| installing.contains(name))?;
+        let database = shared.state().database.clone().ok_or(Error::Stopped)?;
+        let cache = shared.options.sizes.page_cache_bytes.min(CACHE_BYTES_MAX);
+        let target = Database::create(disk, &ticket.name, cache).map_err(Error::in_unused_file)?;
+        target.initialize(shared.identity).map_err(Error::in_unused_file)?;
+        let source = Source { database, last: None, ticket: Arc::clone(&ticket) };
+        Ok((source, Self { target, unsynced_bytes: 0, uncommitted_bytes: 0, ticket }))
     }
 
     /// Returns a closure that fsyncs the copy, once enough unsynced bytes have accumulated. The copy is synced in small
@@ -144,9 +174,14 @@ impl<R: Runtime> Copy<R> {
 
     /// Copies the remaining rows and the metadata, and makes the copy durable. No other task may write to the source
     /// during this call.
-    pub(super) fn finish(mut self) -> Result<(Ticket<R>, Mark), Error> {
-        while self.advance()? == Left::More {}
-        let view = self.source.view()?;
+    pub(super) fn finish(mut self, mut source: Source<R>) -> Result<(Arc<Ticket<R>>, Mark), Error> {
+        let mut left = Left::More;
+        while left == Left::More {
+            let chunk = source.read()?;
+            left = chunk.left;
+            self.write(chunk)?;
+        }
+        let view = source.database.view()?;
         let mark = view.mark()?.ok_or(Error::Empty)?;
         let received = view.received()?;
         let mut delta = Delta::default();
@@ -161,23 +196,12 @@ impl<R: Runtime> Copy<R> {
         Ok((self.ticket, mark))
     }
 
-    fn removed(&self) -> Result<Vec<Revision>, Error> {
-        let shared = &self.ticket.shared;
-        shared.check()?;
-        let mut state = shared.state();
-        let current = state.database.as_ref().ok_or(Error::Stopped)?;
-        if !Arc::ptr_eq(current, &self.source) {
-            return Err(Error::Replaced);
-        }
-        let removed = state.defragments.removed.as_mut();
-        Ok(std::mem::take(removed.expect("removals are noted as long as a copy is made")))
-    }
-
-    fn write(&mut self, delta: &Delta, bytes: usize) -> Result<(), Error> {
-        if delta.rows.is_empty() && delta.sealed.is_empty() {
+    pub(super) fn write(&mut self, Chunk { delta, .. }: Chunk) -> Result<(), Error> {
+        let bytes = delta.sealed.bytes();
+        if delta.rows.is_empty() && bytes == 0 {
             return Ok(());
         }
-        self.target.write(delta).map_err(Error::in_unused_file)?;
+        self.target.write(&delta).map_err(Error::in_unused_file)?;
         self.unsynced_bytes += bytes;
         self.uncommitted_bytes += bytes;
         if self.uncommitted_bytes / WRITE_BACKS_PER_COMMIT

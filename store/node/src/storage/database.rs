@@ -50,6 +50,9 @@ pub(super) struct Database {
     redb: Option<redb::Database>,
     /// Whether an error has occurred. If so, nothing more may be written.
     doomed: AtomicBool,
+    /// Whether the file is under construction. It is then worthless unless [`Self::close`] completes it.
+    is_new: bool,
+    is_abandoned: Arc<AtomicBool>,
     file: Arc<dyn File>,
     name: String,
 }
@@ -73,19 +76,30 @@ impl Database {
         Self::with_file(file, name, cache_bytes)
     }
 
-    /// Creates an empty database. Overwrites an existing file.
+    /// Creates an empty database. Overwrites an existing file. Dropping the database without [`Self::close`] writes
+    /// nothing, so it does not block a task that is cancelled.
     pub(super) fn create(disk: &dyn Disk, name: &str, cache_bytes: usize) -> Result<Self, Error> {
         let file = disk.open(name, true).map_err(io_error(name, "create the file"))?;
         file.set_len(0).map_err(io_error(name, "empty the file"))?;
-        Self::with_file(file, name, cache_bytes)
+        let mut database = Self::with_file(file, name, cache_bytes)?;
+        database.is_new = true;
+        Ok(database)
     }
 
     fn with_file(file: Arc<dyn File>, name: &str, cache_bytes: usize) -> Result<Self, Error> {
+        let is_abandoned = Arc::default();
         let redb = redb::Builder::new()
             .set_cache_size(cache_bytes)
-            .create_with_backend(RedbFile::new(Arc::clone(&file)))
+            .create_with_backend(RedbFile::new(Arc::clone(&file), Arc::clone(&is_abandoned)))
             .map_err(|error| open_error(name, error))?;
-        Ok(Self { redb: Some(redb), doomed: AtomicBool::new(false), file, name: name.to_owned() })
+        Ok(Self {
+            redb: Some(redb),
+            doomed: AtomicBool::new(false),
+            is_new: false,
+            is_abandoned,
+            file,
+            name: name.to_owned(),
+        })
     }
 
     pub(super) fn name(&self) -> &str {
@@ -225,6 +239,7 @@ impl Database {
 impl Drop for Database {
     fn drop(&mut self) {
         let Some(redb) = self.redb.take() else { return };
+        self.is_abandoned.store(self.is_new, Ordering::Relaxed);
         if self.doomed.load(Ordering::Relaxed) {
             // Closing would write to a damaged file or a failed disk. Leaking the database does no harm, because the
             // member is about to stop.

@@ -11,20 +11,24 @@
 
 use std::sync::Arc;
 
-use futures_util::future::join;
+use futures_util::future::join3;
 use openraft_rt::Instant;
+use tokio::sync::mpsc;
 
-use super::copy::{Copy, Left, Ticket};
+use super::copy::{Chunk, Copy, Left, Source, Ticket};
 use super::error::Error;
 use super::handle::Storage;
 use super::meter::StorageMeter;
 use super::open;
-use super::shared::Shared;
 use crate::runtime::Runtime;
 
 /// Maximum number of rounds that copy newly committed rows. After that, commits pause while the remaining rows are
 /// copied, no matter how many remain.
 const CATCH_UP_ROUNDS_MAX: usize = 10;
+/// Maximum number of chunks that are read but wait to be written.
+const CHUNKS_AHEAD: usize = 2;
+
+type WriteBack = Box<dyn FnOnce() -> Result<(), Error> + Send>;
 
 /// Guard that sets the in-flight gauge, and records the defragmentation's duration when dropped.
 struct Running<'a, R: Runtime> {
@@ -71,60 +75,87 @@ impl<R: Runtime> Storage<R> {
     }
 
     async fn copy(&self, ticket: Ticket<R>) -> Result<(), Error> {
-        let mut copy = self.work(move |_| Copy::create(ticket)).await?;
+        let (mut source, mut copy) = self.work(move |_| Copy::create(ticket)).await?;
         for _ in 0..CATCH_UP_ROUNDS_MAX {
             let chunks;
-            (copy, chunks) = self.catch_up(copy).await?;
-            copy = self
-                .work(move |_| {
-                    copy.sync()?;
-                    Ok(copy)
-                })
-                .await?;
+            (source, copy, chunks) = self.catch_up(source, copy).await?;
+            copy = self.work(move |_| copy.sync().map(|()| copy)).await?;
             if chunks == 1 {
                 break;
             }
         }
-        self.change_over(copy).await
+        self.change_over(source, copy).await
     }
 
-    /// Copies the committed rows that the copy still lacks, and returns the number of chunks that this took. Earlier
-    /// chunks are fsynced while later ones are copied.
-    async fn catch_up(&self, mut copy: Copy<R>) -> Result<(Copy<R>, u64), Error> {
-        let (mut chunks, mut left) = (0, Left::More);
-        let mut write_back = copy.due_write_back();
-        while left == Left::More {
-            let due = write_back.take();
-            let syncing = async {
-                match due {
-                    Some(sync) => self.work(move |_| sync()).await,
-                    None => Ok(()),
-                }
-            };
-            let copying = async {
-                let mut copy = copy;
-                while left == Left::More && write_back.is_none() {
-                    (copy, left) =
-                        self.work(move |_| copy.advance().map(|left| (copy, left))).await?;
-                    write_back = copy.due_write_back();
-                    chunks += 1;
-                }
-                Ok(copy)
-            };
-            let (synced, copied) = join(syncing, copying).await;
-            copy = synced.and(copied)?;
+    /// Copies the committed rows that the copy still lacks, and returns the number of chunks that this took. Reading,
+    /// writing and fsyncs overlap.
+    async fn catch_up(
+        &self,
+        source: Source<R>,
+        copy: Copy<R>,
+    ) -> Result<(Source<R>, Copy<R>, u64), Error> {
+        let (send_chunk, chunks) = mpsc::channel(CHUNKS_AHEAD);
+        let (send_sync, syncs) = mpsc::channel(1);
+        // Each stage ends when a neighbour has ended, so an error ends all three.
+        let (read, copy, synced) = join3(
+            self.read_chunks(source, send_chunk),
+            self.write_chunks(copy, chunks, send_sync),
+            self.run_syncs(syncs),
+        )
+        .await;
+        let ((), copy, (source, count)) = (synced?, copy?, read?);
+        Ok((source, copy, count))
+    }
+
+    async fn read_chunks(
+        &self,
+        mut source: Source<R>,
+        chunks: mpsc::Sender<Chunk>,
+    ) -> Result<(Source<R>, u64), Error> {
+        let mut count = 0;
+        loop {
+            let chunk;
+            (chunk, source) = self.work(move |_| Ok((source.read()?, source))).await?;
+            count += 1;
+            let left = chunk.left;
+            if chunks.send(chunk).await.is_err() || left == Left::Nothing {
+                return Ok((source, count));
+            }
         }
-        Ok((copy, chunks))
+    }
+
+    async fn write_chunks(
+        &self,
+        mut copy: Copy<R>,
+        mut chunks: mpsc::Receiver<Chunk>,
+        syncs: mpsc::Sender<WriteBack>,
+    ) -> Result<Copy<R>, Error> {
+        while let Some(chunk) = chunks.recv().await {
+            copy = self.work(move |_| copy.write(chunk).map(|()| copy)).await?;
+            let Some(sync) = copy.due_write_back() else { continue };
+            // The channel has room again when this fsync has begun. Waiting for that limits the unsynced bytes.
+            if syncs.send(Box::new(sync)).await.is_err() || syncs.reserve().await.is_err() {
+                break;
+            }
+        }
+        Ok(copy)
+    }
+
+    async fn run_syncs(&self, mut syncs: mpsc::Receiver<WriteBack>) -> Result<(), Error> {
+        while let Some(sync) = syncs.recv().await {
+            self.work(move |_| sync()).await?;
+        }
+        Ok(())
     }
 
     /// Copies the remaining rows while commits are blocked, and replaces the state's file. This step cannot be
     /// cancelled.
-    async fn change_over(&self, copy: Copy<R>) -> Result<(), Error> {
+    async fn change_over(&self, source: Source<R>, copy: Copy<R>) -> Result<(), Error> {
         let turn = Arc::clone(&self.shared.turn).lock_owned().await;
         self.shared.check()?;
         self.work(move |shared| {
             let _turn = turn;
-            let (ticket, mark) = copy.finish()?;
+            let (ticket, mark) = copy.finish(source)?;
             let disk = &*shared.disk;
             open::publish(disk, ticket.name())?;
             let cache = shared.options.sizes.page_cache_bytes;
@@ -147,13 +178,5 @@ impl<R: Runtime> Storage<R> {
             open::remove_unfinished(&*shared.disk, |name| installing.contains(name)).map(drop)
         })
         .await
-    }
-
-    async fn work<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&Shared<R>) -> Result<T, Error> + Send + 'static,
-    ) -> Result<T, Error> {
-        let shared = Arc::clone(&self.shared);
-        R::blocking(move || shared.guard(|| work(&shared))).await
     }
 }

@@ -10,6 +10,7 @@ use redb::{ReadableTable, Table, WriteTransaction};
 use super::checksum::Checksum;
 use super::database::{ABOUT, HISTORY, MARK, META, STORED, SUM};
 use super::last_applied::Mark;
+use super::sealed::Sealed;
 use super::value_checksum;
 
 /// Within one transaction, removals share a scan of the table if they are at most this many rows apart.
@@ -21,7 +22,7 @@ pub(super) struct Delta {
     /// The rows to write. `None` removes the row.
     pub(super) rows: BTreeMap<Revision, Option<Row>>,
     /// Rows that are already encoded, with their checksums. They are appended after `rows`.
-    pub(super) sealed: Vec<(Revision, Vec<u8>)>,
+    pub(super) sealed: Sealed,
     /// The metadata values to write. `None` removes the value.
     pub(super) meta: BTreeMap<MetaKey, Option<Bytes>>,
 }
@@ -62,13 +63,14 @@ fn apply_rows(
     for (revision, row) in rows {
         let Some(row) = row else { continue };
         let key = revision.to_bytes();
+        value.clear();
         value_checksum::seal_row(&key, row.into(), &mut value);
         end.insert_before(&key, &*value)?;
         content.add(&key, &value);
     }
-    for (revision, value) in sealed {
+    for (revision, value) in sealed.iter() {
         let key = revision.to_bytes();
-        end.insert_before(&key, &**value)?;
+        end.insert_before(&key, value)?;
         content.add(&key, value);
     }
     end.close()?;

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::page_checksums::PageChecksums;
 use crate::runtime::File;
@@ -12,11 +13,20 @@ use crate::runtime::File;
 pub(super) struct RedbFile {
     file: Arc<dyn File>,
     pages: PageChecksums,
+    /// Once this is set, writes and syncs fail without touching the disk.
+    is_abandoned: Arc<AtomicBool>,
 }
 
 impl RedbFile {
-    pub(super) fn new(file: Arc<dyn File>) -> Self {
-        Self { file, pages: PageChecksums::default() }
+    pub(super) fn new(file: Arc<dyn File>, is_abandoned: Arc<AtomicBool>) -> Self {
+        Self { file, pages: PageChecksums::default(), is_abandoned }
+    }
+
+    fn writable(&self) -> io::Result<&dyn File> {
+        if self.is_abandoned.load(Ordering::Relaxed) {
+            return Err(io::Error::other("the file is abandoned"));
+        }
+        Ok(&*self.file)
     }
 }
 
@@ -32,15 +42,15 @@ impl redb::StorageBackend for RedbFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.pages.truncate(len);
-        self.file.set_len(len)
+        self.writable()?.set_len(len)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.file.sync()
+        self.writable()?.sync()
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.file.write_at(offset, data)?;
+        self.writable()?.write_at(offset, data)?;
         self.pages.written(offset, data);
         Ok(())
     }

@@ -269,10 +269,22 @@ impl<R: Runtime> Storage<R> {
         }
     }
 
+    /// Runs blocking work on the open database. A fatal error marks the storage as failed.
+    pub(super) async fn work<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Shared<R>) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let shared = Arc::clone(&self.shared);
+        R::blocking(move || shared.guard(|| work(&shared))).await
+    }
+
     /// Looks `revisions` up in memory. Returns the rows that were found, the revisions that must be read from the
     /// database, and the cache's epoch. `Rows::keep` later uses the epoch to avoid caching rows that were removed in
     /// the meantime.
-    fn lookup(&self, revisions: Vec<Revision>) -> (BTreeMap<Revision, Row>, Vec<Revision>, u64) {
+    pub(super) fn lookup(
+        &self,
+        revisions: Vec<Revision>,
+    ) -> (BTreeMap<Revision, Row>, Vec<Revision>, u64) {
         let mut found = BTreeMap::new();
         let mut missing = Vec::new();
         let mut state = self.shared.state();

@@ -16,11 +16,12 @@ pub(super) fn seal(key: &[u8], payload: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Replaces the content of `out` with the checksum and the encoded row.
+/// Appends the checksum and the encoded row to `out`.
 pub(super) fn seal_row(key: &[u8], row: RowRef<'_>, out: &mut Vec<u8>) {
-    out.resize(CRC_BYTES, 0);
+    let start = out.len();
+    out.put_bytes(0, CRC_BYTES);
     row.encode(out);
-    let (crc, payload) = out.split_at_mut(CRC_BYTES);
+    let (crc, payload) = out[start..].split_at_mut(CRC_BYTES);
     crc.copy_from_slice(&checksum(key, payload).to_le_bytes());
 }
 

@@ -56,10 +56,17 @@ impl View {
         self.about.stored()
     }
 
-    pub(super) fn row(&self, revision: Revision) -> Result<Option<Row>, Error> {
+    fn visit_one(
+        &self,
+        revision: Revision,
+        take: impl FnOnce(Revision, RowRef<'_>),
+    ) -> Result<(), Error> {
         let key = revision.to_bytes();
         let stored = self.history.get(&key).map_err(self.database.error("read a row"))?;
-        stored.map(|stored| Ok(self.decode_row(&key, stored.value())?.to_row())).transpose()
+        if let Some(stored) = stored {
+            take(revision, self.decode_row(&key, stored.value())?);
+        }
+        Ok(())
     }
 
     /// The rows at `revisions`. The result omits rows that do not exist.
@@ -69,17 +76,26 @@ impl View {
     ) -> Result<BTreeMap<Revision, Row>, Error> {
         revisions.sort_unstable();
         let mut found = Vec::with_capacity(revisions.len());
+        self.visit(&revisions, |revision, row| found.push((revision, row.to_row())))?;
+        Ok(found.into_iter().collect())
+    }
+
+    /// Passes the rows at the sorted `revisions` to `take`, in the same order. Omits rows that do not exist.
+    pub(super) fn visit(
+        &self,
+        revisions: &[Revision],
+        mut take: impl FnMut(Revision, RowRef<'_>),
+    ) -> Result<(), Error> {
         for run in revisions.chunk_by(|last, next| next.main - last.main <= GAP_MAX) {
             let mut wanted = run.iter().copied().peekable();
             if let [first, .., last] = run {
                 let mut skipped = 0;
                 let pick = |revision, row: RowRef<'_>, _: &[u8]| {
                     while wanted.next_if(|wanted| *wanted < revision).is_some() {}
-                    wanted.next_if_eq(&revision).map(|_| (revision, row.to_row()))
+                    wanted.next_if_eq(&revision).map(|_| take(revision, row))
                 };
                 for row in self.map_rows(Bound::Included(*first), Bound::Included(*last), pick)? {
-                    if let Some(row) = row? {
-                        found.push(row);
+                    if row?.is_some() {
                         skipped = 0;
                         continue;
                     }
@@ -92,10 +108,10 @@ impl View {
                 }
             }
             for revision in wanted {
-                found.extend(self.row(revision)?.map(|row| (revision, row)));
+                self.visit_one(revision, &mut take)?;
             }
         }
-        Ok(found.into_iter().collect())
+        Ok(())
     }
 
     /// Rows in revision order.

@@ -9,6 +9,7 @@ mod gateway;
 mod golden;
 mod jwt;
 mod kubernetes;
+mod large_range;
 mod maintenance;
 mod metrics;
 mod range_stream;

@@ -11,6 +11,7 @@ use detcd_api::etcdserverpb::{
 use detcd_bolt::Database;
 use detcd_node::config::{Config, Sizes};
 use detcd_node::etcd_format::SnapshotContent;
+use prost::Message;
 use tonic::Code;
 
 use crate::http_json;
@@ -188,6 +189,34 @@ async fn hash_kv_refuses_future_and_compacted_revisions() {
         assert_eq!(nothing.hash_revision, revision);
     }
     client.maintenance().hash(HashRequest {}).await.unwrap();
+}
+
+/// Of the rows up to the compacted revision, the hash covers those that are still visible. If no key is left, etcd
+/// covers those that were visible at the compacted revision.
+#[tokio::test]
+async fn the_hash_covers_only_visible_rows_before_a_compaction() {
+    let member = member::start().await;
+    let client = client(&member);
+    let mut rows = Vec::new();
+    for (key, main) in ["a", "b", "a", "c", "b"].into_iter().zip(2i64..) {
+        client.kv().put(put(key, b"v")).await.unwrap();
+        let read = RangeRequest { key: key.into(), ..Default::default() };
+        let kv = client.kv().range(read).await.unwrap().into_inner().kvs.remove(0);
+        rows.push([&main.to_be_bytes()[..], b"_", &[0; 8], &kv.encode_to_vec()].concat());
+    }
+    client.kv().compact(CompactionRequest { revision: 5, physical: false }).await.unwrap();
+    let hash = async || {
+        client.maintenance().hash_kv(HashKvRequest { revision: 0 }).await.unwrap().into_inner().hash
+    };
+    let of = |rows: &[Vec<u8>]| crc32c::crc32c(&[b"key", &rows.concat()[..]].concat());
+    assert_eq!(hash().await, of(&rows[2..]));
+
+    let all = DeleteRangeRequest { key: "a".into(), range_end: "z".into(), prev_kv: false };
+    client.kv().delete_range(all).await.unwrap();
+    for (key, sub) in [b"a", b"b", b"c"].into_iter().zip(0i64..) {
+        rows.push([&7i64.to_be_bytes()[..], b"_", &sub.to_be_bytes(), b"t\x0a\x01", key].concat());
+    }
+    assert_eq!(hash().await, of(&rows[1..]));
 }
 
 /// A defragmentation returns free space to the file system and keeps all data (G73).

@@ -16,7 +16,6 @@ mod wait;
 use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use detcd_api::etcdserverpb::kv_server::Kv;
 use detcd_api::etcdserverpb::lease_server::Lease;
 use detcd_api::etcdserverpb::request_op::Request as Op;
 use detcd_api::etcdserverpb::response_op::Response as Answer;
@@ -96,7 +95,7 @@ impl<R: Runtime> Client<R> {
     }
 
     async fn range(&self, range: RangeRequest) -> Result<RangeResponse, Status> {
-        self.kv.range(self.request(range)).await.map(Response::into_inner)
+        Ok(self.kv.range(self.request(range)).await?.into_inner().decoded())
     }
 
     async fn txn(&self, txn: TxnRequest) -> Result<TxnResponse, Status> {

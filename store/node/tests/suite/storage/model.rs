@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use detcd_machine::{Change, KeyValue, MetaKey, Revision, Row, RowRef};
+use detcd_machine::{Change, KeyValue, MetaKey, Revision, Row};
 use detcd_node::runtime::tokio::TokioRuntime;
 use detcd_node::storage::{Mark, Position, Replay, Storage};
 
@@ -43,15 +43,19 @@ impl Model {
 }
 
 impl Replay for Model {
+    type Rows = Vec<(Revision, Row)>;
+
     fn meta(&mut self, key: MetaKey, value: Bytes) -> Result<(), String> {
         assert_eq!(self.rows.len(), 0, "metadata is replayed before rows");
         assert_eq!(self.meta.insert(key, value), None);
         Ok(())
     }
 
-    fn row(&mut self, revision: Revision, row: RowRef<'_>) -> Result<(), String> {
-        assert!(self.rows.keys().next_back().is_none_or(|last| *last < revision));
-        self.rows.insert(revision, row.to_row());
+    fn rows(&mut self, rows: Self::Rows) -> Result<(), String> {
+        for (revision, row) in rows {
+            assert!(self.rows.keys().next_back().is_none_or(|last| *last < revision));
+            self.rows.insert(revision, row);
+        }
         Ok(())
     }
 }
