@@ -45,9 +45,9 @@ impl KeptRows {
                 left -= 1;
                 if let Some(seen) = history.seen_at(bound) {
                     self.has_keys = true;
-                    self.rows.extend(
-                        Some(seen.revision).filter(|row| row.main <= self.compact_revision),
-                    );
+                    if seen.revision.main <= self.compact_revision {
+                        self.rows.push(seen.revision);
+                    }
                 }
                 ControlFlow::Continue(())
             });

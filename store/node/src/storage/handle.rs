@@ -179,9 +179,8 @@ impl<R: Runtime> Storage<R> {
         rows_max: usize,
         bytes_max: usize,
     ) -> Result<Vec<(Revision, Row)>, Error> {
-        let shared = Arc::clone(&self.shared);
         let budget = Budget { rows: rows_max, bytes: bytes_max };
-        R::blocking(move || shared.guard(|| scan(&shared, from, to, budget))).await
+        self.work(move |shared| scan(shared, from, to, budget)).await
     }
 
     /// Commits all buffered changes now, and returns the last applied entry that is durable. The commit may also
