@@ -1,4 +1,7 @@
-//! Finds the rows up to the compacted revision that a hash of the key space covers.
+//! Finds the old rows that belong in a hash of the key space.
+//!
+//! A row is old if it was written at or before the compacted revision. The hash includes an old row only if the row is
+//! still visible at the hashed revision.
 //!
 //! One walk over the index is much faster than a lookup for each stored row. The result takes 16 bytes per row.
 

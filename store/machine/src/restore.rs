@@ -43,7 +43,7 @@ pub enum RestoreError {
 /// The index nodes for this many rows fit into the processor's fastest caches.
 const WARMED_ROWS: usize = 32;
 
-/// Rows without their values, which a [`Restorer`] does not need.
+/// A batch of rows for a [`Restorer`]. The values are left out, because the index does not store them.
 #[derive(Debug, Default)]
 pub struct RowHeaders {
     keys: Vec<u8>,
@@ -151,7 +151,7 @@ impl Restorer {
         })
     }
 
-    /// Adds rows as [`Self::row`] does, but faster.
+    /// Like [`Self::row`], but first loads the index nodes of several rows into the processor's cache.
     pub fn rows(&mut self, headers: &RowHeaders) -> Result<(), RestoreError> {
         for rows in headers.rows.chunks(WARMED_ROWS) {
             self.index.warm(rows.iter().map(|(_, key, _)| &headers.keys[key.clone()]));

@@ -95,7 +95,8 @@ impl SortedKeys {
         at
     }
 
-    /// Reads from each cache line that a search may need. The result is meaningless.
+    /// Reads from each cache line that a search may need. The result only keeps the compiler from removing the
+    /// reads.
     pub(super) fn touch(&self) -> usize {
         let slots = self.slots.iter().step_by(CACHE_LINE_BYTES / size_of::<Slot>());
         let packed = self.packed.iter().step_by(CACHE_LINE_BYTES);

@@ -32,7 +32,8 @@ pub struct Sizes {
     pub unsynced_bytes: usize,
     /// Size of the row cache in bytes. 0 means no cache, so every read goes to the disk.
     pub row_cache_bytes: usize,
-    /// Size of the database's page cache in bytes. 0 means no cache.
+    /// Size of the database's page cache in bytes. 0 means no cache. The default is small, because the kernel caches
+    /// the same pages.
     pub page_cache_bytes: usize,
     /// Size of the cache for durable log entries in bytes. 0 means no cache, so lagging followers are served from the
     /// disk.

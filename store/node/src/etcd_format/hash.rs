@@ -18,14 +18,14 @@ pub struct RowHasher {
 }
 
 impl RowHasher {
-    /// Of the rows up to `compact_revision`, the hash covers only those at the sorted revisions `kept`.
+    /// A row at or before `compact_revision` is hashed only if its revision is in `kept`, which must be sorted.
     pub fn new(compact_revision: i64, kept: Vec<Revision>) -> Self {
         let kept = kept.into_iter().peekable();
         Self { compact_revision, kept, crc: crc32c::crc32c(b"key"), buffer: Vec::new() }
     }
 
     pub fn take(&mut self, revision: Revision, row: RowRef<'_>) {
-        // A damaged database may lack a row.
+        // Skip kept revisions whose rows are missing from a damaged database.
         while self.kept.next_if(|kept| *kept < revision).is_some() {}
         if revision.main <= self.compact_revision && self.kept.next_if_eq(&revision).is_none() {
             return;

@@ -89,7 +89,7 @@ impl<R: Runtime> State<R> {
         Ok(self.is_still(epoch).then(|| hasher.finish()))
     }
 
-    /// The rows up to the compacted revision that the hash covers. `None` if a snapshot replaced the state meanwhile.
+    /// Runs a [`KeptRows`] walk in chunks. `None` if a snapshot replaced the state meanwhile.
     async fn kept_rows(&self, span: HashSpan, epoch: u64) -> Option<Vec<Revision>> {
         let (mut kept, chunk_rows) = (KeptRows::new(span), self.sizes().chunk_rows);
         while self.with_machine(|machine| kept.step(machine, chunk_rows)) {

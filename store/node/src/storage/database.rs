@@ -50,8 +50,9 @@ pub(super) struct Database {
     redb: Option<redb::Database>,
     /// Whether an error has occurred. If so, nothing more may be written.
     doomed: AtomicBool,
-    /// Whether the file is under construction. It is then worthless unless [`Self::close`] completes it.
+    /// Whether [`Self::create`] made the file. Such a file is used only after [`Self::close`] has completed it.
     is_new: bool,
+    /// Set when a new database is dropped, to keep redb from writing to the file.
     is_abandoned: Arc<AtomicBool>,
     file: Arc<dyn File>,
     name: String,

@@ -8,7 +8,7 @@ use detcd_machine::RowRef;
 /// Maximum size of a buffer that several rows share.
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// The form in which rows are packed.
+/// Converts a row to the bytes that [`Packed`] holds.
 pub trait Encoding: 'static {
     /// The number of bytes that `encode` appends.
     fn len(row: RowRef<'_>) -> usize;

@@ -37,7 +37,7 @@ fn all() -> RangeRequest {
     RangeRequest { key: "\0".into(), range_end: "\0".into(), ..RangeRequest::default() }
 }
 
-/// A transaction neither packs its rows nor uses the encoder of ranges.
+/// Returns the expected response. A range inside a transaction bypasses the packing and encoding under test.
 async fn in_txn(client: &Client<Channel>, request: RangeRequest) -> RangeResponse {
     let mut answer =
         client.kv().txn(txn([Request::RequestRange(request)])).await.unwrap().into_inner();

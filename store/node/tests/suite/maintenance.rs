@@ -191,10 +191,10 @@ async fn hash_kv_refuses_future_and_compacted_revisions() {
     client.maintenance().hash(HashRequest {}).await.unwrap();
 }
 
-/// Of the rows up to the compacted revision, the hash covers those that are still visible. If no key is left, etcd
-/// covers those that were visible at the compacted revision.
+/// A row at or before the compacted revision is hashed only if it is still visible. If no key is left, etcd instead
+/// hashes the rows that were visible at the compacted revision.
 #[tokio::test]
-async fn the_hash_covers_only_visible_rows_before_a_compaction() {
+async fn the_hash_covers_old_rows_only_while_they_are_visible() {
     let member = member::start().await;
     let client = client(&member);
     let mut rows = Vec::new();
