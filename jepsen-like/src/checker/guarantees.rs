@@ -91,6 +91,10 @@ pub const GUARANTEES: &[(&str, &[Guarantee])] = &[
             ),
             ("ONE_CHANGE", "Quorums of consecutive configurations have a common member."),
             ("NEVER_RETURNS", "A removed member never returns under its old id."),
+            (
+                "SINGLE_STEP_CHANGE",
+                "A leader changes the voters in one step only after a commit in its own term.",
+            ),
             ("MONOTONIC_COMMIT", "A member's commit index never decreases."),
             ("MONOTONIC_APPLIED", "A member's applied index never decreases while it runs."),
             ("MONOTONIC_SNAPSHOT", "A member never replaces a snapshot by an older one."),

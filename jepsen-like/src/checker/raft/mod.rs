@@ -18,6 +18,7 @@
 //! | `configuration` | `CONFIGURATION_MATCHING` | members have the same committed configuration at an index |
 //! | | `ONE_CHANGE` | quorums of consecutive configurations have a common member |
 //! | | `NEVER_RETURNS` | a removed member is in no later configuration |
+//! | `single_step_change` | `SINGLE_STEP_CHANGE` | a change without joint consensus follows a commit in the leader's term |
 //! | `monotonic_commit` | `MONOTONIC_COMMIT` | the commit index never decreases while a member runs |
 //! | `monotonic_applied` | `MONOTONIC_APPLIED` | the applied index never decreases while a member runs |
 //! | `monotonic_snapshot` | `MONOTONIC_SNAPSHOT` | a member never replaces a snapshot by an older one |
@@ -52,6 +53,7 @@ mod monotonic_commit;
 mod monotonic_snapshot;
 mod read_index;
 mod reported_state;
+mod single_step_change;
 mod state_machine_safety;
 mod state_ordering;
 mod term;
@@ -101,6 +103,7 @@ fn properties() -> Vec<Box<dyn Property>> {
         Box::<committed_on_quorum::CommittedOnQuorum>::default(),
         Box::<committed_kept::CommittedKept>::default(),
         Box::<configuration::Configurations>::default(),
+        Box::<single_step_change::SingleStepChange>::default(),
         Box::<monotonic_commit::MonotonicCommit>::default(),
         Box::<monotonic_applied::MonotonicApplied>::default(),
         Box::<monotonic_snapshot::MonotonicSnapshot>::default(),

@@ -61,9 +61,8 @@ impl<'h> Anchors<'h> {
         };
         let mut sightings = Vec::with_capacity(operations.len());
         for (index, operation) in operations.iter().enumerate() {
-            if puts(operation.request).iter().any(|put| put.lease != 0) {
-                anchors.leased_puts += 1;
-            }
+            anchors.leased_puts +=
+                puts(operation.request).iter().filter(|put| put.lease != 0).count();
             if let Request::Lock(LockRequest::Lock { .. }) = operation.request {
                 anchors.leased_puts += 2;
             }
@@ -280,7 +279,7 @@ fn wrote(txn: &TxnResponse) -> bool {
 }
 
 /// etcd executes a transaction locally if both branches contain only serializable reads.
-fn is_local(txn: &TxnRequest) -> bool {
+pub(super) fn is_local(txn: &TxnRequest) -> bool {
     let mut operations = txn.success.iter().chain(&txn.failure);
     operations.all(|operation| matches!(operation, RequestOp::Range(range) if range.serializable))
 }

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use super::Compactions;
 use super::anchor::{Sightings, may_write};
-use crate::history::{Micros, Operation, Outcome};
+use crate::history::{Event, History, Micros, Operation, Outcome};
 use crate::model::State;
 
 /// What created a revision.
@@ -30,7 +30,7 @@ pub struct Committed<'h> {
     first: i64,
     owners: Vec<Owner>,
     sightings: Sightings,
-    /// Some writes with unknown outcomes are assigned to no revision. This is the call time of the earliest of them.
+    /// The earliest time of a write that may have created a revision that no client saw.
     first_unplaced: Option<Micros>,
     /// For each revision, the earliest time at which it can exist. A revision cannot exist until its write and the
     /// writes of all earlier revisions have been called.
@@ -40,6 +40,7 @@ pub struct Committed<'h> {
 impl<'h> Committed<'h> {
     /// `owners[0]` is the cause of revision `first + 1`.
     pub(super) fn new(
+        history: &History,
         operations: &'h [Operation<'h>],
         state: State,
         (first, owners): (i64, Vec<Owner>),
@@ -63,6 +64,8 @@ impl<'h> Committed<'h> {
         });
         let latest_calls = calls.collect();
         let first_unplaced = first_unplaced(operations, &owners);
+        let first_unplaced =
+            first_unplaced.into_iter().chain(unseen_lease_ends(history, &state)).min();
         Self {
             operations,
             state,
@@ -109,10 +112,17 @@ impl<'h> Committed<'h> {
     }
 
     /// Whether the reconstructed log may be incomplete at `time`. It may be if a write with an unknown outcome was
-    /// called by then and is assigned to no revision.
+    /// called by then and is assigned to no revision, or if the end of a lease created a revision that no client saw.
     pub fn may_hide_writes(&self, time: Micros) -> bool {
         self.first_unplaced.is_some_and(|call| call <= time)
     }
+}
+
+fn unseen_lease_ends(history: &History, state: &State) -> impl Iterator<Item = Micros> {
+    history.events.iter().filter_map(|event| match event {
+        Event::Lease(line) if line.revision > state.revision() => Some(line.time),
+        _ => None,
+    })
 }
 
 fn first_unplaced(operations: &[Operation<'_>], owners: &[Owner]) -> Option<Micros> {

@@ -87,6 +87,7 @@ pub fn check<'h>(
     statistics.unknown_applied = owners.iter().filter(applied).count();
     let compactions = Compactions::new(history, &operations.list);
     let committed = Committed::new(
+        history,
         &operations.list,
         state,
         (anchors.first, owners),

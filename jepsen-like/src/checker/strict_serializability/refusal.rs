@@ -4,7 +4,7 @@
 
 use super::super::Options;
 use super::super::txn::{executed, operations};
-use super::anchor::{Effect, effect, may_delete, puts};
+use super::anchor::{self, Effect, effect, may_delete, puts};
 use super::{Committed, Findings, violation};
 use crate::history::{
     LeaseRequest, Micros, Operation, Outcome, PutRequest, Refusal, RefusalKind, Request, RequestOp,
@@ -75,7 +75,8 @@ fn unjust(
             (!leased).then(|| "was refused for its lease, which it does not name".to_owned())
         }
         RefusalKind::LeaseExists => {
-            let grants = matches!(request, Request::Lease(LeaseRequest::Grant { id: 1.., .. }));
+            let grants =
+                matches!(request, Request::Lease(LeaseRequest::Grant { id, .. }) if *id != 0);
             (!grants).then(|| "was refused for a lease, but grants none by name".to_owned())
         }
         RefusalKind::Compacted => {
@@ -102,7 +103,11 @@ fn unjust(
 }
 
 fn is_local(request: &Request) -> bool {
-    matches!(request, Request::Range(range) if range.serializable)
+    match request {
+        Request::Range(range) => range.serializable,
+        Request::Txn(txn) => anchor::is_local(txn),
+        _ => false,
+    }
 }
 
 /// Checks a "key not found" error of a put with `ignore_value` or `ignore_lease`. The error is

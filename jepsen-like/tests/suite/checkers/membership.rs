@@ -226,6 +226,17 @@ fn a_change_with_disjoint_quorums_is_reported() {
 }
 
 #[test]
+fn only_a_joint_change_may_precede_the_first_commit_of_a_leader() {
+    let earlier = (1, Fact::Committed { last: LogId { term: 1, index: 2 } });
+    let step =
+        |voters: &[&[MemberId]]| after_three([earlier.clone(), (1, configuration(4, voters, &[]))]);
+    step(&[&[1, 2, 3], &[1, 2]]).is_legal();
+    step(&[&[1, 2]]).breaks("raft", "SINGLE_STEP_CHANGE", &["[1, 2, 3] to [1, 2]", "term 2"]);
+    let deposed = (1, Fact::Acknowledged { term: 3, leader: 2 });
+    after_three([deposed, (1, configuration(4, &[&[1, 2]], &[]))]).is_legal();
+}
+
+#[test]
 fn a_removed_member_id_must_not_return() {
     // The id of a removed member is never used again (contract G65).
     let mut facts = replaced();
@@ -251,6 +262,7 @@ pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
     vec![
         ("CONFIGURATION_MATCHING", after_three(differs)),
         ("ONE_CHANGE", after_three(jump)),
+        ("SINGLE_STEP_CHANGE", after_three([(1, configuration(4, &[&[1, 2]], &[]))])),
         ("NEVER_RETURNS", after_three(returns)),
     ]
 }

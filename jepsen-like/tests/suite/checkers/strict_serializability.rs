@@ -284,6 +284,18 @@ fn errors_must_have_been_right_at_some_moment() {
 }
 
 #[test]
+fn only_a_serializable_transaction_may_refuse_a_known_revision_as_future() {
+    let read = |serializable| {
+        let Request::Range(mut range) = get_at("k", 2) else { unreachable!() };
+        range.serializable = serializable;
+        let txn = TxnRequest { success: vec![RequestOp::Range(range)], ..TxnRequest::default() };
+        story().ok(put("k", "1"), done(2)).fail(Request::Txn(txn), RefusalKind::FutureRevision)
+    };
+    read(true).is_legal();
+    read(false).breaks(CHECKER, "REFUSAL", &["future revision"]);
+}
+
+#[test]
 fn ignore_value_may_fail_after_a_deletion_in_the_same_transaction() {
     // A transaction deletes an open-ended range, and then puts a key of this range with `ignore_value`. The key no
     // longer exists, so "key not found" is legal (found by the `swarm` simulation, seed 6011863).
