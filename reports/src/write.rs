@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::html::{failure_page, index_page};
 use crate::junit::junit;
-use crate::record::Campaign;
+use crate::record::{Campaign, Verdict};
 use crate::text::failure_text;
 use crate::text_index::index_text;
 
@@ -27,7 +27,8 @@ pub fn failure_name(scenario: &str, seed: u64) -> String {
 
 /// Writes all pages to `folder` and creates it if necessary.
 ///
-/// Existing files with the same names are overwritten. Other files are kept.
+/// Existing files with the same names are overwritten, and the failure pages of runs that now pass are removed. Other
+/// files are kept.
 pub fn write(folder: &Path, campaign: &Campaign) -> io::Result<Written> {
     fs::create_dir_all(folder)?;
     let index = folder.join("index.html");
@@ -37,10 +38,18 @@ pub fn write(folder: &Path, campaign: &Campaign) -> io::Result<Written> {
     let records = folder.join("campaign.json");
     fs::write(&records, serde_json::to_vec(campaign).map_err(io::Error::other)?)?;
     for scenario in &campaign.scenarios {
-        for run in scenario.runs.iter().filter(|run| run.story.is_some()) {
+        for run in &scenario.runs {
             let name = folder.join(failure_name(&scenario.name, run.seed));
-            fs::write(name.with_extension("html"), failure_page(campaign, scenario, run))?;
-            fs::write(name.with_extension("txt"), failure_text(campaign, scenario, run))?;
+            let (page, text) = (name.with_extension("html"), name.with_extension("txt"));
+            if run.story.is_some() {
+                fs::write(page, failure_page(campaign, scenario, run))?;
+                fs::write(text, failure_text(campaign, scenario, run))?;
+            } else if run.verdict == Verdict::Pass && page.exists() {
+                fs::remove_file(page)?;
+                if text.exists() {
+                    fs::remove_file(text)?;
+                }
+            }
         }
     }
     Ok(Written { index, records })

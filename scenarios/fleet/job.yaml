@@ -28,7 +28,7 @@ spec:
         onExitCodes:
           containerName: sim
           operator: In
-          values: [1, 2, 3]
+          values: [1, 2, 3, 4]
   template:
     spec:
       restartPolicy: Never

@@ -33,6 +33,7 @@ pub(crate) type PanicTeller = fn() -> Option<String>;
 
 thread_local! {
     static RUN: RefCell<Option<Rc<Run>>> = const { RefCell::new(None) };
+    static IS_IN_TASK: Cell<bool> = const { Cell::new(false) };
 }
 
 struct Run {
@@ -213,6 +214,22 @@ pub(crate) fn node() -> Arc<Node> {
         return Arc::clone(node);
     }
     introduce(id, &format!("node {id}"), None)
+}
+
+/// Runs one poll of a task. `poll` must not panic.
+pub(crate) fn in_task<T>(poll: impl FnOnce() -> T) -> T {
+    let was_in_task = IS_IN_TASK.replace(true);
+    let polled = poll();
+    IS_IN_TASK.set(was_in_task);
+    polled
+}
+
+/// The machine of the calling task, if any. Unlike [`node`], this also works in destructors, which have no task.
+pub(crate) fn machine_name() -> Option<String> {
+    let id = IS_IN_TASK.get().then(madsim::plugin::node)?;
+    let run = current();
+    let is_machine = run.machines.borrow().contains(&id);
+    is_machine.then(|| node().name.clone())
 }
 
 /// Registers a task to be aborted at the end of the run, unless it belongs to a machine.

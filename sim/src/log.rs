@@ -1,9 +1,10 @@
-//! Prefixes log lines with the simulated time and the number of the run's latest trace event.
+//! Prefixes log lines with the simulated time, the number of the run's latest trace event, and the machine.
 //!
 //! Two runs with the same seed print the same lines.
 
 use std::fmt;
 use std::io;
+use std::time::Duration;
 
 use tracing::subscriber::DefaultGuard;
 use tracing_subscriber::EnvFilter;
@@ -45,21 +46,23 @@ struct SimulatedTime {
 
 impl FormatTime for SimulatedTime {
     fn format_time(&self, out: &mut Writer<'_>) -> fmt::Result {
-        let micros = context::true_nanos() / 1000;
+        let origin = self.trace.origin();
+        let micros = origin.elapsed(Duration::from_nanos(context::true_nanos())).as_micros();
         let (millis, rest) = (micros / 1000, micros % 1000);
-        write!(out, "[s{millis}.{rest:03} e{}]", self.trace.digest().count)
+        write!(out, "[{}s{millis}.{rest:03} e{}]", origin.prefix(), self.trace.digest().count)?;
+        context::machine_name().map_or(Ok(()), |machine| write!(out, " {machine}"))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use std::sync::{Arc, Mutex};
-    use std::time::Duration;
 
     use openraft_rt::AsyncRuntime;
 
     use super::*;
     use crate::runtime::{SimRuntime, run};
+    use crate::trace::Origin;
 
     #[derive(Clone, Default)]
     struct Buffer(Arc<Mutex<Vec<u8>>>);
@@ -86,11 +89,15 @@ mod tests {
             trace.event("something", &[]);
             tracing::info!(term = 3, "became leader");
             tracing::debug!("not asked for");
+            trace.set_origin(Origin::Pending);
+            tracing::info!("before the origin");
+            trace.set_origin(Origin::At(Duration::from_secs(1)));
+            tracing::info!("after the origin");
         });
         let text = String::from_utf8(buffer.0.lock().expect("nobody panicked").clone());
         let text = text.expect("lines are text");
-        assert!(text.starts_with("[s1500.000 e1]"), "{text}");
+        let prefixes: Vec<&str> = text.lines().filter_map(|line| line.split(']').next()).collect();
+        assert_eq!(prefixes, ["[s1500.000 e1", "[setup s1500.000 e1", "[s500.000 e1"]);
         assert!(text.contains("became leader term=3"), "{text}");
-        assert_eq!(text.lines().count(), 1, "{text}");
     }
 }

@@ -26,12 +26,48 @@ struct State {
     kept_max: usize,
     /// The event count that a call of [`Trace::reaches`] waits for, and the waker of its task.
     waiting: Option<(u64, Waker)>,
+    origin: Origin,
+}
+
+/// The moment from which the times in reports and logs count.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// The run is still being set up, so the moment lies in the future.
+    Pending,
+    /// The moment, in true time.
+    At(Duration),
+}
+
+impl Default for Origin {
+    fn default() -> Self {
+        Self::At(Duration::ZERO)
+    }
+}
+
+impl Origin {
+    /// The moment in true time. While it is pending, times count from the start of the run.
+    pub fn true_time(self) -> Duration {
+        match self {
+            Self::Pending => Duration::ZERO,
+            Self::At(time) => time,
+        }
+    }
+
+    /// Converts a true time to the time that reports show. All times before the origin become zero.
+    pub fn elapsed(self, true_time: Duration) -> Duration {
+        true_time.saturating_sub(self.true_time())
+    }
+
+    pub(crate) fn prefix(self) -> &'static str {
+        if self == Self::Pending { "setup " } else { "" }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
     /// When the event happened, in simulated time since the start of the run.
     pub at: Duration,
+    pub origin: Origin,
     pub kind: &'static str,
     /// The details as `name=value` words.
     pub fields: String,
@@ -39,9 +75,9 @@ pub struct Event {
 
 impl fmt::Display for Event {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let millis = self.at.as_nanos() / 1_000_000;
-        let rest = self.at.as_nanos() % 1_000_000;
-        write!(out, "{millis}.{rest:06}ms {}{}", self.kind, self.fields)
+        let nanos = self.origin.elapsed(self.at).as_nanos();
+        let (millis, rest) = (nanos / 1_000_000, nanos % 1_000_000);
+        write!(out, "{}{millis}.{rest:06}ms {}{}", self.origin.prefix(), self.kind, self.fields)
     }
 }
 
@@ -129,8 +165,17 @@ impl Trace {
         if state.kept.len() == state.kept_max {
             state.kept.pop_front();
         }
-        let at = Duration::from_nanos(now);
-        state.kept.push_back(Event { at, kind, fields: words(fields) });
+        let (at, origin) = (Duration::from_nanos(now), state.origin);
+        state.kept.push_back(Event { at, origin, kind, fields: words(fields) });
+    }
+
+    pub fn origin(&self) -> Origin {
+        self.lock().origin
+    }
+
+    /// Changes how later events and log lines show their time. The hash does not depend on it.
+    pub fn set_origin(&self, origin: Origin) {
+        self.lock().origin = origin;
     }
 
     /// Waits until the trace has `count` events. This sets no timer, because an extra timer would change the run. Only

@@ -8,8 +8,8 @@ use super::{
 };
 use crate::observation::Observation;
 
-/// Microseconds since the start of the run. Simulations use simulated time, and tests of real
-/// processes use a monotonic clock.
+/// Microseconds of simulated time since the start of the script. In tests of real processes, microseconds of a
+/// monotonic clock since the start of the run.
 pub type Micros = u64;
 /// The id of an operation, unique within a history.
 pub type OpId = u64;
@@ -97,6 +97,30 @@ impl Event {
             Self::Lease(line) => line.time,
             Self::Observed(observation) => observation.time,
         }
+    }
+
+    /// Makes the event's times count from `origin`. Earlier times become zero.
+    pub fn count_from(&mut self, origin: Micros) {
+        let time = match self {
+            Self::Began { time, .. }
+            | Self::Invoke { time, .. }
+            | Self::Ok { time, .. }
+            | Self::Fail { time, .. }
+            | Self::Info { time, .. }
+            | Self::CompactedAt { time, .. }
+            | Self::Healed { time } => time,
+            Self::Watch(line) => &mut line.time,
+            Self::Leader(line) => &mut line.time,
+            Self::Access(line) => &mut line.time,
+            Self::Upkeep(line) => {
+                line.called = line.called.saturating_sub(origin);
+                &mut line.time
+            }
+            Self::Applied(applied) => &mut applied.time,
+            Self::Lease(line) => &mut line.time,
+            Self::Observed(observation) => &mut observation.time,
+        };
+        *time = time.saturating_sub(origin);
     }
 }
 

@@ -88,7 +88,7 @@ pub fn run(settings: &Settings, listener: &mut impl Listener) -> Campaign {
     let start = Instant::now();
     let enough = AtomicBool::new(false);
     let failed: Vec<AtomicU64> = settings.batches.iter().map(|_| AtomicU64::new(0)).collect();
-    let no_histories = Details { histories: None, ..settings.details.clone() };
+    let no_histories = Details { is_folder_full: true, ..settings.details.clone() };
     let mut gathered = Gathered::new(settings);
     let watchdog = settings.patience.map(Watchdog::new);
     let longest = Longest::default();

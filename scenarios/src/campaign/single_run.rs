@@ -28,6 +28,8 @@ pub struct Details {
     pub keeps_passes: bool,
     /// The folder for the histories of runs that did not pass. `None` means that no history is saved.
     pub histories: Option<PathBuf>,
+    /// Whether the folder has enough histories. A run then only removes the history of its earlier failure.
+    pub is_folder_full: bool,
 }
 
 /// The command that starts this program with its current build profile, so that a replay needs no other build.
@@ -89,14 +91,10 @@ fn locate(plan: &Plan, ran: &Ran, judged: &run::Judged) -> Failure {
     let when = judged.findings.first().and_then(|finding| finding.when);
     let end = when.map_or(u64::MAX, |when| when.noticed_us);
     let calls = ran.history.events.iter().filter(|event| matches!(event, Event::Invoke { .. }));
-    let noticed = ran
-        .script_start
-        .map_or(Duration::ZERO, |start| Duration::from_micros(end).saturating_sub(start));
-    let noticed = noticed.min(plan.duration);
-    let until = ran.script_start.unwrap_or_default() + noticed;
+    let noticed = Duration::from_micros(end).min(plan.duration);
     Failure {
         noticed,
-        operations: calls.filter(|call| Duration::from_micros(call.time()) <= until).count(),
+        operations: calls.filter(|call| Duration::from_micros(call.time()) <= noticed).count(),
     }
 }
 
@@ -118,8 +116,12 @@ pub fn record(plan: &Plan, seed: u64, ran: Ran, mut judged: run::Judged, details
     let story =
         (!passed || details.keeps_passes).then(|| story::tell(plan, &ran, &judged, &ledger));
     if let Some(folder) = &details.histories
-        && let Err(error) =
-            replace_history(folder, &plan.name, seed, (!passed).then_some(&ran.history))
+        && let Err(error) = replace_history(
+            folder,
+            &plan.name,
+            seed,
+            (!passed && !details.is_folder_full).then_some(&ran.history),
+        )
     {
         let message = format!("the history could not be written: {error}");
         judged.findings.push(Finding::new("report", message));

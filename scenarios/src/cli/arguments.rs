@@ -10,7 +10,7 @@ use super::values::{Budget, Moment, RunName, SeedRange};
 /// Simulates detcd clusters under faults and checks the results.
 ///
 /// Without a command, it runs for a minute: scripted scenarios, then random ones. Exit codes: 0 pass, 1
-/// violation, 2 inconclusive (too little happened), 3 invalid input, or a failure of the harness.
+/// violation, 2 inconclusive (too little happened), 3 a failure of the harness, 4 invalid input.
 #[derive(Debug, Parser)]
 #[command(name = "cargo sim --", bin_name = "cargo sim --")]
 pub(super) struct Arguments {
@@ -41,7 +41,7 @@ pub(super) struct Common {
 pub(super) struct OneRun {
     /// A scripted scenario, `swarm`, or the path of a script; optionally with a seed, such as swarm:7.
     name: String,
-    /// The seed [default: the seed in NAME, or 0].
+    /// The seed, which overrides a seed in NAME [default: 0].
     #[arg(long, value_parser = clap::value_parser!(u64).range(..u64::MAX))]
     seed: Option<u64>,
 }
@@ -68,7 +68,7 @@ pub(super) struct Check {
     /// The first seed, or a string to hash into one, such as a commit ID [default: the current commit].
     #[arg(long, value_name = "REV")]
     pub(super) base_seed: Option<String>,
-    /// Your own scripts. They run first and are never skipped.
+    /// Your own scripts, or runs such as swarm:7. They run first and are never skipped.
     pub(super) scripts: Vec<String>,
 }
 
@@ -106,7 +106,7 @@ pub(super) enum Command {
         /// Stop at the first violation.
         #[arg(long)]
         stop_at_first: bool,
-        /// Scenarios to run [default: all].
+        /// Scenarios to run; NAME:SEED runs only that seed [default: all].
         names: Vec<String>,
     },
     /// Runs random scenarios.
@@ -156,7 +156,7 @@ pub(super) enum Command {
         /// Seed range FIRST..END; END is excluded.
         #[arg(long, default_value = "0..10")]
         seeds: SeedRange,
-        /// The scenarios [default: swarm].
+        /// The scenarios; NAME:SEED runs only that seed [default: swarm].
         names: Vec<String>,
     },
     /// Shows the first event that differs between two runs.
@@ -171,7 +171,7 @@ pub(super) enum Command {
         /// The run as NAME:SEED, such as swarm:7. NAME is a scripted scenario, `swarm`, or the path of a script. A bare
         /// number is a `swarm` seed.
         run: RunName,
-        /// The simulated time since the start.
+        /// The simulated time since the start of the script.
         #[arg(long, value_name = "TIME")]
         at: Moment,
         /// Only this member.

@@ -14,11 +14,12 @@ use super::arguments::Common;
 use super::fingerprint::fingerprint;
 use super::screen::{Screen, Times, complain, failures, say, summary};
 use super::signals;
-use super::values::RunName;
+use super::values::{RunName, name_and_seeds};
 use crate::campaign::{
     self, Batch, Details, Listener, Patience, Progress, Settings, StoryQuota, Subject, find,
 };
 
+const SCRIPTED: &str = "scripted scenarios";
 /// The default seeds for scripted scenarios.
 const SEEDS: Range<u64> = 0..20;
 /// A run that takes longer than this in real time counts as stuck. The slowest run of an unoptimised build takes about
@@ -31,14 +32,23 @@ pub(super) fn scripted(
     stops_at_first: bool,
     names: &[String],
 ) -> Result<Verdict, Trouble> {
-    let subjects = if names.is_empty() {
-        campaign::scripted()?
+    let seeds = seeds.unwrap_or(SEEDS);
+    let mut settings = if names.is_empty() {
+        settings(common, SCRIPTED, campaign::scripted()?, seeds)
     } else {
-        names.iter().map(|name| find(name)).collect::<Result<_, _>>()?
+        batches(common, SCRIPTED, named(names, &seeds)?)
     };
-    let mut settings = settings(common, "scripted scenarios", subjects, seeds.unwrap_or(SEEDS));
     settings.stops_at_first = stops_at_first;
     report(common, settings, Screen::new())
+}
+
+/// A batch for each name, with `seeds` or with the seed in the name.
+pub(super) fn named(names: &[String], seeds: &Range<u64>) -> Result<Vec<Batch>, Trouble> {
+    let batch = |text: &String| {
+        let (name, seeds) = name_and_seeds(text, seeds);
+        Ok(Batch::all(find(&name)?, seeds))
+    };
+    names.iter().map(batch).collect()
 }
 
 pub(super) fn swarm(

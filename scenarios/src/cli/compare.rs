@@ -7,10 +7,10 @@ use reports::Verdict;
 
 use super::Trouble;
 use super::arguments::Common;
-use super::campaigns::jobs;
+use super::campaigns::{jobs, named};
 use super::screen::say;
 use super::values::RunName;
-use crate::campaign::{Subject, each, find};
+use crate::campaign::{Batch, Subject, each, find};
 use crate::panics::Slot;
 use crate::run::{Options, Ran, simulate};
 use sim::trace::Digest;
@@ -29,14 +29,14 @@ pub(super) fn determinism(
     times: u32,
     names: &[String],
 ) -> Result<Verdict, Trouble> {
-    let subjects = if names.is_empty() {
-        vec![Subject::Swarm]
+    let batches = if names.is_empty() {
+        vec![Batch::all(Subject::Swarm, seeds)]
     } else {
-        names.iter().map(|name| find(name)).collect::<Result<_, _>>()?
+        named(names, &seeds)?
     };
-    let runs: Vec<(&Subject, u64)> = subjects
+    let runs: Vec<(&Subject, u64)> = batches
         .iter()
-        .flat_map(|subject| seeds.clone().map(move |seed| (subject, seed)))
+        .flat_map(|batch| batch.seeds.clone().map(|seed| (&batch.subject, seed)))
         .collect();
     let mut differing = 0;
     for ((subject, seed), digests) in runs.iter().zip(digests(common, &runs, times)) {

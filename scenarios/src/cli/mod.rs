@@ -29,7 +29,7 @@ use self::arguments::{Arguments, Command};
 use self::screen::{complain, say};
 use self::values::RunName;
 use crate::campaign;
-use crate::mutants::{Scoreboard, Trial};
+use crate::mutants::{MutantError, Scoreboard, Trial};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Trouble {
@@ -51,13 +51,35 @@ pub(crate) enum Trouble {
         reason: String,
     },
     #[error(transparent)]
-    Mutant(#[from] crate::mutants::MutantError),
+    Mutant(#[from] MutantError),
     #[error("there is no member {0} at that time")]
     NoMember(usize),
     #[error("only a run with a violation can be shrunk; the verdict of this run is: {0}")]
     NothingToShrink(Verdict),
     #[error("the run panicked: {0}")]
     Panic(String),
+    #[error("`shrink` works on a single run; remove `--shard`")]
+    ShardOfShrink,
+}
+
+/// The exit code for wrong arguments, scripts and histories. Verdicts have the lower codes.
+const INVALID_INPUT: u8 = 4;
+
+impl Trouble {
+    fn exit_code(&self) -> u8 {
+        match self {
+            Self::Scenario(_)
+            | Self::Merge(_)
+            | Self::History { .. }
+            | Self::Mutant(MutantError::Unknown { .. })
+            | Self::NoMember(_)
+            | Self::NothingToShrink(_)
+            | Self::ShardOfShrink => INVALID_INPUT,
+            Self::File { .. } | Self::Results(_) | Self::Mutant(_) | Self::Panic(_) => {
+                Verdict::HarnessError.exit_code()
+            }
+        }
+    }
 }
 
 pub fn main() -> ExitCode {
@@ -65,15 +87,17 @@ pub fn main() -> ExitCode {
         Ok(arguments) => arguments,
         Err(error) => return usage(&error),
     };
-    let verdict = perform(arguments).unwrap_or_else(|trouble| {
-        complain(&format!("error: {trouble}"));
-        Verdict::HarnessError
-    });
-    ExitCode::from(verdict.exit_code())
+    ExitCode::from(match perform(arguments) {
+        Ok(verdict) => verdict.exit_code(),
+        Err(trouble) => {
+            complain(&format!("error: {trouble}"));
+            trouble.exit_code()
+        }
+    })
 }
 
 /// Prints clap's message and returns the exit code. Help and version texts count as success. A usage error prints one
-/// line and has the exit code of a harness error.
+/// line.
 fn usage(error: &clap::Error) -> ExitCode {
     if !error.use_stderr() {
         say(error.to_string().trim_end());
@@ -82,7 +106,7 @@ fn usage(error: &clap::Error) -> ExitCode {
     let text = error.to_string();
     let first: Vec<&str> = text.lines().take_while(|line| !line.trim().is_empty()).collect();
     complain(&first.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" "));
-    ExitCode::from(Verdict::HarnessError.exit_code())
+    ExitCode::from(INVALID_INPUT)
 }
 
 fn perform(arguments: Arguments) -> Result<Verdict, Trouble> {
@@ -95,6 +119,7 @@ fn perform(arguments: Arguments) -> Result<Verdict, Trouble> {
         Some(Command::List) => describe::list(),
         Some(Command::Show { run }) => describe::show(&run.into()),
         Some(Command::Run { run, verbose }) => campaigns::single(&common, &run.into(), verbose),
+        Some(Command::Shrink { .. }) if common.shard != Shard::WHOLE => Err(Trouble::ShardOfShrink),
         Some(Command::Shrink { run, budget }) => shrink::shrink(&common, &run.into(), budget.0),
         Some(Command::Scripted { seeds, stop_at_first, names }) => {
             campaigns::scripted(&common, seeds.map(Into::into), stop_at_first, &names)

@@ -6,7 +6,7 @@ use reports::Verdict;
 
 use super::Trouble;
 use super::arguments::{Check, Common};
-use super::campaigns::{batches, commit, report};
+use super::campaigns::{batches, commit, named, report};
 use super::screen::{Screen, say};
 use crate::campaign::{self, Batch, Subject, Until};
 
@@ -38,18 +38,20 @@ pub(super) fn quick(common: &Common) -> Result<Verdict, Trouble> {
 /// remaining time.
 pub(super) fn check(common: &Common, check: &Check) -> Result<Verdict, Trouble> {
     let (start, budget) = (Instant::now(), check.budget.0);
-    let own = check.scripts.iter().map(|name| campaign::find(name));
-    let own: Vec<Subject> = own.collect::<Result<_, _>>()?;
     let first = first_seed(check.base_seed.as_deref());
+    let mut all = named(&check.scripts, &(first..first + 1))?;
     let mut built_in = campaign::scripted()?;
     // Each commit starts elsewhere in the list, so that a short budget does not always skip the same scripts.
     let offset = first % built_in.len() as u64;
     built_in.rotate_left(offset as usize);
-    built_in.retain(|subject| own.iter().all(|own| own.name() != subject.name()));
-    let once = |until| move |subject| Batch { subject, seeds: first..first + 1, until };
+    built_in.retain(|subject| all.iter().all(|own| own.subject.name() != subject.name()));
     let until = Until { end: Some(start + budget * 3 / 4), at_least: 0 };
-    let mut all: Vec<Batch> = own.into_iter().map(once(None)).collect();
-    all.extend(built_in.into_iter().map(once((!check.all_scripts).then_some(until))));
+    let until = (!check.all_scripts).then_some(until);
+    all.extend(built_in.into_iter().map(|subject| Batch {
+        subject,
+        seeds: first..first + 1,
+        until,
+    }));
     all.push(swarm(first, Until { end: Some(start + budget), at_least: check.least }));
     report(common, batches(common, "check", all), Screen::new())
 }

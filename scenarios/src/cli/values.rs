@@ -74,11 +74,19 @@ impl FromStr for RunName {
     }
 }
 
+/// Splits `NAME:SEED` into the name and that one seed. Any other text is a name, and gets the seeds `otherwise`.
+pub(super) fn name_and_seeds(text: &str, otherwise: &Range<u64>) -> (String, Range<u64>) {
+    match text.parse::<RunName>() {
+        Ok(RunName { scenario, seed }) if scenario != text => (scenario, seed..seed + 1),
+        _ => (text.to_owned(), otherwise.clone()),
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("write a run as NAME:SEED, such as swarm:7; a bare number is a seed of `swarm`")]
 pub(super) struct RunNameError;
 
-/// A simulated time since the start of a run, such as 12.345s.
+/// A simulated time since the start of a script, such as 12.345s.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Moment(pub(super) Duration);
 

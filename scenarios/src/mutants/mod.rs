@@ -142,10 +142,16 @@ impl Workshop {
     pub fn obstacle(&self, mutant: &Mutant) -> Result<Option<String>> {
         // `git apply --check` writes nothing, so the tree itself can be used.
         let patch = mutant.path.to_string_lossy();
-        let folder = if mutant.is_upstream { self.upstream_alone()? } else { self.tree.clone() };
-        let applied = self.run_in(&folder, "git", &["apply", "--check", patch.as_ref()])?;
-        if !applied.status.success() {
-            return Ok(Some(first_line(&applied)));
+        let mut parts = vec![(self.tree.clone(), "--exclude")];
+        if mutant.is_upstream {
+            parts.push((self.upstream_alone()?, "--include"));
+        }
+        for (folder, filter) in parts {
+            let filter = format!("{filter}={}/*", openraft_source::FOLDER);
+            let applied = self.run_in(&folder, "git", &["apply", "--check", &filter, &patch])?;
+            if !applied.status.success() {
+                return Ok(Some(first_line(&applied)));
+            }
         }
         Ok(campaign::find(&mutant.scenario).err().map(|error| error.to_string()))
     }

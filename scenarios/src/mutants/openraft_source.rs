@@ -16,7 +16,7 @@ const PATCH: &str = "\n[patch.crates-io.openraft]\npath = \"openraft\"\n";
 /// The lines that make the copy of openraft a workspace of its own, separate from the enclosing one.
 const OWN_WORKSPACE: &str = "\n[workspace]\n";
 
-/// Whether a patch changes openraft's source. A patch cannot change both openraft and the tree.
+/// Whether a patch changes openraft's source. It may also change the tree.
 pub(super) fn is_meant(patch: &str) -> bool {
     let mut targets = patch.lines().filter_map(|line| line.strip_prefix("+++ b/"));
     targets.any(|path| Path::new(path).starts_with(FOLDER))

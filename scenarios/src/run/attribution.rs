@@ -86,7 +86,8 @@ fn ops(records: &[Record], history: &History) -> HashMap<u64, OpId> {
         if !made {
             continue;
         }
-        let asked = proposed(&entry.command).and_then(|command| alike.get_mut(&command));
+        let command = proposed(&entry.command).into_iter().find(|it| alike.contains_key(it));
+        let asked = command.and_then(|command| alike.get_mut(&command));
         if let Some(op) = asked.and_then(|alike| alike.take(entry.revision, entry.told)) {
             ops.insert(index, op);
         }
@@ -133,17 +134,21 @@ mod tests {
     use detcd_api::etcdserverpb::DeleteRangeRequest as Sent;
     use detcd_api::peer;
     use jepsen_like::history::{
-        Applied, Blob, DeleteRangeRequest, DeleteRangeResponse, Header, Info, InfoKind, Request,
-        Response,
+        Applied, Blob, Compare, CompareResult, CompareTarget, DeleteRangeRequest,
+        DeleteRangeResponse, Header, Info, InfoKind, Request, RequestOp, Response, TxnRequest,
     };
+    use jepsen_like::workload::convert;
     use prost::Message as _;
 
     use super::*;
 
-    /// An entry that deletes the key, reported `index` ms and 10 µs after the start.
     fn deleted(index: u64, revision: i64) -> Record {
         let request = Sent { key: "k".into(), ..Sent::default() };
-        let command = peer::command::Command::DeleteRange(request);
+        applied(index, revision, peer::command::Command::DeleteRange(request))
+    }
+
+    /// An entry that is reported `index` ms and 10 µs after the start.
+    fn applied(index: u64, revision: i64, command: peer::command::Command) -> Record {
         let command =
             peer::Command { command: Some(command), requester: None }.encode_to_vec().into();
         let observation = Observation::Applied { index, term: 1, revision, digest: 0, command };
@@ -213,6 +218,23 @@ mod tests {
         let records = [deleted(1, 2), deleted(2, 3)];
         let clients = vec![invoke(1, 500), answered(1, 1_500, 2, 1)];
         assert_eq!(attributed(&records, clients), [Some(1), Some(1)]);
+    }
+
+    #[test]
+    fn deletions_that_compare_different_revisions_are_not_equal() {
+        let guarded = |revision| {
+            let (result, target) = (CompareResult::Equal, CompareTarget::Create(revision));
+            let compare = Compare { key: "k".into(), range_end: Blob::default(), result, target };
+            let delete = DeleteRangeRequest { key: "k".into(), ..DeleteRangeRequest::default() };
+            let success = vec![RequestOp::DeleteRange(delete)];
+            TxnRequest { compare: vec![compare], success, failure: Vec::new() }
+        };
+        let call = |op, revision| {
+            let request = Request::Txn(guarded(revision));
+            Event::Invoke { time: op, op, client: op, member: 1, request }
+        };
+        let record = applied(1, 2, peer::command::Command::Txn(convert::txn(&guarded(9))));
+        assert_eq!(attributed(&[record], vec![call(1, 5), call(2, 9)]), [Some(2)]);
     }
 
     #[test]

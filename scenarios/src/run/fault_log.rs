@@ -234,7 +234,7 @@ impl FaultLog {
 
     fn fault(&self, place: Place, member: Option<usize>, text: String) -> FaultRecord {
         self.world.trace().event("fault", &[("text", text.as_str().into())]);
-        tracing::info!(target: "scenario", "{text}");
+        tracing::info!(target: "scenario", member, "{text}");
         FaultRecord { from: self.world.true_time(), to: None, place, member, outage: None, text }
     }
 

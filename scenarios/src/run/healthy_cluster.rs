@@ -14,7 +14,7 @@ use sim::cluster::Record;
 use super::findings::{Findings, seconds};
 use super::liveness::Liveness;
 use super::members::Members;
-use super::steps::{SERVING_PATIENCE, serving_put};
+use super::serving_check::{SERVING_PATIENCE, serving_put};
 use crate::plan::{ClusterPlan, Plan};
 use crate::step::Action;
 

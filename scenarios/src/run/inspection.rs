@@ -1,9 +1,9 @@
 //! Shows the state of a run at a given moment.
 //!
-//! Only the seed of a run is kept, so the inspection repeats the run up to that moment. This does not change the run:
-//! the stop is a timer in the run's own future, which no other task can observe.
+//! Only the seed of a run is kept, so the inspection repeats the run, and stops it at the last event before that moment.
+//! It cannot wait for the moment itself, because an extra timer or poll would change the following events.
 
-use std::future::poll_fn;
+use std::future::{pending, poll_fn};
 use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use detcd_node::window;
 use sim::cluster::{Cluster, Content, DiskCopy, FileSize, Status, View};
 use sim::network::NetworkOptions;
-use sim::trace::{Digest, Event};
+use sim::trace::{Digest, Event, Origin};
 use sim::{Trace, World};
 
 use super::phases::{Options, Run};
@@ -21,7 +21,7 @@ use crate::plan::Plan;
 /// The state of a run at one moment.
 #[derive(Debug, Clone)]
 pub struct Inspection {
-    /// The simulated time of the inspection: the requested time, or the end of the run if that is earlier.
+    /// The time of the inspection: the requested time, or the end of the run if that is earlier.
     pub at: Duration,
     /// The panic of a member that ended the run.
     pub panic: Option<String>,
@@ -55,8 +55,8 @@ const EVENTS_MAX: usize = 20;
 /// The number of keys listed per member.
 const KEYS_MAX: usize = 12;
 
-/// Runs a plan up to the time `at`, and inspects the member `only`, or all members if `only` is `None`. If a member
-/// panics, the run ends earlier, and `slot` contains the panic.
+/// Runs a plan up to the time `at` of its script, and inspects the member `only`, or all members if `only` is `None`.
+/// If a member panics, the run ends earlier, and `slot` contains the panic.
 ///
 /// # Panics
 ///
@@ -77,11 +77,11 @@ pub fn inspect(
         let run = Run::boot(world.clone(), plan, &options);
         let cluster = run.cluster().clone();
         {
-            // The timer for `at` is set only after all earlier events. Setting it at the start would change the run,
-            // because a pending timer affects the order in which other timers with equal deadlines fire.
             let moment = async {
-                world.trace().reaches(earlier).await;
-                world.until(at).await;
+                match earlier {
+                    Some(count) => world.trace().reaches(count).await,
+                    None => pending().await,
+                }
             };
             let (mut running, mut moment) = (pin!(run.run()), pin!(moment));
             poll_fn(|task| match running.as_mut().poll(task) {
@@ -90,7 +90,8 @@ pub fn inspect(
             })
             .await;
         }
-        let at = world.true_time();
+        let at =
+            if earlier.is_some() { at } else { world.trace().origin().elapsed(world.true_time()) };
         let digest = world.trace().digest();
         let events = world.trace().recording().events;
         let everyone = 1..=cluster.size();
@@ -114,7 +115,8 @@ pub fn inspect(
     })
 }
 
-fn events_before(plan: Plan, seed: u64, at: Duration) -> u64 {
+/// The number of events before the time `at` of the script. `None` if the run ends earlier.
+fn events_before(plan: Plan, seed: u64, at: Duration) -> Option<u64> {
     sim::run(seed, move || async move {
         let slot = Slot::default();
         slot.enter();
@@ -122,12 +124,15 @@ fn events_before(plan: Plan, seed: u64, at: Duration) -> u64 {
         let options = Options { panics: Some(slot), ..Options::default() };
         let mut running = pin!(Run::boot(world.clone(), plan, &options).run());
         // The run's monitor wakes this task often, so it needs no timer.
-        poll_fn(|task| match world.true_time() < at {
-            true => running.as_mut().poll(task).map(drop),
-            false => Poll::Ready(()),
+        let moment = poll_fn(|task| match world.trace().origin() {
+            Origin::At(origin) if world.true_time() >= origin + at => {
+                Poll::Ready(Some(origin + at))
+            }
+            Origin::At(_) | Origin::Pending => running.as_mut().poll(task).map(|_| None),
         })
-        .await;
-        world.trace().recording().events.iter().filter(|event| event.at < at).count() as u64
+        .await?;
+        Some(world.trace().recording().events.iter().filter(|event| event.at < moment).count()
+            as u64)
     })
 }
 

@@ -9,7 +9,6 @@ use jepsen_like::history::{Event, Micros, OpId};
 use reports::{Finding, Verdict};
 
 use super::Ran;
-use super::findings::seconds;
 use super::rare_states::{Reached, UNKNOWN_DID_NOT, UNKNOWN_TOOK_EFFECT};
 use crate::plan::Plan;
 use crate::step::{Action, StepKind};
@@ -146,22 +145,34 @@ fn is_random(plan: &Plan) -> bool {
     plan.name == swarm::NAME
 }
 
-/// Describes each kind of fault that should have affected a member but did not.
+/// Describes each kind of step that did not do what the plan says.
 fn idle<'a>(plan: &'a Plan, ran: &'a Ran) -> impl Iterator<Item = String> + 'a {
-    let hurting = plan.steps.iter().map(|step| &step.action).filter(|action| action.hurts());
-    let kinds: BTreeSet<StepKind> = hurting.map(Action::kind).collect();
-    // A random plan may skip a kind of fault if the reason was recorded. In a script, each kind must take effect.
-    let may_be_spared = is_random(plan);
-    kinds.into_iter().filter_map(move |kind| {
-        let reasons = ran.spared.get(&kind);
-        if ran.struck.contains_key(&kind) || (may_be_spared && reasons.is_some()) {
-            return None;
-        }
-        let reasons = reasons.into_iter().flatten().map(|(reason, _)| reason.as_str());
-        let reasons: Vec<&str> = reasons.collect();
+    let actions = plan.steps.iter().map(|step| &step.action);
+    let kinds: BTreeSet<StepKind> =
+        actions.filter(|action| is_idle(action, plan, ran)).map(Action::kind).collect();
+    kinds.into_iter().map(|kind| {
+        let reasons = ran.spared.get(&kind).into_iter().flatten();
+        let reasons: Vec<&str> = reasons.map(|(reason, _)| reason.as_str()).collect();
         let why = if reasons.is_empty() { "reason unknown" } else { &reasons.join("; ") };
-        Some(format!("too little happened: `{kind}` had no effect: {why}"))
+        format!("too little happened: `{kind}` had no effect: {why}")
     })
+}
+
+fn is_idle(action: &Action, plan: &Plan, ran: &Ran) -> bool {
+    let kind = action.kind();
+    let has_struck = ran.struck.contains_key(&kind);
+    match action {
+        // A random plan may skip any step, but the reason for a skipped fault must be known.
+        _ if is_random(plan) => action.hurts() && !has_struck && !ran.spared.contains_key(&kind),
+        _ if ran.unmatched.contains(&kind) => true,
+        _ if action.hurts() => !has_struck,
+        // After a fault, it may depend on the seed whether a member is down.
+        Action::Restart(_) => {
+            ran.spared.contains_key(&kind) && !plan.steps.iter().any(|step| step.action.hurts())
+        }
+        // A script may expect the refusal of a request, so sending the request is enough.
+        _ => action.is_told_later() && !has_struck && !ran.attempted.contains(&kind),
+    }
 }
 
 /// Steps that were not executed, with the reasons.
@@ -171,7 +182,7 @@ fn spared(ran: &Ran) -> impl Iterator<Item = (String, String)> {
             .iter()
             .map(|(reason, times)| format!("{reason} ({})", reports::grouped(*times)))
             .collect();
-        (format!("skipped: {kind}"), words.join("; "))
+        (format!("did nothing: {kind}"), words.join("; "))
     })
 }
 
@@ -206,6 +217,5 @@ fn statistics(ran: &Ran, report: &Report) -> Vec<(String, String)> {
         report.verdicts.iter().map(|(name, verdict)| (format!("checker {name}"), word(verdict)));
     let stopped =
         ran.stopped.iter().map(|by| ("ended early by".to_owned(), by.guarantee.to_owned()));
-    let start = ran.script_start.map(|at| ("the script starts at".to_owned(), seconds(at)));
-    numbers.into_iter().chain(start).chain(verdicts).chain(stopped).chain(spared(ran)).collect()
+    numbers.into_iter().chain(verdicts).chain(stopped).chain(spared(ran)).collect()
 }

@@ -12,7 +12,7 @@ use super::findings::{Findings, seconds};
 use super::members::Members;
 use super::membership_changes::Changes;
 use super::recoverable;
-use super::steps::serving_put;
+use super::serving_check::serving_put;
 use crate::plan::Plan;
 use crate::workload::{Operator, Progress, Session, StopSign};
 
@@ -61,7 +61,7 @@ impl Liveness {
         hurry.raise();
         let deadline =
             self.step_deadline() + plan.cluster.speeds.slack() * self.awaited_writes(progress);
-        self.watches(progress, deadline).await;
+        self.watches(progress, deadline, plan.cluster.speeds.bandwidth.is_some()).await;
         self.final_reads().await;
         // Members with damaged disks need not serve, but they must replicate the log while they run.
         let running = || self.members.all().filter(|member| self.members.is_up(*member)).collect();
@@ -193,12 +193,24 @@ impl Liveness {
     /// A watch without events learns its position only from progress notifications. The store sends no notifications on
     /// a stream that has a watch for a future revision (G50). Therefore, this function slowly writes keys to create new
     /// revisions.
-    async fn watches(&mut self, progress: &Progress, deadline: Duration) -> Option<()> {
+    ///
+    /// With `has_thin_links`, the backlog may need any time, so the time limit starts again whenever the backlog shrinks.
+    async fn watches(
+        &mut self,
+        progress: &Progress,
+        mut deadline: Duration,
+        has_thin_links: bool,
+    ) -> Option<()> {
+        let mut least_backlog = i64::MAX;
         let mut next_write = self.world.true_time() + WRITE_INTERVAL;
         let newest = self.session.recorder().knowledge(|knowledge| knowledge.revision);
         loop {
             let behind = progress.behind(newest);
             let Some((watch, next)) = behind.first() else { return Some(()) };
+            let backlog = behind.iter().map(|(_, next)| newest + 1 - next).sum();
+            if has_thin_links && backlog < least_backlog {
+                (least_backlog, deadline) = (backlog, deadline.max(self.step_deadline()));
+            }
             if self.world.true_time() >= deadline {
                 let count = behind.len();
                 let text = format!(

@@ -36,6 +36,7 @@ impl Steps {
         for member in members {
             let mut operator = Caretaker { session: desk.session(), member };
             let members = self.members.clone();
+            members.steps.note_attempt(upkeep);
             drop(SimRuntime::spawn(async move {
                 let is_done = match upkeep {
                     Upkeep::Defragment => operator.defragment().await,

@@ -16,10 +16,11 @@ use sim::cluster::Newcomer;
 use sim::random::Stream;
 use sim::{SimRuntime, World};
 
-use super::findings::{Findings, seconds};
+use super::findings::Findings;
 use super::members::Members;
 use super::quorum;
 use super::roster;
+use super::script_time::moment;
 use crate::dice::Dice;
 use crate::step::MembershipChangeKind;
 use crate::workload::{Ask, Asked, Operator, StopSign};
@@ -225,6 +226,9 @@ impl Working {
             return;
         }
         tracing::info!(target: "scenario", ?order, "membership change started");
+        self.changes.members.steps.note_attempt(order.kind());
+        let is_needless =
+            self.changes.members.leader().is_some_and(|leader| *order == Order::MoveLeader(leader));
         let end = match order {
             Order::Add { newcomer, is_learner } => self.add(newcomer, *is_learner).await,
             Order::Remove(member) => self.remove(*member).await,
@@ -237,6 +241,10 @@ impl Working {
         let members = &self.changes.members;
         if end == Some(End::Done) {
             members.roster.count_change();
+        }
+        if is_needless {
+            members.steps.count_skipped(order.kind(), "the member was already the leader");
+        } else if end == Some(End::Done) {
             members.steps.count_executed(order.kind());
         } else {
             members
@@ -338,7 +346,7 @@ impl Working {
                         let text = format!(
                             "member {leader} acknowledged a leadership transfer requested at {}, \
                              but member {member} did not become leader",
-                            seconds(asked_at)
+                            moment(&self.changes.world, asked_at)
                         );
                         self.changes.findings.add("move-leader", text);
                     }

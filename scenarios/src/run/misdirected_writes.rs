@@ -22,7 +22,6 @@ use sim::disk::{Aim, Astray};
 use super::allowed_stops::FOREVER;
 use super::data_corruption::LOG;
 use super::fault_log::{FaultId, Place};
-use super::findings::seconds;
 use super::members::Members;
 use super::quorum;
 use crate::step::MachineFaultKind;
@@ -123,10 +122,9 @@ fn forbidden_starts(
     };
     let told = |record: &Record| {
         let message = format!(
-            "member {} started at {}, although a misdirected write left a gap in its log and later durable data \
+            "member {} started, although a misdirected write left a gap in its log and later durable data \
              makes the gap detectable",
-            record.member,
-            seconds(record.time)
+            record.member
         );
         (record.time, message)
     };
@@ -210,7 +208,7 @@ mod tests {
         let found = forbidden_starts(&BTreeSet::from([(2, 1)]), &records);
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].0, Duration::from_secs(3));
-        assert!(found[0].1.starts_with("member 2 started at 3.000 s, "), "{found:?}");
+        assert!(found[0].1.starts_with("member 2 started, although"), "{found:?}");
         assert!(forbidden_starts(&BTreeSet::new(), &records).is_empty());
     }
 

@@ -5,8 +5,8 @@
 
 use sim::Panic;
 
-use super::findings::seconds;
 use super::members::Members;
+use super::script_time::moment;
 use crate::panics::{Judged, is_of_harness, is_of_member};
 
 /// Classifies a panic by the location in its message.
@@ -16,7 +16,7 @@ pub(super) fn judge(panic: &Panic, members: &Members) -> Judged {
     let who = member.map_or(machine.clone(), |member| format!("member {member}"));
     Judged {
         is_finding: is_of_member(message) || (member.is_some() && !is_of_harness(message)),
-        message: format!("{who} panicked at {}: {message}", seconds(*at)),
+        message: format!("{who} panicked at {}: {message}", moment(&members.world, *at)),
     }
 }
 
@@ -36,6 +36,7 @@ mod tests {
     use sim::{SimRuntime, Trace, World};
 
     use crate::panics::{Judged, MEMBER_PANIC, Slot};
+    use crate::run::findings::seconds;
     use crate::run::phases::{Options, Ran, Run};
     use crate::script;
 
@@ -77,7 +78,8 @@ mod tests {
         let ran = ran.expect("the run returns a result");
         let [finding] = &ran.findings[..] else { panic!("{:?}", ran.findings) };
         assert_eq!(finding.checker, MEMBER_PANIC);
-        assert!(finding.message.starts_with("member 2 panicked at 1."), "{finding:?}");
+        let expected = format!("member 2 panicked at {}: ", seconds(ran.simulated));
+        assert!(finding.message.starts_with(&expected), "{finding:?}");
         assert!(finding.message.contains("bytes.rs:"), "the location is missing: {finding:?}");
         assert!(ran.simulated < Duration::from_millis(1_100), "the panic ends the run at once");
         assert!(ran.is_cut_off && ran.counts.acknowledged > 0, "earlier operations are kept");

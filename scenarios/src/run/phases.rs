@@ -11,7 +11,7 @@ use jepsen_like::history::{AlarmKind, Event, History, LeaseChange, UpkeepLine, U
 use openraft_rt::AsyncRuntime;
 use reports::{Counts, Finding};
 use sim::network::NetworkOptions;
-use sim::trace::{Digest, Recording};
+use sim::trace::{Digest, Origin, Recording};
 use sim::{SimRuntime, Trace, World};
 
 use super::allowed_stops::is_full_disk;
@@ -31,19 +31,19 @@ use super::monitor::Monitor;
 use super::panic_verdict;
 use super::quorum_recovery;
 use super::rare_states::{self, Reached};
+use super::script_time::{self, moment};
 use super::selection::Selector;
-use super::shared::Shared;
 use super::step_counts::{Spared, Struck};
 use super::steps::Steps;
 use crate::dice::Dice;
 use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
 use crate::plan::Plan;
-use crate::step::Action;
+use crate::step::{Action, StepKind};
 use crate::workload::{
     Crew, Machine, Operator, Progress, Recorder, Session, StopSign, Tasks, Version, restore_saved,
     set_up,
 };
-use sim::cluster::{Cluster, Status};
+use sim::cluster::{Cluster, Record, Status};
 
 /// The time limit for the first election and for recovery, in election timeouts. On slow machines, each timeout is
 /// extended by the duration of a slow request.
@@ -64,10 +64,12 @@ pub struct Options {
     /// Where to store panics. If set, a member's panic becomes a finding and ends the run early. If `None`, the panic
     /// aborts the run and is printed to standard error.
     pub panics: Option<Slot>,
-    /// From this time on, read responses are recorded with a falsified `count`, to test the checkers.
+    /// From this true time on, read responses are recorded with a falsified `count`, to test the checkers.
     pub falsified_from: Option<Duration>,
 }
 
+/// The results of a run. Its times count from the start of the script, or from the start of the members if the run
+/// ended earlier.
 #[derive(Debug, Clone)]
 pub struct Ran {
     /// The reports of clients and members.
@@ -76,19 +78,21 @@ pub struct Ran {
     pub digest: Digest,
     /// The events, if they were kept.
     pub recording: Recording,
-    /// True simulated time from start to end.
+    /// The time at which the run ended.
     pub simulated: Duration,
-    /// The time from which the steps count. `None` if the run ended earlier.
-    pub script_start: Option<Duration>,
     /// How often each kind of step was executed.
     pub struck: Struck,
     /// Steps that were not executed, with the reasons.
     pub spared: Spared,
+    /// The kinds of steps whose requests were sent, with or without success.
+    pub attempted: BTreeSet<StepKind>,
+    /// The kinds of steps that selected no member at least once.
+    pub unmatched: BTreeSet<StepKind>,
     /// How often each rare state was reached and each disk call had a fault.
     pub reached: Reached,
     /// The members' disk calls.
     pub calls: Calls,
-    /// The violation that ended the run early.
+    /// The violation that ended the run early. It has true times; the checkers find it again in the history.
     pub stopped: Option<Violation>,
     /// Whether a member's panic ended the run at once. Rules about the end of a run do not apply then.
     pub is_cut_off: bool,
@@ -126,7 +130,6 @@ pub struct Run {
     changes: Changes,
     pub recorder: Recorder,
     findings: Findings,
-    script_start: Shared<Option<Duration>>,
     panics: Option<Slot>,
 }
 
@@ -139,6 +142,7 @@ impl Run {
         if plan.cluster.overwrites > 0 {
             world.measure_memory();
         }
+        world.trace().set_origin(Origin::Pending);
         let members = Members::boot(&world, &plan.cluster);
         let recorder = {
             let clock = world.clone();
@@ -153,16 +157,7 @@ impl Run {
         let findings = Findings::new(world.clone());
         let changes = Changes::new(world.clone(), members.clone(), findings.clone());
         let panics = options.panics.clone();
-        Self {
-            world,
-            plan,
-            members,
-            changes,
-            recorder,
-            findings,
-            script_start: Shared::default(),
-            panics,
-        }
+        Self { world, plan, members, changes, recorder, findings, panics }
     }
 
     pub fn cluster(&self) -> &Cluster {
@@ -320,7 +315,7 @@ impl Run {
     }
 
     pub fn steps(&self) -> Steps {
-        *self.script_start.lock() = Some(self.world.true_time());
+        self.world.trace().set_origin(Origin::At(self.world.true_time()));
         tracing::info!(target: "scenario", "the script starts");
         let (crew, machine) = (self.crew(), self.machine("script"));
         let actions = || self.plan.steps.iter().map(|step| &step.action);
@@ -362,10 +357,10 @@ impl Run {
         }
     }
 
-    pub fn finish(self, stopped: Option<Violation>) -> Ran {
-        let records = self.members.records();
+    /// Adds a finding for each member that stopped without a fault of its disk. Returns the number of other stops.
+    fn judge_stops(&self, records: &[Record]) -> u64 {
         let mut excused_stops = 0;
-        for record in &records {
+        for record in records {
             let Observation::Failed { reason } = &record.observation else { continue };
             if self.members.allowed_stops.lock().take(record.member, record.time)
                 || is_full_disk(reason)
@@ -375,11 +370,17 @@ impl Run {
                 let message = format!(
                     "member {} stopped by itself at {}, although its disk had no fault: {reason}",
                     record.member,
-                    seconds(record.time)
+                    moment(&self.world, record.time)
                 );
                 self.findings.add_at(record.time, "member failure", message);
             }
         }
+        excused_stops
+    }
+
+    pub fn finish(self, stopped: Option<Violation>) -> Ran {
+        let records = self.members.records();
+        let excused_stops = self.judge_stops(&records);
         for (at, message) in misdirected_writes::undetected(&self.members) {
             self.findings.add_at(at, "undetected damage", message);
         }
@@ -411,9 +412,11 @@ impl Run {
         let findings = self.findings.list();
         let mut reached = rare_states::look(&records, &faults, &events);
         reached.extend(fault_sites::injected_faults(&self.members));
-        Ran {
+        let ran = Ran {
             struck: self.members.steps.struck(),
             spared: self.members.steps.spared(),
+            attempted: self.members.steps.attempted(),
+            unmatched: self.members.steps.unmatched(),
             reached,
             calls: fault_sites::calls(&self.members),
             history: History::from(events),
@@ -421,7 +424,6 @@ impl Run {
             digest: self.world.trace().digest(),
             recording: self.world.trace().recording(),
             simulated: self.world.true_time(),
-            script_start: *self.script_start.lock(),
             stopped,
             is_cut_off: false,
             findings,
@@ -430,7 +432,8 @@ impl Run {
             members: (1..=self.cluster().size())
                 .map(|member| self.members.status(member))
                 .collect(),
-        }
+        };
+        script_time::count_from(self.world.trace().origin(), ran)
     }
 }
 

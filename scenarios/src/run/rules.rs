@@ -3,7 +3,7 @@
 /// The rule that findings of `checker` violate. `None` for the history checkers, which state their own rules.
 pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
     Some(match checker {
-        "availability" => "A member that `check serves` selects acknowledges a write in time.",
+        "availability" => "A member that `check serves` selects answers a request in time.",
         "bounded growth" => "An idle member keeps no surplus log entries, watch events or leases.",
         "growth" => {
             "A healed cluster overwrites the same keys without growing in memory or on disk."

@@ -47,7 +47,7 @@ impl Selector {
             self.singled_out.lock().extend(&meant);
         }
         if meant.is_empty() {
-            self.members.steps.skip_current(format!("no member matched `{who}`"));
+            self.members.steps.skip_unmatched(who);
         }
         meant
     }

@@ -1,10 +1,10 @@
 //! Counts the executed and the skipped steps of a run by kind, and records why steps were skipped.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::fault_log::FaultLog;
 use super::shared::Shared;
-use crate::step::{Action, StepKind};
+use crate::step::{Action, StepKind, Who};
 
 /// How often each kind of step was executed.
 pub type Struck = BTreeMap<StepKind, u64>;
@@ -22,6 +22,10 @@ pub(super) struct StepCounts {
 struct Counts {
     struck: Struck,
     spared: Spared,
+    attempted: BTreeSet<StepKind>,
+    unmatched: BTreeSet<StepKind>,
+    /// Whether a selection of the current step matched no member.
+    is_unmatched: bool,
     /// The reason why the current step has had no effect, if known.
     reason: Option<String>,
 }
@@ -38,6 +42,19 @@ impl StepCounts {
 
     pub(super) fn spared(&self) -> Spared {
         self.counts.lock().spared.clone()
+    }
+
+    pub(super) fn attempted(&self) -> BTreeSet<StepKind> {
+        self.counts.lock().attempted.clone()
+    }
+
+    pub(super) fn unmatched(&self) -> BTreeSet<StepKind> {
+        self.counts.lock().unmatched.clone()
+    }
+
+    /// Notes that a step's request is being sent.
+    pub(super) fn note_attempt(&self, kind: impl Into<StepKind>) {
+        self.counts.lock().attempted.insert(kind.into());
     }
 
     pub(super) fn count_executed(&self, kind: impl Into<StepKind>) {
@@ -57,9 +74,15 @@ impl StepCounts {
         self.counts.lock().reason = Some(reason);
     }
 
+    pub(super) fn skip_unmatched(&self, who: &Who) {
+        self.counts.lock().is_unmatched = true;
+        self.skip_current(format!("no member matched `{who}`"));
+    }
+
     /// Clears the previous step's skip reason. Call this before each step.
     pub(super) fn begin_step(&self) {
-        self.counts.lock().reason = None;
+        let mut counts = self.counts.lock();
+        (counts.reason, counts.is_unmatched) = (None, false);
     }
 
     /// Counts the step as executed or skipped. Call this after each step. `has_hit` says whether the step injected a
@@ -69,6 +92,9 @@ impl StepCounts {
             return;
         }
         let (kind, reason) = (action.kind(), self.counts.lock().reason.take());
+        if !has_hit && self.counts.lock().is_unmatched {
+            self.counts.lock().unmatched.insert(kind);
+        }
         match reason {
             _ if has_hit => self.count_executed(kind),
             Some(reason) => self.count_skipped(kind, &reason),
@@ -84,13 +110,17 @@ impl StepCounts {
 mod tests {
     use std::time::Duration;
 
-    use crate::run::{Options, Place, Ran, simulate};
+    use crate::plan::Plan;
+    use crate::run::{Options, Place, Ran, judge, simulate};
     use crate::script::parse;
 
-    fn ran(steps: &str) -> Ran {
+    fn plan(steps: &str) -> Plan {
         let text = format!("# A test.\nmembers 3\nclients 3\nduration 4s\n{steps}\n");
-        let plan = parse("test", &text).unwrap_or_else(|error| panic!("{error}"));
-        simulate(&plan, 7, &Options::default())
+        parse("test", &text).unwrap_or_else(|error| panic!("{error}"))
+    }
+
+    fn ran(steps: &str) -> Ran {
+        simulate(&plan(steps), 7, &Options::default())
     }
 
     #[test]
@@ -108,12 +138,6 @@ mod tests {
         assert!(cured > Duration::from_secs(1) && cured < Duration::from_secs(30), "{cured:?}");
         assert!(ran.reached.contains_key("an operation was answered under a network fault"));
         assert_eq!((ran.struck["delay"], ran.struck["bandwidth"]), (1, 1));
-    }
-
-    #[test]
-    fn step_times_count_from_the_reported_start_of_the_script() {
-        let ran = ran("at 1s kill 1");
-        assert_eq!((ran.faults[0].from - ran.script_start.unwrap()).as_millis(), 1_000);
     }
 
     #[test]
@@ -149,6 +173,38 @@ mod tests {
         let ran = ran("at 1s promote 2");
         assert_eq!(ran.spared["promote"]["member 2 was not a learner"], 1);
         assert_eq!((ran.struck.get("promote"), ran.counts.changes), (None, 0));
+    }
+
+    fn doubts(steps: &str) -> Vec<String> {
+        let findings = judge(&plan(steps), &ran(steps)).findings;
+        findings.iter().map(|it| it.message.replace("too little happened: ", "")).collect()
+    }
+
+    #[test]
+    fn a_script_is_inconclusive_if_it_never_sends_one_of_its_requests() {
+        let steps = "at 1s promote 2\nat 2s kill 3\nat 2s defragment 3";
+        assert_eq!(doubts(steps), ["`promote` had no effect: member 2 was not a learner"]);
+    }
+
+    #[test]
+    fn a_script_is_inconclusive_if_one_of_its_steps_matches_no_member() {
+        let steps = "at 1s kill 1\nat 2s kill learner";
+        assert_eq!(doubts(steps), ["`kill` had no effect: no member matched `learner`"]);
+    }
+
+    #[test]
+    fn a_script_without_faults_is_inconclusive_if_it_restarts_a_member() {
+        assert_eq!(
+            doubts("at 1s restart 1"),
+            ["`restart` had no effect: no selected member was down"]
+        );
+    }
+
+    #[test]
+    fn moving_the_leadership_to_the_leader_does_nothing() {
+        let ran = ran("at 1s move-leader leader");
+        assert_eq!(ran.spared["move-leader"]["the member was already the leader"], 1);
+        assert_eq!(ran.struck.get("move-leader"), None);
     }
 
     #[test]

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use jepsen_like::history::{CompactRequest, PutRequest, Request};
+use jepsen_like::history::{CompactRequest, Request};
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
 
-use super::findings::{Findings, seconds};
+use super::findings::Findings;
 use super::healing;
 use super::healthy_cluster::{self, may_depose, settling_time};
 use super::maintenance::Desk;
@@ -16,11 +16,8 @@ use super::schedule::{Moment, moments};
 use super::selection::Selector;
 use crate::dice::Dice;
 use crate::plan::Plan;
-use crate::step::{Action, GRANTERS, OtherKind, PROBES, Who};
+use crate::step::{Action, GRANTERS, OtherKind, Who};
 use crate::workload::{Session, StopSign, burst, grant_many};
-
-/// The timeout of a write in a healthy cluster of fast machines.
-pub(super) const SERVING_PATIENCE: Duration = Duration::from_millis(500);
 
 pub struct Steps {
     pub(super) world: World,
@@ -86,7 +83,9 @@ impl Steps {
                     self.selector.remember(name, *member);
                 }
             }
-            Action::Serves { via, within } => self.serves(via.as_ref(), *within, dice).await,
+            Action::Serves { probe, via, within } => {
+                self.serves(*probe, via.as_ref(), *within, dice).await
+            }
         }
     }
 
@@ -108,6 +107,7 @@ impl Steps {
             let recorder = session.recorder().clone();
             let members = self.members.clone();
             let member = members.leader().unwrap_or(1);
+            members.steps.note_attempt(OtherKind::Compact);
             drop(SimRuntime::spawn(async move {
                 let request = Request::Compact(CompactRequest { revision, physical: false });
                 let patience = Duration::from_secs(2);
@@ -149,78 +149,4 @@ impl Steps {
             }));
         }
     }
-
-    /// Starts a background check that a write is acknowledged within the time `within`.
-    async fn serves(&mut self, via: Option<&Who>, within: Duration, dice: &mut Dice) {
-        let (via, named) = match via {
-            Some(who) => (self.selector.resolve(who, dice).await, format!("`{who}`")),
-            None => (self.members.all().collect(), "any member".to_owned()),
-        };
-        if via.is_empty() {
-            let now = self.world.true_time();
-            let message = format!(
-                "the script expects a write through {named} to succeed at {}, \
-                 but no member matched this selection",
-                seconds(now)
-            );
-            self.findings.add("availability", message);
-            return;
-        }
-        let (start, served) = (self.world.true_time(), StopSign::default());
-        let deadline = start + within;
-        // The members are tried in parallel, so that an unreachable member does not use up the time of the others.
-        for (member, number) in
-            via.iter().flat_map(|member| (0..PROBES).map(move |number| (member, number)))
-        {
-            let session = self.sessions.pop().expect("the check has a session for each probe");
-            let probing = probe(self.world.clone(), session, *member, deadline, served.clone());
-            drop(SimRuntime::spawn(async move {
-                SimRuntime::sleep(within * u32::from(number) / u32::from(PROBES)).await;
-                probing.await;
-            }));
-        }
-        let findings = self.findings.clone();
-        drop(SimRuntime::spawn(async move {
-            SimRuntime::sleep(within).await;
-            if served.is_raised() {
-                return;
-            }
-            let message = format!(
-                "none of the members {via:?} acknowledged a write between {} and {}, \
-                 although the script expects the cluster to be available",
-                seconds(start),
-                seconds(deadline)
-            );
-            findings.add_since(start, "availability", message);
-        }));
-    }
-}
-
-/// Writes through `member` until `served` is raised or the deadline passes. An acknowledged write raises `served`.
-async fn probe(
-    world: World,
-    mut session: Session,
-    member: usize,
-    deadline: Duration,
-    served: StopSign,
-) {
-    while !served.is_raised() && world.true_time() < deadline {
-        let put = serving_put(&session);
-        if session.call(member, put, SERVING_PATIENCE).await.is_some() {
-            served.raise();
-            return;
-        }
-        SimRuntime::sleep(Duration::from_millis(50)).await;
-    }
-}
-
-/// A write that checks whether the cluster serves.
-pub(super) fn serving_put(session: &Session) -> Request {
-    let op = session.recorder().new_op();
-    let value = format!("serving {op}");
-    Request::Put(PutRequest {
-        key: "serving".into(),
-        value: value.as_str().into(),
-        ..PutRequest::default()
-    })
 }

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::error::ParseError;
+use super::error::{ParseError, suggestion};
 use crate::span::Span;
 
 /// The maximum duration in a script. A longer run would not be useful, because its whole history is kept in memory
@@ -19,6 +19,8 @@ const TURN_MIN: Duration = Duration::from_millis(1);
 pub struct Cursor<'a> {
     line: usize,
     words: std::iter::Peekable<std::vec::IntoIter<&'a str>>,
+    /// The optional words that could have come next. An error suggests the most similar one.
+    offered: Vec<String>,
 }
 
 impl<'a> Cursor<'a> {
@@ -26,7 +28,7 @@ impl<'a> Cursor<'a> {
     pub fn new(line: usize, text: &'a str) -> Self {
         let text = text.split_once('#').map_or(text, |(before, _)| before);
         let words: Vec<&str> = text.split_whitespace().flat_map(split_braces).collect();
-        Self { line, words: words.into_iter().peekable() }
+        Self { line, words: words.into_iter().peekable(), offered: Vec::new() }
     }
 
     pub fn error<T>(&self, reason: impl Into<String>) -> Result<T, ParseError> {
@@ -44,28 +46,44 @@ impl<'a> Cursor<'a> {
 
     pub fn word(&mut self, wanted: &str) -> Result<&'a str, ParseError> {
         match self.words.next() {
-            Some(word) => Ok(word),
+            Some(word) => {
+                self.offered.clear();
+                Ok(word)
+            }
             None => self.error(format!("expected {wanted} at the end of the line")),
         }
     }
 
     /// Reads the next word, which must be `wanted`.
     pub(crate) fn expect(&mut self, wanted: &str) -> Result<(), ParseError> {
+        let meant = self.suggestion();
         match self.word(&format!("`{wanted}`"))? {
             word if word == wanted => Ok(()),
-            word => self.error(format!("expected `{wanted}`, found `{word}`")),
+            word => self.error(format!("expected `{wanted}`, found `{word}`{meant}")),
         }
     }
 
     /// Reads the next word if it is `wanted`, and returns whether it was.
     pub fn take(&mut self, wanted: &str) -> bool {
-        self.words.next_if(|word| *word == wanted).is_some()
+        let is_taken = self.words.next_if(|word| *word == wanted).is_some();
+        match is_taken {
+            true => self.offered.clear(),
+            false => self.offered.push(wanted.to_owned()),
+        }
+        is_taken
+    }
+
+    /// A "did you mean" suffix, if the next word is similar to one that [`Self::take`] has just looked for.
+    pub(crate) fn suggestion(&mut self) -> String {
+        let word = self.peek().unwrap_or_default();
+        suggestion(word, self.offered.iter().map(String::as_str))
     }
 
     pub fn end(&mut self) -> Result<(), ParseError> {
+        let meant = self.suggestion();
         match self.words.next() {
             None => Ok(()),
-            Some(word) => self.error(format!("unexpected `{word}`")),
+            Some(word) => self.error(format!("unexpected `{word}`{meant}")),
         }
     }
 

@@ -8,7 +8,7 @@ use super::error::{ParseError, ParseErrors, suggestion};
 use super::settings::REQUEST_BYTES_MAX;
 use crate::plan::{ClusterPlan, Counter, Floor, Plan, Workload};
 use crate::step::{
-    Action, LinkFault, MachineFault, MembershipChange, OtherKind, Reload, Step, StepKind,
+    Action, LinkFault, MachineFault, MembershipChange, OtherKind, Probe, Reload, Step, StepKind,
 };
 
 /// The maximum number of requests or leases that one step may create. The run's history keeps all of them in memory.
@@ -43,18 +43,20 @@ pub fn parse(name: &str, text: &str) -> Result<Plan, ParseErrors> {
         settings: BTreeMap::new(),
         lines: Vec::new(),
     };
-    let mut errors = Vec::new();
+    let (mut errors, mut are_settings_valid) = (Vec::new(), true);
     for (index, line) in text.lines().enumerate() {
         let mut cursor = Cursor::new(index + 1, line);
-        if cursor.peek().is_some() {
-            errors.extend(parser.line(&mut cursor).and_then(|()| cursor.end()).err());
+        if let Some(first) = cursor.peek()
+            && let Err(error) = parser.line(&mut cursor).and_then(|()| cursor.end())
+        {
+            are_settings_valid &= matches!(first, "at" | "check");
+            errors.push(error);
         }
     }
-    // Runs the consistency checks only if all lines parsed. An invalid line leaves its setting at the default, which
-    // could cause misleading errors.
-    if errors.is_empty() {
-        let checks =
-            [Parser::check_timing, Parser::check_clocks, Parser::check_speeds, Parser::check_steps];
+    // An invalid setting keeps its default, so the consistency checks could report misleading errors.
+    if are_settings_valid {
+        let checks = [Parser::check_timing, Parser::check_clocks, Parser::check_speeds];
+        errors.extend(parser.late_steps());
         errors.extend(checks.iter().filter_map(|check| check(&parser).err()));
     }
     if parser.plan.about.is_empty() {
@@ -108,13 +110,11 @@ impl Parser {
 
     fn step(&mut self, line: &mut Cursor<'_>) -> Parsed<()> {
         let at = line.moment()?;
-        if self.plan.steps.last().is_some_and(|last| last.at.start() > at.start()) {
-            return line.error("this step is earlier than the one before it");
-        }
+        let is_early = self.plan.steps.last().is_some_and(|last| last.at.start() > at.start());
         let action = self.action(line)?;
         self.plan.steps.push(Step { at, action });
         self.lines.push(line.number_in_text());
-        Ok(())
+        if is_early { line.error("this step is earlier than the one before it") } else { Ok(()) }
     }
 
     fn action(&mut self, line: &mut Cursor<'_>) -> Parsed<Action> {
@@ -179,9 +179,10 @@ impl Parser {
 
     fn serves(&self, line: &mut Cursor<'_>) -> Parsed<Action> {
         line.expect("serves")?;
+        let probe = if line.take("reads") { Probe::Read } else { Probe::Write };
         let via = if line.take("through") { Some(self.who(line)?) } else { None };
         line.expect("within")?;
-        Ok(Action::Serves { via, within: line.duration()? })
+        Ok(Action::Serves { probe, via, within: line.duration()? })
     }
 }
 

@@ -40,7 +40,10 @@ impl Parser {
             (_, Some(amount), _) => Who::Several(*amount, pool("s", line)?),
             (.., Ok(first)) => self.listed(first, arguments, line)?,
             _ => {
-                let known = WORDS.into_iter().chain(self.names.iter().map(String::as_str));
+                let known = WORDS
+                    .into_iter()
+                    .chain(Amount::ALL.iter().map(|amount| amount.name()))
+                    .chain(self.names.iter().map(String::as_str));
                 return line.error(format!("`{word}` is not a member{}", suggestion(word, known)));
             }
         })
@@ -83,20 +86,14 @@ impl Parser {
     }
 
     pub(crate) fn split(&self, line: &mut Cursor<'_>) -> Parsed<Split> {
-        match line.peek() {
-            Some("minority") => {
-                line.expect("minority")?;
-                Ok(Split::MinorityWith(self.one(line)?))
-            }
-            Some("majority") => {
-                line.expect("majority")?;
-                Ok(Split::MajorityWith(self.one(line)?))
-            }
-            Some("ring") => {
-                line.expect("ring")?;
-                Ok(Split::Ring)
-            }
-            _ => self.groups(line),
+        if line.take("minority") {
+            Ok(Split::MinorityWith(self.one(line)?))
+        } else if line.take("majority") {
+            Ok(Split::MajorityWith(self.one(line)?))
+        } else if line.take("ring") {
+            Ok(Split::Ring)
+        } else {
+            self.groups(line)
         }
     }
 
@@ -116,7 +113,10 @@ impl Parser {
             groups.push(group);
         }
         if groups.len() < 2 || groups.iter().any(BTreeSet::is_empty) {
-            return line.error("a partition has two groups or more, such as {1} {2 3}");
+            let meant = line.suggestion();
+            return line.error(format!(
+                "a partition has two groups or more, such as {{1}} {{2 3}}{meant}"
+            ));
         }
         // The groups must list every member, unless an earlier step adds members.
         let is_fixed = self.numbers() == self.plan.cluster.members;
@@ -140,6 +140,9 @@ impl Parser {
 fn pool(ending: &str, line: &mut Cursor<'_>) -> Parsed<Pool> {
     match Pool::ALL.iter().find(|pool| line.take(&format!("{}{ending}", pool.name()))) {
         Some(pool) => Ok(*pool),
-        None => line.error(format!("expected `follower{ending}` or `member{ending}`")),
+        None => {
+            let meant = line.suggestion();
+            line.error(format!("expected `follower{ending}` or `member{ending}`{meant}"))
+        }
     }
 }

@@ -163,14 +163,15 @@ impl Parser {
         !self.plan.cluster.clock_offsets.is_zero()
     }
 
-    /// Checks that no step comes after the duration of the run, because everything is healed then.
-    pub(super) fn check_steps(&self) -> Parsed<()> {
+    /// An error for each step after the duration of the run, because everything is healed then.
+    pub(super) fn late_steps(&self) -> impl Iterator<Item = ParseError> {
         let duration = self.plan.duration;
-        let late = self.plan.steps.iter().position(|step| *step.at.end() > duration);
-        let Some(late) = late else { return Ok(()) };
-        let at = Span(*self.plan.steps[late].at.end());
-        let reason = format!("this step at {at} is later than the duration of {}", Span(duration));
-        Err(ParseError { line: self.lines[late], reason })
+        let steps = self.plan.steps.iter().zip(&self.lines);
+        steps.filter(move |(step, _)| *step.at.end() > duration).map(move |(step, line)| {
+            let (at, duration) = (Span(*step.at.end()), Span(duration));
+            let reason = format!("this step at {at} is later than the duration of {duration}");
+            ParseError { line: *line, reason }
+        })
     }
 }
 
@@ -192,8 +193,9 @@ fn named_mix(line: &mut Cursor<'_>) -> Parsed<Mix> {
     match Mix::NAMED.into_iter().find(|(known, _)| *known == name) {
         Some((_, mix)) => Ok(mix),
         None => {
-            let known = Mix::NAMED.map(|(name, _)| name).join(", ");
-            line.error(format!("`{name}` is not a workload: {known}"))
+            let known = Mix::NAMED.map(|(name, _)| name);
+            let meant = suggestion(name, known);
+            line.error(format!("`{name}` is not a workload: {}{meant}", known.join(", ")))
         }
     }
 }

@@ -371,6 +371,40 @@ fn all_errors_are_reported_with_the_nearest_words() {
 }
 
 #[test]
+fn a_typo_in_any_place_gets_a_suggestion() {
+    for (line, meant) in [
+        ("at 1s kill all exept leader", "except"),
+        ("at 1s pause all exept leader for 1s", "except"),
+        ("at 1s cut 1 from 2 fro 3s", "for"),
+        ("at 1s kill two folowers", "followers"),
+        ("at 1s kill tow followers", "two"),
+        ("at 1s partition minorty leader", "minority"),
+        ("at 1s fail-disk 1 snyc", "sync"),
+        ("at 1s check serves thruogh 1 within 1s", "through"),
+        ("workload mixd", "mixed"),
+    ] {
+        assert!(
+            refusal(line).ends_with(&format!("; did you mean `{meant}`?")),
+            "{}",
+            refusal(line)
+        );
+    }
+}
+
+#[test]
+fn a_wrong_time_hides_no_other_error() {
+    let script =
+        "duration 3s\nat 9s heal\nat 1s heal\nat 2s stall-disk 1 files wla for 1s\nat 4s heal";
+    let expected = [
+        "line 3: this step at 9s is later than the duration of 3s",
+        "line 4: this step is earlier than the one before it",
+        "line 5: no file begins with `wla`: write `wal` or `state`",
+        "line 6: this step at 4s is later than the duration of 3s",
+    ];
+    assert_eq!(refusal(script), expected.join("\n"));
+}
+
+#[test]
 fn selections_and_timed_cuts_are_printed_as_written() {
     for step in [
         "kill 1 2",

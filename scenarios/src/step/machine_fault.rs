@@ -5,12 +5,13 @@
 use std::fmt::{self, Formatter};
 use std::time::Duration;
 
-use sim::disk::Call;
+use sim::disk::{Call, files_like};
 
 use super::kind::Harm;
 use super::named::named;
 use super::selection::Who;
-use crate::script::{Cursor, Parsed};
+use crate::disk_calls::places;
+use crate::script::{Cursor, Parsed, suggestion};
 use crate::span::Span;
 
 /// The maximum number of milliseconds by which a wall clock jumps: a day.
@@ -245,8 +246,9 @@ impl MachineFault {
 fn disk_call(line: &mut Cursor<'_>) -> Parsed<(Call, String)> {
     let word = line.word("a call of a disk")?;
     let Some(call) = Call::ALL.into_iter().find(|call| call.name() == word) else {
-        let calls = Call::ALL.map(Call::name).join(", ");
-        return line.error(format!("`{word}` is none of {calls}"));
+        let calls = Call::ALL.map(Call::name);
+        let meant = suggestion(word, calls);
+        return line.error(format!("`{word}` is none of {}{meant}", calls.join(", ")));
     };
     let files = files(line)?;
     if call.is_about_names() && !files.is_empty() {
@@ -258,6 +260,9 @@ fn disk_call(line: &mut Cursor<'_>) -> Parsed<(Call, String)> {
 /// Parses an optional file name prefix, such as `files wal`. The default is the empty prefix, which matches all files.
 fn files(line: &mut Cursor<'_>) -> Parsed<String> {
     let files = if line.take("files") { line.word("the start of a file name")? } else { "" };
+    if !places().any(|(_, pattern)| pattern.starts_with(&files_like(files))) {
+        return line.error(format!("no file begins with `{files}`: write `wal` or `state`"));
+    }
     Ok(files.to_owned())
 }
 

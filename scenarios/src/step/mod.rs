@@ -77,13 +77,31 @@ pub enum Action {
     /// Gives a member a name. Later steps can use the name to select the same member, for example after another member
     /// became leader.
     Remember(Who, String),
-    /// Checks that a write is acknowledged in time despite all faults.
+    /// Checks that a request succeeds in time despite all faults.
     Serves {
-        /// The member to write to; `None` for any member.
+        probe: Probe,
+        /// The member to ask; `None` for any member.
         via: Option<Who>,
         /// The time limit, including retries.
         within: Duration,
     },
+}
+
+/// The request that `check serves` sends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Probe {
+    Write,
+    /// A linearizable read. It adds no log entry, so it shows whether a member catches up in an idle cluster.
+    Read,
+}
+
+impl Display for Probe {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        out.write_str(match self {
+            Self::Write => "write",
+            Self::Read => "read",
+        })
+    }
 }
 
 impl Action {
@@ -177,11 +195,10 @@ impl Display for Action {
                 write!(out, "{kind} {leases} leases for {}", Span(*ttl))
             }
             Self::Remember(who, name) => write!(out, "{kind} {who} as {name}"),
-            Self::Serves { via: None, within } => {
-                write!(out, "{kind} serves within {}", Span(*within))
-            }
-            Self::Serves { via: Some(via), within } => {
-                write!(out, "{kind} serves through {via} within {}", Span(*within))
+            Self::Serves { probe, via, within } => {
+                let reads = if *probe == Probe::Read { " reads" } else { "" };
+                let through = via.as_ref().map_or(String::new(), |via| format!(" through {via}"));
+                write!(out, "{kind} serves{reads}{through} within {}", Span(*within))
             }
         }
     }

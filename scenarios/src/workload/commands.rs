@@ -26,12 +26,18 @@ pub(crate) fn commands(operation: &Operation<'_>) -> Vec<Vec<u8>> {
     vec![normalized(command)]
 }
 
-/// Converts an applied command to the form that [`commands`] returns. `None` unless it is a put, a deletion or a
-/// transaction.
-pub(crate) fn proposed(bytes: &[u8]) -> Option<Vec<u8>> {
-    let command = peer::Command::decode(bytes).ok()?.command?;
+/// Converts an applied command to the forms that [`commands`] may return for it, the exact form first. Empty unless it
+/// is a put, a deletion or a transaction.
+pub(crate) fn proposed(bytes: &[u8]) -> Vec<Vec<u8>> {
+    let Some(command) = peer::Command::decode(bytes).ok().and_then(|it| it.command) else {
+        return Vec::new();
+    };
     match command {
-        Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_) => Some(normalized(command)),
+        Command::Txn(txn) => {
+            let resigned = resigned_key(&txn).map(|key| resignation(&key));
+            [Command::Txn(txn)].into_iter().chain(resigned).map(normalized).collect()
+        }
+        Command::Put(_) | Command::DeleteRange(_) => vec![normalized(command)],
         Command::Compaction(_)
         | Command::MemberAttributes(_)
         | Command::Auth(_)
@@ -39,14 +45,13 @@ pub(crate) fn proposed(bytes: &[u8]) -> Option<Vec<u8>> {
         | Command::LeaseGrant(_)
         | Command::LeaseRevoke(_)
         | Command::LeaseCheckpoint(_)
-        | Command::Cluster(_) => None,
+        | Command::Cluster(_) => Vec::new(),
     }
 }
 
 fn normalized(mut command: Command) -> Vec<u8> {
     if let Command::Txn(txn) = &mut command {
         forget_where_to_read(txn);
-        forget_own_revision(txn);
     }
     // The requester is left out, because equal requests of different users must give the same bytes.
     peer::Command { command: Some(command), requester: None }.encode_to_vec()
@@ -64,16 +69,16 @@ fn forget_where_to_read(txn: &mut rpc::TxnRequest) {
     }
 }
 
-/// Sets the compared `create_revision` to 0 if `txn` conditionally deletes an election candidate's key. A client whose
-/// call ended early never learned that revision, so its request can be matched with the log entry only without the
-/// revision.
-fn forget_own_revision(txn: &mut rpc::TxnRequest) {
-    if let ([compare], [op], []) = (&mut txn.compare[..], &txn.success[..], &txn.failure[..])
+/// Returns the key if `txn` looks like the resignation of an election candidate. A client whose call ended early never
+/// learned the compared revision, so its request can be matched with the log entry only by the key.
+fn resigned_key(txn: &rpc::TxnRequest) -> Option<Blob> {
+    if let ([compare], [op], []) = (&txn.compare[..], &txn.success[..], &txn.failure[..])
         && let Some(request_op::Request::RequestDeleteRange(deleted)) = &op.request
         && *compare == created(deleted.key.clone(), created_revision(compare))
     {
-        *compare = created(deleted.key.clone(), 0);
+        return Some(Blob::from(deleted.key.as_ref()));
     }
+    None
 }
 
 fn created_revision(compare: &rpc::Compare) -> i64 {

@@ -131,7 +131,7 @@ fn a_history_is_judged_as_its_run_was() {
     let third = whole.split_inclusive(|byte| *byte == b'\n').take(2).map(<[u8]>::len).sum();
     for junk in [&b"{\"what\":1}\n"[..], b"{\"invoke\":\"\xff\"}\n", b"\xff\n", b"{\n"] {
         let (code, said) = judge(&[&whole[..third], junk, &whole[third..]].concat());
-        assert_eq!(code, Some(3), "{said}");
+        assert_eq!(code, Some(4), "{said}");
         assert!(said.contains(&format!("error: {}:3:", path.display())), "{said}");
         assert_eq!(said.lines().count(), 1, "{said}");
     }
@@ -149,6 +149,36 @@ fn a_run_can_be_named_with_its_seed() {
     let shown = |words: &[&str]| text(&done(&folder, words).stdout);
     assert_eq!(shown(&["show", "swarm:7"]), shown(&["show", "swarm", "--seed", "7"]));
     assert_ne!(shown(&["show", "swarm:7"]), shown(&["show", "swarm"]));
+    assert!(shown(&["determinism", "single-member:7"]).contains("1 runs, each twice"));
+    assert!(shown(&["scripted", "single-member:7"]).contains(" 1 seed"));
+    done(&folder, &["check", "--budget", "1s", "--base-seed", "0", "single-member:7"]);
+    let results = fs::read_to_string(folder.join("results.jsonl")).unwrap();
+    assert!(results.contains("run single-member --seed 7"), "{results}");
+}
+
+#[test]
+fn a_typo_has_the_exit_code_of_invalid_input() {
+    let folder = folder("typo");
+    let output = done(&folder, &["run", &script(&folder, "at 1s kill leadre")]);
+    assert_eq!(output.status.code(), Some(4));
+    assert!(text(&output.stderr).ends_with("did you mean `leader`?\n"));
+    assert_eq!(done(&folder, &["run", "--sead", "7"]).status.code(), Some(4));
+}
+
+#[test]
+fn the_verbose_log_names_members_and_omits_libraries() {
+    let folder = folder("verbose");
+    let own = script(&folder, "clients 1\nduration 2s\nat 1s kill 2");
+    let log = text(&done(&folder, &["run", &own, "-v"]).stderr);
+    let lines: Vec<&str> = log.lines().filter(|line| line.starts_with('[')).collect();
+    let has = |start: &str, words: &str| {
+        lines.iter().any(|it| it.starts_with(start) && it.contains(words))
+    };
+    assert!(has("[setup s", "] n") && has("[s1000.", "killed member=2"), "{log}");
+    assert!(
+        lines.iter().all(|it| it.contains(" scenario: ") || it.contains(" detcd_node")),
+        "{log}"
+    );
 }
 
 #[test]
@@ -175,6 +205,25 @@ fn a_pass_removes_the_history_of_an_earlier_failure() {
 }
 
 #[test]
+fn a_pass_removes_the_pages_of_an_earlier_failure() {
+    let folder = folder("stale-pages");
+    let pages = ["single-member-0.html", "single-member-0.txt"].map(|name| folder.join(name));
+    pages.iter().for_each(|page| fs::write(page, "").unwrap());
+    assert!(done(&folder, &["scripted", "single-member:0"]).status.success());
+    assert!(!pages.iter().any(|page| page.exists()));
+}
+
+/// Only the program counts allocations, so this test needs a process.
+#[test]
+fn the_timers_of_many_failed_heartbeats_are_no_leak() {
+    let folder = folder("timers");
+    let lines = "snapshot-count 100\nelection-timeout 500ms\nheartbeat 1ms\noverwrites 500\nclients 1\npace 1s\n\
+                 watchers 0\nduration 2s\nat 1s lose-disk follower";
+    let output = done(&folder, &["run", &script(&folder, lines)]);
+    assert!(output.status.success(), "{}", text(&output.stdout));
+}
+
+#[test]
 fn a_check_runs_own_scripts() {
     let folder = folder("check");
     let own = script(&folder, "duration 2s\nat 1s kill learner");
@@ -182,6 +231,7 @@ fn a_check_runs_own_scripts() {
     let said = text(&output.stdout);
     assert_eq!(output.status.code(), Some(2), "{said}");
     assert!(said.contains("`kill` had no effect"), "{said}");
+    assert!(said.contains(" scenarios were not run: "), "{said}");
 }
 
 #[test]
@@ -206,5 +256,5 @@ fn a_failing_run_shrinks_to_a_script_that_fails() {
     let shown = text(&done(&folder, &["show", saved]).stdout);
     assert!(shown.contains("clients 0") && !shown.contains("pause"), "{shown}");
     assert_eq!(done(&folder, &["run", saved]).status.code(), Some(1));
-    assert_eq!(done(&folder, &["shrink", "single-member"]).status.code(), Some(3));
+    assert_eq!(done(&folder, &["shrink", "single-member"]).status.code(), Some(4));
 }

@@ -54,6 +54,10 @@ fn a_wrong_answer_ends_a_run_early() {
     let ran = simulate(plan, 3, &options);
     let stopped = ran.stopped.as_ref().map(|found| (found.checker, found.guarantee));
     assert_eq!(stopped, Some(("strict_serializability", "ANSWER")));
-    assert!(ran.simulated < falsified_from * 3, "it went on until {:?}", ran.simulated);
+    assert!(
+        ran.simulated < plan.duration.min(Duration::from_secs(9)),
+        "it went on until {:?}",
+        ran.simulated
+    );
     assert_eq!(judge(plan, &ran).verdict, reports::Verdict::Violation);
 }

@@ -11,14 +11,16 @@ fn inspection_does_not_change_earlier_events() {
     let plan = find("power-loss-all").expect("it is in the library").plan(3);
     let options = Options { is_recorded: true, ..Options::default() };
     let whole = simulate(&plan, 3, &options).recording.events;
-    for millis in [5, 700, 3_000] {
+    let start = whole.last().unwrap().origin.true_time();
+    assert!(!start.is_zero());
+    for millis in [0, 5, 700, 3_000] {
         let at = Duration::from_millis(millis);
         let found = inspect(&plan, 3, at, None, &Slot::default());
-        let before = whole.iter().filter(|event| event.at < at).count();
+        let before = whole.iter().filter(|event| event.at < start + at).count();
         let seen = found.digest.count as usize;
-        // An event at exactly the time `at` may or may not be included.
-        assert!((before..=before + 1).contains(&seen), "{before} and {seen} events at {at:?}");
+        assert_eq!(seen, before, "{at:?}");
         assert!(whole[..seen].ends_with(&found.events), "{at:?}");
+        assert_eq!(found.at.as_millis(), at.as_millis());
         assert_eq!(found.members.len(), plan.cluster.members);
     }
 }
@@ -50,6 +52,7 @@ fn a_late_moment_of_a_random_run_belongs_to_the_same_run() {
     let whole = simulate(&plan, seed, &options).recording.events;
     for seconds in [45, 60] {
         let found = inspect(&plan, seed, Duration::from_secs(seconds), Some(1), &Slot::default());
-        assert!(whole[..found.digest.count as usize].ends_with(&found.events), "{seconds} s");
+        let count = found.digest.count as usize;
+        assert_eq!(whole[count - found.events.len()..count], found.events, "{seconds} s");
     }
 }

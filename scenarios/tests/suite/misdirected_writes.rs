@@ -49,7 +49,7 @@ fn a_misdirected_write_is_counted_and_loses_no_acknowledged_data() {
 
 #[test]
 fn a_misdirection_that_hits_no_write_is_inconclusive() {
-    let plan = plan("at 1s misdirect-write hit files nobody-writes-this\n");
+    let plan = plan("at 1s misdirect-write hit files state.redb.new\n");
     let run = run_one(&Subject::Script(plan), 7, &Details::default());
     assert_eq!(run.verdict, Verdict::Inconclusive, "{:?}", run.findings);
     let told = run.findings.iter().any(|finding| {

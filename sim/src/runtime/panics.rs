@@ -50,7 +50,8 @@ impl<T> Future for Caught<T> {
         if *has_panicked {
             return Poll::Pending;
         }
-        let mut poll = || catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(task)));
+        let mut poll =
+            || context::in_task(|| catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(task))));
         let polled = match account {
             Some(account) => account.charge(poll),
             None => poll(),

@@ -15,6 +15,7 @@ use pin_project_lite::pin_project;
 
 use crate::clock::SimInstant;
 use crate::context::{self, Node};
+use crate::memory::uncharged;
 
 /// The shortest sleep, which is the granularity of tokio's timers.
 const GRAIN: Duration = Duration::from_millis(1);
@@ -80,9 +81,7 @@ impl Future for Sleep {
         let Some(at) = self.deadline.true_nanos() else {
             return Poll::Ready(());
         };
-        let alarm = Arc::new(Alarm { state: Mutex::new(State::Set(task.waker().clone())) });
-        arm(&alarm, at);
-        self.alarm = Some(alarm);
+        self.alarm = Some(arm(task.waker().clone(), at));
         Poll::Pending
     }
 }
@@ -101,20 +100,27 @@ pub(crate) fn wake_at(nanos: u64, waker: Waker) {
     if nanos <= context::true_nanos() {
         waker.wake();
     } else {
-        arm(&Arc::new(Alarm { state: Mutex::new(State::Set(waker)) }), nanos);
+        arm(waker, nanos);
     }
 }
 
-/// Sets a madsim timer that fires `alarm` at the simulated time `at`, which must be in the future.
-fn arm(alarm: &Arc<Alarm>, at: u64) {
-    let time = TimeHandle::current();
-    let ahead = Duration::from_nanos(at.saturating_sub(context::true_nanos()));
-    let mut timer = pin!(time.sleep(Duration::ZERO));
-    // Resetting the timer gives an exact deadline. madsim would round a new sleep up to a millisecond.
-    timer.as_mut().reset(time.now_instant() + ahead);
-    let waker = Waker::from(Arc::clone(alarm));
-    let polled = timer.poll(&mut Context::from_waker(&waker));
-    assert!(polled.is_pending(), "a timer {ahead:?} ahead cannot have elapsed");
+/// Sets a madsim timer that calls `waker` at the simulated time `at`, which must be in the future.
+///
+/// No machine is charged for the memory. madsim keeps the timers of all machines in one heap, and keeps a cancelled timer
+/// until its deadline, so both would look like a leak.
+fn arm(waker: Waker, at: u64) -> Arc<Alarm> {
+    uncharged(|| {
+        let alarm = Arc::new(Alarm { state: Mutex::new(State::Set(waker)) });
+        let time = TimeHandle::current();
+        let ahead = Duration::from_nanos(at.saturating_sub(context::true_nanos()));
+        let mut timer = pin!(time.sleep(Duration::ZERO));
+        // Resetting the timer gives an exact deadline. madsim would round a new sleep up to a millisecond.
+        timer.as_mut().reset(time.now_instant() + ahead);
+        let waker = Waker::from(Arc::clone(&alarm));
+        let polled = timer.poll(&mut Context::from_waker(&waker));
+        assert!(polled.is_pending(), "a timer {ahead:?} ahead cannot have elapsed");
+        alarm
+    })
 }
 
 #[derive(Debug)]
