@@ -7,9 +7,9 @@ use detcd_api::mvccpb;
 
 use crate::history::{
     Blob, CompactResponse, Compare, CompareResult, CompareTarget, DeleteRangeRequest,
-    DeleteRangeResponse, Header, KeyValue, KvEvent, KvEventKind, PutRequest, PutResponse,
-    RangeRequest, RangeResponse, RequestOp, ResponseOp, SortOrder, SortTarget, TxnRequest,
-    TxnResponse,
+    DeleteRangeResponse, Header, KeyValue, KvEvent, KvEventKind, LeaseResponse, PutRequest,
+    PutResponse, RangeRequest, RangeResponse, RequestOp, ResponseOp, SortOrder, SortTarget,
+    TxnRequest, TxnResponse,
 };
 
 pub fn bytes(blob: &Blob) -> Bytes {
@@ -109,7 +109,7 @@ fn request_op(op: &RequestOp) -> rpc::RequestOp {
     rpc::RequestOp { request: Some(request) }
 }
 
-pub(super) fn header(header: Option<&rpc::ResponseHeader>) -> Header {
+pub fn header(header: Option<&rpc::ResponseHeader>) -> Header {
     header.map_or(Header::default(), |header| Header {
         revision: header.revision,
         member_id: header.member_id,
@@ -128,7 +128,7 @@ fn key_value(kv: mvccpb::KeyValue) -> KeyValue {
     }
 }
 
-pub(super) fn range_response(response: rpc::RangeResponse) -> RangeResponse {
+pub fn range_response(response: rpc::RangeResponse) -> RangeResponse {
     RangeResponse {
         header: header(response.header.as_ref()),
         kvs: response.kvs.into_iter().map(key_value).collect(),
@@ -137,14 +137,14 @@ pub(super) fn range_response(response: rpc::RangeResponse) -> RangeResponse {
     }
 }
 
-pub(super) fn put_response(response: rpc::PutResponse) -> PutResponse {
+pub fn put_response(response: rpc::PutResponse) -> PutResponse {
     PutResponse {
         header: header(response.header.as_ref()),
         prev_kv: response.prev_kv.map(key_value),
     }
 }
 
-pub(super) fn delete_range_response(response: rpc::DeleteRangeResponse) -> DeleteRangeResponse {
+pub fn delete_range_response(response: rpc::DeleteRangeResponse) -> DeleteRangeResponse {
     DeleteRangeResponse {
         header: header(response.header.as_ref()),
         deleted: response.deleted,
@@ -152,7 +152,7 @@ pub(super) fn delete_range_response(response: rpc::DeleteRangeResponse) -> Delet
     }
 }
 
-pub(super) fn txn_response(response: rpc::TxnResponse) -> TxnResponse {
+pub fn txn_response(response: rpc::TxnResponse) -> TxnResponse {
     TxnResponse {
         header: header(response.header.as_ref()),
         succeeded: response.succeeded,
@@ -174,15 +174,44 @@ fn response_op(op: rpc::ResponseOp) -> Option<ResponseOp> {
     })
 }
 
-pub(super) fn compact_response(response: &rpc::CompactionResponse) -> CompactResponse {
+pub fn compact_response(response: &rpc::CompactionResponse) -> CompactResponse {
     CompactResponse { header: header(response.header.as_ref()) }
 }
 
-pub(super) fn event(event: mvccpb::Event) -> KvEvent {
+pub fn event(event: mvccpb::Event) -> KvEvent {
     let kind = match event.r#type() {
         mvccpb::event::EventType::Put => KvEventKind::Put,
         mvccpb::event::EventType::Delete => KvEventKind::Delete,
     };
     let kv = event.kv.map(key_value).unwrap_or_default();
     KvEvent { kind, kv, prev_kv: event.prev_kv.map(key_value) }
+}
+
+pub fn grant_response(response: &rpc::LeaseGrantResponse) -> LeaseResponse {
+    let header = header(response.header.as_ref());
+    LeaseResponse::Grant { header, id: response.id, ttl: response.ttl }
+}
+
+pub fn revoke_response(response: &rpc::LeaseRevokeResponse) -> LeaseResponse {
+    LeaseResponse::Revoke { header: header(response.header.as_ref()) }
+}
+
+pub fn keep_alive_response(response: &rpc::LeaseKeepAliveResponse) -> LeaseResponse {
+    let header = header(response.header.as_ref());
+    LeaseResponse::KeepAlive { header, id: response.id, ttl: response.ttl }
+}
+
+pub fn time_to_live_response(response: &rpc::LeaseTimeToLiveResponse) -> LeaseResponse {
+    LeaseResponse::TimeToLive {
+        header: header(response.header.as_ref()),
+        id: response.id,
+        ttl: response.ttl,
+        granted_ttl: response.granted_ttl,
+        keys: response.keys.iter().map(|key| Blob::from(key.as_ref())).collect(),
+    }
+}
+
+pub fn leases_response(response: &rpc::LeaseLeasesResponse) -> LeaseResponse {
+    let leases = response.leases.iter().map(|lease| lease.id).collect();
+    LeaseResponse::List { header: header(response.header.as_ref()), leases }
 }

@@ -5,7 +5,7 @@ use detcd_api::v3lockpb;
 use tonic::Status;
 
 use super::Channel;
-use super::convert::{bytes, header};
+use super::convert::{self, bytes, header};
 use super::login::Caller;
 use crate::history::{Blob, LeaseRequest, LeaseResponse, LockRequest, LockResponse};
 
@@ -16,13 +16,11 @@ pub(super) async fn lease<C: Channel>(
     Ok(match *request {
         LeaseRequest::Grant { id, ttl } => {
             let answer = client.lease().lease_grant(rpc::LeaseGrantRequest { ttl, id }).await?;
-            let answer = answer.into_inner();
-            let header = header(answer.header.as_ref());
-            LeaseResponse::Grant { header, id: answer.id, ttl: answer.ttl }
+            convert::grant_response(answer.get_ref())
         }
         LeaseRequest::Revoke { id } => {
             let answer = client.lease().lease_revoke(rpc::LeaseRevokeRequest { id }).await?;
-            LeaseResponse::Revoke { header: header(answer.into_inner().header.as_ref()) }
+            convert::revoke_response(answer.get_ref())
         }
         LeaseRequest::KeepAlive { id } => {
             let requests = tokio_stream::once(rpc::LeaseKeepAliveRequest { id });
@@ -30,26 +28,16 @@ pub(super) async fn lease<C: Channel>(
             let Some(answer) = answers.message().await? else {
                 return Err(Status::unknown("the stream ended without an answer"));
             };
-            let header = header(answer.header.as_ref());
-            LeaseResponse::KeepAlive { header, id: answer.id, ttl: answer.ttl }
+            convert::keep_alive_response(&answer)
         }
         LeaseRequest::TimeToLive { id, keys } => {
             let request = rpc::LeaseTimeToLiveRequest { id, keys };
-            let answer = client.lease().lease_time_to_live(request).await?.into_inner();
-            LeaseResponse::TimeToLive {
-                header: header(answer.header.as_ref()),
-                id: answer.id,
-                ttl: answer.ttl,
-                granted_ttl: answer.granted_ttl,
-                keys: answer.keys.iter().map(|key| Blob::from(key.as_ref())).collect(),
-            }
+            let answer = client.lease().lease_time_to_live(request).await?;
+            convert::time_to_live_response(answer.get_ref())
         }
         LeaseRequest::List => {
             let answer = client.lease().lease_leases(rpc::LeaseLeasesRequest {}).await?;
-            let answer = answer.into_inner();
-            let header = header(answer.header.as_ref());
-            let leases = answer.leases.into_iter().map(|lease| lease.id).collect();
-            LeaseResponse::List { header, leases }
+            convert::leases_response(answer.get_ref())
         }
     })
 }

@@ -110,7 +110,18 @@ impl Recorder {
     }
 
     pub fn invoke(&self, op: OpId, client: ClientId, member: MemberId, request: &Request) {
-        let time = self.now();
+        self.invoke_at(self.now(), op, client, member, request);
+    }
+
+    /// Records a call that began at an earlier time. The history must be sorted by time afterwards.
+    pub fn invoke_at(
+        &self,
+        time: Micros,
+        op: OpId,
+        client: ClientId,
+        member: MemberId,
+        request: &Request,
+    ) {
         let mut state = self.lock();
         state.tally.operations += 1;
         if is_write(request) {

@@ -7,7 +7,7 @@ use crate::history::{Info, InfoKind, Refusal, RefusalKind};
 
 /// The outcome of a failed call.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum End {
+pub enum End {
     /// The request certainly has no effect.
     Fail(Refusal),
     /// The outcome is unknown.
@@ -16,7 +16,7 @@ pub(super) enum End {
 
 /// Classifies an error. Returns `Fail` only if the error proves that the store did not execute the request. After any
 /// other error, the request may have taken effect.
-pub(super) fn end_of(status: &Status) -> End {
+pub fn end_of(status: &Status) -> End {
     let text = status.message().to_owned();
     match Error::from_status(status).and_then(refusal) {
         Some(kind) => End::Fail(Refusal { kind, text }),

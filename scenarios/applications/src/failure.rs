@@ -13,9 +13,10 @@ pub enum FailureKind {
     Eventually,
     /// A program panicked or returned an error.
     Program,
-    /// The cluster broke one of its own invariants.
+    /// The cluster gave a wrong response, or broke one of its own invariants.
     Cluster,
-    /// A scripted fault had no effect, or the run missed a minimum count of its script, such as `check crashes >= 1`.
+    /// A scripted step had no effect, or the run missed a minimum count of its script, such as `check crashes >= 1`.
+    /// Also if the built-in checkers could not order the writes.
     Inconclusive,
     /// Two runs of a seed gave different events.
     Nondeterministic,

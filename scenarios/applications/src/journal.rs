@@ -5,6 +5,7 @@ use std::fmt::Debug;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use jepsen_like::checker::Violation;
 use reports::{Finding, When};
 use sim::World;
 
@@ -26,6 +27,8 @@ pub(crate) struct Event {
 pub(crate) struct Problem {
     pub(crate) kind: FailureKind,
     pub(crate) finding: Finding,
+    /// The evidence, if a built-in checker made the finding.
+    pub(crate) violation: Option<Violation>,
 }
 
 #[derive(Debug, Default)]
@@ -50,7 +53,7 @@ impl Journal {
     /// Adds a program's event to the trace. The journal also keeps the event, unless the run has already failed.
     pub(crate) fn event(&self, program: &str, text: &str) {
         self.world.trace().event("program", &[("host", program.into()), ("text", text.into())]);
-        let at_us = micros(self.world.true_time());
+        let at_us = self.now_us();
         let Entries { events, problem: None, .. } = &mut *self.entries() else { return };
         if events.len() == EVENTS_MAX {
             events.pop_front();
@@ -62,12 +65,16 @@ impl Journal {
     pub(crate) fn fail(&self, kind: FailureKind, message: &str, state: Option<&dyn Debug>) {
         self.entries().problem.get_or_insert_with(|| {
             let finding = Finding {
-                when: Some(When::at(micros(self.world.true_time()))),
+                when: Some(When::at(self.now_us())),
                 details: state.iter().map(|it| one_line(&format!("state: {it:?}"))).collect(),
                 ..Finding::new(&kind.to_string(), one_line(message))
             };
-            Problem { kind, finding }
+            Problem { kind, finding, violation: None }
         });
+    }
+
+    fn now_us(&self) -> u64 {
+        micros(self.world.trace().origin().elapsed(self.world.true_time()))
     }
 
     pub(crate) fn entries(&self) -> MutexGuard<'_, Entries> {

@@ -6,6 +6,7 @@
 
 mod checks;
 mod failure;
+mod history;
 mod journal;
 mod machine;
 mod network;

@@ -7,16 +7,20 @@ use std::sync::Arc;
 
 use detcd_client::{Channel, Client, Stream};
 use detcd_node::runtime::Runtime;
+use jepsen_like::history::ClientId;
 use sim::SimRuntime;
 
 use crate::checks::CheckedState;
+use crate::history::Calls;
 use crate::journal::Journal;
 use crate::network::{Interface, Listener};
 
 /// The machine on which a program runs. Clones refer to the same machine.
 pub struct Machine<S> {
     pub(crate) name: String,
-    pub(crate) endpoints: Vec<String>,
+    pub(crate) calls: Calls,
+    /// The program's id in the history.
+    pub(crate) client: ClientId,
     pub(crate) interface: Interface,
     pub(crate) state: Arc<CheckedState<S>>,
     pub(crate) journal: Journal,
@@ -30,7 +34,7 @@ impl<S: Debug> Machine<S> {
 
     /// The client addresses of the members, as `host:port`.
     pub fn endpoints(&self) -> &[String] {
-        &self.endpoints
+        &self.calls.endpoints
     }
 
     /// A new client that reconnects to any member.
@@ -40,15 +44,19 @@ impl<S: Debug> Machine<S> {
 
     /// A new channel to the cluster, for any tonic client. The seed decides which member the channel tries first.
     pub fn channel(&self) -> Channel {
-        let mut endpoints = self.endpoints.clone();
-        endpoints.rotate_left(self.random(0..self.endpoints.len() as u64) as usize);
-        let interface = self.interface.clone();
+        let mut endpoints = self.endpoints().to_vec();
+        endpoints.rotate_left(self.random(0..self.endpoints().len() as u64) as usize);
+        let (interface, calls, client) = (self.interface.clone(), self.calls.clone(), self.client);
         Channel::with_connector(endpoints, move |address| interface.clone().connect(address))
             .expect("simulated members have valid addresses")
+            .with_interceptor(move |request| calls.intercept(client, request))
     }
 
     /// The simulated equivalent of `TcpStream::connect`. `address` is a member's endpoint or `program:port`.
     pub async fn connect(&self, address: &str) -> io::Result<Box<dyn Stream>> {
+        if address.ends_with(":2379") {
+            self.calls.note_gap();
+        }
         self.interface.clone().connect(address.to_owned()).await
     }
 
@@ -89,7 +97,8 @@ impl<S> Clone for Machine<S> {
     fn clone(&self) -> Self {
         Self {
             name: self.name.clone(),
-            endpoints: self.endpoints.clone(),
+            calls: self.calls.clone(),
+            client: self.client,
             interface: self.interface.clone(),
             state: Arc::clone(&self.state),
             journal: self.journal.clone(),

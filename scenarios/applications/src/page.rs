@@ -18,7 +18,9 @@ use crate::run::Record;
 use crate::simulation::Settings;
 
 const CLUSTER: &str = "cluster";
-const PAGE_EVENTS: usize = 30;
+/// The page lists this many events of programs, and a few of the cluster. A restart loop would otherwise fill the table.
+const PAGE_EVENTS: usize = 22;
+const PAGE_CLUSTER_EVENTS: usize = 8;
 const TERMINAL_EVENTS: usize = 12;
 /// How long before the failure the detailed timeline begins. It covers several seconds, because the cause is often an
 /// expired lease.
@@ -31,26 +33,29 @@ pub(crate) fn report(
     mut record: Record,
     took: Duration,
 ) -> Failure {
-    let Problem { kind, finding } = record.problem.take().expect("only failed runs are reported");
+    let Problem { kind, finding, violation } =
+        record.problem.take().expect("only failed runs are reported");
     let found_us = finding.when.map_or(micros(record.cluster.simulated), |when| when.noticed_us);
     let events = events_until(&record, found_us);
     let mut failure = Failure::new(kind, Some(seed), finding.message.clone());
     failure.script.clone_from(&record.script.text);
-    let of_programs: Vec<Event> =
-        events.iter().filter(|it| it.program != CLUSTER).cloned().collect();
+    let (of_cluster, of_programs): (Vec<_>, Vec<_>) =
+        events.into_iter().partition(|it| it.program == CLUSTER);
     failure.details = lines(last(&of_programs, TERMINAL_EVENTS));
     failure.details.extend(finding.details.iter().cloned());
 
     let lanes: Vec<Lane> = settings.programs.iter().map(|name| lane(name, &record)).collect();
     let is_inconclusive = kind == FailureKind::Inconclusive;
+    let (witnesses, times) = violation.map(|it| (it.operations, it.times)).unwrap_or_default();
+    let calls = if record.is_complete { "all" } else { "some" };
     let judged = Judged {
         verdict: if is_inconclusive { Verdict::Inconclusive } else { Verdict::Violation },
         findings: vec![finding],
-        witnesses: Vec::new(),
-        times: Vec::new(),
+        witnesses,
+        times,
         checked: 0,
         reached: BTreeMap::new(),
-        statistics: Vec::new(),
+        statistics: vec![("calls of programs that the history has".to_owned(), calls.to_owned())],
     };
     let Record { script, cluster, .. } = record;
     let mut run = campaign::record(&script.cluster, seed, cluster, judged, &Details::default());
@@ -60,7 +65,10 @@ pub(crate) fn report(
         story.timeline.lanes.extend(lanes);
         if kind != FailureKind::Cluster {
             story.focus = Some((found_us.saturating_sub(FOCUS_US), story.timeline.end_us));
-            story.plot = plot(last(&events, PAGE_EVENTS), found_us, &failure.message);
+            let mut events =
+                [last(&of_cluster, PAGE_CLUSTER_EVENTS), last(&of_programs, PAGE_EVENTS)].concat();
+            events.sort_by_key(|event| event.at_us);
+            story.plot = plot(&events, found_us, &failure.message);
             story.log.clear();
             story.sections.clear();
         }

@@ -1,4 +1,4 @@
-//! Runs one seed: elects a leader, starts the programs, injects faults, ends them, and waits for the recovery.
+//! Runs one seed: starts the cluster and the programs, injects faults, ends them, and waits for the recovery.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -7,17 +7,16 @@ use std::time::Duration;
 use std::{env, mem};
 
 use futures_util::future::{join, join_all};
-use jepsen_like::checker::online::Online;
-use jepsen_like::checker::{Report, Statistics};
+use jepsen_like::checker::{Report, Statistics, Verdict};
 use openraft_rt::AsyncRuntime;
 use reports::Finding;
-use scenarios::panics::Slot;
 use scenarios::run::{self, Options, Ran};
 use sim::network::NetworkOptions;
 use sim::{SimRuntime, Trace, World};
 
 use crate::checks::CheckedState;
 use crate::failure::FailureKind;
+use crate::history::{self, Calls};
 use crate::journal::{Entries, Event, Journal, Problem};
 use crate::machine::Machine;
 use crate::process::{Process, ProgramFault};
@@ -25,6 +24,8 @@ use crate::script::Script;
 use crate::simulation::{Main, Simulation};
 
 const POLL: Duration = Duration::from_millis(50);
+/// Far more than the slowest links and disks of a script need.
+const START_LIMIT: Duration = Duration::from_secs(600);
 
 /// The results of one run.
 pub(crate) struct Record {
@@ -34,6 +35,8 @@ pub(crate) struct Record {
     pub(crate) faults: Vec<ProgramFault>,
     /// The indexes of the `sometimes` checks that have held.
     pub(crate) reached: BTreeSet<usize>,
+    /// Whether the history has all calls of the programs.
+    pub(crate) is_complete: bool,
     pub(crate) problem: Option<Problem>,
 }
 
@@ -43,6 +46,7 @@ struct Run<S> {
     world: World,
     store: run::Run,
     journal: Journal,
+    calls: Calls,
     state: Arc<CheckedState<S>>,
 }
 
@@ -50,17 +54,17 @@ pub(crate) fn simulate<S: Default + Debug + Send + 'static>(
     simulation: Arc<Simulation<S>>,
     script: Script,
     seed: u64,
-    panics: Slot,
+    options: Options,
 ) -> Record {
     sim::run(seed, move || async move {
-        panics.enter();
+        options.panics.iter().for_each(|panics| panics.enter());
         let world = World::new(Trace::default(), NetworkOptions::default());
         let _log = env::var("DETCD_SIM_LOG").map(|it| sim::log::to_stderr(world.trace(), &it));
-        let options = Options { panics: Some(panics), ..Options::default() };
         let store = run::Run::boot(world.clone(), script.cluster.clone(), &options);
         let journal = Journal::new(&world);
         let state = CheckedState::new(S::default(), simulation.checks.clone(), journal.clone());
-        let run = Run { simulation, script, world, store, journal, state: Arc::new(state) };
+        let calls = Calls::new(store.recorder.clone(), store.cluster());
+        let run = Run { simulation, script, world, store, journal, calls, state: Arc::new(state) };
         let mut processes = Vec::new();
         tokio::select! {
             biased;
@@ -80,6 +84,7 @@ impl<S: Debug + Send + 'static> Run<S> {
         if !self.store.first_leader().await {
             return;
         }
+        self.members_serve().await;
         let programs = self.simulation.settings.programs.iter().zip(&self.simulation.mains);
         processes.extend(programs.map(|(name, main)| self.start(name, Arc::clone(main))));
         self.inject(processes).await;
@@ -88,16 +93,28 @@ impl<S: Debug + Send + 'static> Run<S> {
         self.recover().await;
     }
 
+    /// Waits until all members accept clients, which they do only after they have published their names.
+    async fn members_serve(&self) {
+        let (cluster, deadline) = (self.store.cluster(), self.world.true_time() + START_LIMIT);
+        while cluster.members().any(|member| cluster.look(member, 0).is_none()) {
+            if self.world.true_time() >= deadline {
+                let message =
+                    format!("a member does not serve {START_LIMIT:?} after the first election");
+                return self.journal.fail(FailureKind::Cluster, &message, None);
+            }
+            SimRuntime::sleep(POLL).await;
+        }
+    }
+
     fn start(&self, name: &str, main: Main<S>) -> Process {
-        let cluster = self.store.cluster();
-        let endpoint = |member| format!("{}:2379", cluster.host(member).ip());
-        let endpoints: Vec<String> = cluster.members().map(endpoint).collect();
+        let (calls, client) = (self.calls.clone(), self.store.recorder.new_client());
         let host = self.store.members.client(name).host().clone();
         let (name, state, journal) = (name.to_owned(), self.state.clone(), self.journal.clone());
         Process::start(&self.world, host, journal.clone(), move |interface| {
             let machine = Machine {
                 name: name.clone(),
-                endpoints: endpoints.clone(),
+                calls: calls.clone(),
+                client,
                 interface,
                 state: Arc::clone(&state),
                 journal: journal.clone(),
@@ -137,8 +154,7 @@ impl<S: Debug + Send + 'static> Run<S> {
     async fn monitor(&self) {
         let cluster = self.store.cluster();
         while self.journal.entries().problem.is_none() {
-            // Records the leader's revision, which `compact` steps need. In `cargo sim`, the built-in clients record
-            // it, but they do not run here.
+            // Records the leader's revision, which `compact` steps need. The programs may not have seen it.
             if let Some(leader) = cluster.leader() {
                 let revision = cluster.observed().status(leader).revision;
                 self.store.recorder.knowledge(|known| known.revision = revision);
@@ -148,27 +164,46 @@ impl<S: Debug + Send + 'static> Run<S> {
     }
 
     fn finish(self, mut processes: Vec<Process>) -> Record {
-        let Self { simulation, script, store, journal, state, .. } = self;
+        let Self { simulation, script, store, journal, calls, state, .. } = self;
         let Entries { events, problem, .. } = mem::take(&mut *journal.entries());
         let faults: Vec<_> = processes.iter_mut().flat_map(|it| it.faults.drain(..)).collect();
+        let is_complete = calls.finish(store.cluster());
         let mut cluster = store.finish(None);
         cluster.counts.faults += faults.len() as u64;
         // A cluster failure is reported in preference to an application failure, because it may be the cause.
-        let mut problem = cluster_problem(&cluster).or(problem);
+        let mut problem = match cluster_problem(&script, &cluster, is_complete) {
+            Some(found) if found.kind == FailureKind::Cluster => Some(found),
+            doubt => problem.or(doubt),
+        };
         if problem.is_none() && simulation.settings.script.is_some() {
             problem = script_problem(&script, &cluster, &processes);
         }
-        Record { script, cluster, events: events.into(), faults, reached: state.reached(), problem }
+        Record {
+            script,
+            cluster,
+            events: events.into(),
+            faults,
+            reached: state.reached(),
+            is_complete,
+            problem,
+        }
     }
 }
 
-/// Runs the built-in checkers that need only the reports of members.
-fn cluster_problem(cluster: &Ran) -> Option<Problem> {
-    let mut checkers = Online::default();
-    cluster.history.events.iter().for_each(|event| checkers.look(event));
-    let violation = checkers.violation().map(|it| jepsen_like::finding(it, &cluster.history));
-    let finding = violation.or_else(|| cluster.findings.first().cloned())?;
-    Some(Problem { kind: FailureKind::Cluster, finding })
+fn cluster_problem(script: &Script, cluster: &Ran, is_complete: bool) -> Option<Problem> {
+    let options = run::checker_options(&script.cluster);
+    let verdict = history::verdict(&cluster.history, &options, is_complete);
+    let (kind, finding) = match (&verdict, cluster.findings.first()) {
+        (Verdict::Violation(it), _) => {
+            (FailureKind::Cluster, jepsen_like::finding(it, &cluster.history))
+        }
+        (_, Some(finding)) => (FailureKind::Cluster, finding.clone()),
+        (Verdict::Inconclusive { reason }, None) => {
+            (FailureKind::Inconclusive, Finding::new("history", reason.clone()))
+        }
+        (Verdict::Pass, None) => return None,
+    };
+    Some(Problem { kind, finding, violation: verdict.violation().cloned() })
 }
 
 /// Returns why a scripted run is inconclusive, if it is: for example, a step had no effect or a minimum count was
@@ -181,5 +216,5 @@ fn script_problem(script: &Script, cluster: &Ran, processes: &[Process]) -> Opti
             run::doubts(&script.cluster, cluster, &report).into_iter().next()?
         }
     };
-    Some(Problem { kind: FailureKind::Inconclusive, finding })
+    Some(Problem { kind: FailureKind::Inconclusive, finding, violation: None })
 }

@@ -11,6 +11,7 @@ use std::{env, thread};
 
 use scenarios::campaign;
 use scenarios::panics::Slot;
+use scenarios::run::Options;
 
 use crate::checks::Rule;
 use crate::failure::{Failure, FailureKind};
@@ -100,7 +101,8 @@ fn run_one<S: Default + Debug + Send + 'static>(
     let (simulation, slot) = (Arc::clone(simulation), panics.clone());
     thread::spawn(move || {
         slot.enter();
-        _ = sender.send(run::simulate(simulation, script, seed, slot));
+        let options = Options { panics: Some(slot), ..Options::default() };
+        _ = sender.send(run::simulate(simulation, script, seed, options));
     });
     receiver.recv_timeout(limit).map_err(|error| {
         let (kind, message) = match error {

@@ -1,5 +1,6 @@
 //! A gRPC channel to one member at a time.
 
+use std::convert::identity;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -37,6 +38,11 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Stream for T {}
 
 type Connector = dyn Fn(String) -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync;
 
+/// Receives the response to one call, and returns the response for the caller. It is dropped if no response arrives.
+pub type OnResponse = Box<dyn FnOnce(Response<Body>) -> Response<Body> + Send>;
+
+type Interceptor = dyn Fn(Request<Body>) -> (Request<Body>, OnResponse) + Send + Sync;
+
 /// A channel for any tonic client. It connects at the first call, and clones share the connection.
 ///
 /// The channel moves to the next member when the connection breaks, the member responds with `Unavailable` or
@@ -46,6 +52,7 @@ type Connector = dyn Fn(String) -> BoxFuture<'static, io::Result<Box<dyn Stream>
 pub struct Channel {
     endpoints: Arc<[Authority]>,
     connector: Arc<Connector>,
+    interceptor: Option<Arc<Interceptor>>,
     state: Arc<Mutex<State>>,
 }
 
@@ -88,7 +95,17 @@ impl Channel {
             return Err(EndpointError::Missing);
         }
         let connector: Arc<Connector> = Arc::new(move |address| Box::pin(connect(address)));
-        Ok(Self { endpoints, connector, state: Arc::default() })
+        Ok(Self { endpoints, connector, interceptor: None, state: Arc::default() })
+    }
+
+    /// Passes each request to `intercept` just before it is sent, for example to log calls. The URI of the request names
+    /// the member that will receive it.
+    #[must_use]
+    pub fn with_interceptor(
+        self,
+        intercept: impl Fn(Request<Body>) -> (Request<Body>, OnResponse) + Send + Sync + 'static,
+    ) -> Self {
+        Self { interceptor: Some(Arc::new(intercept)), ..self }
     }
 
     pub fn client(&self) -> Client {
@@ -100,6 +117,10 @@ impl Channel {
         let mut uri = request.uri().clone().into_parts();
         (uri.scheme, uri.authority) = (Some(Scheme::HTTP), Some(endpoint.clone()));
         *request.uri_mut() = Uri::from_parts(uri)?;
+        let (request, on_response): (_, OnResponse) = match &self.interceptor {
+            Some(intercept) => intercept(request),
+            None => (request, Box::new(identity)),
+        };
 
         let mut call = health.begin_call();
         let broken = move |error: hyper::Error| {
@@ -115,7 +136,7 @@ impl Channel {
             }
             frame
         });
-        Ok(Response::from_parts(head, Body::new(body)))
+        Ok(on_response(Response::from_parts(head, Body::new(body))))
     }
 
     async fn connection(&self) -> Result<Connection, Status> {

@@ -23,7 +23,7 @@ mod health;
 
 pub use detcd_api as api;
 
-pub use self::channel::{Channel, Stream};
+pub use self::channel::{Channel, OnResponse, Stream};
 pub use self::endpoint::EndpointError;
 
 /// The typed client of all services. [`Channel::client`] creates it.

@@ -7,6 +7,7 @@ mod checks;
 mod faults;
 mod invalid;
 mod programs;
+mod unusual_calls;
 
 use std::fmt::Debug;
 use std::time::Duration;

@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use detcd_sim::FailureKind::Program;
+use futures_util::future::try_join_all;
 use tokio::time::{interval, sleep, timeout};
 
 use crate::{fails, idle, small};
@@ -26,6 +27,20 @@ fn timers_and_tasks_run_in_simulated_time_on_all_machines() {
             Ok(())
         })
         .eventually("600 ms passed", |it| (600..=624).contains(&(it[1] - it[0]).as_millis()))
+        .run();
+}
+
+#[test]
+fn every_member_serves_when_the_programs_start() {
+    small::<()>("first-request")
+        .members(5)
+        .seeds(0..4)
+        .script("round-trip 40ms\nfsync 30ms")
+        .program("a", |machine| async move {
+            try_join_all(machine.endpoints().iter().map(|address| machine.connect(address)))
+                .await?;
+            Ok(())
+        })
         .run();
 }
 
