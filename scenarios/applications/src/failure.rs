@@ -16,7 +16,7 @@ pub enum FailureKind {
     /// The cluster gave a wrong response, or broke one of its own invariants.
     Cluster,
     /// A scripted step had no effect, or the run missed a minimum count of its script, such as `check crashes >= 1`.
-    /// Also if the built-in checkers could not order the writes.
+    /// A run is also inconclusive if the built-in checkers cannot order its writes.
     Inconclusive,
     /// Two runs of a seed gave different events.
     Nondeterministic,

@@ -55,7 +55,7 @@ pub(crate) fn report(
         times,
         checked: 0,
         reached: BTreeMap::new(),
-        statistics: vec![("calls of programs that the history has".to_owned(), calls.to_owned())],
+        statistics: vec![("recorded calls".to_owned(), calls.to_owned())],
     };
     let Record { script, cluster, .. } = record;
     let mut run = campaign::record(&script.cluster, seed, cluster, judged, &Details::default());

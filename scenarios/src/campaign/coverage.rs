@@ -37,8 +37,9 @@ pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Coverage> {
 /// Returns the requirement that the random (swarm) runs together execute every kind of step. With fewer than `RUNS_MIN`
 /// such runs, the required number is 0. `None` if the campaign does not include the swarm.
 pub(super) fn floor(subjects: &[&Subject], campaign: &Campaign) -> Option<Floor> {
-    let place = subjects.iter().position(is_swarm)?;
-    let runs = &campaign.scenarios.get(place)?.runs;
+    subjects.iter().any(is_swarm).then_some(())?;
+    let batches = subjects.iter().zip(&campaign.scenarios).filter(|(subject, _)| is_swarm(subject));
+    let runs: Vec<_> = batches.flat_map(|(_, scenario)| &scenario.runs).collect();
     let kinds = swarm::kinds();
     let is_struck = |kind: &&StepKind| runs.iter().any(|run| run.struck.contains_key(kind.name()));
     let reached = kinds.iter().filter(is_struck).count();

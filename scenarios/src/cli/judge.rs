@@ -49,9 +49,7 @@ fn of_beginning(history: &History, options: &Options) -> Opinions {
 
 fn unread(path: &Path, error: ReadError) -> Trouble {
     match error {
-        ReadError::Io(source) => {
-            Trouble::File { what: format!("cannot read {}", path.display()), source }
-        }
+        ReadError::Io(source) => Trouble::Unreadable { path: path.to_owned(), source },
         ReadError::Malformed { line, reason } => {
             let text = reason.to_string();
             // Strips the position from the parser's message. Each line is parsed alone, so the parser always reports

@@ -23,7 +23,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use reports::{Shard, Verdict};
+use reports::{MergeError, Shard, Verdict};
 
 use self::arguments::{Arguments, Command};
 use self::screen::{complain, say};
@@ -37,10 +37,12 @@ pub(crate) enum Trouble {
     Scenario(#[from] campaign::UnknownScenario),
     #[error("{what}: {source}")]
     File { what: String, source: std::io::Error },
+    #[error("cannot read {}: {source}", path.display())]
+    Unreadable { path: PathBuf, source: std::io::Error },
     #[error(transparent)]
     Results(#[from] reports::ResultsError),
     #[error(transparent)]
-    Merge(#[from] reports::MergeError),
+    Merge(#[from] MergeError),
     #[error("{}:{line}:{column}: not an event of a history: {reason}", path.display())]
     History {
         path: PathBuf,
@@ -69,15 +71,18 @@ impl Trouble {
     fn exit_code(&self) -> u8 {
         match self {
             Self::Scenario(_)
-            | Self::Merge(_)
+            | Self::Unreadable { .. }
+            | Self::Results(_)
+            | Self::Merge(MergeError::Nothing | MergeError::Mixed { .. })
             | Self::History { .. }
             | Self::Mutant(MutantError::Unknown { .. })
             | Self::NoMember(_)
             | Self::NothingToShrink(_)
             | Self::ShardOfShrink => INVALID_INPUT,
-            Self::File { .. } | Self::Results(_) | Self::Mutant(_) | Self::Panic(_) => {
-                Verdict::HarnessError.exit_code()
-            }
+            Self::File { .. }
+            | Self::Merge(MergeError::Differs { .. })
+            | Self::Mutant(_)
+            | Self::Panic(_) => Verdict::HarnessError.exit_code(),
         }
     }
 }

@@ -154,7 +154,8 @@ fn idle<'a>(plan: &'a Plan, ran: &'a Ran) -> impl Iterator<Item = String> + 'a {
         let reasons = ran.spared.get(&kind).into_iter().flatten();
         let reasons: Vec<&str> = reasons.map(|(reason, _)| reason.as_str()).collect();
         let why = if reasons.is_empty() { "reason unknown" } else { &reasons.join("; ") };
-        format!("too little happened: `{kind}` had no effect: {why}")
+        let which = if ran.struck.contains_key(&kind) { "a step " } else { "" };
+        format!("too little happened: {which}`{kind}` had no effect: {why}")
     })
 }
 

@@ -194,7 +194,7 @@ impl Liveness {
     /// a stream that has a watch for a future revision (G50). Therefore, this function slowly writes keys to create new
     /// revisions.
     ///
-    /// With `has_thin_links`, the backlog may need any time, so the time limit starts again whenever the backlog shrinks.
+    /// With `has_thin_links`, the backlog may take arbitrarily long, so the time limit starts again whenever the backlog shrinks.
     async fn watches(
         &mut self,
         progress: &Progress,

@@ -68,8 +68,8 @@ pub struct Options {
     pub falsified_from: Option<Duration>,
 }
 
-/// The results of a run. Its times count from the start of the script, or from the start of the members if the run
-/// ended earlier.
+/// The results of a run. Its times count from the start of the script, or from the start of the members if the script
+/// never started.
 #[derive(Debug, Clone)]
 pub struct Ran {
     /// The reports of clients and members.

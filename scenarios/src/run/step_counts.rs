@@ -189,7 +189,7 @@ mod tests {
     #[test]
     fn a_script_is_inconclusive_if_one_of_its_steps_matches_no_member() {
         let steps = "at 1s kill 1\nat 2s kill learner";
-        assert_eq!(doubts(steps), ["`kill` had no effect: no member matched `learner`"]);
+        assert_eq!(doubts(steps), ["a step `kill` had no effect: no member matched `learner`"]);
     }
 
     #[test]

@@ -162,7 +162,9 @@ fn a_typo_has_the_exit_code_of_invalid_input() {
     let output = done(&folder, &["run", &script(&folder, "at 1s kill leadre")]);
     assert_eq!(output.status.code(), Some(4));
     assert!(text(&output.stderr).ends_with("did you mean `leader`?\n"));
-    assert_eq!(done(&folder, &["run", "--sead", "7"]).status.code(), Some(4));
+    for words in [["run", "--sead"], ["judge", "missing.jsonl"], ["merge", "missing.jsonl"]] {
+        assert_eq!(done(&folder, &words).status.code(), Some(4), "{words:?}");
+    }
 }
 
 #[test]
