@@ -114,6 +114,11 @@ impl World {
         Duration::from_nanos(context::true_nanos())
     }
 
+    /// The current time as reports show it.
+    pub fn script_time(&self) -> Duration {
+        self.trace().origin().elapsed(self.true_time())
+    }
+
     /// Makes the run catch panics on machines from now on, instead of aborting. [`Self::first_panic`] returns the first
     /// one. The panicked task stops, and tasks that wait for it keep waiting. `teller` is called on the panicking
     /// thread and may return a better message, for example with the source location.

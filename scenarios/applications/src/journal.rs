@@ -53,7 +53,7 @@ impl Journal {
     /// Adds a program's event to the trace. The journal also keeps the event, unless the run has already failed.
     pub(crate) fn event(&self, program: &str, text: &str) {
         self.world.trace().event("program", &[("host", program.into()), ("text", text.into())]);
-        let at_us = self.now_us();
+        let at_us = micros(self.world.script_time());
         let Entries { events, problem: None, .. } = &mut *self.entries() else { return };
         if events.len() == EVENTS_MAX {
             events.pop_front();
@@ -65,16 +65,12 @@ impl Journal {
     pub(crate) fn fail(&self, kind: FailureKind, message: &str, state: Option<&dyn Debug>) {
         self.entries().problem.get_or_insert_with(|| {
             let finding = Finding {
-                when: Some(When::at(self.now_us())),
+                when: Some(When::at(micros(self.world.script_time()))),
                 details: state.iter().map(|it| one_line(&format!("state: {it:?}"))).collect(),
                 ..Finding::new(&kind.to_string(), one_line(message))
             };
             Problem { kind, finding, violation: None }
         });
-    }
-
-    fn now_us(&self) -> u64 {
-        micros(self.world.trace().origin().elapsed(self.world.true_time()))
     }
 
     pub(crate) fn entries(&self) -> MutexGuard<'_, Entries> {

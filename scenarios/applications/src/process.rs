@@ -148,19 +148,14 @@ impl Process {
     }
 
     fn record(&mut self, text: &'static str, lasting: Option<Duration>) {
-        let (program, from) = (self.host.name().to_owned(), self.script_time());
+        let (program, from) = (self.host.name().to_owned(), self.world.script_time());
         self.faults.push(ProgramFault { program, text, from, to: lasting.map(|it| from + it) });
     }
 
     fn end_outage(&mut self) {
-        let now = self.script_time();
         for fault in &mut self.faults {
-            fault.to.get_or_insert(now);
+            fault.to.get_or_insert(self.world.script_time());
         }
-    }
-
-    fn script_time(&self) -> Duration {
-        self.world.trace().origin().elapsed(self.world.true_time())
     }
 }
 

@@ -37,7 +37,9 @@ pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Coverage> {
 /// Returns the requirement that the random (swarm) runs together execute every kind of step. With fewer than `RUNS_MIN`
 /// such runs, the required number is 0. `None` if the campaign does not include the swarm.
 pub(super) fn floor(subjects: &[&Subject], campaign: &Campaign) -> Option<Floor> {
-    subjects.iter().any(is_swarm).then_some(())?;
+    if !subjects.iter().any(is_swarm) {
+        return None;
+    }
     let batches = subjects.iter().zip(&campaign.scenarios).filter(|(subject, _)| is_swarm(subject));
     let runs: Vec<_> = batches.flat_map(|(_, scenario)| &scenario.runs).collect();
     let kinds = swarm::kinds();

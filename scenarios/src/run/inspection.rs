@@ -90,8 +90,7 @@ pub fn inspect(
             })
             .await;
         }
-        let at =
-            if earlier.is_some() { at } else { world.trace().origin().elapsed(world.true_time()) };
+        let at = if earlier.is_some() { at } else { world.script_time() };
         let digest = world.trace().digest();
         let events = world.trace().recording().events;
         let everyone = 1..=cluster.size();

@@ -227,7 +227,7 @@ impl Working {
         }
         tracing::info!(target: "scenario", ?order, "membership change started");
         self.changes.members.steps.note_attempt(order.kind());
-        let is_needless =
+        let targets_the_leader =
             self.changes.members.leader().is_some_and(|leader| *order == Order::MoveLeader(leader));
         let end = match order {
             Order::Add { newcomer, is_learner } => self.add(newcomer, *is_learner).await,
@@ -242,7 +242,7 @@ impl Working {
         if end == Some(End::Done) {
             members.roster.count_change();
         }
-        if is_needless {
+        if targets_the_leader {
             members.steps.count_skipped(order.kind(), "the member was already the leader");
         } else if end == Some(End::Done) {
             members.steps.count_executed(order.kind());

@@ -25,7 +25,8 @@ struct Entry {
 /// Adds each compaction, and each write that no recorded response explains. None of them began before `since`.
 pub(super) fn add(recorder: &Recorder, cluster: &Cluster, since: Micros) {
     let history = History::from(recorder.events_from(0));
-    let explained: BTreeSet<i64> = history.operations().list.iter().filter_map(made).collect();
+    let explained: BTreeSet<i64> =
+        history.operations().list.iter().filter_map(created_revision).collect();
     let (client, mut before) = (recorder.new_client(), history.first_revision());
     for Entry { revision, member, request } in
         cluster.observed().look_from(0, entries).into_values()
@@ -39,8 +40,7 @@ pub(super) fn add(recorder: &Recorder, cluster: &Cluster, since: Micros) {
     }
 }
 
-/// The revision that the operation created, if its response shows one.
-fn made(operation: &Operation<'_>) -> Option<i64> {
+fn created_revision(operation: &Operation<'_>) -> Option<i64> {
     let Outcome::Ok(response) = operation.outcome else { return None };
     made_its_revision(operation.request, response).then(|| response.header().revision)
 }

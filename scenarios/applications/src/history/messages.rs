@@ -25,7 +25,7 @@ pub(super) fn observe(
     request: Request<Body>,
     observer: impl Observer,
 ) -> (Request<Body>, OnResponse) {
-    let observer: Shared = Shared(Arc::new(Mutex::new(observer)));
+    let observer = SharedObserver(Arc::new(Mutex::new(observer)));
     let request = request.map(|body| observer.clone().tap(body, |it, message| it.sent(message)));
     let on_response: OnResponse = Box::new(move |response| {
         observer.see_status(response.headers());
@@ -35,9 +35,9 @@ pub(super) fn observe(
 }
 
 #[derive(Clone)]
-struct Shared(Arc<Mutex<dyn Observer>>);
+struct SharedObserver(Arc<Mutex<dyn Observer>>);
 
-impl Shared {
+impl SharedObserver {
     fn tap(self, body: Body, see: fn(&mut dyn Observer, &[u8])) -> Body {
         let (mut splitter, on_error) = (Splitter::default(), self.clone());
         let body = body.map_err(move |status| {
