@@ -32,9 +32,9 @@ struct State {
 /// The moment from which the times in reports and logs count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
-    /// The run is still being set up, so the moment lies in the future.
+    /// The run is still being set up, so the origin is not known yet.
     Pending,
-    /// The moment, in true time.
+    /// The origin, in true time.
     At(Duration),
 }
 
@@ -45,7 +45,7 @@ impl Default for Origin {
 }
 
 impl Origin {
-    /// The moment in true time. While it is pending, times count from the start of the run.
+    /// The origin in true time. A pending origin gives zero, which is the start of the run.
     pub fn true_time(self) -> Duration {
         match self {
             Self::Pending => Duration::ZERO,
@@ -173,7 +173,7 @@ impl Trace {
         self.lock().origin
     }
 
-    /// Changes how later events and log lines show their time. The hash does not depend on it.
+    /// Makes the printed times of later events and log lines count from `origin`. The event hash does not change.
     pub fn set_origin(&self, origin: Origin) {
         self.lock().origin = origin;
     }

@@ -24,7 +24,7 @@ use crate::script::Script;
 use crate::simulation::{Main, Simulation};
 
 const POLL: Duration = Duration::from_millis(50);
-/// Far more than the slowest links and disks of a script need.
+/// How long members may take to accept clients. The limit is generous, because a script may slow down links and disks.
 const START_LIMIT: Duration = Duration::from_secs(600);
 
 /// The results of one run.
@@ -93,7 +93,7 @@ impl<S: Debug + Send + 'static> Run<S> {
         self.recover().await;
     }
 
-    /// Waits until all members accept clients, which they do only after they have published their names.
+    /// Waits until all members accept clients. A new member first publishes its name, which needs a leader.
     async fn members_serve(&self) {
         let (cluster, deadline) = (self.store.cluster(), self.world.true_time() + START_LIMIT);
         while cluster.members().any(|member| cluster.look(member, 0).is_none()) {

@@ -28,7 +28,7 @@ pub struct Details {
     pub keeps_passes: bool,
     /// The folder for the histories of runs that did not pass. `None` means that no history is saved.
     pub histories: Option<PathBuf>,
-    /// Whether the folder has enough histories. A run then only removes the history of its earlier failure.
+    /// If set, a run saves no history. It still removes the history of its earlier failure.
     pub is_folder_full: bool,
 }
 

@@ -21,7 +21,7 @@ use crate::plan::Plan;
 /// The state of a run at one moment.
 #[derive(Debug, Clone)]
 pub struct Inspection {
-    /// The requested time, or the end of the run if that is earlier. The state is that of the last event before it.
+    /// The requested time, or the end of the run if that is earlier. The run was stopped at the last event before `at`.
     pub at: Duration,
     /// The panic of a member that ended the run.
     pub panic: Option<String>,

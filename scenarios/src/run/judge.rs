@@ -145,7 +145,7 @@ fn is_random(plan: &Plan) -> bool {
     plan.name == swarm::NAME
 }
 
-/// Describes each kind of step that did not do what the plan says.
+/// Returns a message for each kind of step that makes the run inconclusive because it had no effect.
 fn idle<'a>(plan: &'a Plan, ran: &'a Ran) -> impl Iterator<Item = String> + 'a {
     let actions = plan.steps.iter().map(|step| &step.action);
     let kinds: BTreeSet<StepKind> =

@@ -194,7 +194,8 @@ impl Liveness {
     /// a stream that has a watch for a future revision (G50). Therefore, this function slowly writes keys to create new
     /// revisions.
     ///
-    /// With `has_thin_links`, the backlog may take arbitrarily long, so the time limit starts again whenever the backlog shrinks.
+    /// Over links with little bandwidth, a large backlog takes longer than any fixed limit. With `has_thin_links`, the
+    /// limit therefore starts again whenever the backlog shrinks.
     async fn watches(
         &mut self,
         progress: &Progress,

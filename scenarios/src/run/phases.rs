@@ -68,8 +68,8 @@ pub struct Options {
     pub falsified_from: Option<Duration>,
 }
 
-/// The results of a run. Its times count from the start of the script, or from the start of the members if the script
-/// never started.
+/// The results of a run. Times count from the start of the script. If the script never started, they count from the
+/// start of the members.
 #[derive(Debug, Clone)]
 pub struct Ran {
     /// The reports of clients and members.
@@ -92,7 +92,8 @@ pub struct Ran {
     pub reached: Reached,
     /// The members' disk calls.
     pub calls: Calls,
-    /// The violation that ended the run early. It has true times; the checkers find it again in the history.
+    /// The violation that ended the run early. Unlike the other times here, its times count from the start of the
+    /// members.
     pub stopped: Option<Violation>,
     /// Whether a member's panic ended the run at once. Rules about the end of a run do not apply then.
     pub is_cut_off: bool,

@@ -70,7 +70,7 @@ impl Steps {
     }
 }
 
-/// Sends requests to `member` until `served` is raised or the deadline passes. A success raises `served`.
+/// Sends requests to `member` until the deadline, or until any probe of the check succeeds and raises `served`.
 async fn retry(
     world: World,
     mut session: Session,

@@ -1,4 +1,4 @@
-//! Adds the writes to a history that only the members' logs show, such as those of the lock service.
+//! Completes a history with writes from the members' logs, such as those of the lock service.
 //!
 //! The checkers need the cause of every revision. Each added write is an operation with an unknown outcome.
 
@@ -22,7 +22,8 @@ struct Entry {
     request: Option<Request>,
 }
 
-/// Adds each compaction, and each write that no recorded response explains. None of them began before `since`.
+/// Adds an operation for each compaction in the log, and for each write that has no recorded response.
+/// Their real call times are unknown, so they all get `since`, the time of the first unrecorded call.
 pub(super) fn add(recorder: &Recorder, cluster: &Cluster, since: Micros) {
     let history = History::from(recorder.events_from(0));
     let explained: BTreeSet<i64> =

@@ -35,11 +35,11 @@ pub(crate) struct Calls {
     recorder: Recorder,
     /// The client addresses of the members, in the order of their numbers.
     pub(crate) endpoints: Arc<[String]>,
-    /// When a program first sent something that the history lacks.
+    /// The time of the first call that was not recorded.
     first_gap: Arc<OnceLock<Micros>>,
 }
 
-/// The two ends of a call, as the history names them.
+/// The client and the member of a call.
 #[derive(Debug, Clone, Copy)]
 struct Ends {
     client: ClientId,

@@ -63,7 +63,8 @@ impl Observer for Operations {
                 End::Fail(Refusal { text, .. }) if self.is_stream => {
                     self.recorder.info(op, Info { kind: InfoKind::Unknown, text });
                 }
-                // The invalid part may be missing in the history, which has no value for an unknown sort order.
+                // A history cannot represent some invalid fields, such as an unknown sort order. The checker would
+                // then see a valid request and call the refusal wrong.
                 End::Fail(Refusal { kind: RefusalKind::Invalid, text }) => {
                     self.recorder.fail(op, Refusal { kind: RefusalKind::NotServed, text });
                 }

@@ -7,7 +7,8 @@ use jepsen_like::history::{Event, History, LeaseChange};
 
 /// The verdict names the earliest violation. `is_complete` says whether all calls of the programs were recorded.
 pub(crate) fn verdict(history: &History, options: &Options, is_complete: bool) -> Verdict {
-    // Without `Healed`, the checkers set no deadlines. A program need not read its watches, and may end the run early.
+    // The checkers count their deadlines from the `Healed` event, so removing it turns the deadlines off. They would be
+    // wrong here, because a program may ignore its watches or end the run early.
     let events = history.events.iter().filter(|event| !matches!(event, Event::Healed { .. }));
     let history = History::from(events.cloned().collect::<Vec<_>>());
     // The lease checker needs every renewal, and identifies a lease by its id.
@@ -16,7 +17,7 @@ pub(crate) fn verdict(history: &History, options: &Options, is_complete: bool) -
     let violations = report.violations().filter(|it| knows_leases || it.checker != "lease");
     match violations.min_by_key(|it| it.times.iter().max().copied().unwrap_or(u64::MAX)) {
         Some(violation) => Verdict::Violation(violation.clone()),
-        // The other checkers need this checker's result. They may also be inconclusive because a program is idle.
+        // Only this checker's doubts count. Other checkers are inconclusive whenever the programs send few requests.
         None => report.verdict("strict_serializability").cloned().unwrap_or(Verdict::Pass),
     }
 }

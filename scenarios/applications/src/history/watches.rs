@@ -21,7 +21,7 @@ const NO_WATCH: i64 = -1;
 pub(super) struct Watches {
     recorder: Recorder,
     ends: Ends,
-    /// The member confirms or refuses these watches in order.
+    /// Create requests that have no response yet. The member answers them in order.
     unconfirmed: VecDeque<WatchCreateRequest>,
     /// The watches by their ids on the stream.
     active: BTreeMap<i64, Watch>,
