@@ -118,6 +118,12 @@ impl Members {
         self.all().filter(serves).collect()
     }
 
+    /// Whether the member is a founder that may not have bootstrapped yet. If the others have formed the cluster, such
+    /// a founder waits for a leader and does not help to elect one.
+    pub(super) fn may_await_leader(&self, member: usize) -> bool {
+        member <= self.cluster.founders() && !self.status(member).has_known_leader
+    }
+
     /// The member's ID in the cluster. `None` if the member has not joined yet.
     pub(super) fn id(&self, member: usize) -> Option<u64> {
         self.cluster.id(member)

@@ -33,14 +33,15 @@ enum Outside {
 const OUTSIDE: [Outside; 4] = [Outside::Down, Outside::Cut, Outside::Deaf, Outside::Mute];
 
 /// Selects a random set of members that is a quorum in every reported membership. Returns `None` if there is no such
-/// set.
+/// set. The members in `waiting` may be selected, but do not count towards the quorum.
 fn choose(
     told: &[ReportedMembership],
     serving: &[usize],
+    waiting: &BTreeSet<usize>,
     dice: &mut impl FnMut(usize) -> usize,
 ) -> Option<BTreeSet<usize>> {
     let newest = told.iter().max_by_key(|told| told.index)?;
-    let holds = |core: &BTreeSet<usize>| told.iter().all(|told| told.is_held_by(core));
+    let holds = |core: &BTreeSet<usize>| told.iter().all(|told| told.is_held_by(&(core - waiting)));
     let mut core: BTreeSet<usize> =
         newest.everybody().filter(|member| serving.contains(member)).collect();
     if !holds(&core) {
@@ -66,9 +67,9 @@ fn choose(
 /// Selects the members to heal first. They include a quorum of every membership that may be in force. Returns `None` if
 /// there is no such set, or if the selected set contains all members.
 pub(super) fn choose_core(members: &Members, dice: &mut Dice) -> Option<BTreeSet<usize>> {
-    let core = choose(&quorum::reported_memberships(members), &members.serving(), &mut |of| {
-        dice.index(of)
-    })?;
+    let told = quorum::reported_memberships(members);
+    let waiting = members.all().filter(|member| members.may_await_leader(*member)).collect();
+    let core = choose(&told, &members.serving(), &waiting, &mut |of| dice.index(of))?;
     (core.len() < members.count()).then_some(core)
 }
 
@@ -148,20 +149,33 @@ mod tests {
     #[test]
     fn every_core_is_a_quorum_and_every_possible_size_is_drawn() {
         let told = [told(&[&[1, 2, 3, 4, 5]], &[]), told(&[&[1, 2, 3, 4, 5], &[2, 3, 4]], &[6])];
-        let mut sizes = BTreeSet::new();
+        let (mut sizes, none) = (BTreeSet::new(), BTreeSet::new());
         for seed in 0..200_usize {
             let mut state = seed;
             let mut dice = |of: usize| {
                 state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
                 (state >> 33) % of
             };
-            let core = choose(&told, &[1, 2, 3, 4, 6], &mut dice).expect("four of five serve");
+            let core =
+                choose(&told, &[1, 2, 3, 4, 6], &none, &mut dice).expect("four of five serve");
             assert!(told.iter().all(|told| told.is_held_by(&core)), "{core:?}");
             assert!(!core.contains(&5), "member 5 does not serve");
             sizes.insert(core.len());
         }
         assert_eq!(sizes.into_iter().collect::<Vec<_>>(), [4, 5]);
-        assert_eq!(choose(&told, &[1, 2], &mut |_| 0), None);
-        assert_eq!(choose(&[], &[1, 2, 3], &mut |_| 0), None, "the voters are unknown");
+        assert_eq!(choose(&told, &[1, 2], &none, &mut |_| 0), None);
+        assert_eq!(choose(&[], &[1, 2, 3], &none, &mut |_| 0), None, "the voters are unknown");
+    }
+
+    #[test]
+    fn a_waiting_founder_may_be_in_the_core_but_does_not_count() {
+        let (told, waiting) = ([told(&[&[1, 2, 3, 4, 5]], &[])], BTreeSet::from([2]));
+        let core = |serving: &[usize], outsiders: usize| {
+            let mut throws = serving.iter().map(|_| 0).chain([outsiders]);
+            choose(&told, serving, &waiting, &mut |_| throws.next().unwrap())
+        };
+        assert_eq!(core(&[1, 2, 3, 4, 5], 1), Some(BTreeSet::from([2, 3, 4, 5])));
+        assert_eq!(core(&[1, 2, 3, 4, 5], 2), Some(BTreeSet::from([3, 4, 5])));
+        assert_eq!(core(&[1, 2, 3], 0), None);
     }
 }

@@ -30,6 +30,11 @@ pub(super) fn could_recover(members: &Members, core: &BTreeSet<usize>) -> Result
     }
     let left = left_broken(members, core);
     assert!(left.is_none(), "{core:?} were not healed: {}", left.unwrap_or_default());
+    let (waiting, able): (BTreeSet<usize>, _) =
+        core.iter().partition(|member| members.may_await_leader(**member));
+    if told.iter().any(|told| !told.is_held_by(&able)) {
+        return Err(format!("the quorum needs founders {waiting:?}, which never knew a leader"));
+    }
     let known = |record: &Record| match record.observation {
         Observation::Applied { index, .. } | Observation::SnapshotInstalled { index, .. } => {
             Some(index)

@@ -4,9 +4,13 @@ use scenarios::run::{Options, Ran, simulate};
 use scenarios::script::parse;
 
 fn run(steps: &str) -> Ran {
+    run_seed(steps, 7)
+}
+
+fn run_seed(steps: &str, seed: u64) -> Ran {
     let cluster = "members 3\nfsync 350ms\nslow-members 3\nclients 1\nduration 16s";
     let plan = parse("late-founder", &format!("# A late founder.\n{cluster}\n{steps}"));
-    simulate(&plan.unwrap_or_else(|error| panic!("{error}")), 7, &Options::default())
+    simulate(&plan.unwrap_or_else(|error| panic!("{error}")), seed, &Options::default())
 }
 
 #[test]
@@ -19,6 +23,21 @@ fn a_late_founder_does_not_help_to_elect_a_leader() {
     };
     assert!(!serves("0s"));
     assert!(serves("7s"), "member 3 has joined by then");
+}
+
+#[test]
+fn the_quorum_that_is_healed_first_does_not_need_a_late_founder() {
+    let mut partly_healed = 0;
+    for seed in 0..8 {
+        let ran = run_seed("at 0s kill 3", seed);
+        assert_eq!(ran.findings, [], "seed {seed}");
+        let is_outsider = |text: &str| text.ends_with("the healed quorum");
+        for fault in ran.faults.iter().filter(|fault| is_outsider(&fault.text)) {
+            assert!(fault.text.starts_with("member 3 "), "seed {seed}: {}", fault.text);
+            partly_healed += 1;
+        }
+    }
+    assert!(partly_healed > 0);
 }
 
 #[test]
