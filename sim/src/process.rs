@@ -82,11 +82,14 @@ impl World {
         });
         let weak = Arc::downgrade(&machine);
         machine.disk.set_power_switch(move || switch_off(&weak));
-        let weak = Arc::downgrade(&machine);
+        let (weak, disk) = (Arc::downgrade(&machine), machine.disk.clone());
         context::at_end(move || {
             if let Some(machine) = weak.upgrade() {
                 Host { machine }.end(SimDisk::kill, Farewell::Closed);
             }
+            // A member leaks its database after a storage failure. The database's file handle would keep all files of
+            // the disk in memory for the rest of the campaign.
+            disk.lose_everything();
         });
         Host { machine }
     }

@@ -20,6 +20,19 @@ fn host() -> Host {
     World::new(Trace::default(), NetworkOptions::default()).host("n1", "10.0.0.1")
 }
 
+#[test]
+fn a_disk_is_emptied_at_the_end_of_the_run_although_a_file_is_still_open() {
+    let (disk, _file) = run(1, || async {
+        let disk = host().disk().clone();
+        let mount = disk.mount();
+        let file = mount.open("f", true).expect("nothing is wrong with the disk");
+        mount.sync_dir().expect("nothing is wrong with the disk");
+        assert_eq!(disk.durable_names(), ["f"]);
+        (disk, file)
+    });
+    assert_eq!((disk.names(), disk.durable_names()), (vec![], vec![]));
+}
+
 /// Tries to write to its file when it is dropped, which must fail.
 struct LastWords(Arc<dyn File>);
 
