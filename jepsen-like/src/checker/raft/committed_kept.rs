@@ -5,10 +5,12 @@
 //! Members report only the last entry of their durable log. If that entry has the same term as a committed entry, and
 //! the same or a higher index, then the log contains the committed entry (log matching).
 //!
-//! There are two exceptions:
+//! There are three exceptions:
 //!
 //! - A member whose disk was lost may start with an empty log, if the cluster no longer depends on the lost entries.
 //!   detcd allows this only for a member of the initial cluster that never published its name.
+//! - A member that never was a voter may start with an empty log after its disk was lost, because no quorum has counted
+//!   that member. detcd allows this only if the current leader knows neither a log nor a name of the member.
 //! - A former leader may remove an entry from a member outside the quorum that committed it. For example, an entry of
 //!   term 5 is committed in term 7. The leader of term 6 lacks it, and overwrites it on a member still in term 6.
 
@@ -29,6 +31,8 @@ pub(super) struct CommittedKept {
     held: BTreeMap<MemberId, LogId>,
     /// The members whose disk was damaged or replaced since their last start.
     damaged: BTreeSet<MemberId>,
+    /// The members that are voters in any reported membership, committed or not.
+    ever_voters: BTreeSet<MemberId>,
 }
 
 impl Property for CommittedKept {
@@ -38,11 +42,13 @@ impl Property for CommittedKept {
             Fact::Damaged => {
                 self.damaged.insert(seen.member);
             }
+            Fact::Membership { voters, .. } => self.ever_voters.extend(voters.iter().flatten()),
             Fact::Started { last_log, .. } => {
                 let is_erased = self.damaged.remove(&seen.member) && *last_log == LogId::default();
                 // Entry 1 is the first leader's empty entry. Any later entry may have published the member's name.
                 let has_just_begun = known.of(seen.member).applied <= Some(1);
-                if is_erased && has_just_begun && self.is_dispensable(seen.member, known) {
+                let is_dispensable = has_just_begun && self.is_dispensable(seen.member, known);
+                if is_erased && (is_dispensable || self.was_never_voter(seen.member)) {
                     self.held.remove(&seen.member);
                 }
                 self.ends(seen.member, *last_log, report);
@@ -61,6 +67,11 @@ impl Property for CommittedKept {
 }
 
 impl CommittedKept {
+    /// False if no membership was reported, because the voters are then unknown.
+    fn was_never_voter(&self, member: MemberId) -> bool {
+        !self.ever_voters.is_empty() && !self.ever_voters.contains(&member)
+    }
+
     /// Whether the cluster can do without the log of `member`. It can if a quorum of other voters holds a committed
     /// entry from a later term than the committed entries of `member`. By log matching, that quorum also holds all
     /// earlier committed entries.

@@ -319,6 +319,26 @@ fn a_lost_disk_is_accepted_only_after_the_other_voters_committed_in_a_later_term
 }
 
 #[test]
+fn a_member_that_never_was_a_voter_may_lose_its_disk() {
+    let empty = Fact::Started { term: 0, vote: None, last_log: id(0, 0), applied: 0 };
+    let facts = |voters: &[u64], loss: Fact| {
+        [
+            (1, Fact::Membership { index: 0, voters: vec![voters.to_vec()], learners: vec![] }),
+            (1, durable(3, 7)),
+            (2, durable(3, 7)),
+            (4, durable(3, 7)),
+            (1, committed(3, 7)),
+            (4, loss),
+            (4, empty.clone()),
+        ]
+    };
+    told(&facts(&[1, 2, 3], Fact::Damaged)).is_legal();
+    breaks(&facts(&[1, 2, 4], Fact::Damaged), "COMMITTED_KEPT", &["member 4", "index 7"]);
+    breaks(&facts(&[1, 2, 3], Fact::Stopped), "COMMITTED_KEPT", &["member 4", "index 7"]);
+    breaks(&facts(&[1, 2, 3], Fact::Damaged)[1..], "COMMITTED_KEPT", &["member 4", "index 7"]);
+}
+
+#[test]
 fn a_commit_without_a_durable_quorum_is_reported() {
     breaks(
         &[
