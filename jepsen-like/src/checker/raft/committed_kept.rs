@@ -7,10 +7,10 @@
 //!
 //! There are three exceptions:
 //!
-//! - A member whose disk was lost may start with an empty log, if the cluster no longer depends on the lost entries.
+//! - A voter whose disk was lost may start with an empty log, if the cluster no longer depends on the lost entries.
 //!   detcd allows this only for a member of the initial cluster that never published its name.
 //! - A member that never was a voter may start with an empty log after its disk was lost, because no quorum has counted
-//!   that member. detcd allows this only if the current leader knows neither a log nor a name of the member.
+//!   that member. detcd allows this only if the current leader has no record of the member's log or name.
 //! - A former leader may remove an entry from a member outside the quorum that committed it. For example, an entry of
 //!   term 5 is committed in term 7. The leader of term 6 lacks it, and overwrites it on a member still in term 6.
 
