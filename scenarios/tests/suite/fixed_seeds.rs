@@ -9,7 +9,7 @@ fn seeds_that_failed_pass() {
     for seed in [
         40_000_576, 40_000_907, 40_000_938, 40_001_572, 40_001_859, 40_002_003, 40_002_484,
         51_002_912, 52_002_312, 52_005_123, 52_005_805, 53_003_140, 53_004_039, 54_002_010,
-        55_010_774, 55_017_338,
+        55_010_774, 55_017_338, 55_018_764,
     ] {
         let run = run_one(&Subject::Swarm, seed, &Details::default());
         assert_eq!(run.verdict, Verdict::Pass, "seed {seed}: {:?}", run.findings);

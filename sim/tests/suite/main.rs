@@ -21,6 +21,7 @@ mod process;
 mod redb;
 mod row_cache;
 mod runtime;
+mod snapshots;
 mod takeover;
 mod watchers;
 

@@ -468,7 +468,11 @@ impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
             recipient: self.target,
         };
         let sending = async {
+            // An open reader keeps the database from reusing pages, and connecting to a silent member takes seconds.
+            // Without any connection to the member, this attempt only connects. openraft retries with a new reader.
+            let reader = self.peers.is_connected(self.target).then_some(reader);
             let mut client = self.client(Purpose::Snapshot).await?;
+            let reader = reader.ok_or_else(|| unreachable::<R>("the member has just connected"))?;
             let chunks = snapshot_chunks(header, *reader);
             let reply = client.snapshot(chunks).await.map_err(unreachable::<R>)?.into_inner();
             let vote =
