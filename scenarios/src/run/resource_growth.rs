@@ -12,6 +12,7 @@ use openraft_rt::AsyncRuntime;
 use reports::grouped;
 use sim::SimRuntime;
 
+use super::links::Link;
 use super::liveness::Liveness;
 use crate::plan::ClusterPlan;
 
@@ -39,7 +40,7 @@ const DISK_SLACK: u64 = 1 << 20;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Weight {
     memory: u64,
-    /// The events that wait for watch clients. A client that has vanished lets its queue grow up to the queue's limit.
+    /// The events that wait for watch clients. A slow client lets its queue grow up to the queue's limit.
     queued: u64,
     disk: u64,
 }
@@ -53,6 +54,7 @@ impl Liveness {
         // may be late by one interval.
         let logged = writes.min(2 * plan.snapshot_count + plan.snapshot_count / 2);
         let begin = self.world.true_time();
+        self.disconnect_vanished_clients();
         for _ in 0..2 {
             // Two warm-up rounds fill the caches, so that the measured round does not count their growth as a leak.
             if !self.overwrite(writes).await || !self.rest().await {
@@ -71,6 +73,16 @@ impl Liveness {
         }
         for message in found.unwrap_or_else(|| vec![WRITES_FAIL.to_owned()]) {
             self.findings.add_since(begin, CHECKER, message);
+        }
+    }
+
+    /// A member does not learn that a client has closed a silenced connection. Watch events for such a client would
+    /// fill the buffers of HTTP/2 and of the socket. These buffers are bounded, but take many rounds to fill.
+    fn disconnect_vanished_clients(&self) {
+        for member in self.members.serving() {
+            for (one, other) in self.members.links.machines(Link::to_clients(member)) {
+                self.members.network().reset_silent(one, other);
+            }
         }
     }
 

@@ -123,8 +123,11 @@ impl Connection {
 
     /// Whether both ends consider the connection open although it loses all data in one direction.
     pub(super) fn is_half_open(&self) -> bool {
-        self.ends.iter().all(|end| end.status == Status::Open)
-            && self.pipes.iter().any(|pipe| pipe.is_silent)
+        self.ends.iter().all(|end| end.status == Status::Open) && self.is_silent()
+    }
+
+    pub(super) fn is_silent(&self) -> bool {
+        self.pipes.iter().any(|pipe| pipe.is_silent)
     }
 
     pub(super) fn is_over(&self) -> bool {

@@ -175,6 +175,12 @@ impl SimNetwork {
         });
     }
 
+    /// Like [`Self::reset_half_open`], but also resets silenced connections that one end has closed. The other end
+    /// may never learn of the close.
+    pub fn reset_silent(&self, one: HostId, other: HostId) {
+        self.update(|state, wakers| state.reset_between(one, other, Connection::is_silent, wakers));
+    }
+
     /// Resets every connection between two hosts. Both ends notice at once.
     pub fn reset_connections(&self, one: HostId, other: HostId) {
         self.update(|state, wakers| state.reset_between(one, other, |_| true, wakers));

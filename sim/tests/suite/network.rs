@@ -402,6 +402,11 @@ fn a_half_open_connection_drops_data_until_one_end_closes_it() {
         drop(client);
         assert_eq!(network.half_open_count(one, other), 0);
         assert!(R::timeout(60 * SECOND, server.read(&mut buffer)).await.is_err());
+        network.reset_silent(one, other);
+        let told = R::timeout(SECOND, server.read(&mut buffer)).await.expect("it is told");
+        assert_eq!(told.expect_err("it is over").kind(), ErrorKind::ConnectionReset);
+        again.write_all(b"more").await.expect("nothing happened to it");
+        accepted.read_exact(&mut buffer).await.expect("it arrives");
     });
 }
 
