@@ -40,7 +40,7 @@ const DISK_SLACK: u64 = 1 << 20;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Weight {
     memory: u64,
-    /// The events that wait for watch clients. A slow client lets its queue grow up to the queue's limit.
+    /// The events that wait for watch clients. On a thin link, a queue may grow up to its limit.
     queued: u64,
     disk: u64,
 }
@@ -54,7 +54,7 @@ impl Liveness {
         // may be late by one interval.
         let logged = writes.min(2 * plan.snapshot_count + plan.snapshot_count / 2);
         let begin = self.world.true_time();
-        self.disconnect_vanished_clients();
+        self.reset_abandoned_connections();
         for _ in 0..2 {
             // Two warm-up rounds fill the caches, so that the measured round does not count their growth as a leak.
             if !self.overwrite(writes).await || !self.rest().await {
@@ -76,9 +76,10 @@ impl Liveness {
         }
     }
 
-    /// A member does not learn that a client has closed a silenced connection. Watch events for such a client would
-    /// fill the buffers of HTTP/2 and of the socket. These buffers are bounded, but take many rounds to fill.
-    fn disconnect_vanished_clients(&self) {
+    /// A member does not learn that a client has closed a silenced connection, and the healing resets only connections
+    /// that are open at both ends. Watch events for such a client would fill the buffers of HTTP/2 and of the socket.
+    /// These buffers are bounded, but fill over many rounds, which looks like a leak.
+    fn reset_abandoned_connections(&self) {
         for member in self.members.serving() {
             for (one, other) in self.members.links.machines(Link::to_clients(member)) {
                 self.members.network().reset_silent(one, other);

@@ -126,6 +126,7 @@ impl Connection {
         self.ends.iter().all(|end| end.status == Status::Open) && self.is_silent()
     }
 
+    /// Whether at least one direction loses all data.
     pub(super) fn is_silent(&self) -> bool {
         self.pipes.iter().any(|pipe| pipe.is_silent)
     }

@@ -1,4 +1,5 @@
 //! Thousands of watchers on one stream, and thousands of streams: all receive every event in order (G38, G45).
+//! A watcher that receives nothing holds bounded memory.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -96,4 +97,45 @@ fn a_hundred_thousand_watchers_on_one_stream_receive_every_event_in_order() {
 #[test]
 fn thousands_of_streams_receive_every_event_in_order() {
     told(3_000, 1);
+}
+
+/// The memory of a member without caches after 20 MB of puts, of which `watchers` watchers receive nothing.
+fn live_bytes_with_silenced(watchers: usize) -> u64 {
+    run(1, move || async move {
+        let world = World::new(Trace::default(), NetworkOptions::default());
+        world.measure_memory();
+        let mut config = ClusterConfig { members: 1, ..Default::default() };
+        let sizes = &mut config.member.sizes;
+        (sizes.row_cache_bytes, sizes.page_cache_bytes, sizes.log_cache_bytes) = (0, 0, 0);
+        let cluster = Cluster::boot(&world, &config);
+        let host = cluster.client("client", 1);
+        R::sleep(5 * SECOND).await;
+        let (inside, network) = (host.clone(), world.network().clone());
+        let task = host.host().spawn(async move {
+            let _unread = watch(&client(&inside).await, watchers).await;
+            // Both directions are silenced, so that the member does not learn when the client gives up.
+            let (server, watcher) = (cluster.host(1).id(), inside.host().id());
+            assert_eq!(
+                [network.silence(server, watcher), network.silence(watcher, server)],
+                [1, 1]
+            );
+            let mut kv = client(&inside).await.kv();
+            let value = vec![0; 50_000].into();
+            let put = PutRequest { key: "k".into(), value, ..Default::default() };
+            for _ in 0..400 {
+                kv.put(put.clone()).await.expect("the member serves");
+            }
+            R::sleep(5 * SECOND).await;
+            assert_eq!(cluster.look(1, 0).expect("the member runs").watchers.len(), watchers);
+            cluster.host(1).live_bytes().expect("memory is measured")
+        });
+        task.await.expect("the task completes")
+    })
+}
+
+/// The limit covers the stream's queue and the buffers of HTTP/2 and of the socket.
+#[test]
+fn a_watcher_that_receives_nothing_holds_bounded_memory() {
+    let held = live_bytes_with_silenced(1).saturating_sub(live_bytes_with_silenced(0));
+    assert!((1 << 20..5 << 20).contains(&held), "the watcher holds {held} bytes");
 }
