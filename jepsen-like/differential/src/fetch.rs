@@ -17,8 +17,8 @@ pub fn etcd(cache: &Path) -> io::Result<PathBuf> {
     install_once(cache, download)
 }
 
-/// Calls `download` with an empty folder unless `cache` has the binaries. They appear in `cache` only when they are
-/// complete, so an interrupted download leaves nothing that a later call would use.
+/// Calls `download` with an empty folder unless `cache` has the binaries. The binaries move into `cache` only after
+/// the download has finished, so a later call never uses a partial file.
 fn install_once(
     cache: &Path,
     download: impl FnOnce(&Path) -> io::Result<()>,

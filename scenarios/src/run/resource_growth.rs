@@ -76,9 +76,9 @@ impl Liveness {
         }
     }
 
-    /// A member does not learn that a client has closed a silenced connection, and the healing resets only connections
-    /// that are open at both ends. Watch events for such a client would fill the buffers of HTTP/2 and of the socket.
-    /// These buffers are bounded, but fill over many rounds, which looks like a leak.
+    /// If a client closes a connection that loses all data, the member keeps sending watch events to that client. The
+    /// events fill bounded send buffers over many rounds, so the check would report a leak. The healing phase misses
+    /// these connections, because it resets only those that are open at both ends.
     fn reset_abandoned_connections(&self) {
         for member in self.members.serving() {
             for (one, other) in self.members.links.machines(Link::to_clients(member)) {

@@ -99,7 +99,8 @@ fn thousands_of_streams_receive_every_event_in_order() {
     told(3_000, 1);
 }
 
-/// The memory of a member without caches after 20 MB of puts, of which `watchers` watchers receive nothing.
+/// Opens `watchers` watchers on a connection that loses all data, writes 20 MB, and returns the member's memory.
+/// The caches are off, because they would share values with the watch queue and hide its size.
 fn live_bytes_with_silenced(watchers: usize) -> u64 {
     run(1, move || async move {
         let world = World::new(Trace::default(), NetworkOptions::default());
@@ -133,7 +134,7 @@ fn live_bytes_with_silenced(watchers: usize) -> u64 {
     })
 }
 
-/// The limit covers the stream's queue and the buffers of HTTP/2 and of the socket.
+/// The upper limit allows for the stream's queue and the send buffers. The lower limit proves that they have filled.
 #[test]
 fn a_watcher_that_receives_nothing_holds_bounded_memory() {
     let held = live_bytes_with_silenced(1).saturating_sub(live_bytes_with_silenced(0));
