@@ -9,7 +9,7 @@ pub use crate::floor::{Counter, Floor};
 pub use crate::sizes::Sizes;
 pub use crate::speeds::Speeds;
 pub use crate::step::{Action, Step};
-use crate::step::{MachineFault, MembershipChange};
+use crate::step::{MachineFault, MembershipChange, Upkeep};
 pub use jepsen_like::workload::{Mix, Workload};
 
 /// Everything about a run except its seed.
@@ -90,6 +90,10 @@ impl Plan {
 
     pub fn changes_membership(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.action, Action::Membership(_)))
+    }
+
+    pub fn defragments(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.action, Action::Upkeep(_, Upkeep::Defragment)))
     }
 
     /// Whether any step adds, promotes, removes or replaces a member.

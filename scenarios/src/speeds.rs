@@ -25,6 +25,10 @@ pub struct Speeds {
     pub slow_members: BTreeSet<usize>,
 }
 
+fn longest(range: Option<&RangeInclusive<Duration>>) -> Duration {
+    range.map_or(Duration::ZERO, |range| *range.end())
+}
+
 impl Speeds {
     pub fn is_default(&self) -> bool {
         *self == Self::default()
@@ -36,10 +40,12 @@ impl Speeds {
     /// In the worst case, leader and follower sync one after the other, and each sync waits for two database syncs on
     /// the same disk.
     pub fn slack(&self) -> Duration {
-        let longest = |range: &Option<RangeInclusive<Duration>>| {
-            range.as_ref().map_or(Duration::ZERO, |range| *range.end())
-        };
-        longest(&self.round_trip) * 3 + longest(&self.fsync) * 6 + self.transfer(REQUEST_BYTES)
+        longest(self.round_trip.as_ref()) * 3 + self.syncs(6) + self.transfer(REQUEST_BYTES)
+    }
+
+    /// How much longer `count` syncs may take than on a fast disk.
+    pub fn syncs(&self, count: u32) -> Duration {
+        longest(self.fsync.as_ref()) * count
     }
 
     /// The time to send this many bytes.

@@ -18,6 +18,9 @@ pub struct Options {
     pub clocks: Clocks,
     /// Extra time that a request may take because the machines are slow, even without faults.
     pub slack: Micros,
+    /// How long maintenance, such as a defragmentation, may keep slow disks busy after all faults are healed. The
+    /// expiry of a lease may be late by this time.
+    pub maintenance_delay: Micros,
     /// The servers' `--max-request-bytes`.
     pub request_bytes_max: usize,
     /// Whether the history is unfinished. A refusal that looks wrong may then be explained by a
@@ -33,6 +36,7 @@ impl Default for Options {
             minimum: Minimum::default(),
             clocks: Clocks::default(),
             slack: 0,
+            maintenance_delay: 0,
             request_bytes_max: 3 << 19,
             is_beginning: false,
         }

@@ -93,7 +93,18 @@ pub fn options(plan: &Plan) -> checker::Options {
         bytes => bytes,
     };
     let watch_grace = usual.watch_grace + slack;
-    checker::Options { clocks, slack, watch_grace, request_bytes_max, ..usual }
+    let maintenance_delay = micros(maintenance_delay(plan));
+    checker::Options { clocks, slack, watch_grace, maintenance_delay, request_bytes_max, ..usual }
+}
+
+/// How long defragmentations may delay the syncs of the log after the last step.
+///
+/// A simulated disk serves all calls of one blocking task before later calls, so a sync of the log can wait for most
+/// syncs of a defragmentation. At most two defragmentations are left, because waiting requests share one.
+fn maintenance_delay(plan: &Plan) -> Duration {
+    /// The number of syncs that the defragmentation of a small database takes.
+    const SYNCS: u32 = 18;
+    if plan.defragments() { plan.cluster.speeds.syncs(2 * SYNCS) } else { Duration::ZERO }
 }
 
 fn reached(ran: &Ran, report: &Report) -> Reached {

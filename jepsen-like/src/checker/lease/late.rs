@@ -30,11 +30,12 @@ pub(super) fn check(
     let Some(over) = history.events.iter().map(Event::time).max() else { return };
     let leases = lives.len() as u64;
     let queue = leases * SECOND / ENDED_PER_SECOND + (leases / ENDED_TOGETHER + 1) * options.slack;
+    let allowance = options.clocks.extension + queue + options.maintenance_delay + NOTICE;
     for (id, life) in lives.iter() {
         let Some(ttl) = life.granted() else { continue };
         let time = u64::try_from(ttl).unwrap_or(0).saturating_mul(SECOND);
         let from = last_renewal(life).max(calm);
-        let due = from.saturating_add(time + options.clocks.extension + queue + NOTICE);
+        let due = from.saturating_add(time + allowance);
         let (ended, what) = match life.end {
             Some(end) => (end.time, "ended"),
             // No end of the lease was seen. This proves that the lease still exists only if members report every entry

@@ -207,6 +207,20 @@ fn an_unrenewed_lease_must_expire_after_faults_end() {
 }
 
 #[test]
+fn maintenance_may_delay_an_expiry_only_by_the_stated_time() {
+    for (delay, expected) in [(0, Some("LATE")), (8, Some("LATE")), (10, None)] {
+        let mut tale = Tale::default().led();
+        tale.grant(0, 7, 5, 1);
+        tale.history.push(Event::Healed { time: 10 * SECOND });
+        tale.line(29 * SECOND, 1, 7, LeaseChange::Expired);
+        let options = Options { maintenance_delay: delay * SECOND, ..Options::default() };
+        let report = check(&tale.sorted(), &options);
+        let guarantee = report.violations().map(|violation| violation.guarantee).next();
+        assert_eq!(guarantee, expected, "{delay} s");
+    }
+}
+
+#[test]
 fn renewal_returns_the_granted_ttl_exactly_while_the_lease_exists() {
     let mut gone = Tale::default();
     gone.grant(0, 7, 5, 1);
