@@ -30,11 +30,16 @@ const TICK: Duration = Duration::from_millis(5);
 /// message, and the advice to print.
 const ADVICE: [(&str, &str); 3] = [
     ("src/signal/unix.rs", "machines have no signals: handle them outside the tested function"),
-    ("IO is disabled", "sockets are simulated: use `Machine::channel`, `connect` or `listen`"),
+    (
+        "IO is disabled",
+        "sockets are simulated: use `Machine::channel`, `connect` or `listen`; with `etcd-client`, \
+         use `Client::from_channel` as the starter project does",
+    ),
     (
         "std/src/sys/thread",
         "machines have no threads, which `spawn_blocking`, `tokio::fs` and name lookups need: use \
-         `tokio::spawn` for work, `Machine::update` for stored data and `Machine::connect` for names",
+         `tokio::spawn` for work, `Machine::update` for stored data and `Machine::connect` for names; \
+         with `etcd-client`, use `Client::from_channel` as the starter project does",
     ),
 ];
 

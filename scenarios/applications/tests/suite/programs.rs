@@ -60,6 +60,20 @@ fn errors_and_panics_of_any_task_fail_the_test() {
     fails(test, Program, "must not be nested");
 }
 
+/// tonic and `etcd-client` open their connections with this call, in a background task.
+#[test]
+fn connecting_by_address_or_name_fails_with_advice_for_etcd_clients() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
+    let port = listener.local_addr().expect("the listener has an address").port();
+    for host in ["127.0.0.1", "localhost"] {
+        let test = small("connect").program("a", move |machine| {
+            tokio::spawn(tokio::net::TcpStream::connect((host, port)));
+            idle(machine)
+        });
+        fails(test, Program, "`Client::from_channel`");
+    }
+}
+
 #[test]
 fn unsupported_tokio_calls_fail_with_advice() {
     let test = small::<()>("socket").program("a", |_| async {
