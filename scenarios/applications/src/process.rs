@@ -103,6 +103,7 @@ impl Process {
     fn perform(&mut self, action: Action, time_left: Duration, hosts: &[HostId]) -> bool {
         let is_running = self.host.is_running();
         match action {
+            Action::Pause(Duration::ZERO) | Action::Isolate(Duration::ZERO) => return false,
             Action::Kill if is_running => self.kill(Farewell::Closed, "killed"),
             Action::PowerLoss if is_running => self.kill(Farewell::Silent, "power lost"),
             Action::Restart if self.is_killed => {

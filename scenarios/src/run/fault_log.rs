@@ -248,6 +248,11 @@ impl FaultLog {
         self.chronicle.lock().lasts(fault)
     }
 
+    /// Whether an active fault occupies `slot`.
+    pub(super) fn is_occupied(&self, slot: Slot) -> bool {
+        self.chronicle.lock().open.values().any(|hold| *hold == Hold::Cure(Some(slot)))
+    }
+
     pub(super) fn end(&self, fault: FaultId) {
         let now = self.world.true_time();
         self.chronicle.lock().end(fault, now);

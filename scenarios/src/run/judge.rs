@@ -97,7 +97,7 @@ pub fn options(plan: &Plan) -> checker::Options {
     checker::Options { clocks, slack, watch_grace, maintenance_delay, request_bytes_max, ..usual }
 }
 
-/// How long defragmentations may delay the syncs of the log after the last step.
+/// How long defragmentations may delay the syncs of the log after all faults are healed.
 ///
 /// A simulated disk serves all calls of one blocking task before later calls, so a sync of the log can wait for most
 /// syncs of a defragmentation. At most two defragmentations are left, because waiting requests share one.
@@ -230,4 +230,22 @@ fn statistics(ran: &Ran, report: &Report) -> Vec<(String, String)> {
     let stopped =
         ran.stopped.iter().map(|by| ("ended early by".to_owned(), by.guarantee.to_owned()));
     numbers.into_iter().chain(verdicts).chain(stopped).chain(spared(ran)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::script::parse;
+
+    #[test]
+    fn only_a_defragmentation_on_slow_disks_may_delay_an_expiry() {
+        for (script, seconds) in [
+            ("fsync 500ms\nat 1s defragment 1", 18),
+            ("fsync 500ms\nat 1s hash 1", 0),
+            ("at 1s defragment 1", 0),
+        ] {
+            let plan = parse("test", &format!("# A test.\n{script}")).expect("it is a script");
+            assert_eq!(options(&plan).maintenance_delay, seconds * 1_000_000, "{script}");
+        }
+    }
 }

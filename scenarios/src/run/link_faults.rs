@@ -20,6 +20,15 @@ const POLL: Duration = Duration::from_millis(50);
 impl Steps {
     pub(super) async fn hit_links(&self, fault: &LinkFault, dice: &mut Dice) {
         match fault {
+            LinkFault::Degrade { one, other, how, lasting } => {
+                for link in self.selector.both_ways(one, other, dice).await {
+                    let slot = (*how != Degradation::Clog).then(|| link.slot());
+                    if !(fault.is_zero() && self.members.steps.skips_zero(slot)) {
+                        self.degrade(link, how, *lasting);
+                    }
+                }
+            }
+            _ if fault.is_zero() && self.members.steps.skips_zero(None) => {}
             LinkFault::Partition(split, lasting) => self.partition(split, *lasting, dice).await,
             LinkFault::Cut(these, LinkEnd::Members(those), lasting) => {
                 for (one, other) in self.selector.pairs(these, those, dice).await {
@@ -52,9 +61,6 @@ impl Steps {
             LinkFault::Reset(one, other) => self.reset(one, other, dice).await,
             LinkFault::HalfOpen { one, other, is_one_way } => {
                 self.half_open(one, other, *is_one_way, dice).await;
-            }
-            LinkFault::Degrade { one, other, how, lasting } => {
-                self.degrade(one, other, how, *lasting, dice).await;
             }
         }
     }
@@ -134,43 +140,34 @@ impl Steps {
         }));
     }
 
-    async fn degrade(
-        &self,
-        one: &LinkEnd,
-        other: &LinkEnd,
-        how: &Degradation,
-        lasting: Duration,
-        dice: &mut Dice,
-    ) {
+    fn degrade(&self, link: Link, how: &Degradation, lasting: Duration) {
         let word = match how {
             Degradation::Delay(_) => "delayed",
             Degradation::Loss(_) => "packet loss",
             Degradation::Bandwidth(_) => "throttled",
             Degradation::Clog => "clogged",
         };
-        for link in self.selector.both_ways(one, other, dice).await {
-            let text = format!("{word} {} {how}", link.words("-"));
-            let members = self.members.clone();
-            if *how == Degradation::Clog {
-                members.links.clog(link, lasting);
-                let fault = members.log.begin_incurable(Place::Network, text);
-                drop(SimRuntime::spawn(async move {
-                    SimRuntime::sleep(lasting).await;
-                    members.log.end(fault);
-                }));
-                continue;
-            }
-            let fault = members.log.begin_curable(Place::Network, None, Some(link.slot()), text);
-            members.links.degrade_link(link, how);
+        let text = format!("{word} {} {how}", link.words("-"));
+        let members = self.members.clone();
+        if *how == Degradation::Clog {
+            members.links.clog(link, lasting);
+            let fault = members.log.begin_incurable(Place::Network, text);
             drop(SimRuntime::spawn(async move {
                 SimRuntime::sleep(lasting).await;
-                // A newer fault may have replaced this fault.
-                if members.log.lasts(fault) {
-                    members.links.cure_link(link);
-                    members.log.end(fault);
-                }
+                members.log.end(fault);
             }));
+            return;
         }
+        let fault = members.log.begin_curable(Place::Network, None, Some(link.slot()), text);
+        members.links.degrade_link(link, how);
+        drop(SimRuntime::spawn(async move {
+            SimRuntime::sleep(lasting).await;
+            // A newer fault may have replaced this fault.
+            if members.log.lasts(fault) {
+                members.links.cure_link(link);
+                members.log.end(fault);
+            }
+        }));
     }
 
     /// Disconnects members one by one, and reconnects them in another order.

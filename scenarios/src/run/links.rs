@@ -119,6 +119,11 @@ impl Links {
         }
     }
 
+    /// Whether a fault holds any link cut.
+    pub(super) fn is_any_held(&self) -> bool {
+        !self.cuts.lock().is_empty()
+    }
+
     pub(super) fn heal_all(&self) {
         self.cuts.lock().clear();
         self.cluster.heal_all();

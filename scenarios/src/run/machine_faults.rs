@@ -39,6 +39,7 @@ impl Steps {
         let mut losing_power = Vec::new();
         for member in self.selector.resolve(who, dice).await {
             match fault {
+                _ if fault.is_zero() && members.steps.skips_zero(slot(fault, member)) => {}
                 MachineFault::Kill => members.processes.kill(member),
                 MachineFault::PowerLoss => members.processes.power_loss(member),
                 MachineFault::PowerLossInWrite => {
@@ -83,12 +84,7 @@ impl Steps {
                 MachineFault::MisdirectWrite { files } => {
                     misdirected_writes::misdirect_write(members, member, files)
                 }
-                MachineFault::Drift { ppm } => {
-                    members.host(member).set_clock_drift(*ppm);
-                    let text = format!("clock of {member} drifts by {ppm} ppm");
-                    let slot = Some(Slot::Rate(member));
-                    members.log.begin_curable(Place::Process, None, slot, text);
-                }
+                MachineFault::Drift { ppm } => drift(members, member, *ppm),
                 MachineFault::StepClock { millis } => step_clock(members, member, *millis),
             }
         }
@@ -138,6 +134,17 @@ fn destroys_data(fault: &MachineFault) -> bool {
         fault,
         MachineFault::Damage { .. } | MachineFault::MisdirectWrite { .. } | MachineFault::LoseDisk
     )
+}
+
+/// The property of the member's machine that `fault` sets, if the fault replaces earlier faults.
+fn slot(fault: &MachineFault, member: usize) -> Option<Slot> {
+    match fault {
+        MachineFault::StallDisk { .. } => Some(Slot::Stall(member)),
+        MachineFault::SlowDisk { .. } => Some(Slot::Slowness(member)),
+        MachineFault::FillDisk { .. } => Some(Slot::Room(member)),
+        MachineFault::Drift { .. } => Some(Slot::Rate(member)),
+        _ => None,
+    }
 }
 
 fn stall_disk(members: &Members, member: usize, files: &str, lasting: Duration) {
@@ -190,6 +197,15 @@ pub(super) fn lose_disk(members: &Members, member: usize) {
         members.processes.kill_and_erase_disk(member);
         // A restarted member may stop at once, because it must not join the cluster with an empty disk.
         members.may_stop(member, Some(FOREVER));
+    }
+}
+
+fn drift(members: &Members, member: usize, ppm: i32) {
+    members.host(member).set_clock_drift(ppm);
+    let text = format!("clock of {member} drifts by {ppm} ppm");
+    let fault = members.log.begin_curable(Place::Process, None, Some(Slot::Rate(member)), text);
+    if ppm == 0 {
+        members.log.end(fault);
     }
 }
 

@@ -36,15 +36,18 @@ impl Steps {
         dice: &mut Dice,
     ) {
         let cut = |pairs: Vec<(usize, usize)>, split: &Split| {
-            self.cut(both_directions(pairs), format!("partition {split}"), lasting);
+            if pairs.is_empty() {
+                self.members.steps.skip_current("the partition separated no members".to_owned());
+            } else {
+                self.cut(both_directions(pairs), format!("partition {split}"), lasting);
+            }
         };
         let groups = match split {
             Split::Groups(groups) => {
                 let is_there = |member: &usize| !self.members.cluster.is_gone(*member);
-                groups
-                    .iter()
-                    .map(|group| group.iter().copied().filter(is_there).collect())
-                    .collect()
+                let present =
+                    |group: &BTreeSet<_>| group.iter().copied().filter(is_there).collect();
+                Some(groups.iter().map(present).collect())
             }
             Split::Ring => return cut(across_ring(&self.members.all().collect::<Vec<_>>()), split),
             Split::MinorityWith(who) => {
@@ -55,23 +58,27 @@ impl Steps {
                 self.two_groups(who, self.members.count() / 2 + 1, dice).await
             }
         };
-        cut(across_groups(&groups), &Split::Groups(groups));
+        if let Some(groups) = groups {
+            cut(across_groups(&groups), &Split::Groups(groups));
+        }
     }
 
     /// Splits the members into two groups. The first has `size` members: the one that `who` selects, and random others.
-    async fn two_groups(&self, who: &Who, size: usize, dice: &mut Dice) -> Vec<BTreeSet<usize>> {
-        let chosen = self.selector.resolve(who, dice).await.first().copied();
-        let mut rest: Vec<usize> = self.members.all().collect();
-        let mut group = BTreeSet::new();
-        if let Some(chosen) = chosen {
-            rest.retain(|member| *member != chosen);
-            group.insert(chosen);
-        }
+    /// Returns `None` if `who` selects no member.
+    async fn two_groups(
+        &self,
+        who: &Who,
+        size: usize,
+        dice: &mut Dice,
+    ) -> Option<Vec<BTreeSet<usize>>> {
+        let chosen = *self.selector.resolve(who, dice).await.first()?;
+        let mut rest: Vec<usize> = self.members.all().filter(|member| *member != chosen).collect();
+        let mut group = BTreeSet::from([chosen]);
         while group.len() < size && !rest.is_empty() {
             let place = dice.index(rest.len());
             group.insert(rest.swap_remove(place));
         }
-        vec![group, rest.into_iter().collect()]
+        Some(vec![group, rest.into_iter().collect()])
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::fault_log::FaultLog;
+use super::fault_log::{FaultLog, Slot};
 use super::shared::Shared;
 use crate::step::{Action, StepKind, Who};
 
@@ -76,7 +76,17 @@ impl StepCounts {
 
     pub(super) fn skip_unmatched(&self, who: &Who) {
         self.counts.lock().is_unmatched = true;
-        self.skip_current(format!("no member matched `{who}`"));
+        self.skip_current(no_match(who));
+    }
+
+    /// Records that the current step is skipped because its duration or size is zero, unless it ends the fault in
+    /// `slot`. Returns whether the step is skipped.
+    pub(super) fn skips_zero(&self, slot: Option<Slot>) -> bool {
+        let is_skipped = !slot.is_some_and(|slot| self.log.is_occupied(slot));
+        if is_skipped {
+            self.skip_current("its duration or size was zero".to_owned());
+        }
+        is_skipped
     }
 
     /// Clears the previous step's skip reason. Call this before each step.
@@ -104,6 +114,11 @@ impl StepCounts {
             None => self.count_executed(kind),
         }
     }
+}
+
+/// The reason to report for a selection that matches no member.
+pub(super) fn no_match(who: &Who) -> String {
+    format!("no member matched `{who}`")
 }
 
 #[cfg(test)]
@@ -190,6 +205,68 @@ mod tests {
     fn a_script_is_inconclusive_if_one_of_its_steps_matches_no_member() {
         let steps = "at 1s kill 1\nat 2s kill learner";
         assert_eq!(doubts(steps), ["a step `kill` had no effect: no member matched `learner`"]);
+    }
+
+    #[test]
+    fn a_partition_does_nothing_if_it_matches_no_member() {
+        let steps = "at 1s partition minority learner\nat 2s partition majority learner";
+        assert_eq!(doubts(steps), ["`partition` had no effect: no member matched `learner`"]);
+    }
+
+    #[test]
+    fn a_partition_of_a_single_member_does_nothing() {
+        let plan = parse("test", "# A test.\nmembers 1\nduration 2s\nat 1s partition minority 1");
+        let ran = simulate(&plan.expect("it is a script"), 7, &Options::default());
+        assert_eq!(ran.spared["partition"]["the partition separated no members"], 1);
+    }
+
+    #[test]
+    fn faults_of_size_zero_do_nothing() {
+        let faults = [
+            "pause 1 for 0s",
+            "slow-disk 1 9 times for 0s",
+            "stall-disk 1 for 0s",
+            "fill-disk 1 for 0s",
+            "drift 1 0",
+            "step-clock 1 0",
+            "partition ring for 0s",
+            "cut 1 from 2 for 0s",
+            "one-way 1 -> 2 for 0s",
+            "flap 1 - 2 every 300ms for 0s",
+            "delay 1 - 2 by 0s for 1s",
+            "clog 1 - 2 for 0s",
+        ];
+        let ran = ran(&faults.map(|fault| format!("at 1s {fault}")).join("\n"));
+        assert!(ran.struck.is_empty(), "{:?}", ran.struck);
+        assert_eq!(ran.spared.len(), faults.len(), "{:?}", ran.spared);
+    }
+
+    #[test]
+    fn a_fault_of_size_zero_ends_the_fault_that_it_replaces() {
+        for (fault, zero) in [
+            ("drift 1 1000", "drift 1 0"),
+            ("slow-disk 1 9 times for 1m", "slow-disk 1 9 times for 0s"),
+            ("lose 1 - 2 5 percent for 1m", "delay 1 - 2 by 0s for 100ms"),
+        ] {
+            let ran = ran(&format!("at 1s {fault}\nat 2s {zero}\nat 3s {zero}"));
+            assert_eq!(ran.faults[0].to.map(|to| to.as_secs()), Some(2), "{fault}");
+            assert_eq!(ran.spared.values().map(count).sum::<u64>(), 1, "the second `{zero}`");
+        }
+    }
+
+    #[test]
+    fn heal_and_remember_are_listed_if_they_do_nothing() {
+        let ran = ran(
+            "at 1s cut 1 from 2\nat 2s heal\nat 3s heal\nat 3s heal\nat 3s remember learner as new",
+        );
+        assert_eq!(ran.spared["heal"]["no link was cut"], 2);
+        assert_eq!(ran.spared["remember"]["no member matched `learner`"], 1);
+    }
+
+    #[test]
+    fn a_step_for_one_member_takes_the_lowest_number_of_a_group() {
+        let ran = ran("at 1s remember all as first\nat 2s kill first");
+        assert_eq!(ran.faults[0].member, Some(1));
     }
 
     #[test]

@@ -14,6 +14,7 @@ use super::members::Members;
 use super::membership_changes::Changes;
 use super::schedule::{Moment, moments};
 use super::selection::Selector;
+use super::step_counts::no_match;
 use crate::dice::Dice;
 use crate::plan::Plan;
 use crate::step::{Action, GRANTERS, OtherKind, Who};
@@ -72,20 +73,30 @@ impl Steps {
             Action::Upkeep(who, upkeep) => self.upkeep(who, *upkeep, dice).await,
             Action::Restart(who) => self.restart(who, dice).await,
             Action::Reload(who, reload) => self.reload(who, *reload, dice).await,
-            Action::Heal => healing::heal_links(&self.members),
+            Action::Heal => self.heal(),
             Action::Compact { keep } => self.compact(*keep).await,
             Action::Burst { puts, bytes } => self.burst(*puts, *bytes),
             Action::GrantLeases { leases, ttl } => self.grant_leases(*leases, *ttl),
             Action::Fill(puts) => self.fill(*puts),
             Action::Empty => self.empty(),
-            Action::Remember(who, name) => {
-                if let Some(member) = self.selector.resolve(who, dice).await.first() {
-                    self.selector.remember(name, *member);
-                }
-            }
+            Action::Remember(who, name) => self.remember(who, name, dice).await,
             Action::Serves { probe, via, within } => {
                 self.serves(*probe, via.as_ref(), *within, dice).await
             }
+        }
+    }
+
+    fn heal(&self) {
+        if !self.members.links.is_any_held() {
+            self.members.steps.count_skipped(OtherKind::Heal, "no link was cut");
+        }
+        healing::heal_links(&self.members);
+    }
+
+    async fn remember(&self, who: &Who, name: &str, dice: &mut Dice) {
+        match self.selector.resolve(who, dice).await.first() {
+            Some(member) => self.selector.remember(name, *member),
+            None => self.members.steps.count_skipped(OtherKind::Remember, &no_match(who)),
         }
     }
 

@@ -34,7 +34,9 @@ pub use self::error::{ParseError, ParseErrors};
 pub(crate) use self::parse::{Parsed, Parser};
 pub use self::parse::{RESERVED, parse};
 pub use self::print::with_seed;
+pub use self::selection::selection_words;
 pub(crate) use self::settings::AUTO_COMPACTION_MIN;
+pub use self::settings::setting_words;
 pub(crate) use self::speeds::bandwidth;
 
 #[cfg(test)]

@@ -10,6 +10,11 @@ use crate::step::{Action, Amount, LinkEnd, Pool, Split, Who};
 
 const WORDS: [&str; 7] = ["leader", "follower", "followers", "any", "all", "learner", "another"];
 
+/// The keywords with which a selection of members can begin.
+pub fn selection_words<'a>() -> impl Iterator<Item = &'a str> {
+    WORDS.into_iter().chain(Amount::ALL.iter().map(|amount| amount.name()))
+}
+
 impl Parser {
     pub(crate) fn who(&self, line: &mut Cursor<'_>) -> Parsed<Who> {
         self.who_before(0, line)
@@ -40,10 +45,7 @@ impl Parser {
             (_, Some(amount), _) => Who::Several(*amount, pool("s", line)?),
             (.., Ok(first)) => self.listed(first, arguments, line)?,
             _ => {
-                let known = WORDS
-                    .into_iter()
-                    .chain(Amount::ALL.iter().map(|amount| amount.name()))
-                    .chain(self.names.iter().map(String::as_str));
+                let known = selection_words().chain(self.names.iter().map(String::as_str));
                 return line.error(format!("`{word}` is not a member{}", suggestion(word, known)));
             }
         })

@@ -72,6 +72,11 @@ const SETTINGS: &[&[&str]] = &[
     &["overwrites"],
 ];
 
+/// The keywords of all settings.
+pub fn setting_words() -> impl Iterator<Item = &'static str> {
+    SETTINGS.iter().flat_map(|words| words.iter().copied())
+}
+
 impl Parser {
     pub(super) fn setting(&mut self, setting: &str, line: &mut Cursor<'_>) -> Parsed<()> {
         self.note_setting(setting, line)?;

@@ -109,6 +109,18 @@ impl LinkFault {
         }
     }
 
+    /// Whether the fault's duration or size is zero.
+    pub fn is_zero(&self) -> bool {
+        match self {
+            Self::Partition(_, lasting) | Self::Cut(.., lasting) | Self::OneWay(.., lasting) => {
+                *lasting == Some(Duration::ZERO)
+            }
+            Self::Degrade { how: Degradation::Delay(by), .. } if by.end().is_zero() => true,
+            Self::Flap { lasting, .. } | Self::Degrade { lasting, .. } => lasting.is_zero(),
+            Self::Swizzle { .. } | Self::Reset(..) | Self::HalfOpen { .. } => false,
+        }
+    }
+
     /// Parses everything that follows the name of the step.
     pub(crate) fn parse(
         kind: LinkFaultKind,

@@ -161,6 +161,19 @@ impl MachineFault {
         }
     }
 
+    /// Whether the fault's duration or size is zero. A restart loop never counts, because it kills at least once.
+    pub fn is_zero(&self) -> bool {
+        match self {
+            Self::Pause { lasting }
+            | Self::SlowDisk { lasting, .. }
+            | Self::StallDisk { lasting, .. }
+            | Self::FillDisk { lasting } => lasting.is_zero(),
+            Self::Drift { ppm } => *ppm == 0,
+            Self::StepClock { millis } => *millis == 0,
+            _ => false,
+        }
+    }
+
     /// Whether the fault takes effect only at the next matching disk call. That call may never happen.
     pub fn waits(&self) -> bool {
         matches!(

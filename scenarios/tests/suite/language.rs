@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use scenarios::plan::{Counter, Mix};
-use scenarios::script::parse;
+use scenarios::script::{parse, selection_words, setting_words};
 use scenarios::step::StepKind;
 use sim::disk::Call;
 
@@ -65,6 +65,39 @@ fn every_word_of_the_scripts_has_a_row() {
             assert!(known.contains(word), "{}: `{word}` has no row", path.display());
         }
     }
+}
+
+#[test]
+fn every_setting_has_an_example() {
+    let page = page();
+    let rows = rows(&page);
+    for word in setting_words() {
+        assert!(rows.iter().any(|(known, _)| *known == word), "`{word}` has no row");
+    }
+}
+
+#[test]
+fn every_selection_is_listed_and_its_examples_parse() {
+    let page = page();
+    let section = page.split("\n## ").find(|section| section.starts_with("Members in a step"));
+    let rows = section.expect("the section exists").lines().filter(|line| line.starts_with("| `"));
+    let mut words = BTreeSet::new();
+    for row in rows {
+        let (examples, _) = row.split_once(" | ").expect("a row has two cells");
+        for example in code_spans(examples) {
+            let parsed = parse("example", &format!("# An example.\nat 1s kill {example}\n"));
+            assert!(parsed.is_ok(), "`{example}`: {:?}", parsed.err());
+            let mut parts = example.split(' ');
+            words.extend(parts.clone().find(|word| *word == "except").or(parts.next()));
+        }
+    }
+    for word in selection_words().chain(["except"]) {
+        assert!(words.contains(word), "`{word}` has no example");
+    }
+}
+
+fn code_spans(text: &str) -> impl Iterator<Item = &str> {
+    text.split('`').skip(1).step_by(2)
 }
 
 #[test]

@@ -67,6 +67,8 @@ fn each_fault_of_a_program_has_its_symptoms() {
 fn an_ineffective_step_or_a_missed_minimum_is_inconclusive() {
     for (script, message) in [
         ("at 500ms restart a", "had no effect"),
+        ("at 500ms pause a for 0s", "had no effect"),
+        ("at 500ms isolate a for 0s", "had no effect"),
         ("at 500ms kill learner", "had no effect"),
         ("check crashes >= 1", "too little happened"),
     ] {

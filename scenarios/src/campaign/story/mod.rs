@@ -171,6 +171,7 @@ mod tests {
         assert!(focus.1 < story.timeline.end_us / 2, "{focus:?}");
 
         assert_eq!(story.sections[1].title, "Log of member 1");
+        assert!(story.sections.iter().any(|section| section.title == "Forwarded requests"));
         let then = story.members_then.expect("the run went on");
         assert_eq!(then.at_us, when.noticed_us);
         let roles = |table: &reports::Table| {
