@@ -248,7 +248,7 @@ impl FaultLog {
         self.chronicle.lock().lasts(fault)
     }
 
-    /// Whether an active fault occupies `slot`.
+    /// Whether a new fault in `slot` would replace an active fault.
     pub(super) fn is_occupied(&self, slot: Slot) -> bool {
         self.chronicle.lock().open.values().any(|hold| *hold == Hold::Cure(Some(slot)))
     }

@@ -100,7 +100,8 @@ pub fn options(plan: &Plan) -> checker::Options {
 /// How long defragmentations may delay the syncs of the log after all faults are healed.
 ///
 /// A simulated disk serves all calls of one blocking task before later calls, so a sync of the log can wait for most
-/// syncs of a defragmentation. At most two defragmentations are left, because waiting requests share one.
+/// syncs of a defragmentation. A member may have two defragmentations to finish: the running one, and one more that
+/// answers all waiting requests.
 fn maintenance_delay(plan: &Plan) -> Duration {
     /// The number of syncs that the defragmentation of a small database takes.
     const SYNCS: u32 = 18;

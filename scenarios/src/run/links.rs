@@ -119,8 +119,7 @@ impl Links {
         }
     }
 
-    /// Whether a fault holds any link cut.
-    pub(super) fn is_any_held(&self) -> bool {
+    pub(super) fn is_any_cut_by_fault(&self) -> bool {
         !self.cuts.lock().is_empty()
     }
 

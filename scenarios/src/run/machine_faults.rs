@@ -136,7 +136,7 @@ fn destroys_data(fault: &MachineFault) -> bool {
     )
 }
 
-/// The property of the member's machine that `fault` sets, if the fault replaces earlier faults.
+/// The slot in which `fault` replaces an earlier fault. `None` if this kind of fault replaces nothing.
 fn slot(fault: &MachineFault, member: usize) -> Option<Slot> {
     match fault {
         MachineFault::StallDisk { .. } => Some(Slot::Stall(member)),

@@ -79,8 +79,8 @@ impl StepCounts {
         self.skip_current(no_match(who));
     }
 
-    /// Records that the current step is skipped because its duration or size is zero, unless it ends the fault in
-    /// `slot`. Returns whether the step is skipped.
+    /// Returns whether to skip a fault whose duration or size is zero, and records the reason. Such a fault must still
+    /// run if `slot` has an active fault, because it ends that fault.
     pub(super) fn skips_zero(&self, slot: Option<Slot>) -> bool {
         let is_skipped = !slot.is_some_and(|slot| self.log.is_occupied(slot));
         if is_skipped {

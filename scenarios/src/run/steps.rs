@@ -87,7 +87,7 @@ impl Steps {
     }
 
     fn heal(&self) {
-        if !self.members.links.is_any_held() {
+        if !self.members.links.is_any_cut_by_fault() {
             self.members.steps.count_skipped(OtherKind::Heal, "no link was cut");
         }
         healing::heal_links(&self.members);

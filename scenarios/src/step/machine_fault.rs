@@ -161,7 +161,7 @@ impl MachineFault {
         }
     }
 
-    /// Whether the fault's duration or size is zero. A restart loop never counts, because it kills at least once.
+    /// Whether the fault's duration or size is zero. False for a restart loop, which kills at least once.
     pub fn is_zero(&self) -> bool {
         match self {
             Self::Pause { lasting }

@@ -60,7 +60,7 @@ fn errors_and_panics_of_any_task_fail_the_test() {
     fails(test, Program, "must not be nested");
 }
 
-/// tonic and `etcd-client` open their connections with this call, in a background task.
+/// tonic and `etcd-client` open their connections with `TcpStream::connect`, in a background task.
 #[test]
 fn connecting_by_address_or_name_fails_with_advice_for_etcd_clients() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
