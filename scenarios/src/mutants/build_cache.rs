@@ -3,7 +3,7 @@
 //! Cargo detects changes by modification times. Sources and compiled files both keep their times, so a library is up to
 //! date in the copy only if it is up to date in the workspace.
 //!
-//! The files are not hard-linked: a mutated library has the file name of its original, and must never overwrite it.
+//! The files are not hard-linked, because a build in the copy must never overwrite the workspace's files.
 
 use std::fs::{self, File};
 use std::io;

@@ -14,6 +14,7 @@
 mod build_cache;
 mod compile_check;
 mod copy;
+mod incremental;
 mod openraft_source;
 mod patch;
 mod scoreboard;
@@ -163,7 +164,7 @@ impl Workshop {
         if let Some(why) = self.apply(mutant)? {
             return Ok(Fate::DoesNotApply(why));
         }
-        if let Some(why) = self.cargo("build")? {
+        if let Some(why) = self.cargo("build", &incremental::arguments(mutant))? {
             return Ok(Fate::DoesNotBuild(why));
         }
         let mut kills = Vec::new();
@@ -199,9 +200,10 @@ impl Workshop {
     }
 
     /// Runs `cargo build` or `cargo check` in the copy and returns the first error.
-    fn cargo(&self, command: &str) -> Result<Option<String>> {
+    fn cargo(&self, command: &str, options: &[String]) -> Result<Option<String>> {
         let mut arguments = vec![command, "-q", "--message-format", "short"];
         arguments.extend(CARGO_TARGETS);
+        arguments.extend(options.iter().map(String::as_str));
         let built = self.run("cargo", &arguments)?;
         Ok((!built.status.success()).then(|| first_error(&built)))
     }
@@ -215,6 +217,8 @@ impl Workshop {
             .args(arguments)
             .current_dir(folder)
             .env("CARGO_TARGET_DIR", &self.target)
+            // This variable would override `incremental::arguments`.
+            .env_remove("CARGO_INCREMENTAL")
             // Keeps `git apply` from using a repository in a parent folder of the copy.
             .env("GIT_CEILING_DIRECTORIES", env::temp_dir())
             .output()
