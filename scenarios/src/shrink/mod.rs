@@ -151,13 +151,10 @@ fn is_candidate(plan: &Plan, original: &Plan) -> bool {
 }
 
 /// Whether a correct store could still pass the reduced `plan`. A plan with `check serves` must keep the original
-/// cluster, duration and repair steps, because the check could fail without them even on a correct store.
+/// cluster, duration, repairs and bursts, because the check could fail without them even on a correct store.
 fn is_fair(plan: &Plan, original: &Plan) -> bool {
-    let count = |plan: &Plan, counts: fn(&Action) -> bool| {
-        plan.steps.iter().filter(|step| counts(&step.action)).count()
-    };
-    let repairs = |plan| {
-        count(plan, |action| {
+    fn kept(plan: &Plan) -> impl Iterator<Item = &Action> {
+        plan.steps.iter().map(|step| &step.action).filter(|action| {
             !matches!(
                 action,
                 Action::Machine(..)
@@ -166,9 +163,9 @@ fn is_fair(plan: &Plan, original: &Plan) -> bool {
                     | Action::Serves { .. }
             )
         })
-    };
-    count(plan, |action| matches!(action, Action::Serves { .. })) == 0
+    }
+    !plan.steps.iter().any(|step| matches!(step.action, Action::Serves { .. }))
         || (plan.cluster == original.cluster
             && plan.duration == original.duration
-            && repairs(plan) == repairs(original))
+            && kept(plan).eq(kept(original)))
 }

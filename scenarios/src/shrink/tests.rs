@@ -58,6 +58,17 @@ fn a_check_keeps_its_time_range() {
 }
 
 #[test]
+fn a_check_keeps_the_size_of_a_burst() {
+    let plan = |puts: u32, check: &str| {
+        parse("test", &format!("# A test.\nduration 9s\nat 1s burst {puts}\n{check}")).unwrap()
+    };
+    let check = "at 8s check serves within 95ms";
+    assert!(is_fair(&plan(40, check), &plan(40, check)));
+    assert!(!is_fair(&plan(1, check), &plan(40, check)));
+    assert!(is_fair(&plan(1, ""), &plan(40, check)));
+}
+
+#[test]
 fn a_name_stays_while_a_step_uses_it() {
     let Case { plan, .. } = shrunk(1, |plan, _| has(plan, "pause"));
     assert_eq!(steps(&plan), ["at 100ms remember any as old", "at 200ms pause old for 1s"]);
