@@ -1,7 +1,7 @@
 //! Makes Cargo compile mutants incrementally.
 //!
-//! The workspace's profile suits one build from scratch. A mutant changes only a few functions. With small codegen
-//! units, the compiler reuses most of the previous build.
+//! The workspace's profile compiles each changed package from scratch, but a mutant changes only a few functions.
+//! With small codegen units, the compiler reuses most of the previous build.
 
 use super::{Mutant, openraft_source};
 

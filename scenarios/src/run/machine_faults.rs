@@ -136,7 +136,7 @@ fn destroys_data(fault: &MachineFault) -> bool {
     )
 }
 
-/// The slot in which `fault` replaces an earlier fault. `None` if this kind of fault replaces nothing.
+/// The slot that `fault` occupies. A new fault replaces the earlier fault in the same slot.
 fn slot(fault: &MachineFault, member: usize) -> Option<Slot> {
     match fault {
         MachineFault::StallDisk { .. } => Some(Slot::Stall(member)),

@@ -79,8 +79,8 @@ impl StepCounts {
         self.skip_current(no_match(who));
     }
 
-    /// Returns whether to skip a fault whose duration or size is zero, and records the reason. Such a fault must still
-    /// run if `slot` has an active fault, because it ends that fault.
+    /// Returns whether to skip a fault whose duration or size is zero, and records the reason.
+    /// The fault is not skipped if `slot` is occupied, because running it ends the earlier fault.
     pub(super) fn skips_zero(&self, slot: Option<Slot>) -> bool {
         let is_skipped = !slot.is_some_and(|slot| self.log.is_occupied(slot));
         if is_skipped {
