@@ -33,7 +33,6 @@ pub(super) struct Progress {
 }
 
 pub(super) struct Shared<R: Runtime> {
-    pub(super) disk: Arc<dyn Disk>,
     pub(super) identity: Identity,
     pub(super) options: Options,
     pub(super) meter: StorageMeter,
@@ -45,6 +44,8 @@ pub(super) struct Shared<R: Runtime> {
     /// Held while the database is copied.
     pub(super) copying: Arc<tokio::sync::Mutex<()>>,
     progress: Receiver<R, Progress>,
+    /// Dropped after `state`, so that the directory stays locked until the database is closed.
+    pub(super) disk: Arc<dyn Disk>,
 }
 
 pub(super) struct State<R: Runtime> {

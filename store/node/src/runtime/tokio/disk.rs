@@ -24,7 +24,7 @@ pub struct DirectoryDisk {
     path: PathBuf,
     /// The locked file that keeps other processes out. The operating system releases the lock when the process ends,
     /// even after a crash.
-    _lock: fs::File,
+    lock: fs::File,
 }
 
 fn open_file(path: &Path, create: bool) -> io::Result<fs::File> {
@@ -67,7 +67,15 @@ impl DirectoryDisk {
             }
             fs::TryLockError::Error(error) => error,
         })?;
-        Ok(Self { path: path.to_owned(), _lock: lock })
+        Ok(Self { path: path.to_owned(), lock })
+    }
+}
+
+impl Drop for DirectoryDisk {
+    fn drop(&mut self) {
+        // Closing the file releases the lock only if no copy of the descriptor is open. A child process holds such a
+        // copy between `fork` and `exec`.
+        let _ = self.lock.unlock();
     }
 }
 
@@ -136,5 +144,21 @@ impl File for DirectoryFile {
 
     fn sync(&self) -> io::Result<()> {
         self.file.sync_data()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dropping_the_disk_unlocks_the_directory_although_a_copy_of_the_descriptor_is_open() {
+        let path = std::env::temp_dir().join(format!("detcd-unlock-{}", std::process::id()));
+        let disk = DirectoryDisk::open(&path).unwrap();
+        let _inherited = disk.lock.try_clone().unwrap();
+        assert_eq!(DirectoryDisk::open(&path).unwrap_err().kind(), io::ErrorKind::WouldBlock);
+        drop(disk);
+        DirectoryDisk::open(&path).unwrap();
+        fs::remove_dir_all(path).unwrap();
     }
 }
