@@ -1,10 +1,10 @@
 //! Finds, downloads and starts a real etcd with its tools.
 
 use std::fs::File;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use super::daemon::free_port;
 use super::etcdctl::Etcdctl;
 use super::fetch;
 
@@ -76,9 +76,4 @@ impl Drop for Server {
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
-}
-
-fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("there is a free port");
-    listener.local_addr().expect("the socket is bound").port()
 }

@@ -38,12 +38,14 @@ impl Printed {
 struct World {
     node: Node<TokioRuntime>,
     data_dir: std::path::PathBuf,
+    port: member::Port,
 }
 
 impl World {
     async fn new(name: &str) -> Self {
         let data_dir = member::directory(name);
-        Self { node: member::start(&data_dir).await, data_dir }
+        let port = member::Port::any();
+        Self { node: member::start_at(&data_dir, &port.url()).await, data_dir, port }
     }
 
     fn endpoint(&self) -> String {
@@ -104,9 +106,7 @@ impl World {
 
     /// Restarts the member at the same address.
     async fn restarted(self) -> Self {
-        let url = format!("http://{}", self.endpoint());
-        daemon::stop(self.node).await;
-        Self { node: member::start_at(&self.data_dir, &url).await, data_dir: self.data_dir }
+        Self { node: member::restart(self.node, &self.data_dir, &self.port).await, ..self }
     }
 
     async fn end(self) {

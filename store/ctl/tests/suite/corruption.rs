@@ -1,12 +1,7 @@
 //! Tests that members detect corruption if they were restored from different data (K20 to K22).
 
-#![expect(
-    clippy::disallowed_methods,
-    clippy::disallowed_types,
-    reason = "the members under test use real files and sockets"
-)]
+#![expect(clippy::disallowed_methods, reason = "the members under test use real files and clocks")]
 
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -17,7 +12,7 @@ use detcd_node::config::Config;
 use detcd_node::node::Node;
 use detcd_node::runtime::tokio::TokioRuntime;
 
-use crate::member;
+use crate::member::{self, Port};
 
 const FILE: &[u8] = include_bytes!("../../../bolt/tests/etcd-3.6.14.db");
 /// A value that occurs once in the snapshot, and its corrupted replacement of the same length.
@@ -63,8 +58,8 @@ impl Members {
         std::fs::write(&files[0], FILE).unwrap();
         std::fs::write(&files[1], replaced(FILE)).unwrap();
         let names = ["a", "b", "c"];
-        let ports = names.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
-        let urls = ports.each_ref().map(|port| format!("http://{}", port.local_addr().unwrap()));
+        let ports = names.map(|_| Port::any());
+        let urls = ports.each_ref().map(Port::url);
         let mut configs = Vec::new();
         for (name, url) in names.into_iter().zip(&urls) {
             let mut config = Config {
@@ -79,8 +74,6 @@ impl Members {
             restore(&files[usize::from(name == "c")], &root.join(name), &config).await;
             configs.push(config);
         }
-        // The ports were held until now, so that no other program could take them during the setup.
-        drop(ports);
         let starting =
             async |at: usize| member::start_with(&root.join(names[at]), configs[at].clone()).await;
         let (a, b, c) = tokio::join!(starting(0), starting(1), starting(2));

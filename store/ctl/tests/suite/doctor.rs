@@ -1,8 +1,5 @@
 //! `doctor` against running members. Its unit tests cover the thresholds.
 
-#![expect(clippy::disallowed_types, reason = "the members under test use real sockets")]
-
-use std::net::TcpListener;
 use std::time::Duration;
 
 use detcd_node::runtime::Runtime as _;
@@ -13,6 +10,7 @@ use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use serde_json::Value;
 
 use crate::fixture::Fixture;
+use crate::member::Port;
 
 /// Repeats `doctor` until it reports all `parts`, because elections take time. Returns its exit code.
 async fn reports(store: &Fixture, flags: &str, parts: &[&str]) -> u8 {
@@ -34,8 +32,8 @@ async fn reports(store: &Fixture, flags: &str, parts: &[&str]) -> u8 {
 
 #[tokio::test]
 async fn lost_members_are_found_from_one_endpoint() {
-    let ports = [(); 6].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let urls = &ports.map(|port| format!("http://{}", port.local_addr().unwrap()));
+    let ports = [(); 6].map(|()| Port::any());
+    let urls = &ports.each_ref().map(Port::url);
     let names = ["trio-a", "trio-b", "trio-c"];
     let starting = (0..3).map(|at| {
         Fixture::start_with(names[at], move |config| {

@@ -19,7 +19,8 @@ async fn run(endpoint: &str, line: &[&str]) {
 #[tokio::test]
 async fn a_watch_keeps_its_user_when_authentication_is_switched_on() {
     let folder = member::directory("login");
-    let node = member::start(&folder).await;
+    let port = member::Port::any();
+    let node = member::start_at(&folder, &port.url()).await;
     let endpoint = node.client_addresses()[0].clone();
     run(&endpoint, &["user", "add", "root:p"]).await;
     let printed = Arc::new(Mutex::new(String::new()));
@@ -35,8 +36,7 @@ async fn a_watch_keeps_its_user_when_authentication_is_switched_on() {
     let working = async {
         until("before").await;
         run(&endpoint, &["auth", "enable"]).await;
-        daemon::stop(node).await;
-        let node = member::start_at(&folder, &format!("http://{endpoint}")).await;
+        let node = member::restart(node, &folder, &port).await;
         until("after").await;
         daemon::stop(node).await;
     };

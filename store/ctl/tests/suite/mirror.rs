@@ -28,7 +28,9 @@ async fn until(endpoint: &str, line: &[&str], expected: &str) {
 #[tokio::test]
 async fn keys_and_changes_are_copied_under_another_prefix() {
     let folders = ["mirror-from", "mirror-to"].map(member::directory);
-    let (from, to) = (member::start(&folders[0]).await, member::start(&folders[1]).await);
+    let from = member::start(&folders[0]).await;
+    let port = member::Port::any();
+    let to = member::start_at(&folders[1], &port.url()).await;
     let endpoints = [&from, &to].map(|node| node.client_addresses()[0].clone());
     // Write more keys than fit into one range response or one transaction.
     for number in 0..30 {
@@ -46,8 +48,7 @@ async fn keys_and_changes_are_copied_under_another_prefix() {
         run(&endpoints[0], &["del", "a/01", "a/30", "--range"]).await;
         until(&endpoints[1], &["get", "", "--from-key"], "b/00\nnew\n").await;
         // The destination restarts, and the mirror connects again.
-        daemon::stop(to).await;
-        let to = member::start_at(&folders[1], &format!("http://{}", endpoints[1])).await;
+        let to = member::restart(to, &folders[1], &port).await;
         run(&endpoints[0], &["put", "a/02", "late"]).await;
         until(&endpoints[1], &["get", "b/02"], "b/02\nlate\n").await;
         to

@@ -25,7 +25,8 @@ async fn until_written(file: &Path, text: &str, mut act: impl AsyncFnMut()) {
 #[tokio::test]
 async fn a_watch_resumes_after_a_restart_and_runs_a_command_for_each_event() {
     let directory = member::directory("watch");
-    let node = member::start(&directory).await;
+    let port = member::Port::any();
+    let node = member::start_at(&directory, &port.url()).await;
     let endpoint = node.client_addresses()[0].clone();
     let file = directory.join("events");
     let command = format!("echo $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY >> {}", file.display());
@@ -36,8 +37,7 @@ async fn a_watch_resumes_after_a_restart_and_runs_a_command_for_each_event() {
         let put = async |key| member::ctl(&endpoint, &["put", key, "v"], &mut |_| ()).await;
         // Repeat the put until the watch reports it, because the watch may not be established yet.
         until_written(&file, "\"PUT\" \"k1\"\n", async || put("k1").await.unwrap()).await;
-        daemon::stop(node).await;
-        let node = member::start_at(&directory, &format!("http://{endpoint}")).await;
+        let node = member::restart(node, &directory, &port).await;
         while put("k2").await.is_err() {}
         until_written(&file, "\"PUT\" \"k2\"\n", async || ()).await;
         daemon::stop(node).await;

@@ -4,13 +4,15 @@
 //! operating system.
 
 use std::fs;
-use std::net::TcpListener;
+use std::net::Ipv4Addr;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
+
+use tokio::net::TcpSocket;
 
 /// Time limit of all waits. It is generous, because the tests do not measure speed.
 pub const PATIENCE: Duration = Duration::from_secs(60);
@@ -51,8 +53,21 @@ pub fn free_port() -> u16 {
             let step = NEXT.fetch_add(1, Ordering::Relaxed);
             u16::try_from(first + start.wrapping_add(step) % count).expect("below 31000")
         })
-        .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
+        .find(|port| is_free(*port))
         .expect("there is a free port")
+}
+
+/// Waits until a member can listen on `port`. A closed listener still blocks its port if another test has just forked,
+/// because the child process holds a copy of the socket until it calls `exec`.
+pub async fn until_free(port: u16) {
+    eventually(&format!("port {port} is free"), async || is_free(port).then_some(())).await;
+}
+
+/// Whether a member could listen on `port`. The socket does not listen, so a copy in a child process blocks nothing.
+fn is_free(port: u16) -> bool {
+    let socket = TcpSocket::new_v4().expect("a socket can be created");
+    socket.set_reuseaddr(true).expect("SO_REUSEADDR can be set");
+    socket.bind((Ipv4Addr::LOCALHOST, port).into()).is_ok()
 }
 
 /// A temporary directory, which is removed when this value is dropped.

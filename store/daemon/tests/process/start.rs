@@ -13,7 +13,7 @@ use detcd_node::node::Environment;
 use detcd_node::observer::NoObserver;
 use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork};
 
-use super::daemon::{Cluster, Member, Scratch, eventually};
+use super::daemon::{Cluster, Member, Scratch, eventually, until_free};
 use super::load::{self, Client};
 use super::{BINARY, typed::Typed};
 
@@ -99,6 +99,8 @@ async fn fill_segments(member: &Member) {
     in_process::stop(node).await;
     let released = async || DirectoryDisk::open(&directory).ok().map(drop);
     eventually("the end of the member in this process", released).await;
+    until_free(member.client_port).await;
+    until_free(member.peer_port).await;
 }
 
 #[tokio::test]
@@ -178,6 +180,7 @@ async fn the_error_for_a_port_in_use_names_the_url() {
         let said = refused(&member, 1).await;
         assert!(said.contains(&format!("listening on {url}")), "{said}");
         drop(listener);
+        until_free(port).await;
         member.start();
         connected(&member).await;
     }

@@ -1,7 +1,10 @@
 //! Runs a member inside the test process, and runs detcdctl commands against it.
 
+mod port;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use detcd_ctl::cli::Cli;
 use detcd_ctl::command;
@@ -11,6 +14,9 @@ use detcd_node::config::Config;
 use detcd_node::node::{Environment, Node, StartError};
 use detcd_node::observer::NoObserver;
 use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork, TokioRuntime};
+use openraft_rt::AsyncRuntime as _;
+
+pub(crate) use self::port::Port;
 
 /// Returns a temporary path that is unique to this process and `name`, and deletes any leftover
 /// directory at it.
@@ -23,6 +29,24 @@ pub(crate) fn directory(name: &str) -> PathBuf {
 /// Starts a member on a free port.
 pub(crate) async fn start(data_dir: &Path) -> Node<TokioRuntime> {
     start_at(data_dir, "http://127.0.0.1:0").await
+}
+
+/// Stops the member and starts it again on its port.
+pub(crate) async fn restart(
+    node: Node<TokioRuntime>,
+    data_dir: &Path,
+    port: &Port,
+) -> Node<TokioRuntime> {
+    daemon::stop(node).await;
+    // `stop` does not join openraft's state machine task, which holds the disk. The listener can also outlive the
+    // member: a child process of another test holds a copy of it between `fork` and `exec`.
+    for _ in 0..6_000 {
+        if port.is_free() && DirectoryDisk::open(&data_dir.join("member")).is_ok() {
+            return start_at(data_dir, &port.url()).await;
+        }
+        TokioRuntime::sleep(Duration::from_millis(10)).await;
+    }
+    panic!("{} or {} is still in use", port.url(), data_dir.display());
 }
 
 /// Starts a member that serves clients on this URL.
