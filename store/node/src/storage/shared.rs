@@ -44,7 +44,7 @@ pub(super) struct Shared<R: Runtime> {
     /// Held while the database is copied.
     pub(super) copying: Arc<tokio::sync::Mutex<()>>,
     progress: Receiver<R, Progress>,
-    /// Dropped after `state`, so that the directory stays locked until the database is closed.
+    /// Holds the lock of the directory. It is dropped after `state`, which closes the database unless a reader uses it.
     pub(super) disk: Arc<dyn Disk>,
 }
 
