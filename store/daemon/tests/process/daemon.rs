@@ -57,13 +57,16 @@ pub fn free_port() -> u16 {
         .expect("there is a free port")
 }
 
-/// Waits until a member can listen on `port`. A closed listener still blocks its port if another test has just forked,
-/// because the child process holds a copy of the socket until it calls `exec`.
+/// Waits until a member can listen on `port`.
+///
+/// Closing a listener does not always free its port at once. A child process of another test holds a copy of the
+/// listener between `fork` and `exec`.
 pub async fn until_free(port: u16) {
     eventually(&format!("port {port} is free"), async || is_free(port).then_some(())).await;
 }
 
-/// Whether a member could listen on `port`. The socket does not listen, so a copy in a child process blocks nothing.
+/// Whether a member could listen on `port`. This check only binds, because a child process could inherit a listening
+/// socket and keep the port blocked.
 fn is_free(port: u16) -> bool {
     let socket = TcpSocket::new_v4().expect("a socket can be created");
     socket.set_reuseaddr(true).expect("SO_REUSEADDR can be set");

@@ -44,7 +44,8 @@ pub(super) struct Shared<R: Runtime> {
     /// Held while the database is copied.
     pub(super) copying: Arc<tokio::sync::Mutex<()>>,
     progress: Receiver<R, Progress>,
-    /// Holds the lock of the directory. It is dropped after `state`, which closes the database unless a reader uses it.
+    /// Dropping the disk unlocks the directory. This field comes last, so that `state` drops the database first.
+    /// An open reader can still keep the database open for longer.
     pub(super) disk: Arc<dyn Disk>,
 }
 

@@ -5,8 +5,10 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use tokio::net::TcpSocket;
 
-/// A socket that is bound but does not listen. Linux does not choose its port for a socket that asks for any free port.
-/// A member can still listen on the port, because both sockets set `SO_REUSEADDR`.
+/// Reserves a port with a socket that is bound but does not listen.
+///
+/// Linux skips a reserved port when another socket binds to port 0. A member can still listen on the reserved port,
+/// because the member's socket and this socket both set `SO_REUSEADDR`.
 pub(crate) struct Port(TcpSocket);
 
 impl Port {
