@@ -1,4 +1,4 @@
-# A cluster of three members, without TLS. See docs/install.md.
+# A cluster of three members, without TLS. See docs/operate/kubernetes.md.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,7 +1,7 @@
 //! Measures detcd and etcd alternately, and compares the ratios with their targets.
 //!
 //! A *case* is a workload on a cluster of a given size. A *round* runs a case once on each of the two servers.
-//! `docs/performance.md` describes the method.
+//! `docs/internals/benchmark-method.md` describes the method.
 
 mod cases;
 mod command;

@@ -1,7 +1,7 @@
 //! Tests an application beside a simulated detcd cluster, under faults, from a seed.
 //!
 //! A [`Simulation`] runs ordinary tokio programs, each on its own [`Machine`]. The programs record what they did in a
-//! state of your type, and your checks judge that state. `docs/testing-applications.md` is the manual, and
+//! state of your type, and your checks judge that state. `docs/test/applications.md` is the manual, and
 //! `examples/lock_worker.rs` is a complete test.
 
 mod checks;
@@ -27,5 +27,5 @@ pub use self::network::Listener;
 pub use self::simulation::{Outcome, Simulation};
 
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/testing-applications.md")]
+#[doc = include_str!("../../../docs/test/applications.md")]
 struct Manual;

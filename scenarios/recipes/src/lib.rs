@@ -1,7 +1,7 @@
 //! Recipes on the etcd v3 API: a [`lock`], a leader [`election`], a service [`registry`] and a [`config`] service.
 //!
 //! [`programs`] has a short program for each recipe. The binary runs these programs against a real cluster, and the
-//! tests run them in the simulator. `docs/recipes.md` helps to choose a recipe.
+//! tests run them in the simulator. `docs/start/recipes.md` helps to choose a recipe.
 //!
 //! Calls wait while the cluster is unavailable. Wrap them in `tokio::time::timeout` to give up.
 
@@ -21,5 +21,5 @@ pub use detcd_client::{Channel, Client, api};
 pub use self::error::{Error, Result};
 
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/recipes.md")]
+#[doc = include_str!("../../../docs/start/recipes.md")]
 struct Manual;

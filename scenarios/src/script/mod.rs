@@ -1,6 +1,6 @@
 //! Parses and prints the scenario language, which has one setting or step per line.
 //!
-//! `docs/scenarios.md` describes the whole language. An example:
+//! `docs/reference/scenario-language.md` describes the whole language. An example:
 //!
 //! ```text
 //! # The first comment describes the scenario.

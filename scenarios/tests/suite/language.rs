@@ -14,7 +14,7 @@ fn root() -> PathBuf {
 }
 
 fn page() -> String {
-    fs::read_to_string(root().join("docs/scenarios.md")).expect("the page exists")
+    fs::read_to_string(root().join("docs/reference/scenario-language.md")).expect("the page exists")
 }
 
 /// Returns each table row's keyword and the examples in its last cell, joined by newlines.

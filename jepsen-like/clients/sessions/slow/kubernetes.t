@@ -18,7 +18,7 @@ from the members. Without compaction, it can always resume.
   $ touch acknowledged && start watcher objects_into watched watch && start writer objects_into acknowledged write
   $ load_continues
 
-All members stop, and detcd starts with the same flags, as docs/operation.md describes. The API server keeps running.
+All members stop, and detcd starts with the same flags, as docs/start/move-from-etcd.md describes. The API server keeps running.
 
   $ stop m1 m2 m3
   $ cluster "${flags[@]}" && load_continues

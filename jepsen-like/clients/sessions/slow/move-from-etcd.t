@@ -1,4 +1,4 @@
-A cluster of etcd under load moves to detcd and back, as docs/operation.md describes. One watch lasts throughout.
+A cluster of etcd under load moves to detcd and back, as docs/start/move-from-etcd.md describes. One watch lasts throughout.
 
   $ real=$RELEASES/etcd-3.7.4
   $ SERVER=$real/etcd cluster --snapshot-count=50

@@ -20,7 +20,7 @@ Most values are small. Others are empty, about as large as a page, or many pages
   20000
   18989
 
-The second snapshot is for etcd 3.6, as docs/operation.md describes.
+The second snapshot is for etcd 3.6, as docs/start/move-from-etcd.md describes.
 
   $ storage_version() { etcdctl endpoint status -w json | jq -r '.[0].Status.storageVersion'; }
   $ quietly() { "$@" >output 2>&1 || { cat output && false; }; }

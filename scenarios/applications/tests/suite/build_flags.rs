@@ -15,9 +15,10 @@ fn a_build_without_the_flag_prints_the_lines_of_the_manuals() {
         .output()
         .unwrap();
     let errors = String::from_utf8(output.stderr).unwrap();
-    for (manual, start) in
-        [("docs/simulation.md", "RUSTFLAGS="), ("docs/testing-applications.md", "build.rustflags")]
-    {
+    for (manual, start) in [
+        ("docs/test/simulation.md", "RUSTFLAGS="),
+        ("docs/test/applications.md", "build.rustflags"),
+    ] {
         let text = fs::read_to_string(root.join(manual)).unwrap();
         let wanted = text.lines().find(|line| line.starts_with(start)).expect(manual);
         assert!(errors.lines().any(|line| line.trim() == wanted), "no {wanted:?} in:\n{errors}");
