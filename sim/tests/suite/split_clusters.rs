@@ -72,16 +72,15 @@ async fn grow_from_one(operator: &Operator, size: usize) {
 #[test]
 fn k2_a_lone_founder_with_a_lost_disk_acknowledges_nothing() {
     // Two members have no leader without the founder.
-    for (seed, (size, leader)) in (0..).zip([(3, 1), (3, 2), (2, 1), (2, 2)].repeat(3)) {
+    for (seed, (size, leader)) in (0..).zip([(3, 1), (3, 2), (2, 1), (2, 2)].repeat(5)) {
         operate(seed, 1, move |operator| async move {
             let cluster = &operator.cluster;
             grow_from_one(&operator, size).await;
             operator.move_leader(leader).await;
-            // The machine stays up. Right after its return from a power loss, the peers may still wait for TCP's
-            // retransmission. They cannot reach the founder then, which is the case of the next test.
-            cluster.kill(1);
-            cluster.host(1).disk().lose_everything();
-            SimRuntime::sleep(Duration::from_millis(seed / 4 * 1500)).await;
+            // The machine loses power, so its peers see no reset and wait for TCP's retries.
+            cluster.lose_disk(1);
+            SimRuntime::sleep(Duration::from_millis([0, 130, 420, 1500, 3300][seed as usize / 4]))
+                .await;
             for start in 1..=3 {
                 cluster.restart(1);
                 for _ in 0..100 {

@@ -11,8 +11,8 @@ use crate::config::{Config, InitialCluster};
 use crate::runtime::Runtime;
 use crate::tls::Dialer;
 
-/// How long a founder listens for former peers. A leader calls every member once per heartbeat interval. Members without
-/// a leader do so too, but begin up to three intervals after its last message. A founder that `is_alone` waits for that
+/// How long a founder listens for former peers. They call about once per heartbeat interval, and begin two
+/// intervals after the last message. A founder that `is_alone` waits for that
 /// call to arrive, because it has no other founder to ask.
 pub(crate) fn listening_time(config: &Config, is_alone: bool) -> Duration {
     let heartbeat = Duration::from_millis(config.heartbeat_interval_ms);

@@ -209,16 +209,30 @@ impl<R: Runtime> Peers<R> {
                 // Only one attempt runs at a time; other callers wait for it.
                 let (peers, node) = (self.clone(), self.current(id, node));
                 let attempt = async move {
-                    let channel = peers.connect(id, &node).await?;
+                    let channel = peers.connect(id, &node, None).await?;
                     Ok::<_, io::Error>(guard.insert(channel).clone())
                 };
                 R::spawn(attempt).await.map_err(|error| io::Error::other(error.to_string()))??
             }
         };
+        Ok(self.client_on(channel))
+    }
+
+    /// Returns a client on a connection of its own. Each address must accept the connection within `accept_timeout`.
+    pub(crate) async fn new_client(
+        &self,
+        id: u64,
+        node: &MemberNode,
+        accept_timeout: Duration,
+    ) -> io::Result<PeerClient<Channel>> {
+        Ok(self.client_on(self.connect(id, node, Some(accept_timeout)).await?))
+    }
+
+    fn client_on(&self, channel: Channel) -> PeerClient<Channel> {
         let channel = channel.with_header(self.header());
-        Ok(PeerClient::with_origin(channel, http::Uri::from_static("http://peer"))
+        PeerClient::with_origin(channel, http::Uri::from_static("http://peer"))
             .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
-            .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX))
+            .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX)
     }
 
     /// Closes an unresponsive connection, so that the next caller opens a new one.
@@ -234,13 +248,18 @@ impl<R: Runtime> Peers<R> {
         &self.inner.stream_pool
     }
 
-    async fn connect(&self, id: u64, node: &MemberNode) -> io::Result<Channel> {
+    async fn connect(
+        &self,
+        id: u64,
+        node: &MemberNode,
+        accept_timeout: Option<Duration>,
+    ) -> io::Result<Channel> {
         let meter = self.inner.meters.of(id);
         let mut last = io::Error::new(io::ErrorKind::NotFound, "the member has no peer URL");
         for (tried, url) in node.peer_urls.iter().enumerate() {
             let url = Url::parse(url).map_err(io::Error::other)?;
             let connecting = async {
-                let stream = self.inner.dialer.connect::<R>(&url).await?;
+                let stream = self.inner.dialer.connect_within::<R>(&url, accept_timeout).await?;
                 let stream = Box::new(Metered { connection: stream, meter: meter.clone() });
                 let (address, keep_alive) = (url.address(), self.inner.keep_alive);
                 let opened = grpc::connect_over::<R>(stream, &address, keep_alive).await;

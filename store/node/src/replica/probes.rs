@@ -1,11 +1,14 @@
-//! Calls the other members while this member hears from no leader.
+//! Calls the other members while the cluster is incomplete: a leader calls its silent members, and a member that hears
+//! from no leader calls all others.
 //!
 //! A founder that has lost its disk relies on such a call to learn that its cluster exists; see
-//! [`listening_time`](crate::bootstrap::listening_time). A leader's heartbeats have the same effect, but elections are
-//! too rare, and learners start none.
+//! [`listening_time`](crate::bootstrap::listening_time). Elections are too rare for that, and learners start none.
 
+use std::time::Duration;
+
+use detcd_api::peer;
 use futures_util::future::join_all;
-use openraft_rt::{Select2, WatchReceiver};
+use openraft_rt::{Instant, Select2, WatchReceiver};
 
 use super::Replica;
 use crate::runtime::Runtime;
@@ -17,10 +20,8 @@ impl<R: Runtime> Replica<R> {
         loop {
             let stored = metrics.borrow_and_update().membership_config.clone();
             let others = stored.nodes().map(|(id, _)| *id).filter(|id| *id != self.member_id());
-            let is_leader = self.leader() == Some(self.member_id());
-            let probes = others.filter(|_| !is_leader).map(|id| self.probe(id));
             let probing = async {
-                join_all(probes).await;
+                join_all(others.map(|id| self.probe(id))).await;
                 std::future::pending::<()>().await;
             };
             if let Select2::First(Err(_)) = R::select2(metrics.changed(), Box::pin(probing)).await {
@@ -30,19 +31,41 @@ impl<R: Runtime> Replica<R> {
     }
 
     async fn probe(&self, id: u64) {
-        let patience = 2 * self.heartbeat();
+        let (heartbeat, since) = (self.heartbeat(), R::Instant::now());
         loop {
-            let silence = self.inner.leader_contact.silence();
-            if silence >= patience {
-                let calling = async {
-                    // A call on a connection to the member's previous process fails, and only closes that connection.
-                    if let Some(Err(_)) = self.ask_progress(id).await {
-                        self.ask_progress(id).await;
-                    }
-                };
-                _ = R::timeout(self.config().request_timeout(), calling).await;
+            let wait = (2 * heartbeat).saturating_sub(self.silence_of(id, since));
+            if wait.is_zero() {
+                let next = R::Instant::now() + heartbeat;
+                self.call(id, heartbeat).await;
+                R::sleep_until(next).await;
+            } else {
+                R::sleep(wait).await;
             }
-            R::sleep(patience.saturating_sub(silence).max(self.heartbeat())).await;
         }
+    }
+
+    /// On the leader, the time since the member `id` answered; on other members, the time since the leader called.
+    fn silence_of(&self, id: u64, since: R::Instant) -> Duration {
+        if self.leader() != Some(self.member_id()) {
+            return self.inner.leader_contact.silence();
+        }
+        let metrics = self.inner.raft.metrics();
+        let answered = metrics.borrow_watched().heartbeat.as_ref().and_then(|all| *all.get(&id)?);
+        answered.map_or(since, |at| *at).elapsed()
+    }
+
+    async fn call(&self, id: u64, heartbeat: Duration) {
+        if let Ok(Some(Ok(_))) = R::timeout(heartbeat / 4, self.ask_progress(id)).await {
+            return;
+        }
+        // The shared connection may lead to the member's previous process, or wait seconds for TCP's next retry.
+        let Some(node) = self.node(id) else { return };
+        let calling = async {
+            let mut client = self.inner.peers.new_client(id, &node, heartbeat).await.ok()?;
+            let request =
+                peer::ProgressRequest { cluster_id: self.inner.cluster_id, recipient: id };
+            client.progress(request).await.ok()
+        };
+        _ = R::timeout(self.config().election_timeout(), calling).await;
     }
 }

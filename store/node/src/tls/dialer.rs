@@ -1,9 +1,11 @@
 //! Connections to other members, with or without TLS.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio_rustls::TlsConnector;
@@ -11,7 +13,7 @@ use tokio_rustls::TlsConnector;
 use super::credentials::Credentials;
 use crate::complaints::Complaints;
 use crate::config::Url;
-use crate::runtime::{Connection, Network, Runtime, forward_writes};
+use crate::runtime::{Connection, Network, Runtime, UNIX_PREFIX, forward_writes};
 
 /// Connects to URLs. Clones share the certificates.
 #[derive(Clone)]
@@ -32,8 +34,20 @@ impl Dialer {
 
     /// Connects, and verifies the server if the URL uses TLS. The caller sets the timeout.
     pub async fn connect<R: Runtime>(&self, url: &Url) -> io::Result<Connection> {
+        self.connect_within::<R>(url, None).await
+    }
+
+    /// Like [`connect`](Self::connect). `accept_timeout` limits the wait for each address to accept.
+    pub(crate) async fn connect_within<R: Runtime>(
+        &self,
+        url: &Url,
+        accept_timeout: Option<Duration>,
+    ) -> io::Result<Connection> {
         let connecting = async {
-            let connection = self.network.connect(&url.address()).await?;
+            let connection = match accept_timeout {
+                Some(limit) => self.open_within::<R>(url, limit).await?,
+                None => self.network.connect(&url.address()).await?,
+            };
             if !url.is_secure() {
                 return Ok(connection);
             }
@@ -47,6 +61,29 @@ impl Dialer {
         connecting.await.map_err(|error: io::Error| {
             io::Error::new(error.kind(), format!("connecting to {url}: {error}"))
         })
+    }
+
+    /// The name is resolved outside the limit, because a lookup may be slow and cannot be cancelled.
+    async fn open_within<R: Runtime>(&self, url: &Url, limit: Duration) -> io::Result<Connection> {
+        let address = url.address();
+        let port = address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+        let addresses = match port.filter(|_| !address.starts_with(UNIX_PREFIX)) {
+            None => vec![address],
+            Some(port) => match self.network.addresses_of(url.host()).await {
+                Ok(ips) => ips.iter().map(|ip| SocketAddr::new(*ip, port).to_string()).collect(),
+                Err(error) if error.kind() == io::ErrorKind::Unsupported => vec![address],
+                Err(error) => return Err(error),
+            },
+        };
+        let mut last = io::ErrorKind::TimedOut.into();
+        for address in &addresses {
+            match R::timeout(limit, self.network.connect(address)).await {
+                Ok(Ok(connection)) => return Ok(connection),
+                Ok(Err(error)) => last = error,
+                Err(_elapsed) => {}
+            }
+        }
+        Err(last)
     }
 
     /// Returns a function that logs an error if it comes from TLS and not from the network.
