@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio_rustls::TlsConnector;
 
@@ -45,7 +46,8 @@ impl Dialer {
     ) -> io::Result<Connection> {
         let connecting = async {
             let connection = match accept_timeout {
-                Some(limit) => self.open_within::<R>(url, limit).await?,
+                // Without the box, the compiler cannot prove that the futures of callers are `Send`.
+                Some(limit) => self.open_within::<R>(url, limit).boxed().await?,
                 None => self.network.connect(&url.address()).await?,
             };
             if !url.is_secure() {
