@@ -1,5 +1,5 @@
-//! Runs seeds of the random scenario that failed in the past; `reports/clean-seeds.md` gives the causes. A code change
-//! that shifts the events of such a run may keep it from reaching the situation that failed.
+//! Runs seeds of the random scenario that failed in the past. A code change that shifts the events of such a run may
+//! keep it from reaching the situation that failed.
 
 use reports::Verdict;
 use scenarios::campaign::{Details, Subject, run_one};
