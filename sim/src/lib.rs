@@ -43,6 +43,7 @@ pub mod watch;
 
 pub use clock::SimInstant;
 pub use cluster::{ClientHost, Cluster, ClusterConfig};
+pub use madsim::task::spawn_local;
 pub use process::{Hardware, Host, Surroundings, World};
 pub use runtime::{Panic, SimRuntime, run};
 pub use sim_random::{self as random, Stream, Streams};

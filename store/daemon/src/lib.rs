@@ -1,25 +1,3 @@
-//! Starts and stops a member on tokio.
-//!
-//! These wrappers are not generic, so the member's code is monomorphized once here instead of in every dependent
-//! binary.
+//! Starts and stops a member on tokio. [`detcd_embed`] offers the same without the daemon's dependencies.
 
-use futures_util::future::BoxFuture;
-
-use detcd_node::config::Config;
-use detcd_node::node::{self, Environment, Node, StartError};
-use detcd_node::runtime::tokio::TokioRuntime;
-
-pub type Member = Node<TokioRuntime>;
-
-/// Starts a member on the current tokio runtime.
-pub fn start(
-    config: Config,
-    environment: Environment,
-) -> BoxFuture<'static, Result<Member, StartError>> {
-    node::start(config, environment)
-}
-
-/// See [`Node::stop`].
-pub fn stop(node: Member) -> BoxFuture<'static, ()> {
-    Box::pin(node.stop())
-}
+pub use detcd_embed::{Member, start, stop};

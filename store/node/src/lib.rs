@@ -1,43 +1,30 @@
-//! A detcd member.
+//! A detcd member. [`node`] starts and stops it; the other packages of `store/` are its parts, and are re-exported
+//! here.
 //!
-//! Time, randomness, tasks, sockets and files come only from [`runtime`]. No other module may know whether its clock,
+//! Time, randomness, tasks, sockets and files come only from [`runtime`]. No other part may know whether its clock,
 //! network and disk are real or simulated.
 
-pub mod api;
-pub mod auth;
-pub mod bootstrap;
-mod compactor;
-mod complaints;
-pub mod config;
-mod convert;
-mod corruption;
-pub mod etcd_format;
-pub mod export;
-mod gateway;
-pub mod grpc;
-pub mod lease;
-mod loggable;
-mod meter;
+pub mod inspect;
 pub mod node;
-pub mod observer;
-pub mod peer;
-pub mod printable;
-pub mod raft;
-pub mod reconfigure;
 mod reload;
-mod reminder;
-pub mod replica;
-pub mod restore;
-pub mod runtime;
-pub mod state;
-pub mod stop;
-pub mod storage;
-pub mod takeover;
-pub mod tasks;
-pub mod tls;
-pub mod version;
-pub mod wal;
-pub mod watch;
-pub mod window;
-mod wire;
-mod x509;
+
+pub use detcd_auth as auth;
+pub use detcd_config::{self as config, version};
+pub use detcd_data_dir::{export, restore, takeover};
+pub use detcd_etcd_format as etcd_format;
+pub use detcd_lease as lease;
+pub use detcd_membership::{bootstrap, reconfigure};
+pub use detcd_raft::{self as raft, observer};
+pub use detcd_replica::{self as replica, peer};
+pub use detcd_runtime::{self as runtime, stop, tasks};
+pub use detcd_server as api;
+pub use detcd_state as state;
+pub use detcd_storage as storage;
+pub use detcd_telemetry::printable;
+pub use detcd_tls as tls;
+pub use detcd_transport as grpc;
+pub use detcd_wal as wal;
+pub use detcd_watch as watch;
+
+/// The earlier name of [`inspect`].
+pub use self::inspect as window;

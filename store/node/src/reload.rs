@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::config::Config;
-use crate::replica::Replica;
-use crate::runtime::{Disk, Runtime};
-use crate::tls::MemberCredentials;
+use detcd_config::Config;
+use detcd_replica::Replica;
+use detcd_runtime::{Disk, Runtime};
+use detcd_tls::MemberCredentials;
 
 #[derive(Debug, Clone)]
 pub struct Reloader<R: Runtime> {

@@ -26,7 +26,7 @@ mod monitoring;
 #[path = "../../../srv/tests/name_server/mod.rs"]
 mod name_server;
 #[expect(dead_code, unreachable_pub, reason = "shared with the tests of the member")]
-#[path = "../../../node/src/tls/tests/pki.rs"]
+#[path = "../../../tls/src/tests/pki.rs"]
 mod pki;
 mod profiles;
 mod proxies;

@@ -6,10 +6,10 @@
 
 use std::sync::Arc;
 
-use crate::bootstrap;
-use crate::config::Config;
-use crate::peer::Callers;
-use crate::runtime::{Disk, Runtime};
+use detcd_config::Config;
+use detcd_membership::bootstrap;
+use detcd_replica::peer::Callers;
+use detcd_runtime::{Disk, Runtime};
 
 /// An empty file which shows that former peers have called.
 const MARKER: &str = "former-peers";

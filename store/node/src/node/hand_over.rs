@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use detcd_raft::leads;
+use detcd_runtime::Runtime;
 use openraft_rt::WatchReceiver;
 
 use super::Node;
-use crate::raft::leads;
-use crate::runtime::Runtime;
 
 /// How long the leader waits for a quorum of the other voters to catch up.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(1);

@@ -8,22 +8,22 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use detcd_membership::bootstrap::BootstrapError;
+use detcd_raft::observer::Observer;
+use detcd_raft::{Raft, codec};
+use detcd_replica::Replica;
+use detcd_replica::peer::Callers;
+use detcd_runtime::stop::Stop;
+use detcd_runtime::tasks::Tasks;
+use detcd_runtime::{Disk, Network, Runtime};
+use detcd_server::Answers;
+use detcd_storage::{self as storage, Storage};
+use detcd_wal as wal;
+use detcd_watch::Hub;
 use futures_util::future::BoxFuture;
 use openraft_rt::{Select2, WatchReceiver};
 
-use crate::api::Answers;
-use crate::bootstrap::BootstrapError;
-use crate::observer::Observer;
-use crate::peer::Callers;
-use crate::raft::{Raft, codec};
-use crate::replica::Replica;
-use crate::runtime::{Disk, Network, Runtime};
-use crate::stop::Stop;
-use crate::storage::{self, Storage};
-use crate::tasks::Tasks;
-use crate::wal;
-use crate::watch::Hub;
-use crate::window::Window;
+use crate::inspect::Window;
 
 pub use self::start::start;
 pub use crate::reload::Reloader;
@@ -122,7 +122,7 @@ pub enum Ending {
 /// A removed member keeps running for this time, so that other members receive its last messages, as in etcd.
 const REMOVED_GRACE: Duration = Duration::from_secs(1);
 /// How long shutdown waits for in-flight client requests. May be shorter than
-/// [`Config::request_timeout`](crate::config::Config::request_timeout).
+/// [`Config::request_timeout`](detcd_config::Config::request_timeout).
 const CLIENTS_LIMIT: Duration = Duration::from_secs(8);
 /// How long shutdown waits for the member's background tasks to finish.
 const TASKS_LIMIT: Duration = Duration::from_secs(1);

@@ -1,27 +1,13 @@
-//! The integration tests of this package, except those with real processes. They share one binary, because linking the
-//! store into each test binary is slow.
+//! Tests of several parts of a member together, in a simulated cluster.
 
-#![expect(clippy::unwrap_used, reason = "a failed test panics")]
+mod compaction;
+mod row_cache;
+mod watchers;
 
-mod api;
-mod concurrency;
-mod gateway;
-mod golden;
-mod jwt;
-mod kubernetes;
-mod large_range;
-mod maintenance;
-mod metrics;
-mod range_stream;
-mod revocation;
-mod stop;
-mod storage;
-mod takeover;
-mod wal;
-mod watch;
+use std::alloc::System;
 
-mod disk;
-mod http_json;
-mod member;
-mod rng;
-mod task;
+use tracking_allocator::Allocator;
+
+/// [`sim::World::measure_memory`] counts nothing without this allocator.
+#[global_allocator]
+static ALLOCATOR: Allocator<System> = Allocator::system();

@@ -19,7 +19,7 @@ mod watch;
 #[path = "../../../daemon/tests/process/daemon.rs"]
 mod daemon;
 #[expect(dead_code, unreachable_pub, reason = "shared with the tests of the member")]
-#[path = "../../../node/src/tls/tests/pki.rs"]
+#[path = "../../../tls/src/tests/pki.rs"]
 mod pki;
 mod relay;
 mod user;

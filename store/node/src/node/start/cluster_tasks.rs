@@ -5,19 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_api::peer;
+use detcd_membership::bootstrap::{self, BootstrapError};
+use detcd_raft::observer::{Observation, Observer};
+use detcd_raft::peers::Peers;
+use detcd_raft::{Raft, leader_of, leads};
+use detcd_replica::Replica;
+use detcd_runtime::Runtime;
+use detcd_runtime::stop::Stop;
+use detcd_runtime::tasks::Tasks;
+use detcd_tls::Dialer;
 use openraft::ServerState;
 use openraft_rt::WatchReceiver;
 
-use crate::bootstrap::{self, BootstrapError};
 use crate::node::Environment;
-use crate::observer::{Observation, Observer};
-use crate::raft::peers::Peers;
-use crate::raft::{Raft, leader_of, leads};
-use crate::replica::Replica;
-use crate::runtime::Runtime;
-use crate::stop::Stop;
-use crate::tasks::Tasks;
-use crate::tls::Dialer;
 
 /// Interval between checks whether the member may serve clients.
 const START_POLL: Duration = Duration::from_millis(10);

@@ -4,14 +4,13 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use detcd_config::Config;
 use detcd_machine::{Command, Requester};
+use detcd_raft::log_store::LogStore;
+use detcd_raft::{MemberNode, Membership, Proposal, codec};
+use detcd_runtime::Runtime;
+use detcd_state::{Lineage, State};
 use openraft::{EntryPayload, RaftLogReader};
-
-use crate::config::Config;
-use crate::raft::log_store::LogStore;
-use crate::raft::{MemberNode, Membership, Proposal, codec};
-use crate::runtime::Runtime;
-use crate::state::{Lineage, State};
 
 /// Removes all other members from the cluster. Does nothing if the member has no cluster yet, or is alone already
 /// and was forced before.

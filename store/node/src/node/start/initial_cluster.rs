@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use detcd_config::{ClusterState, Config, InitialCluster};
+use detcd_membership::bootstrap::{self, BootstrapError, Origin};
+use detcd_raft::{MemberNode, Raft};
+use detcd_replica::peer::Callers;
+use detcd_runtime::Runtime;
+use detcd_tls::Dialer;
+
 use super::recover::Recovered;
-use crate::bootstrap::{self, BootstrapError, Origin};
-use crate::config::{ClusterState, Config, InitialCluster};
 use crate::node::{Environment, StartError};
-use crate::peer::Callers;
-use crate::raft::{MemberNode, Raft};
-use crate::runtime::Runtime;
-use crate::tls::Dialer;
 
 pub(super) struct Founding<'a> {
     config: &'a Config,

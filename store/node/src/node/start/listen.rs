@@ -4,16 +4,17 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use crate::api::{self, Answers};
-use crate::config::{Config, Url};
-use crate::grpc::{Server, ServerOptions};
+use detcd_config::{Config, Url};
+use detcd_replica::Replica;
+use detcd_replica::peer::{self, Callers, PeerService, Served};
+use detcd_runtime::Runtime;
+use detcd_runtime::tasks::Tasks;
+use detcd_server::{self as api, Answers};
+use detcd_tls::Acceptor;
+use detcd_transport::{Server, ServerOptions};
+use detcd_watch::{self as watch, Hub, WatchService};
+
 use crate::node::{Clients, Environment, StartError};
-use crate::peer::{self, Callers, PeerService, Served};
-use crate::replica::Replica;
-use crate::runtime::Runtime;
-use crate::tasks::Tasks;
-use crate::tls::Acceptor;
-use crate::watch::{self, Hub, WatchService};
 
 /// The connection limit of the peer port, and of the metrics port. Both need few: a peer opens one connection for each
 /// kind of traffic. With a low limit on descriptors, clients still get three quarters of the connections.

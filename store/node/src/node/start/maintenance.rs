@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use crate::compactor::Compactor;
-use crate::corruption::Checker;
-use crate::lease::Lessor;
+use detcd_lease::Lessor;
+use detcd_raft::Raft;
+use detcd_replica::Replica;
+use detcd_replica::compactor::Compactor;
+use detcd_replica::corruption::Checker;
+use detcd_runtime::Runtime;
+use detcd_runtime::tasks::Tasks;
+use detcd_state::State;
+
 use crate::node::StartError;
-use crate::raft::Raft;
-use crate::replica::Replica;
-use crate::runtime::Runtime;
-use crate::state::State;
-use crate::tasks::Tasks;
 
 pub(super) fn start<R: Runtime>(
     tasks: &Tasks<R>,

@@ -11,35 +11,34 @@ mod tls;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use detcd_auth::Tokens;
+use detcd_config::Config;
+use detcd_lease::{Deadlines, Lessor};
+use detcd_membership::bootstrap::{self, BootstrapError, Origin};
+use detcd_raft::applier::{Applier, Removal};
+use detcd_raft::leader_ops::LeaderOps;
+use detcd_raft::log_store::LogStore;
+use detcd_raft::network::Links;
+use detcd_raft::peers::Peers;
+use detcd_raft::{self as raft, Raft};
+use detcd_replica::Replica;
+use detcd_replica::peer::Served;
+use detcd_runtime::Runtime;
+use detcd_runtime::stop::Stop;
+use detcd_runtime::tasks::Tasks;
+use detcd_server as api;
+use detcd_state::{State, StateHistory};
+use detcd_storage::Storage;
+use detcd_telemetry::meter::Meter;
+use detcd_tls::Dialer;
+use detcd_wal as wal;
+use detcd_watch::{self as watch, Hub};
 use futures_util::future::BoxFuture;
 use openraft_rt::Select2;
 
-use crate::api;
-use crate::auth::Tokens;
-use crate::bootstrap::{self, BootstrapError, Origin};
-use crate::config::Config;
-use crate::lease::{Deadlines, Lessor};
-use crate::meter::Meter;
-use crate::node::{self, Environment, Node, Reloader, StartError, former_peers};
-use crate::peer::Served;
-use crate::raft::applier::{Applier, Removal};
-use crate::raft::leader_ops::LeaderOps;
-use crate::raft::log_store::LogStore;
-use crate::raft::network::Links;
-use crate::raft::peers::Peers;
-use crate::raft::{self, Raft};
-use crate::replica::Replica;
-use crate::runtime::Runtime;
-use crate::state::{State, StateHistory};
-use crate::stop::Stop;
-use crate::storage::Storage;
-use crate::tasks::Tasks;
-use crate::tls::Dialer;
-use crate::wal;
-use crate::watch::{self, Hub};
-
 use self::initial_cluster::Founding;
 use self::recover::Recovered;
+use crate::node::{self, Environment, Node, Reloader, StartError, former_peers};
 
 /// How long a failed start waits for its tasks to stop.
 const ABANDON_LIMIT: Duration = Duration::from_secs(1);

@@ -1,14 +1,15 @@
 //! Opens the log and the database and checks that they belong together.
 
+use detcd_config::Config;
+use detcd_raft::log_store::LogStore;
+use detcd_raft::observer::{Observation, Observer};
+use detcd_runtime::Runtime;
+use detcd_state::State;
+use detcd_storage::{self as storage, Storage};
+use detcd_wal as wal;
+
 use super::Begun;
-use crate::config::Config;
 use crate::node::{Environment, StartError};
-use crate::observer::{Observation, Observer};
-use crate::raft::log_store::LogStore;
-use crate::runtime::Runtime;
-use crate::state::State;
-use crate::storage::{self, Storage};
-use crate::wal;
 
 pub(super) struct Recovered<R: Runtime> {
     pub(super) log: wal::Log<R>,

@@ -1,9 +1,10 @@
 //! Prepares TLS for all connections of a member.
 
-use crate::config::Config;
+use detcd_config::Config;
+use detcd_runtime::Runtime;
+use detcd_tls::{Acceptor, Dialer, MemberCredentials};
+
 use crate::node::{Environment, StartError};
-use crate::runtime::Runtime;
-use crate::tls::{Acceptor, Dialer, MemberCredentials};
 
 pub(super) struct MemberTls {
     /// Connects to other members.

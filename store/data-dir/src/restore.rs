@@ -1,0 +1,99 @@
+//! Creates the data directory of a new member from a snapshot file.
+//!
+//! Each member of the new cluster is restored separately, but from the same file. All members then start with the same
+//! state, membership, index and term.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use detcd_config::InitialCluster;
+use detcd_etcd_format::{ImportError, SnapshotContent};
+use detcd_machine::Import;
+use detcd_raft::{LogId, MemberNode, Membership, RaftVote, StoredMembership, codec};
+use detcd_runtime::{Disk, Runtime};
+use detcd_state::Lineage;
+use detcd_storage::{self as storage, Mark, StateBuilder};
+use detcd_wal as wal;
+use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
+use prost::Message;
+
+/// Term and index of a restored state.
+const FIRST: u64 = 1;
+
+#[derive(Debug, thiserror::Error)]
+pub enum RestoreError {
+    #[error(transparent)]
+    File(#[from] ImportError),
+    #[error("database: {0}")]
+    Storage(#[from] storage::Error),
+    #[error("write-ahead log: {0}")]
+    Log(#[from] wal::Error),
+    #[error("members: {0}")]
+    Membership(String),
+}
+
+/// A database that has the rows of a snapshot, but no metadata yet. A member ignores its file.
+pub struct Draft<'a> {
+    builder: StateBuilder<'a>,
+    mark: Mark,
+}
+
+impl<'a> Draft<'a> {
+    /// Writes the rows of `content` to `disk`. The caller may verify `content` meanwhile. This blocks the thread.
+    pub fn write(
+        disk: &'a dyn Disk,
+        cluster: &InitialCluster,
+        content: &SnapshotContent<'_>,
+    ) -> Result<Self, RestoreError> {
+        let identity = storage::Identity { cluster_id: cluster.id, member_id: cluster.local };
+        let mut builder = StateBuilder::new(disk, identity)?;
+        content.rows(|revision, row| {
+            builder.row(revision, row).map_err(|error| ImportError::Taken(error.to_string()))
+        })?;
+        Ok(Self { builder, mark: mark(cluster)? })
+    }
+
+    /// Completes the database. `state` is the result of `content.state()`, possibly modified. The caller must have
+    /// verified both `content` and `state`. This blocks the thread.
+    pub fn publish(mut self, mut state: Import) -> Result<(), RestoreError> {
+        // Members of the cluster that made the snapshot may still run, with the same ids.
+        state.members.push(Lineage::from_source(state.revision.cast_unsigned()).to_attributes());
+        self.builder.meta(state.into_meta());
+        Ok(self.builder.finish(&self.mark)?)
+    }
+}
+
+/// Creates an empty log that continues after the state in the published database.
+pub async fn restore_log<R: Runtime>(
+    disk: Arc<dyn Disk>,
+    cluster: &InitialCluster,
+) -> Result<(), RestoreError> {
+    // The log must contain a vote. A member with a database but without a vote would be mistaken for one that has lost
+    // its log.
+    let identity = wal::Identity { cluster_id: cluster.id, member_id: cluster.local };
+    let (log, _) = wal::Log::<R>::open(disk, identity, wal::Options::default()).await?;
+    let vote = RaftVote {
+        leader_id: LeaderId { term: FIRST, voted_for: cluster.local },
+        committed: false,
+    };
+    log.save_vote(codec::vote_to_peer(&vote).encode_to_vec().into()).await?;
+    log.stop().await;
+    Ok(())
+}
+
+fn mark(cluster: &InitialCluster) -> Result<Mark, RestoreError> {
+    let nodes: BTreeMap<u64, MemberNode> = cluster
+        .members
+        .values()
+        .map(|member| {
+            (member.id, MemberNode { peer_urls: member.peer_urls.clone(), ..MemberNode::default() })
+        })
+        .collect();
+    let voters = nodes.keys().copied().collect();
+    let membership = Membership::new(vec![voters], nodes)
+        .map_err(|error| RestoreError::Membership(error.to_string()))?;
+    let log_id = LogId { leader_id: CommittedLeaderId::new(FIRST), index: FIRST };
+    let stored = StoredMembership::new(Some(log_id), membership);
+    let position = storage::Position { term: FIRST, node: 0, index: FIRST };
+    Ok(Mark { position, membership: codec::encode_stored_membership(&stored) })
+}

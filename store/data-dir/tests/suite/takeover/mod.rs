@@ -1,0 +1,177 @@
+//! Tests that a member started from etcd's converted data directory has the same state as etcd (K25).
+//!
+//! The files come from a killed etcd, so most WAL entries are not in its database yet. They include writes,
+//! transactions, leases, a new learner, and a write that is subject to a permission check.
+
+use std::io;
+use std::sync::Arc;
+
+use detcd_config::Config;
+use detcd_data_dir::takeover::{self, Folders, TakenOver, TakeoverError};
+use detcd_embed as embed;
+use detcd_node::node::Environment;
+use detcd_raft::observer::NoObserver;
+use detcd_runtime::tokio::{TcpNetwork, TokioRuntime};
+use detcd_runtime::{Connection, Listener, Network};
+use detcd_testing::disk::TestDisk;
+use detcd_testing::rng::Rng;
+use detcd_testing::task::run;
+use futures_util::future::BoxFuture;
+
+const LOG: &str = "0000000000000000-0000000000000000.wal";
+
+/// The files of an etcd member, and the state that etcd itself recovered from them.
+struct Files {
+    database: &'static [u8],
+    log: &'static [u8],
+    cluster_id: u64,
+    member_id: u64,
+    learner: u64,
+    revision: i64,
+    hash: u32,
+    leases: [i64; 3],
+}
+
+const ETCD_3_7: Files = Files {
+    database: include_bytes!("etcd-3.7/db"),
+    log: include_bytes!("etcd-3.7/0000000000000000-0000000000000000.wal"),
+    cluster_id: 12_496_529_015_639_408_204,
+    member_id: 7_221_944_270_884_662_320,
+    learner: 7_055_264_902_888_070_604,
+    revision: 60,
+    hash: 3_175_520_624,
+    leases: [7_795_909_771_376_564_743, 7_795_909_771_376_564_751, 7_795_909_771_376_564_896],
+};
+
+impl Files {
+    fn folders(&self) -> Folders {
+        folders(self.database, self.log)
+    }
+}
+
+fn folders(database: &[u8], log: &[u8]) -> Folders {
+    let (snap, wal) = (TestDisk::new(), TestDisk::new());
+    if !database.is_empty() {
+        snap.put("db", database);
+    }
+    if !log.is_empty() {
+        wal.put(LOG, log);
+    }
+    Folders { snap: Arc::new(snap), wal: Arc::new(wal) }
+}
+
+/// A network that refuses all outgoing connections. The files contain a learner's address, which may now belong to an
+/// unrelated process.
+struct NoOthers;
+
+impl Network for NoOthers {
+    fn listen<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
+        TcpNetwork.listen(address)
+    }
+
+    fn connect<'a>(&'a self, _address: &'a str) -> BoxFuture<'a, io::Result<Connection>> {
+        Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) })
+    }
+}
+
+async fn stage(disk: &TestDisk, folders: Folders) -> Result<TakenOver, TakeoverError> {
+    takeover::stage::<TokioRuntime>(Arc::new(disk.clone()), folders, 2).await
+}
+
+/// Starts a member on `disk`, and checks that it has the state of `files`.
+async fn check(disk: &TestDisk, files: &Files) {
+    let environment = Environment {
+        network: Arc::new(NoOthers),
+        disk: Arc::new(disk.clone()),
+        observer: Arc::new(NoObserver),
+    };
+    let config = Config {
+        listen_client_urls: vec!["http://127.0.0.1:0".to_owned()],
+        listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],
+        ..Config::default()
+    };
+    let node = embed::start(config, environment).await.unwrap();
+    let replica = node.replica();
+    replica.read_barrier().await.unwrap();
+    let header = replica.header();
+    assert_eq!((header.cluster_id, header.member_id), (files.cluster_id, files.member_id));
+    let answer = replica.hash_at(0).await.unwrap();
+    assert_eq!((answer.revision, answer.hash.span.compact_revision), (files.revision, 12));
+    assert_eq!(answer.hash.hash, files.hash);
+    let mut members: Vec<_> =
+        replica.members().into_iter().map(|member| (member.id, member.is_learner)).collect();
+    members.sort_by_key(|(_, is_learner)| *is_learner);
+    assert_eq!(members, [(files.member_id, false), (files.learner, true)]);
+    replica.state().with_machine(|machine| {
+        let leases: Vec<i64> = machine.leases().iter().map(|(id, _)| id).collect();
+        assert_eq!(leases, files.leases);
+        assert!(machine.auth().is_enabled());
+        let users: Vec<&str> = machine.auth().users().keys().map(String::as_str).collect();
+        assert_eq!(users, ["alice", "root"]);
+        assert_eq!(machine.auth().users()["alice"].roles, ["reader"]);
+    });
+    embed::stop(node).await;
+}
+
+#[tokio::test]
+async fn the_state_of_a_killed_etcd_is_complete() {
+    let disk = TestDisk::new();
+    let taken = stage(&disk, ETCD_3_7.folders()).await.unwrap();
+    assert!(taken.entries > 30, "{taken:?}: the log must be ahead of the database");
+    takeover::publish(&disk).unwrap();
+    takeover::conclude(&disk).unwrap();
+    check(&disk, &ETCD_3_7).await;
+}
+
+#[tokio::test]
+async fn power_loss_leaves_nothing_or_a_complete_state() {
+    let whole = TestDisk::new();
+    stage(&whole, ETCD_3_7.folders()).await.unwrap();
+    takeover::publish(&whole).unwrap();
+    takeover::conclude(&whole).unwrap();
+    let (names, operations) = (whole.names(), whole.operations());
+    let mut seen = [0, 0, 0];
+    for operation in 0..=operations {
+        let disk = TestDisk::new();
+        disk.lose_power_at(operation);
+        let staged = stage(&disk, ETCD_3_7.folders()).await.is_ok();
+        let finished = takeover::publish(&disk).and_then(|()| takeover::conclude(&disk));
+        let disk = disk.lose_power(&mut Rng(operation));
+        if takeover::is_staged(&disk).unwrap() {
+            seen[0] += 1;
+            takeover::publish(&disk).unwrap();
+            takeover::conclude(&disk).unwrap();
+        } else if disk.names().iter().any(|name| names.contains(name)) {
+            seen[1] += 1;
+            assert!(staged, "{operation}: {:?}", disk.names());
+        } else {
+            seen[2] += 1;
+            assert!(finished.is_err());
+            stage(&disk, ETCD_3_7.folders()).await.unwrap();
+            takeover::publish(&disk).unwrap();
+            takeover::conclude(&disk).unwrap();
+        }
+        assert_eq!(disk.names(), names, "{operation}");
+        if operation % 16 == 0 {
+            check(&disk, &ETCD_3_7).await;
+        }
+    }
+    assert!(seen.iter().all(|count| *count > 0), "{seen:?}");
+}
+
+#[test]
+fn incomplete_files_are_refused_and_leave_nothing() {
+    let Files { database, log, .. } = ETCD_3_7;
+    let mut damaged = log.to_vec();
+    damaged[2000] ^= 1;
+    let refused = |database: &[u8], log: &[u8]| {
+        let disk = TestDisk::new();
+        let refused = run(stage(&disk, folders(database, log))).unwrap_err();
+        assert_eq!(disk.names(), Vec::<String>::new());
+        refused
+    };
+    assert!(matches!(refused(&[], log), TakeoverError::NoDatabase));
+    assert!(matches!(refused(database, &[]), TakeoverError::NoLog));
+    assert!(matches!(refused(database, &damaged), TakeoverError::Log(_)));
+    assert!(matches!(refused(&database[..9000], log), TakeoverError::Database(_)));
+}

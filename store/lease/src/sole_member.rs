@@ -1,0 +1,55 @@
+//! Lets the only member of a cluster renew leases without a round of leadership confirmation.
+//!
+//! The decision uses openraft's metrics, which lag behind its state. This is safe, because a new member starts as a
+//! learner, and `reconfigure` makes it a voter only after the same metrics show that it has caught up. So no newer
+//! leader exists while the metrics show no other member.
+
+use detcd_raft::{Raft, StoredMembership, is_voter};
+use detcd_runtime::Runtime;
+use openraft::ServerState;
+use openraft_rt::WatchReceiver;
+
+/// Returns a commit index if this member leads in `term` and has no peers. The index covers all writes that former
+/// members acknowledged. It may miss this member's latest writes, but those are applied before they are acknowledged.
+pub(super) fn commit_index<R: Runtime>(raft: &Raft<R>, term: u64) -> Option<u64> {
+    let metrics = raft.metrics();
+    let metrics = metrics.borrow_watched();
+    let committed = metrics.local_committed.filter(|id| id.leader_id.term == term)?;
+    let leads = metrics.running_state.is_ok()
+        && metrics.state == ServerState::Leader
+        && metrics.current_term == term;
+    let is_sole =
+        is_alone(metrics.id, &metrics.committed_membership_config, &metrics.membership_config);
+    (leads && is_sole).then_some(committed.index)
+}
+
+fn is_alone(id: u64, committed: &StoredMembership, effective: &StoredMembership) -> bool {
+    [committed, effective].iter().all(|stored| stored.nodes().count() == 1 && is_voter(stored, id))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, BTreeSet};
+
+    use detcd_raft::{MemberNode, Membership};
+
+    use super::*;
+
+    fn stored(voters: &[u64], learners: &[u64]) -> StoredMembership {
+        let nodes: BTreeMap<u64, MemberNode> =
+            voters.iter().chain(learners).map(|id| (*id, MemberNode::default())).collect();
+        let voters: BTreeSet<u64> = voters.iter().copied().collect();
+        StoredMembership::new(None, Membership::new(vec![voters], nodes).unwrap())
+    }
+
+    #[test]
+    fn a_member_is_not_alone_while_another_joins_or_leaves() {
+        let alone = stored(&[1], &[]);
+        assert!(is_alone(1, &alone, &alone));
+        assert!(!is_alone(2, &alone, &alone));
+        for other in [stored(&[1], &[2]), stored(&[1, 2], &[])] {
+            assert!(!is_alone(1, &alone, &other));
+            assert!(!is_alone(1, &other, &alone));
+        }
+    }
+}

@@ -1,0 +1,3 @@
+//! Tests of leases in a simulated cluster.
+
+mod lease;

@@ -1,0 +1,58 @@
+//! Asks a peer for the members of its cluster.
+
+use std::io;
+use std::time::Duration;
+
+use detcd_api::peer;
+use detcd_api::peer::peer_client::PeerClient;
+use detcd_config::Url;
+use detcd_runtime::Runtime;
+use detcd_tls::Dialer;
+use detcd_transport::{self as transport, KeepAlive};
+use http::{HeaderName, HeaderValue};
+
+/// Asks one member for the description of its cluster. Tries its URLs in turn, each for at most `patience`.
+pub async fn describe<R: Runtime>(
+    dialer: &Dialer,
+    urls: &[String],
+    request: &peer::DescribeRequest,
+    patience: Duration,
+) -> io::Result<peer::DescribeReply> {
+    describe_as::<R>(None, dialer, urls, request, patience).await
+}
+
+/// Like [`describe`], for a running member that identifies itself with `header`.
+pub async fn describe_as<R: Runtime>(
+    header: Option<(HeaderName, HeaderValue)>,
+    dialer: &Dialer,
+    urls: &[String],
+    request: &peer::DescribeRequest,
+    patience: Duration,
+) -> io::Result<peer::DescribeReply> {
+    let mut last = io::Error::new(io::ErrorKind::NotFound, "the member has no peer URL");
+    for url in urls {
+        match R::timeout(patience, ask::<R>(header.clone(), dialer, url, request, patience)).await {
+            Ok(Ok(reply)) => return Ok(reply),
+            Ok(Err(error)) => last = error,
+            Err(_) => last = io::Error::new(io::ErrorKind::TimedOut, format!("{url}: no answer")),
+        }
+    }
+    Err(last)
+}
+
+async fn ask<R: Runtime>(
+    header: Option<(HeaderName, HeaderValue)>,
+    dialer: &Dialer,
+    url: &str,
+    request: &peer::DescribeRequest,
+    patience: Duration,
+) -> io::Result<peer::DescribeReply> {
+    let url = Url::parse(url).map_err(io::Error::other)?;
+    let keep_alive = KeepAlive { interval: patience, timeout: patience, while_idle: true };
+    let stream = dialer.connect::<R>(&url).await?;
+    let opened = transport::connect_over::<R>(stream, &url.address(), keep_alive).await;
+    let channel = opened.map_err(io::Error::other)?.with_header(header);
+    let mut client = PeerClient::with_origin(channel, http::Uri::from_static("http://peer"));
+    let reply = client.describe(*request).await;
+    Ok(reply.map_err(|status| io::Error::other(status.message().to_owned()))?.into_inner())
+}

@@ -1,0 +1,4 @@
+//! Founds and joins clusters, and changes their members.
+
+pub mod bootstrap;
+pub mod reconfigure;

@@ -1,0 +1,4 @@
+//! Tests of founding, joining and membership changes in a simulated cluster.
+
+mod bootstrap;
+mod membership;

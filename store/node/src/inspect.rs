@@ -1,0 +1,87 @@
+//! Reads the state of a running member: its Raft, log, keys and watchers.
+//!
+//! This is for programs that run the member in their own process, such as the simulator. Reading changes nothing and
+//! never waits.
+
+use std::sync::Arc;
+
+use detcd_machine::LiveKey;
+use detcd_raft::Raft;
+use detcd_raft::raft_status::Standing;
+use detcd_runtime::Runtime;
+use detcd_state::State;
+use detcd_wal as wal;
+use detcd_watch::{Hub, Watching};
+
+/// A read-only handle to a member's internal state. It keeps parts of the member alive, so drop it when the member
+/// stops.
+pub struct Window<R: Runtime> {
+    pub(crate) raft: Raft<R>,
+    pub(crate) log: wal::Log<R>,
+    pub(crate) state: Arc<State<R>>,
+    pub(crate) hub: Hub,
+}
+
+impl<R: Runtime> Clone for Window<R> {
+    fn clone(&self) -> Self {
+        Self {
+            raft: self.raft.clone(),
+            log: self.log.clone(),
+            state: self.state.clone(),
+            hub: self.hub.clone(),
+        }
+    }
+}
+
+/// The state of a member at one moment.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct View {
+    pub raft: Standing,
+    /// The last durable log index.
+    pub durable: Option<u64>,
+    /// The last index that was purged from the log files. Raft may report another value for a moment.
+    pub log_purged: Option<u64>,
+    /// Number of log files.
+    pub log_segments: usize,
+    pub revision: i64,
+    /// The oldest readable revision.
+    pub compact_revision: i64,
+    /// Number of keys, including deleted keys with history.
+    pub known_keys: usize,
+    /// The first `keys_max` live keys.
+    pub keys: Vec<LiveKey>,
+    pub live_keys: usize,
+    pub leases: usize,
+    /// All watchers, sorted by stream and `watch_id`.
+    pub watchers: Vec<Watching>,
+    /// Number of open watch streams.
+    pub watch_streams: usize,
+    /// Approximate size of the messages in the queues of all watch streams.
+    pub queued_bytes: usize,
+}
+
+impl<R: Runtime> Window<R> {
+    /// Reads the state, with at most `keys_max` keys.
+    pub fn look(&self, keys_max: usize) -> View {
+        let raft = Standing::of(&self.raft);
+        let (durable, watchers) = (self.log.durable(), self.hub.watchers());
+        let log_purged = self.log.purged().map(|position| position.index);
+        let log_segments = self.log.segments();
+        let (watch_streams, queued_bytes) = (self.hub.counts().streams, self.hub.queued_bytes());
+        self.state.with_machine(|machine| View {
+            raft,
+            durable,
+            log_purged,
+            log_segments,
+            revision: machine.revision(),
+            compact_revision: machine.compact_revision(),
+            known_keys: machine.key_count(),
+            keys: machine.live_keys(keys_max),
+            live_keys: machine.live_key_count(),
+            leases: machine.leases().len(),
+            watchers,
+            watch_streams,
+            queued_bytes,
+        })
+    }
+}

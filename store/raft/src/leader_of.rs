@@ -1,0 +1,58 @@
+//! Determines the leader from a member's Raft metrics.
+
+use detcd_runtime::Runtime;
+use openraft::ServerState;
+use openraft::metrics::RaftServerMetrics;
+
+use super::TypeConfig;
+
+/// The leader that this member follows, or this member itself if it is the leader.
+///
+/// openraft derives the leader from the stored vote alone. A member that was removed while it was the leader has stored
+/// a vote for itself, so openraft would consider it the leader again after a restart.
+pub fn leader_of<R: Runtime>(metrics: &RaftServerMetrics<TypeConfig<R>>) -> Option<u64> {
+    let is_leader = metrics.state == ServerState::Leader;
+    metrics.current_leader.filter(|leader| is_leader || *leader != metrics.id)
+}
+
+pub fn leads<R: Runtime>(metrics: &RaftServerMetrics<TypeConfig<R>>) -> bool {
+    leader_of(metrics) == Some(metrics.id)
+}
+
+#[cfg(test)]
+mod tests {
+    use detcd_runtime::tokio::TokioRuntime;
+    use openraft::Vote;
+
+    use super::*;
+
+    fn metrics(
+        state: ServerState,
+        current_leader: Option<u64>,
+    ) -> RaftServerMetrics<TypeConfig<TokioRuntime>> {
+        let membership_config = std::sync::Arc::default();
+        let committed_membership_config = std::sync::Arc::default();
+        let vote = Vote::new_committed(3, 1);
+        let id = 1;
+        RaftServerMetrics {
+            id,
+            vote,
+            state,
+            current_leader,
+            membership_config,
+            committed_membership_config,
+        }
+    }
+
+    #[test]
+    fn a_stored_vote_for_itself_does_not_make_a_member_the_leader() {
+        let told = |state, leader| {
+            let metrics = metrics(state, leader);
+            (leader_of(&metrics), leads(&metrics))
+        };
+        assert_eq!(told(ServerState::Leader, Some(1)), (Some(1), true));
+        assert_eq!(told(ServerState::Learner, Some(1)), (None, false));
+        assert_eq!(told(ServerState::Follower, Some(2)), (Some(2), false));
+        assert_eq!(told(ServerState::Candidate, None), (None, false));
+    }
+}

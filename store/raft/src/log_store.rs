@@ -1,0 +1,419 @@
+//! Implements openraft's log storage with the write-ahead log.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt::Debug;
+use std::io;
+use std::ops::{Bound, RangeBounds};
+use std::sync::{Arc, Mutex};
+
+use detcd_runtime::Runtime;
+use detcd_wal as wal;
+use openraft::entry::RaftEntry;
+use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
+use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
+use openraft::{EntryPayload, OptionalSend, RaftLogReader, RaftTypeConfig};
+use prost::Message;
+use tokio::sync::oneshot;
+
+use super::effective_membership::EffectiveMembership;
+use super::{Entry, LogId, MemberNode, Membership, RaftVote, StoredMembership, TypeConfig, codec};
+use crate::observer::{Observation, Observer, Vote};
+
+/// A placeholder candidate id that no member has. Voting for it keeps this member from voting for a real candidate in
+/// the same term.
+const NOBODY: u64 = 0;
+/// Maximum number of decoded entries in the cache of the log's tail. The cache serves most reads, because applying and
+/// replicating usually need the newest entries.
+const RECENT_ENTRIES_MAX: usize = 4096;
+/// Maximum total size of the decoded entries in memory, in bytes.
+const RECENT_BYTES_MAX: usize = 16 << 20;
+/// Maximum size of the entries that one read returns, in bytes. A single larger entry is still returned.
+const READ_BYTES_MAX: usize = 1 << 20;
+
+/// openraft's log storage. Clones share the log.
+#[derive(Clone)]
+pub struct LogStore<R: Runtime> {
+    log: wal::Log<R>,
+    observer: Arc<dyn Observer>,
+    shared: Arc<Mutex<Shared<R>>>,
+}
+
+struct Shared<R: Runtime> {
+    vote: Option<RaftVote>,
+    committed: Option<LogId>,
+    /// The newest entries, without gaps, up to the end of the log.
+    recent: VecDeque<Entry<R>>,
+    recent_bytes: usize,
+    effective: EffectiveMembership,
+}
+
+fn fatal(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {
+    io::Error::other(error)
+}
+
+impl<R: Runtime> LogStore<R> {
+    pub fn new(
+        log: wal::Log<R>,
+        recovered: &wal::Recovered,
+        observer: Arc<dyn Observer>,
+    ) -> Result<Self, codec::DecodeError> {
+        let vote = match &recovered.vote {
+            Some(bytes) => {
+                Some(codec::vote_from_peer(detcd_api::peer::Vote::decode(bytes.clone())?))
+            }
+            None => None,
+        };
+        let committed = recovered.committed.map(codec::log_id);
+        let shared = Shared {
+            vote,
+            committed,
+            recent: VecDeque::new(),
+            recent_bytes: 0,
+            effective: EffectiveMembership::default(),
+        };
+        Ok(Self { log, observer, shared: Arc::new(Mutex::new(shared)) })
+    }
+
+    fn shared(&self) -> std::sync::MutexGuard<'_, Shared<R>> {
+        self.shared.lock().expect("no panic happens while the lock is held")
+    }
+
+    /// The current vote in the observer's format. At startup, this is the recovered vote.
+    pub fn found_vote(&self) -> Option<Vote> {
+        let vote = codec::vote_to_peer(&self.shared().vote?);
+        Some(Vote { term: vote.term, candidate: vote.node_id, committed: vote.committed })
+    }
+
+    /// Sets the last committed membership and the effective membership at startup.
+    pub fn begin_with(&self, committed: StoredMembership, effective: StoredMembership) {
+        let observation = self.shared().effective.begin(committed, effective);
+        self.observer.observe(observation);
+    }
+
+    /// Sets the membership of an installed snapshot.
+    pub fn installed(&self, membership: StoredMembership) {
+        let observation = self.shared().effective.install(membership);
+        self.observer.observe(observation);
+    }
+
+    /// Initializes the empty log of a founder (a member of the initial cluster) whose peers are already in term
+    /// `reached`. Writes the initial membership entry, which is the same on all founders. Also stores a vote for
+    /// `NOBODY` in term `reached`: this member may have voted in that term and then lost its disk, and must not vote
+    /// twice.
+    ///
+    /// Must be called before Raft uses the log.
+    pub async fn begin_late(
+        &mut self,
+        founders: BTreeMap<u64, MemberNode>,
+        reached: u64,
+    ) -> io::Result<()> {
+        let voters = vec![founders.keys().copied().collect()];
+        let membership = Membership::new(voters, founders).map_err(fatal)?;
+        let leader_id = LeaderId { term: reached, voted_for: NOBODY };
+        let first = LogId { leader_id: CommittedLeaderId::new(0), index: 0 };
+        let entries = vec![Entry::<R>::new(first, EntryPayload::Membership(membership))];
+        self.begin(&RaftVote { leader_id, committed: false }, &entries).await
+    }
+
+    /// Keeps a member with an empty log from voting in term `reached`, as [`begin_late`](Self::begin_late) does.
+    pub async fn abstain(&mut self, reached: u64) -> io::Result<()> {
+        let leader_id = LeaderId { term: reached, voted_for: NOBODY };
+        self.save_vote(&RaftVote { leader_id, committed: false }).await
+    }
+
+    /// Starts a new term and appends a membership, without the consent of a quorum.
+    ///
+    /// Must be called before Raft uses the log.
+    pub async fn force(&mut self, member_id: u64, membership: Membership) -> io::Result<()> {
+        self.force_all(member_id, vec![EntryPayload::Membership(membership)]).await
+    }
+
+    /// Like [`force`](Self::force), for several entries.
+    pub async fn force_all(
+        &mut self,
+        member_id: u64,
+        payloads: Vec<<TypeConfig<R> as RaftTypeConfig>::Payload>,
+    ) -> io::Result<()> {
+        let last = self.log.last().map_or(0, |last| last.index);
+        let term = 1 + self.shared().vote.map_or(0, |vote| vote.leader_id.term);
+        let vote =
+            RaftVote { leader_id: LeaderId { term, voted_for: member_id }, committed: false };
+        let entry = |(index, payload)| {
+            Entry::<R>::new(LogId { leader_id: CommittedLeaderId::new(term), index }, payload)
+        };
+        let entries: Vec<_> = (last + 1..).zip(payloads).map(entry).collect();
+        self.begin(&vote, &entries).await
+    }
+
+    /// Declares the whole log committed. This member must be the only voter, and Raft must not use the log yet.
+    pub async fn commit_all(&mut self) -> io::Result<()> {
+        self.save_committed(self.log.last().map(codec::log_id)).await
+    }
+
+    async fn begin(&mut self, vote: &RaftVote, entries: &[Entry<R>]) -> io::Result<()> {
+        // The vote is saved before the entries. In the opposite order, a crash in between would leave an initialized log
+        // without the vote, and the restarted member could vote a second time in the vote's term.
+        self.save_vote(vote).await?;
+        let (flushed, is_flushed) = oneshot::channel();
+        self.log.append(entries.iter().map(codec::entry_to_wal::<R>).collect(), move |result| {
+            // The receiver is gone if the member is stopping.
+            let _ = flushed.send(result);
+        });
+        is_flushed.await.map_err(fatal)?
+    }
+
+    fn tell_appended(&self, frames: &[wal::Entry]) {
+        if let (Some(from), Some(last)) = (frames.first(), frames.last()) {
+            let (from, last) = (from.position, last.position);
+            self.observer.observe(Observation::Appended {
+                from: from.index,
+                from_term: from.term,
+                last: last.index,
+                last_term: last.term,
+            });
+        }
+    }
+
+    /// Returns the first entries of `start..end`: as many as fit into `bytes_max` bytes, but at least one. Returns
+    /// nothing if the entry at `start` was purged.
+    ///
+    /// A request for purged entries is not an error. While openraft replicates a range to a lagging follower, it
+    /// protects only the end of the range from purging. If the start is purged, the follower needs a snapshot.
+    async fn read(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<Entry<R>>> {
+        if let Some(entries) = self.shared().read_recent(start, end, bytes_max) {
+            return Ok(entries);
+        }
+        let mut entries = Vec::new();
+        let read = match self.log.read(start..end, bytes_max).await {
+            Err(wal::Error::Refused(wal::Refusal::Purged { .. })) => return Ok(entries),
+            read => read.map_err(fatal)?,
+        };
+        for stored in read {
+            entries.push(codec::entry_from_wal::<R>(stored).map_err(fatal)?);
+        }
+        Ok(entries)
+    }
+}
+
+/// The size of an entry's command in bytes. Other entries are small and count as 0.
+fn command_bytes<R: Runtime>(entry: &Entry<R>) -> usize {
+    match &entry.payload {
+        EntryPayload::Normal(proposal) => proposal.bytes().len(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+    }
+}
+
+impl<R: Runtime> Shared<R> {
+    fn read_recent(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<Entry<R>>> {
+        let first = self.recent.front()?.index();
+        let skip = usize::try_from(start.checked_sub(first)?).ok()?;
+        let count = usize::try_from(end.saturating_sub(start)).ok()?;
+        let mut left = bytes_max;
+        let mut entries = Vec::new();
+        for entry in self.recent.iter().skip(skip).take(count) {
+            let bytes = command_bytes::<R>(entry);
+            if bytes > left && !entries.is_empty() {
+                break;
+            }
+            left = left.saturating_sub(bytes);
+            entries.push(entry.clone());
+        }
+        Some(entries)
+    }
+
+    fn push_recent(&mut self, entry: Entry<R>) {
+        if self.recent.back().is_some_and(|last| last.index() + 1 != entry.index()) {
+            self.clear_recent();
+        }
+        self.recent_bytes += command_bytes::<R>(&entry);
+        self.recent.push_back(entry);
+        while self.recent.len() > RECENT_ENTRIES_MAX || self.recent_bytes > RECENT_BYTES_MAX {
+            self.drop_oldest();
+        }
+    }
+
+    fn drop_oldest(&mut self) {
+        let dropped = self.recent.pop_front();
+        self.recent_bytes -= dropped.as_ref().map_or(0, command_bytes::<R>);
+    }
+
+    fn clear_recent(&mut self) {
+        self.recent.clear();
+        self.recent_bytes = 0;
+    }
+
+    fn truncate_recent(&mut self, keep_through: Option<u64>) {
+        while self.recent.back().is_some_and(|last| keep_through.is_none_or(|k| last.index() > k)) {
+            let dropped = self.recent.pop_back();
+            self.recent_bytes -= dropped.as_ref().map_or(0, command_bytes::<R>);
+        }
+    }
+}
+
+impl<R: Runtime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
+    async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: RB,
+    ) -> io::Result<Vec<Entry<R>>> {
+        let first = self.log.purged().map_or(0, |purged| purged.index + 1);
+        let mut start = match range.start_bound() {
+            Bound::Included(start) => *start,
+            Bound::Excluded(before) => before + 1,
+            Bound::Unbounded => first,
+        }
+        .max(first);
+        let next = self.log.last().map_or(0, |last| last.index + 1);
+        let end = match range.end_bound() {
+            Bound::Included(last) => last + 1,
+            Bound::Excluded(end) => *end,
+            Bound::Unbounded => next,
+        }
+        .min(next);
+        let mut entries = Vec::new();
+        while start < end {
+            let part = self.read(start, end, READ_BYTES_MAX).await?;
+            let Some(last) = part.last() else { break };
+            start = last.index() + 1;
+            entries.extend(part);
+        }
+        Ok(entries)
+    }
+
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry<R>>> {
+        self.read(start, end, READ_BYTES_MAX).await
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<RaftVote>> {
+        Ok(self.shared().vote)
+    }
+}
+
+impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
+    type LogReader = Self;
+
+    async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig<R>>> {
+        let purged = self.log.purged().map(codec::log_id);
+        let last = self.log.last().map(codec::log_id).or(purged);
+        Ok(LogState { last_purged_log_id: purged, last_log_id: last })
+    }
+
+    async fn get_log_reader(&mut self) -> Self {
+        self.clone()
+    }
+
+    async fn save_vote(&mut self, vote: &RaftVote) -> io::Result<()> {
+        // The term and the vote are written in one WAL frame, so a crash cannot persist one without the other (Raft
+        // 5.2).
+        let message = codec::vote_to_peer(vote);
+        let bytes = message.encode_to_vec().into();
+        let (term, node) = (message.term, message.node_id);
+        let known = self.shared().vote.map(|vote| vote.leader_id.term);
+        if message.committed && known == Some(term) {
+            // Do not wait for the fsync. A "committed" vote in openraft only records who won the election. The term and
+            // this member's own vote are already durable, so it cannot vote twice after a crash. Waiting for a slow
+            // disk would delay the new leader's first heartbeats until the followers start another election.
+            let observer = self.observer.clone();
+            let done = move |result: io::Result<()>| {
+                if result.is_ok() {
+                    observer.observe(Observation::Acknowledged { term, leader: node });
+                }
+            };
+            self.log.queue_vote(bytes, done).map_err(fatal)?;
+            self.shared().vote = Some(*vote);
+            return Ok(());
+        }
+        self.log.save_vote(bytes).await.map_err(fatal)?;
+        self.shared().vote = Some(*vote);
+        if message.committed {
+            self.observer.observe(Observation::Acknowledged { term, leader: node });
+        } else if node != NOBODY {
+            self.observer.observe(Observation::Voted { term, candidate: node });
+        }
+        Ok(())
+    }
+
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
+        self.shared().committed = committed;
+        if let Some(committed) = committed {
+            let (index, term) = (committed.index, committed.leader_id.term);
+            self.observer.observe(Observation::Committed { index, term });
+        }
+        self.log.save_committed(committed.map(codec::position));
+        Ok(())
+    }
+
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
+        Ok(self.shared().committed)
+    }
+
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig<R>>) -> io::Result<()>
+    where
+        I: IntoIterator<Item = Entry<R>> + OptionalSend,
+        I::IntoIter: OptionalSend,
+    {
+        // Backpressure: a slow disk fills the WAL queue, which stalls openraft here and thus the clients.
+        self.log.room().await;
+        let mut frames = Vec::new();
+        {
+            let mut shared = self.shared();
+            for entry in entries {
+                frames.push(codec::entry_to_wal::<R>(&entry));
+                if let Some(observation) = shared.effective.append::<R>(&entry) {
+                    self.observer.observe(observation);
+                }
+                shared.push_recent(entry);
+            }
+        }
+        self.tell_appended(&frames);
+        let last = frames.last().map(|frame| frame.position);
+        let (observer, reached) = (self.observer.clone(), self.log.reached());
+        self.log.append(frames, move |result| {
+            if let (Ok(()), Some(last)) = (&result, last) {
+                let (index, term, reach) = (last.index, last.term, reached.now());
+                observer.observe(Observation::Durable { index, term, reach });
+            }
+            callback.io_completed(result);
+        });
+        Ok(())
+    }
+
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        let observation = {
+            let mut shared = self.shared();
+            shared.truncate_recent(last.map(|id| id.index));
+            shared.effective.truncate(last)
+        };
+        if let Some(observation) = observation {
+            self.observer.observe(observation);
+        }
+        let end = last.map(codec::position);
+        self.observer.observe(Observation::Truncated {
+            index: end.map_or(0, |end| end.index),
+            term: end.map_or(0, |end| end.term),
+        });
+        self.log.truncate_after(end).await.map_err(fatal)
+    }
+
+    async fn purge(&mut self, upto: LogId) -> io::Result<()> {
+        {
+            let mut shared = self.shared();
+            while shared.recent.front().is_some_and(|first| first.index() <= upto.index) {
+                shared.drop_oldest();
+            }
+        }
+        // If `upto` is the end of a snapshot received from the leader, the local log may end before `upto` or conflict
+        // with it. In that case, discard the whole log and continue it after `upto`.
+        let upto_position = codec::position(upto);
+        if self.log.last().is_none_or(|last| codec::log_id(last) < upto) {
+            self.shared().clear_recent();
+            self.log.install(upto_position).await.map_err(fatal)?;
+        } else {
+            // openraft's loop also sends heartbeats, so it must not wait for a slow disk. The next append reports a
+            // failed log.
+            drop(self.log.purge(upto_position));
+        }
+        let (index, term) = (upto.index, upto.leader_id.term);
+        self.observer.observe(Observation::Purged { index, term });
+        Ok(())
+    }
+}

@@ -1,0 +1,81 @@
+//! Checks the responses of other members to append requests, and converts them for openraft.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use detcd_api::peer;
+use detcd_api::peer::append_response::Result as Answer;
+use detcd_runtime::Runtime;
+use detcd_wal as wal;
+use openraft::raft::{StreamAppendError, StreamAppendResult};
+
+use super::peers::Peers;
+use super::plausibility::{Flaw, check_reported_id, check_reported_vote};
+use super::{TypeConfig, codec};
+
+/// The last entry that each follower has acknowledged, as the leader's term and the entry's index. Clones share it.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Acknowledged(Arc<Mutex<BTreeMap<u64, (u64, u64)>>>);
+
+impl Acknowledged {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, (u64, u64)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Reads the responses of one follower to the requests of one term.
+pub(super) struct Responses<R: Runtime> {
+    peers: Peers<R>,
+    log: wal::Log<R>,
+    acknowledged: Acknowledged,
+    follower: u64,
+    term: u64,
+    /// The index that the follower had acknowledged before the requests were sent.
+    acknowledged_before: Option<u64>,
+}
+
+impl<R: Runtime> Responses<R> {
+    /// Must be called before the first request is sent.
+    pub(super) fn expect(
+        (peers, log, acknowledged): (&Peers<R>, &wal::Log<R>, &Acknowledged),
+        follower: u64,
+        term: u64,
+    ) -> Self {
+        let known = acknowledged.lock().get(&follower).copied();
+        let acknowledged_before = known.filter(|(then, _)| *then == term).map(|(_, index)| index);
+        let (peers, log, acknowledged) = (peers.clone(), log.clone(), acknowledged.clone());
+        Self { peers, log, acknowledged, follower, term, acknowledged_before }
+    }
+
+    pub(super) fn read(
+        &self,
+        response: peer::AppendResponse,
+    ) -> Result<StreamAppendResult<TypeConfig<R>>, Flaw> {
+        let last = || self.log.last().map(codec::log_id).map(codec::log_id_to_peer);
+        match response.result.ok_or("an append response without a result")? {
+            Answer::Matched(matched) => {
+                if let Some(id) = matched.log_id {
+                    check_reported_id(id, last())?;
+                    let mut acknowledged = self.acknowledged.lock();
+                    let known = acknowledged.entry(self.follower).or_default();
+                    *known = (*known).max((self.term, id.index));
+                }
+                Ok(Ok(matched.log_id.map(codec::log_id_from_peer)))
+            }
+            Answer::Conflict(id) => {
+                check_reported_id(id, last())?;
+                if self.acknowledged_before.is_some_and(|index| id.index <= index) {
+                    self.acknowledged.lock().remove(&self.follower);
+                    let loss = "the member has lost entries that it had acknowledged; was its disk \
+                                rolled back? It receives them again";
+                    self.peers.report_violation(self.follower, loss);
+                }
+                Ok(Err(StreamAppendError::Conflict(codec::log_id_from_peer(id))))
+            }
+            Answer::HigherVote(vote) => {
+                check_reported_vote(vote, self.peers.member_id(), self.term)?;
+                Ok(Err(StreamAppendError::HigherVote(codec::vote_from_peer(vote))))
+            }
+        }
+    }
+}

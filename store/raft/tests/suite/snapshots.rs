@@ -1,0 +1,67 @@
+//! Snapshots that the leader cannot deliver.
+
+use std::time::Duration;
+
+use detcd_api::Client;
+use detcd_api::etcdserverpb::{CompactionRequest, PutRequest};
+use detcd_config::Config;
+use openraft_rt::AsyncRuntime;
+use sim::network::NetworkOptions;
+use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, Trace, World, run};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Overwrites one key with about 10 MB in 10 s, and compacts its history after each write.
+async fn overwrite(client: ClientHost, member: usize) {
+    let channel = client.connect(member, SECOND).await.expect("the member listens");
+    let mut kv = Client::new(channel, http::Uri::from_static("http://member")).kv();
+    let put = PutRequest { key: "k".into(), value: vec![0; 50_000].into(), ..Default::default() };
+    for _ in 0..200 {
+        let response = kv.put(put.clone()).await.expect("the member serves").into_inner();
+        let revision = response.header.expect("responses have a header").revision;
+        let compact = CompactionRequest { revision, physical: true };
+        kv.compact(compact).await.expect("the member serves");
+        SimRuntime::sleep(SECOND / 20).await;
+    }
+}
+
+fn database_bytes(cluster: &Cluster, member: usize) -> usize {
+    let database = cluster.files(member).into_iter().find(|file| file.name == "state.redb");
+    database.and_then(|file| file.current).expect("the member has a database")
+}
+
+#[test]
+fn the_leaders_database_does_not_grow_while_a_silent_follower_needs_a_snapshot() {
+    for seed in 1..=3 {
+        run(seed, write_without_a_follower);
+    }
+}
+
+async fn write_without_a_follower() {
+    let world = World::new(Trace::default(), NetworkOptions::default());
+    let defaults = ClusterConfig::default();
+    let member = Config { snapshot_count: 10, snapshot_catchup_entries: 2, ..defaults.member };
+    let cluster = Cluster::boot(&world, &ClusterConfig { member, ..defaults });
+    SimRuntime::sleep(5 * SECOND).await;
+    let leader = cluster.leader().expect("a healthy cluster elects a leader");
+    let (silent, follower) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    cluster.isolate(silent);
+
+    let client = cluster.client("client", 1);
+    let writing = client.host().spawn(overwrite(client.clone(), leader));
+    let mut peaks = [0, 0];
+    while !writing.is_finished() {
+        for (peak, member) in peaks.iter_mut().zip([leader, follower]) {
+            *peak = database_bytes(&cluster, member).max(*peak);
+        }
+        SimRuntime::sleep(SECOND / 10).await;
+    }
+    writing.await.expect("the task completes");
+    assert!(peaks[0] < 2 * peaks[1], "bytes of the leader and of a follower: {peaks:?}");
+
+    cluster.heal_all();
+    SimRuntime::sleep(10 * SECOND).await;
+    assert_eq!(cluster.observed().snapshots_installed(), 1);
+    let revision = |member| cluster.look(member, 0).expect("the member runs").revision;
+    assert_eq!(revision(silent), revision(leader));
+}

@@ -1,0 +1,118 @@
+//! Compares key-space hashes across members, to detect corruption that a member's own checksums miss.
+
+mod compare;
+
+use std::time::Duration;
+
+use detcd_machine::{Alarm, AlarmCommand, AlarmKind, Command, Requester};
+use detcd_runtime::Runtime;
+use detcd_state::HashAnswer;
+
+use self::compare::Verdict;
+use crate::Replica;
+
+pub struct Checker<R: Runtime> {
+    pub replica: Replica<R>,
+}
+
+impl<R: Runtime> Checker<R> {
+    /// Compares this member's hash with those of the other members, before it serves clients (K20). Members that do not
+    /// answer are skipped.
+    pub async fn check_at_start(&self) -> Result<(), String> {
+        let local = self.replica.hash_at(0).await.map_err(|error| error.to_string())?;
+        let peers = self.replica.peer_hashes(local.hash.span.revision).await;
+        let unequal = compare::unequal(&local, &peers);
+        if unequal.is_empty() {
+            let compared = peers.iter().filter(|peer| peer.answer.is_some()).count();
+            match compared {
+                0 => tracing::warn!("no other member has data to compare with"),
+                _ => tracing::info!(compared, "the data is equal to that of the other members"),
+            }
+            return Ok(());
+        }
+        let (id, peers) = (self.replica.member_id(), names(&unequal));
+        Err(format!(
+            "{id:x} found data inconsistency with peers: at revision {}, the data differs from that of {peers}; \
+             compare the members with `detcdctl endpoint hashkv --cluster`, then remove the damaged member and add \
+             it anew",
+            local.hash.span.revision
+        ))
+    }
+
+    /// Compares hashes at the current revision every `interval` while this member is the leader (K21).
+    pub async fn check_regularly(&self, interval: Duration) {
+        loop {
+            R::sleep(interval).await;
+            if self.leads() {
+                self.check_newest().await;
+            }
+        }
+    }
+
+    async fn check_newest(&self) {
+        let Ok(before) = self.replica.hash_at(0).await else { return };
+        let peers = self.replica.peer_hashes(before.hash.span.revision).await;
+        if self.replica.read_barrier().await.is_err() {
+            return;
+        }
+        let Ok(after) = self.replica.hash_at(0).await else { return };
+        if let Some(id) = compare::damaged(self.replica.member_id(), (&before, &after), &peers) {
+            self.alarm(id, before.hash.span.revision).await;
+        }
+    }
+
+    /// Compares the hashes of compactions while this member is the leader (K22).
+    pub async fn check_compactions(&self, interval: Duration) {
+        let mut checked = 0;
+        loop {
+            R::sleep(interval).await;
+            if self.leads() {
+                self.check_new_compactions(&mut checked).await;
+                tracing::info!("checked-revision" = checked, "finished compaction hash check");
+            }
+        }
+    }
+
+    /// Compares the members' hashes for the compactions after revision `checked`, newest first. Stops at the first
+    /// compaction on which all members agree, or for which a member is found corrupt.
+    async fn check_new_compactions(&self, checked: &mut i64) {
+        let (revision, hashes) = self.replica.state().with_machine(|machine| {
+            (machine.revision(), machine.compaction_hashes().collect::<Vec<_>>())
+        });
+        for hash in hashes.into_iter().filter(|hash| hash.span.revision > *checked) {
+            let local = HashAnswer { revision, hash };
+            let peers = self.replica.peer_hashes(hash.span.revision).await;
+            match compare::compaction(self.replica.member_id(), &local, &peers) {
+                Verdict::Unknown => continue,
+                Verdict::Equal => *checked = hash.span.revision,
+                Verdict::Damaged(ids) => {
+                    for id in ids {
+                        self.alarm(id, hash.span.revision).await;
+                    }
+                }
+            }
+            return;
+        }
+    }
+
+    fn leads(&self) -> bool {
+        self.replica.leader() == Some(self.replica.member_id())
+    }
+
+    async fn alarm(&self, member: u64, revision: i64) {
+        tracing::error!(
+            member = format!("{member:x}"),
+            revision,
+            "the data of the members differs"
+        );
+        let alarm = Alarm { kind: AlarmKind::Corrupt, member };
+        let raise = Command::Alarm(AlarmCommand::Activate(alarm));
+        if let Err(error) = self.replica.propose(Requester::Member, raise).await {
+            tracing::warn!(%error, "failed to raise the CORRUPT alarm");
+        }
+    }
+}
+
+fn names(ids: &[u64]) -> String {
+    ids.iter().map(|id| format!("{id:x}")).collect::<Vec<_>>().join(", ")
+}

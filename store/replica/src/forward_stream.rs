@@ -1,0 +1,175 @@
+//! Forwards small commands to the leader on one shared stream, which costs much less than a call for each command.
+//!
+//! A command never waits for the stream. If the stream is closed or full, or the leader's release does not offer it,
+//! the command is sent in its own call.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use detcd_api::peer::{ForwardReply, ForwardRequest};
+use detcd_machine::{Command, DeleteRange, Txn, TxnOp};
+use detcd_raft::peers::Purpose;
+use detcd_runtime::Runtime;
+use tokio::sync::{Notify, mpsc, oneshot};
+use tokio_stream::StreamExt;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::Streaming;
+
+use super::Replica;
+
+/// Maximum number of commands that wait to be sent.
+const QUEUED_MAX: usize = 1024;
+/// A larger command gets its own call, so that it does not delay the commands after it.
+const COMMAND_BYTES_MAX: usize = 32 << 10;
+/// The pause before a stream to the same leader is opened again.
+const REOPEN_PAUSE: Duration = Duration::from_secs(1);
+
+/// Whether a command is small and returns no range of keys. A large reply would delay all later replies on the stream.
+/// A transaction that reads many single keys with large values can still cause such a delay.
+pub(super) fn suits_stream(command: &Command, encoded_bytes: usize) -> bool {
+    let returns_range = match command {
+        Command::DeleteRange(delete) => delete_returns_range(delete),
+        Command::Txn(txn) => txn_returns_range(txn),
+        _ => false,
+    };
+    encoded_bytes <= COMMAND_BYTES_MAX && !returns_range
+}
+
+fn delete_returns_range(delete: &DeleteRange) -> bool {
+    delete.prev_kv && !delete.range_end.is_empty()
+}
+
+fn txn_returns_range(txn: &Txn) -> bool {
+    txn.success.iter().chain(&txn.failure).any(|op| match op {
+        TxnOp::Range(range) => !range.range_end.is_empty(),
+        TxnOp::Put(_) => false,
+        TxnOp::DeleteRange(delete) => delete_returns_range(delete),
+        TxnOp::Txn(nested) => txn_returns_range(nested),
+    })
+}
+
+#[derive(Default)]
+pub(super) struct ForwardStream {
+    open: Mutex<Option<Open>>,
+    /// Notified when a command finds no open stream.
+    wanted: Notify,
+}
+
+struct Open {
+    leader: u64,
+    requests: mpsc::Sender<ForwardRequest>,
+    waiting: Waiting,
+    last_id: u64,
+}
+
+/// The senders for the outstanding replies, by request id. `None` after the stream has ended.
+type Waiting = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<ForwardReply>>>>>;
+
+/// A command that the stream has accepted.
+pub(super) struct Sent {
+    id: u64,
+    reply: oneshot::Receiver<ForwardReply>,
+    waiting: Waiting,
+}
+
+impl ForwardStream {
+    /// Queues the request. `None` means that the stream will never send it.
+    pub(super) fn try_send(&self, request: &ForwardRequest) -> Option<Sent> {
+        let mut open = lock(&self.open);
+        let Some(open) = open.as_mut().filter(|open| open.leader == request.recipient) else {
+            self.wanted.notify_one();
+            return None;
+        };
+        let place = open.requests.try_reserve().ok()?;
+        open.last_id += 1;
+        let (id, (sender, reply)) = (open.last_id, oneshot::channel());
+        lock(&open.waiting).as_mut()?.insert(id, sender);
+        place.send(ForwardRequest { id, ..request.clone() });
+        Some(Sent { id, reply, waiting: Arc::clone(&open.waiting) })
+    }
+}
+
+impl Sent {
+    /// `None` if the stream ended before the reply. The leader may then have executed the command.
+    pub(super) async fn reply(mut self) -> Option<ForwardReply> {
+        (&mut self.reply).await.ok()
+    }
+}
+
+impl Drop for Sent {
+    fn drop(&mut self) {
+        take(&self.waiting, self.id);
+    }
+}
+
+impl<R: Runtime> Replica<R> {
+    /// Opens a stream to the current leader whenever commands need one. Runs until the member stops.
+    pub async fn keep_forward_stream(&self) {
+        let stream = &self.inner.forward_stream;
+        loop {
+            stream.wanted.notified().await;
+            let Some(leader) = self.leader().filter(|leader| *leader != self.member_id()) else {
+                continue;
+            };
+            let forwarding = async {
+                self.run_forward_stream(leader).await;
+                R::sleep(REOPEN_PAUSE).await;
+            };
+            R::select2(self.leads_no_more(leader), forwarding).await;
+            *lock(&stream.open) = None;
+        }
+    }
+
+    async fn run_forward_stream(&self, leader: u64) {
+        let Ok(mut client) = self.leader_client(leader, Purpose::Forward).await else { return };
+        let (requests, queued) = mpsc::channel(QUEUED_MAX);
+        let waiting: Waiting = Arc::new(Mutex::new(Some(BTreeMap::new())));
+        let awaited = Arc::clone(&waiting);
+        // A command is not sent if its client has given up while it was queued.
+        let queued = ReceiverStream::new(queued).filter(move |request: &ForwardRequest| {
+            lock(&awaited).as_ref().is_some_and(|awaited| awaited.contains_key(&request.id))
+        });
+        let Ok(replies) = client.forward_many(queued).await else { return };
+        let open = Open { leader, requests, waiting: Arc::clone(&waiting), last_id: 0 };
+        *lock(&self.inner.forward_stream.open) = Some(open);
+        // The task outlives a leader change, because the former leader still answers the commands that it has received.
+        _ = R::spawn(deliver(replies.into_inner(), waiting)).await;
+    }
+}
+
+async fn deliver(mut replies: Streaming<ForwardReply>, waiting: Waiting) {
+    while let Ok(Some(reply)) = replies.message().await {
+        if let Some(sender) = take(&waiting, reply.id) {
+            // Sending fails if the client has just stopped waiting.
+            _ = sender.send(reply);
+        }
+    }
+    *lock(&waiting) = None;
+}
+
+fn take(waiting: &Waiting, id: u64) -> Option<oneshot::Sender<ForwardReply>> {
+    lock(waiting).as_mut()?.remove(&id)
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_commands_and_commands_that_return_ranges_get_their_own_calls() {
+        let nested = |op| Txn { failure: vec![op], ..Txn::default() };
+        for (range_end, prev_kv, suits) in
+            [("", true, true), ("z", false, true), ("z", true, false)]
+        {
+            let delete = DeleteRange { key: "a".into(), range_end: range_end.into(), prev_kv };
+            let command = Command::Txn(nested(TxnOp::Txn(nested(TxnOp::DeleteRange(delete)))));
+            assert_eq!(suits_stream(&command, COMMAND_BYTES_MAX), suits);
+            assert!(!suits_stream(&command, COMMAND_BYTES_MAX + 1));
+        }
+    }
+}

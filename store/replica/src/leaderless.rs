@@ -1,0 +1,60 @@
+//! When the cluster has had no leader for some time, closes the client streams that require one (G52).
+//!
+//! One task checks for all streams, because thousands of separate timers would be expensive.
+
+use std::sync::{Mutex, PoisonError};
+
+use detcd_runtime::Runtime;
+use detcd_runtime::stop::Stop;
+use openraft_rt::{AsyncRuntime, Instant};
+
+use super::Replica;
+
+/// Streams that require a leader are closed after this many election timeouts without one.
+const PATIENCE: u32 = 3;
+
+/// Number of leader checks per election timeout.
+const LOOKS: u32 = 4;
+
+/// Holds the signal that closes the client streams that require a leader. A signal fires only once, so it is replaced
+/// when there is a leader again.
+#[derive(Debug, Default)]
+pub(super) struct Leaderless {
+    told: Mutex<Stop>,
+}
+
+impl Leaderless {
+    fn signal(&self) -> Stop {
+        self.told.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn renew(&self) {
+        *self.told.lock().unwrap_or_else(PoisonError::into_inner) = Stop::default();
+    }
+}
+
+impl<R: Runtime> Replica<R> {
+    /// Returns when there has been no leader for three election timeouts.
+    pub async fn wait_until_leaderless(&self) {
+        self.inner.leaderless.signal().stopped().await;
+    }
+
+    /// Checks periodically whether there is a leader. Wakes the callers of `wait_until_leaderless` after `PATIENCE`
+    /// election timeouts without one.
+    pub async fn watch_leadership(&self) {
+        let timeout = self.config().election_timeout();
+        let mut led_at = <R as AsyncRuntime>::Instant::now();
+        loop {
+            R::sleep(timeout / LOOKS).await;
+            let signal = self.inner.leaderless.signal();
+            if self.present_leader().is_some() {
+                led_at = Instant::now();
+                if signal.is_stopped() {
+                    self.inner.leaderless.renew();
+                }
+            } else if led_at.elapsed() >= PATIENCE * timeout {
+                signal.stop();
+            }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Serves maintenance requests: hashes, defragmentation and alarms.
+
+use std::sync::Arc;
+
+use detcd_machine::Alarm;
+use detcd_runtime::Runtime;
+use detcd_state::HashAnswer;
+use detcd_storage as storage;
+
+use super::{RangeError, Replica, SnapshotFile, Unavailable};
+
+impl<R: Runtime> Replica<R> {
+    /// The hash of the local key space at `revision`. 0 means the current revision (G74).
+    pub async fn hash_at(&self, revision: i64) -> Result<HashAnswer, RangeError> {
+        Ok(self.inner.state.hash_at(revision).await?)
+    }
+
+    /// A hash of the commands that were applied since the member was founded, restored or taken over.
+    pub fn hash(&self) -> u32 {
+        let digest = self.inner.state.with_machine(|machine| machine.digest());
+        crc32c::crc32c(&digest.to_be_bytes())
+    }
+
+    /// Returns unused database space to the file system while the member keeps serving (G73).
+    pub async fn defragment(&self) -> Result<(), storage::Error> {
+        self.inner.state.storage().defragment().await
+    }
+
+    /// The active alarms known to this member.
+    pub fn alarms(&self) -> Vec<Alarm> {
+        self.inner.state.with_machine(|machine| machine.alarms().collect())
+    }
+}
+
+/// Maximum number of snapshot files that are sent at the same time.
+pub(super) const STREAMS_MAX: usize = 8;
+
+impl<R: Runtime> Replica<R> {
+    /// Prepares a file with the current local state. Fails while too many files are being sent.
+    pub async fn snapshot_file(&self) -> Result<SnapshotFile<R>, Unavailable> {
+        let permit = Arc::clone(&self.inner.snapshots).try_acquire_owned();
+        let permit = permit.map_err(|_| Unavailable::TooManyRequests)?;
+        SnapshotFile::of(&self.inner.state, Some(permit)).await.map_err(|error| {
+            tracing::debug!(%error, "creating a snapshot failed");
+            Unavailable::Stopped
+        })
+    }
+}

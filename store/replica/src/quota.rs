@@ -1,0 +1,52 @@
+//! Enforces the database quota, and raises and clears the NOSPACE alarm.
+
+use std::time::Duration;
+
+use detcd_machine::{Alarm, AlarmCommand, AlarmKind, Command, Requester};
+use detcd_runtime::Runtime;
+
+use super::{Replica, Unavailable};
+
+/// How often a member checks whether it can clear its NOSPACE alarm.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+impl<R: Runtime> Replica<R> {
+    /// Whether the database has room for `bytes` more bytes. If not, this raises an alarm before it returns (G72).
+    ///
+    /// The check uses the size of the stored data, not the file size, because the database reuses free pages.
+    pub async fn has_room(&self, bytes: u64) -> bool {
+        let Ok(quota) = u64::try_from(self.config().quota()) else { return true };
+        if bytes == 0 || self.inner.state.storage().used_bytes().saturating_add(bytes) < quota {
+            return true;
+        }
+        let activate = Command::Alarm(AlarmCommand::Activate(self.no_space_alarm()));
+        let told = Box::pin(self.propose(Requester::Member, activate)).await;
+        if let Err(error @ (Unavailable::TooManyRequests | Unavailable::Stopped)) = told {
+            tracing::warn!(%error, "failed to raise the NOSPACE alarm");
+        }
+        false
+    }
+
+    /// Clears this member's NOSPACE alarm when enough space is free again. Runs until the member stops.
+    pub async fn clear_no_space_alarm(&self) {
+        let alarm = self.no_space_alarm();
+        loop {
+            R::sleep(CHECK_INTERVAL).await;
+            let quota = u64::try_from(self.config().quota()).unwrap_or(u64::MAX);
+            let used = self.inner.state.storage().used_bytes();
+            let may_clear = self.config().auto_disarm_no_space && used <= quota / 10 * 9;
+            if !may_clear || !self.alarms().contains(&alarm) {
+                continue;
+            }
+            let deactivate = Command::Alarm(AlarmCommand::Deactivate(alarm));
+            match self.propose(Requester::Member, deactivate).await {
+                Ok(_) => tracing::info!(used, quota, "cleared the NOSPACE alarm"),
+                Err(error) => tracing::debug!(%error, "failed to clear the NOSPACE alarm"),
+            }
+        }
+    }
+
+    fn no_space_alarm(&self) -> Alarm {
+        Alarm { kind: AlarmKind::NoSpace, member: self.inner.member_id }
+    }
+}

@@ -1,0 +1,88 @@
+//! Updates the cluster version and handles downgrades (K37, K38).
+
+use std::time::Duration;
+
+use detcd_api::peer;
+use detcd_config::version;
+use detcd_machine::{ClusterCommand, Command, Rejection, Requester, Version};
+use detcd_membership::bootstrap;
+use detcd_runtime::Runtime;
+use detcd_tls::Dialer;
+
+use super::{RangeError, Replica};
+
+/// Interval between checks of the cluster version.
+const INTERVAL: Duration = Duration::from_secs(4);
+
+impl<R: Runtime> Replica<R> {
+    /// The cluster version known to this member.
+    pub fn cluster_version(&self) -> Option<Version> {
+        self.inner.state.with_machine(|machine| machine.cluster_version())
+    }
+
+    /// The target version of the downgrade in progress, if any.
+    pub fn downgrade_target(&self) -> Option<Version> {
+        self.inner.state.with_machine(|machine| machine.downgrade())
+    }
+
+    /// Checks whether a downgrade to `target` is allowed, and returns the cluster version (G78).
+    pub async fn validate_downgrade(&self, target: Version) -> Result<Version, RangeError> {
+        self.read_barrier().await?;
+        Ok(self.inner.state.with_machine(|machine| machine.check_downgrade(target))?)
+    }
+
+    /// Starts or cancels a downgrade and returns the cluster version.
+    pub async fn change_downgrade(
+        &self,
+        by: Requester,
+        command: ClusterCommand,
+    ) -> Result<Version, RangeError> {
+        let answer = self.propose(by, Command::Cluster(command)).await?;
+        answer.outcome?;
+        Ok(self.cluster_version().ok_or(Rejection::ClusterVersionUnavailable)?)
+    }
+
+    /// Updates the cluster version while this member is leader.
+    pub async fn keep_version(&self, dialer: &Dialer) {
+        loop {
+            let known = self.cluster_version();
+            let leads = self.leader() == Some(self.inner.member_id);
+            if leads
+                && let Some(version) = self.version_that_is_right(dialer).await
+                && known != Some(version)
+            {
+                let command = Command::Cluster(ClusterCommand::SetVersion(version));
+                if let Err(error) = self.propose(Requester::Member, command).await {
+                    tracing::debug!(%error, "failed to set the cluster version");
+                }
+            }
+            // A new cluster needs its first version quickly, so the leader checks more often until there is one.
+            let pause = if self.cluster_version().is_none() { INTERVAL / 80 } else { INTERVAL };
+            R::sleep(pause).await;
+        }
+    }
+
+    /// The desired cluster version: the downgrade target, or else the lowest version of all members. Returns `None` if
+    /// a member is unreachable. While the cluster has no version yet, unreachable members are skipped instead.
+    async fn version_that_is_right(&self, dialer: &Dialer) -> Option<Version> {
+        if let Some(target) = self.downgrade_target() {
+            return Some(target);
+        }
+        let mut lowest: Version = version::ETCD_COMPATIBLE_VERSION.parse().ok()?;
+        let is_known = self.cluster_version().is_some();
+        let sender = self.inner.member_id;
+        let request = peer::DescribeRequest { sender, linearizable: false };
+        let patience = self.config().election_timeout();
+        for member in self.members().into_iter().filter(|member| member.id != sender) {
+            let urls = &member.peer_urls;
+            let reply = bootstrap::describe::<R>(dialer, urls, &request, patience).await;
+            let reply = reply.ok().filter(|reply| reply.cluster_id == self.inner.cluster_id);
+            match reply.and_then(|reply| reply.version.parse().ok()) {
+                Some(version) => lowest = lowest.min(version),
+                None if is_known => return None,
+                None => {}
+            }
+        }
+        Some(lowest)
+    }
+}

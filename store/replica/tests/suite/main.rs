@@ -1,0 +1,6 @@
+//! Tests of the calls between members in a simulated cluster.
+
+mod leaderless;
+mod operator;
+mod peer_messages;
+mod split_clusters;

@@ -1,0 +1,53 @@
+//! The interface to a member's data directory.
+
+use std::fmt::Debug;
+use std::io;
+use std::sync::Arc;
+
+/// The names of all write-ahead log files start with this prefix, so a [`Disk`] can store them separately.
+pub const WAL_PREFIX: &str = "wal-";
+
+/// A flat directory of files.
+///
+/// Fault model: creations, renames and removals survive a crash only after [`Disk::sync_dir`] has returned; before
+/// that, each of them may or may not have happened. Any call may fail. After a failed sync, data may be lost although
+/// it can still be read, so the caller must stop and never retry.
+///
+/// Names are plain file names without separators. Calls block; see [`Runtime::blocking`](super::Runtime::blocking).
+pub trait Disk: Send + Sync + Debug + 'static {
+    /// Opens a file for reading and writing; `create` creates a missing file.
+    fn open(&self, name: &str, create: bool) -> io::Result<Arc<dyn File>>;
+    /// Renames a file, and replaces `to` if it exists.
+    fn rename(&self, from: &str, to: &str) -> io::Result<()>;
+    fn remove(&self, name: &str) -> io::Result<()>;
+    /// Returns the names of all files, sorted.
+    fn list(&self) -> io::Result<Vec<String>>;
+    /// Makes all creations, renames and removals durable.
+    fn sync_dir(&self) -> io::Result<()>;
+    /// Reads a file whose path is given in the configuration, such as a certificate. The path is not relative to the
+    /// data directory.
+    fn read_outside(&self, path: &str) -> io::Result<Vec<u8>> {
+        let _ = path;
+        Err(io::ErrorKind::Unsupported.into())
+    }
+}
+
+/// An open file.
+///
+/// Fault model: a write is visible to later reads at once, but survives a crash only after [`File::sync`] has returned.
+/// After a crash, each unsynced 512-byte sector holds its synced content or any later version. An unsynced change of
+/// the length may be lost. Reads may fail or return damaged data.
+///
+/// Calls are synchronous, because the storage engine and fsync are synchronous.
+#[expect(clippy::len_without_is_empty, reason = "no caller needs it")]
+pub trait File: Send + Sync + Debug + 'static {
+    fn len(&self) -> io::Result<u64>;
+    /// Truncates the file or extends it with zeros.
+    fn set_len(&self, len: u64) -> io::Result<()>;
+    /// Fills `buffer` from `offset`; `UnexpectedEof` if the file is too short.
+    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
+    /// Writes all of `data` at `offset` and extends the file if necessary.
+    fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()>;
+    /// Makes all writes and the length durable.
+    fn sync(&self) -> io::Result<()>;
+}

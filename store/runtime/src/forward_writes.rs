@@ -1,0 +1,43 @@
+//! Saves boilerplate in wrappers of a connection that only look at incoming data.
+
+/// Implements `AsyncWrite` for `$wrapper<C>` by forwarding to its field `connection: C`.
+#[macro_export]
+macro_rules! forward_writes {
+    ($wrapper:ident) => {
+        impl<C: ::tokio::io::AsyncWrite + Unpin> ::tokio::io::AsyncWrite for $wrapper<C> {
+            fn poll_write(
+                mut self: Pin<&mut Self>,
+                context: &mut Context<'_>,
+                bytes: &[u8],
+            ) -> Poll<io::Result<usize>> {
+                Pin::new(&mut self.connection).poll_write(context, bytes)
+            }
+
+            fn poll_write_vectored(
+                mut self: Pin<&mut Self>,
+                context: &mut Context<'_>,
+                slices: &[io::IoSlice<'_>],
+            ) -> Poll<io::Result<usize>> {
+                Pin::new(&mut self.connection).poll_write_vectored(context, slices)
+            }
+
+            fn is_write_vectored(&self) -> bool {
+                self.connection.is_write_vectored()
+            }
+
+            fn poll_flush(
+                mut self: Pin<&mut Self>,
+                context: &mut Context<'_>,
+            ) -> Poll<io::Result<()>> {
+                Pin::new(&mut self.connection).poll_flush(context)
+            }
+
+            fn poll_shutdown(
+                mut self: Pin<&mut Self>,
+                context: &mut Context<'_>,
+            ) -> Poll<io::Result<()>> {
+                Pin::new(&mut self.connection).poll_shutdown(context)
+            }
+        }
+    };
+}

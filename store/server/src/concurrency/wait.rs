@@ -1,0 +1,109 @@
+//! Waits for changes of keys by watching them.
+
+use bytes::Bytes;
+use detcd_api::Error;
+use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::{RangeRequest, WatchCreateRequest, WatchRequest, WatchResponse};
+use detcd_api::mvccpb::event::EventType;
+use detcd_runtime::Runtime;
+use detcd_runtime::stop::Stop;
+use detcd_watch::ResponseStream;
+use futures_util::{StreamExt, stream};
+use openraft_rt::Select2;
+use tonic::Status;
+
+use super::{Client, prefix_end};
+
+pub(super) struct Changes {
+    responses: ResponseStream,
+}
+
+impl Changes {
+    pub(super) async fn next(&mut self) -> Result<WatchResponse, Status> {
+        while let Some(response) = self.responses.next().await {
+            let response = response?;
+            if response.compact_revision != 0 {
+                return Err(Error::Compacted.into());
+            }
+            if response.canceled {
+                return Err(Status::unknown(response.cancel_reason));
+            }
+            if !response.events.is_empty() {
+                return Ok(response);
+            }
+        }
+        Err(Status::unknown("lost watcher waiting for delete"))
+    }
+}
+
+impl<R: Runtime> Client<R> {
+    pub(super) fn changes(
+        &self,
+        key: Bytes,
+        range_end: Bytes,
+        start_revision: i64,
+    ) -> Result<Changes, Status> {
+        let create = WatchCreateRequest { key, range_end, start_revision, ..Default::default() };
+        let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+        // The request stream is kept open, because closing it could cancel the watch.
+        let requests = stream::iter([Ok(request)]).chain(stream::pending());
+        let responses = self.watch.open(self.caller.clone(), requests)?;
+        Ok(Changes { responses })
+    }
+
+    /// Waits until all keys with `prefix` that were created at or before `newest` are deleted. Fails if the caller
+    /// disconnects. Watches only the newest of these keys, so each deletion wakes only one waiter.
+    pub(super) async fn wait_for_predecessors(
+        &self,
+        prefix: &Bytes,
+        newest: i64,
+        gone: &Stop,
+    ) -> Result<(), Status> {
+        match R::select2(gone.stopped(), self.wait_for_deletions(prefix, newest)).await {
+            Select2::First(()) => Err(Status::cancelled("the caller disconnected")),
+            Select2::Second(waited) => waited,
+        }
+    }
+
+    async fn wait_for_deletions(&self, prefix: &Bytes, newest: i64) -> Result<(), Status> {
+        loop {
+            let found = self
+                .range(RangeRequest {
+                    key: prefix.clone(),
+                    range_end: prefix_end(prefix),
+                    limit: 1,
+                    sort_order: SortOrder::Descend.into(),
+                    sort_target: SortTarget::Create.into(),
+                    max_create_revision: newest,
+                    ..Default::default()
+                })
+                .await?;
+            let Some(last) = found.kvs.into_iter().next() else { return Ok(()) };
+            let revision = found.header.map_or(0, |header| header.revision);
+            self.wait_for_deletion(last.key, revision).await?;
+        }
+    }
+
+    async fn wait_for_deletion(&self, key: Bytes, revision: i64) -> Result<(), Status> {
+        let mut changes = self.changes(key, Bytes::new(), revision)?;
+        loop {
+            let response = changes.next().await?;
+            if response.events.iter().any(|event| event.r#type() == EventType::Delete) {
+                return Ok(());
+            }
+        }
+    }
+}
+
+/// The request for the oldest key with `prefix`.
+pub(super) fn first_created(prefix: &Bytes) -> RangeRequest {
+    RangeRequest {
+        key: prefix.clone(),
+        range_end: prefix_end(prefix),
+        limit: 1,
+        sort_order: SortOrder::Ascend.into(),
+        sort_target: SortTarget::Create.into(),
+        ..Default::default()
+    }
+}

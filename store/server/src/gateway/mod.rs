@@ -1,0 +1,171 @@
+//! etcd's JSON gateway, which lets HTTP clients call gRPC methods with JSON.
+//!
+//! The gateway is a gRPC client of its own member. It converts the request, calls the method, and converts the
+//! response. So authentication, limits and errors are those of gRPC calls. The gateway has no logic that is specific to
+//! a method.
+
+mod codec;
+mod json;
+mod memory_budget;
+mod metadata;
+mod methods;
+mod requests;
+mod responses;
+pub(crate) mod web_socket;
+
+use std::sync::Arc;
+
+use axum::http::{Method as Verb, Request, Response};
+use detcd_config::Config;
+use detcd_runtime::Runtime;
+use futures_util::stream::{self, BoxStream, StreamExt};
+use prost_reflect::DynamicMessage;
+use tokio::sync::Semaphore;
+use tonic::body::Body;
+use tonic::client::{Grpc, GrpcService};
+use tonic::codegen::StdError;
+use tonic::{Extensions, Status};
+
+use self::codec::Codec;
+use self::memory_budget::{Budget, Share};
+use self::methods::Method;
+use self::requests::Values;
+
+/// Maximum number of open gateway streams across all clients, to bound their memory.
+const STREAMS_MAX: usize = 10_000;
+
+/// The gateway's limits on open streams and on memory for request bodies. Clones share the limits.
+#[derive(Debug, Clone)]
+pub(crate) struct Gateway {
+    streams: Arc<Semaphore>,
+    bodies: Budget,
+}
+
+impl Default for Gateway {
+    fn default() -> Self {
+        Self { streams: Arc::new(Semaphore::new(STREAMS_MAX)), bodies: Budget::default() }
+    }
+}
+
+/// Maximum size of a JSON body: twice the limit for a gRPC message. Base64 makes keys and values a third larger, and
+/// field names and whitespace need space too.
+fn body_bytes_max(config: &Config) -> usize {
+    config.message_bytes_max().saturating_mul(2)
+}
+
+impl Gateway {
+    /// Whether a path belongs to the gateway. `/v3beta` is the prefix of old releases.
+    pub(crate) fn serves(path: &str) -> bool {
+        path.starts_with("/v3/") || path.starts_with("/v3beta/")
+    }
+
+    /// Answers a request by calling a method of `member`.
+    pub(crate) async fn answer<R: Runtime, C>(
+        &self,
+        request: Request<Body>,
+        config: &Config,
+        member: C,
+    ) -> Response<Body>
+    where
+        C: GrpcService<Body, ResponseBody = Body>,
+        C::Error: Into<StdError>,
+    {
+        let share = self.bodies.share(body_bytes_max(config));
+        let answered = match find(&request) {
+            Ok(method) if method.is_stream() => {
+                self.open::<R, C>(method, request, share, member).await
+            }
+            Ok(method) => Self::call::<R, C>(method, request, share, member).await,
+            Err(status) => Err(status),
+        };
+        answered.unwrap_or_else(|status| responses::refusal(&status))
+    }
+
+    async fn call<R: Runtime, C>(
+        method: &Method,
+        request: Request<Body>,
+        share: Share,
+        member: C,
+    ) -> Result<Response<Body>, Status>
+    where
+        C: GrpcService<Body, ResponseBody = Body>,
+        C::Error: Into<StdError>,
+    {
+        let (head, body) = request.into_parts();
+        let metadata = metadata::of_request(&head.headers)?;
+        let body = requests::whole::<R>(body, share).await?;
+        let message = method.read(&body)?;
+        let request = tonic::Request::from_parts(metadata, Extensions::default(), message);
+        let mut client = client(member).await?;
+        let response = client.unary(request, method.path(), Codec::new(method.output())).await?;
+        responses::message(&response)
+    }
+
+    /// Calls a method whose response is a stream.
+    async fn open<R: Runtime, C>(
+        &self,
+        method: &'static Method,
+        request: Request<Body>,
+        share: Share,
+        member: C,
+    ) -> Result<Response<Body>, Status>
+    where
+        C: GrpcService<Body, ResponseBody = Body>,
+        C::Error: Into<StdError>,
+    {
+        let permit = self.streams.clone().try_acquire_owned().map_err(|_| {
+            Status::resource_exhausted(format!(
+                "the gateway has {STREAMS_MAX} open streams; close some"
+            ))
+        })?;
+        let (head, body) = request.into_parts();
+        let metadata = metadata::of_request(&head.headers)?;
+        let messages = if method.takes_stream() {
+            messages::<R>(method, Values::new(body, share)).await?
+        } else {
+            let body = requests::whole::<R>(body, share).await?;
+            stream::iter([method.read(&body)?]).boxed()
+        };
+        let request = tonic::Request::from_parts(metadata, Extensions::default(), messages);
+        let mut client = client(member).await?;
+        let codec = Codec::new(method.output());
+        let response = client.streaming(request, method.path(), codec).await?;
+        Ok(responses::lines(response, permit).await)
+    }
+}
+
+/// Parses the messages of a streaming request. The first is parsed before the call starts, so that its error can be
+/// returned to the client. As in etcd, a later parse error silently ends the request stream.
+async fn messages<R: Runtime>(
+    method: &'static Method,
+    mut values: Values,
+) -> Result<BoxStream<'static, DynamicMessage>, Status> {
+    let first = match values.next::<R>().await? {
+        Some(value) => Some(method.read(&value)?),
+        None => None,
+    };
+    let rest = stream::unfold(values, async |mut values| {
+        let value = values.next::<R>().await.ok()??;
+        Some((method.read(&value).ok()?, values))
+    });
+    Ok(stream::iter(first).chain(rest).boxed())
+}
+
+fn find(request: &Request<Body>) -> Result<&'static Method, Status> {
+    let method = methods::find(request.uri().path());
+    let method = method.ok_or_else(|| Status::not_found("Not Found"))?;
+    if request.method() != Verb::POST {
+        return Err(Status::unimplemented("Method Not Allowed"));
+    }
+    Ok(method)
+}
+
+async fn client<C>(member: C) -> Result<Grpc<C>, Status>
+where
+    C: GrpcService<Body>,
+    C::Error: Into<StdError>,
+{
+    let mut client = Grpc::new(member).max_decoding_message_size(usize::MAX);
+    client.ready().await.map_err(|error| Status::from_error(error.into()))?;
+    Ok(client)
+}

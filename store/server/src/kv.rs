@@ -1,0 +1,260 @@
+//! The gRPC service `etcdserverpb.KV`. Each method validates and converts the request, calls the replica, and converts
+//! the result.
+
+use std::sync::Arc;
+
+use detcd_api::Error;
+use detcd_api::etcdserverpb::request_op::Request as Op;
+use detcd_api::etcdserverpb::{
+    CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest,
+    PutResponse, RangeRequest, RequestOp, TxnRequest, TxnResponse,
+};
+use detcd_convert as convert;
+use detcd_machine::{Command, Outcome, Requester};
+use detcd_replica::{Answer, Replica};
+use detcd_runtime::Runtime;
+use futures_util::stream::BoxStream;
+use openraft_rt::Instant;
+use tonic::{Request, Response, Status};
+
+use super::prefixes::Reads;
+use super::range_reply::{RangeReply, StreamReply};
+use super::{
+    Limits, error_mapping, header, identity, range_stream, request_cost, slow_requests, validate,
+};
+
+#[derive(Debug, Clone)]
+pub(super) struct KvService<R: Runtime> {
+    replica: Replica<R>,
+    reads: Arc<Reads>,
+}
+
+impl<R: Runtime> KvService<R> {
+    pub(super) fn new(replica: Replica<R>, reads: Arc<Reads>) -> Self {
+        Self { replica, reads }
+    }
+
+    fn limits(&self) -> Limits {
+        Limits::of(&self.replica.config())
+    }
+
+    async fn read_barrier(&self) -> Result<(), Error> {
+        self.replica.read_barrier().await.map_err(error_mapping::unavailable)
+    }
+
+    async fn room(&self, bytes: u64) -> Result<(), Error> {
+        if self.replica.has_room(bytes).await { Ok(()) } else { Err(Error::NoSpace) }
+    }
+
+    async fn propose(&self, by: Requester, command: Command) -> Result<(i64, Outcome), Error> {
+        let answer = self.replica.propose(by, command).await.map_err(error_mapping::unavailable)?;
+        accepted(answer)
+    }
+}
+
+fn accepted(answer: Answer) -> Result<(i64, Outcome), Error> {
+    Ok((answer.revision, answer.outcome.map_err(error_mapping::rejection)?))
+}
+
+/// How a transaction is executed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Path {
+    /// The transaction is replicated through the Raft log.
+    Propose,
+    /// The transaction reads this member's state after the member has applied the leader's read index.
+    Linearizable,
+    /// The transaction reads this member's state immediately, even if it is stale.
+    Serializable,
+}
+
+/// Decides how to execute a transaction. Transactions that only read need no log entry (G35). A transaction that
+/// contains another transaction always goes through the log.
+fn path(txn: &TxnRequest) -> Path {
+    let path = |op: &RequestOp| match &op.request {
+        Some(Op::RequestRange(range)) if range.serializable => Path::Serializable,
+        Some(Op::RequestRange(_)) => Path::Linearizable,
+        _ => Path::Propose,
+    };
+    let mut result = Path::Serializable;
+    for op in txn.success.iter().chain(&txn.failure) {
+        match path(op) {
+            Path::Propose => return Path::Propose,
+            Path::Linearizable => result = Path::Linearizable,
+            Path::Serializable => {}
+        }
+    }
+    result
+}
+
+/// The methods of the service. The generated trait does not fit, because ranges have their own response types.
+impl<R: Runtime> KvService<R> {
+    pub(super) async fn range(
+        &self,
+        request: Request<RangeRequest>,
+    ) -> Result<Response<RangeReply>, Status> {
+        let (metadata, _, request) = request.into_parts();
+        // A learner may lag arbitrarily far behind the leader, so it refuses linearizable reads (G69).
+        if !request.serializable && self.replica.is_learner() {
+            return Err(Error::NotSupportedForLearner.into());
+        }
+        validate::range(&request)?;
+        self.reads.note(&request.key);
+        let timed = self.replica.state().meter().time::<R>("Range");
+        let begin = R::Instant::now();
+        if !request.serializable {
+            self.read_barrier().await?;
+        }
+        let by = identity::requester(&self.replica, &metadata).await?;
+        let range = convert::range(request);
+        let answer = self.replica.range(&by, range.clone()).await;
+        let answer = answer.map_err(error_mapping::range)?;
+        slow_requests::note_read(&self.replica, begin, "read-only range ", &range, || {
+            format!("range_response_count:{}", answer.kvs.count())
+        });
+        timed.succeeded();
+        let header = header::at(&self.replica, answer.revision);
+        Ok(Response::new(RangeReply::new(header, answer)))
+    }
+
+    pub(super) async fn range_stream(
+        &self,
+        request: Request<RangeRequest>,
+    ) -> Result<Response<BoxStream<'static, Result<StreamReply, Status>>>, Status> {
+        let (metadata, _, request) = request.into_parts();
+        range_stream::check(&request)?;
+        self.reads.note(&request.key);
+        if !request.serializable {
+            self.read_barrier().await?;
+        }
+        let by = identity::requester(&self.replica, &metadata).await?;
+        let chunks = range_stream::chunks(self.replica.clone(), by, request, self.limits());
+        Ok(Response::new(Box::pin(chunks)))
+    }
+
+    pub(super) async fn put(
+        &self,
+        request: Request<PutRequest>,
+    ) -> Result<Response<PutResponse>, Status> {
+        let (metadata, _, request) = request.into_parts();
+        validate::put(&request)?;
+        self.limits().check_size(&request)?;
+        let by = identity::requester(&self.replica, &metadata).await?;
+        self.room(request_cost::put(&request)).await?;
+        match self.propose(by, Command::Put(convert::put(request))).await? {
+            (revision, Outcome::Put(outcome)) => {
+                let header = header::at(&self.replica, revision);
+                Ok(Response::new(convert::put_response(&outcome, header)))
+            }
+            (_, other) => Err(mismatch("Put", &other)),
+        }
+    }
+
+    pub(super) async fn delete_range(
+        &self,
+        request: Request<DeleteRangeRequest>,
+    ) -> Result<Response<DeleteRangeResponse>, Status> {
+        let (metadata, _, request) = request.into_parts();
+        validate::delete_range(&request)?;
+        self.limits().check_size(&request)?;
+        let by = identity::requester(&self.replica, &metadata).await?;
+        match self.propose(by, Command::DeleteRange(convert::delete_range(request))).await? {
+            (revision, Outcome::DeleteRange(outcome)) => {
+                let header = header::at(&self.replica, revision);
+                Ok(Response::new(convert::delete_range_response(&outcome, header)))
+            }
+            (_, other) => Err(mismatch("DeleteRange", &other)),
+        }
+    }
+
+    pub(super) async fn txn(
+        &self,
+        request: Request<TxnRequest>,
+    ) -> Result<Response<TxnResponse>, Status> {
+        let (metadata, _, request) = request.into_parts();
+        validate::txn(&request, &self.limits())?;
+        let path = path(&request);
+        let meter = self.replica.state().meter();
+        let timed = (path != Path::Propose).then(|| meter.time::<R>("ReadonlyTxn"));
+        let begin = R::Instant::now();
+        if path == Path::Propose {
+            self.limits().check_size(&request)?;
+        }
+        if path == Path::Linearizable {
+            self.read_barrier().await?;
+        }
+        let by = identity::requester(&self.replica, &metadata).await?;
+        if path == Path::Propose {
+            self.room(request_cost::txn(&request)).await?;
+        }
+        let txn = convert::txn(request);
+        let answer = match path {
+            Path::Propose => self.propose(by, Command::Txn(txn)).await?,
+            Path::Linearizable | Path::Serializable => {
+                let answer = self.replica.read_txn(&by, txn.clone()).await;
+                slow_requests::note_read(&self.replica, begin, "read-only txn ", &txn, String::new);
+                accepted(answer.map_err(error_mapping::range)?)?
+            }
+        };
+        match answer {
+            (revision, Outcome::Txn(outcome)) => {
+                if let Some(timed) = timed {
+                    timed.succeeded();
+                }
+                let header = header::at(&self.replica, revision);
+                Ok(Response::new(convert::txn_response(&outcome, header)))
+            }
+            (_, other) => Err(mismatch("Txn", &other)),
+        }
+    }
+
+    pub(super) async fn compact(
+        &self,
+        request: Request<CompactionRequest>,
+    ) -> Result<Response<CompactionResponse>, Status> {
+        let (metadata, _, request) = request.into_parts();
+        let by = identity::requester(&self.replica, &metadata).await?;
+        let command = Command::Compact(convert::compact(&request));
+        match self.propose(by, command).await? {
+            (revision, Outcome::Compact) => {
+                if request.physical {
+                    let done = self.replica.compact_physically(request.revision).await;
+                    done.map_err(error_mapping::unavailable)?;
+                }
+                let header = header::at(&self.replica, revision);
+                Ok(Response::new(convert::compact_response(header)))
+            }
+            (_, other) => Err(mismatch("Compact", &other)),
+        }
+    }
+}
+
+/// The error for an outcome of the wrong type, such as a `Txn` outcome for a `Put`. Only a bug or a leader with a newer
+/// version can cause this. The command may or may not have taken effect.
+fn mismatch(command: &str, outcome: &Outcome) -> Status {
+    Status::internal(format!("unexpected outcome of {command}: {outcome:?}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn range(serializable: bool) -> RequestOp {
+        let range = RangeRequest { serializable, ..Default::default() };
+        RequestOp { request: Some(Op::RequestRange(range)) }
+    }
+
+    fn txn(success: &[RequestOp], failure: &[RequestOp]) -> TxnRequest {
+        TxnRequest { compare: Vec::new(), success: success.to_vec(), failure: failure.to_vec() }
+    }
+
+    #[test]
+    fn a_transaction_goes_through_the_log_unless_it_only_reads() {
+        let put = RequestOp { request: Some(Op::RequestPut(PutRequest::default())) };
+        let nested = RequestOp { request: Some(Op::RequestTxn(txn(&[range(true)], &[]))) };
+        assert_eq!(path(&txn(&[], &[])), Path::Serializable);
+        assert_eq!(path(&txn(&[range(true)], &[range(true)])), Path::Serializable);
+        assert_eq!(path(&txn(&[range(true)], &[range(false)])), Path::Linearizable);
+        assert_eq!(path(&txn(&[range(true)], &[put])), Path::Propose);
+        assert_eq!(path(&txn(&[nested], &[])), Path::Propose);
+    }
+}

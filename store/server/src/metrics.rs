@@ -1,0 +1,199 @@
+//! Serves `/metrics` in Prometheus's text format (H8). The response combines the metrics that each component records
+//! with values that are read at scrape time. Names, types and labels are the same as in etcd.
+
+use std::time::Duration;
+
+use detcd_config::Config;
+use detcd_config::version;
+use detcd_convert as convert;
+use detcd_replica::{MemberStatus, Replica};
+use detcd_runtime::{Process, Runtime};
+use detcd_telemetry::meter::gauges;
+use prometheus::core::Collector;
+use prometheus::{Counter, Gauge, IntCounter, IntGauge, Opts, Registry, TextEncoder};
+
+use super::monitor::Monitor;
+
+/// A registry of point-in-time metrics, rebuilt for each scrape.
+#[derive(Default)]
+struct Page(Registry);
+
+impl Page {
+    fn add(&self, metric: Result<impl Collector + 'static, prometheus::Error>) {
+        self.register(Box::new(metric.expect("names and labels are valid")));
+    }
+
+    fn register(&self, metric: Box<dyn Collector>) {
+        self.0.register(metric).expect("each name is used once");
+    }
+
+    fn gauge(&self, name: &str, help: &str, value: i64) {
+        self.add(IntGauge::new(name, help).inspect(|gauge| gauge.set(value)));
+    }
+
+    fn counter(&self, name: &str, help: &str, value: u64) {
+        self.add(IntCounter::new(name, help).inspect(|counter| counter.inc_by(value)));
+    }
+
+    /// Adds an info metric: its value is always 1, and its label carries the information.
+    fn label(&self, name: &str, help: &str, label: &str, value: String) {
+        let options = Opts::new(name, help).const_label(label, value);
+        self.add(IntGauge::with_opts(options).inspect(|gauge| gauge.set(1)));
+    }
+
+    fn seconds(&self, name: &str, help: &str, value: Duration) {
+        self.add(Gauge::new(name, help).inspect(|gauge| gauge.set(value.as_secs_f64())));
+    }
+}
+
+pub(super) fn text<R: Runtime>(replica: &Replica<R>, monitor: &Monitor) -> String {
+    let page = Page::default();
+    let status = replica.status();
+    cluster(&page, replica, &status);
+    peers(&page, replica);
+    features(&page, &replica.config());
+    database(&page, replica, &status);
+    if let Some(used) = R::process() {
+        process(&page, &used);
+    }
+    monitor.calls.collectors().into_iter().for_each(|metric| page.register(metric));
+    let mut families = page.0.gather();
+    families.extend(monitor.registry.gather());
+    families.sort_by(|one, other| one.name().cmp(other.name()));
+    TextEncoder::new().encode_to_string(&families).expect("a string can be written")
+}
+
+fn cluster<R: Runtime>(page: &Page, replica: &Replica<R>, status: &MemberStatus) {
+    let id = replica.member_id();
+    page.label("etcd_server_id", "Id of this member.", "server_id", format!("{id:x}"));
+    let server = version::ETCD_COMPATIBLE_VERSION.to_owned();
+    page.label("etcd_server_version", "Version of this member.", "server_version", server);
+    if let Some(version) = replica.cluster_version() {
+        let help = "Version of the cluster.";
+        page.label("etcd_cluster_version", help, "cluster_version", version.to_string());
+    }
+    let has_leader = i64::from(status.leader != 0);
+    page.gauge("etcd_server_has_leader", "Whether the member knows a leader.", has_leader);
+    let is_leader = i64::from(status.leader == id);
+    page.gauge("etcd_server_is_leader", "Whether the member is the leader.", is_leader);
+    let is_learner = i64::from(status.is_learner);
+    page.gauge("etcd_server_is_learner", "Whether the member is a learner.", is_learner);
+    page.counter(
+        "etcd_server_leader_changes_seen_total",
+        "Leaders that the member has seen since its start.",
+        replica.leader_changes(),
+    );
+    page.gauge(
+        "etcd_server_proposals_committed_total",
+        "Index of the last committed entry.",
+        number(status.raft_index),
+    );
+    page.gauge(
+        "etcd_server_proposals_applied_total",
+        "Index of the last applied entry.",
+        number(status.raft_applied_index),
+    );
+    let alarms =
+        gauges("etcd_debugging_server_alarms", "The active alarms.", &["server_id", "alarm_type"]);
+    for alarm in replica.alarms() {
+        let (member, kind) = (format!("{:x}", alarm.member), convert::kind_name(alarm.kind));
+        alarms.with_label_values(&[member.as_str(), kind]).set(1);
+    }
+    page.register(Box::new(alarms));
+}
+
+/// Reports whether each feature gate is enabled. Lists only the gates that are configurable in detcd.
+fn features(page: &Page, config: &Config) {
+    let help = "Whether a feature gate is on.";
+    let enabled = gauges("etcd_server_feature_enabled", help, &["name", "stage"]);
+    for (name, is_on) in [
+        ("CompactHashCheck", config.compact_hash_check),
+        ("InitialCorruptCheck", config.initial_corrupt_check),
+    ] {
+        enabled.with_label_values(&[name, "ALPHA"]).set(is_on.into());
+    }
+    page.register(Box::new(enabled));
+}
+
+fn peers<R: Runtime>(page: &Page, replica: &Replica<R>) {
+    let labels = ["Local", "Remote"];
+    let known = gauges("etcd_network_known_peers", "The members of the cluster.", &labels);
+    let help = "Whether this member has a connection to the other one.";
+    let active = gauges("etcd_network_active_peers", help, &labels);
+    let local = replica.member_id();
+    for member in replica.members() {
+        let names = [format!("{local:x}"), format!("{:x}", member.id)];
+        known.with_label_values(&names).set(1);
+        let is_connected = replica.is_connected(member.id);
+        let is_active = match replica.present_leader() {
+            _ if member.id == local => continue,
+            Some(leader) if leader == local => {
+                // The connection to a frozen member stays open.
+                let time = Duration::from_secs(1) + 3 * replica.config().election_timeout();
+                is_connected && !replica.peer_meters().of(member.id).is_silent::<R>(time)
+            }
+            // A follower connects to others only on demand, so a missing connection says nothing.
+            Some(_) if !is_connected => continue,
+            _ => is_connected,
+        };
+        active.with_label_values(&names).set(is_active.into());
+    }
+    page.register(Box::new(known));
+    page.register(Box::new(active));
+}
+
+fn database<R: Runtime>(page: &Page, replica: &Replica<R>, status: &MemberStatus) {
+    let quota = status.db_size_quota;
+    page.gauge("etcd_server_quota_backend_bytes", "Maximum size of the database.", quota);
+    page.gauge("etcd_mvcc_db_total_size_in_bytes", "Used and reclaimable bytes.", status.db_size);
+    page.gauge(
+        "etcd_mvcc_db_total_size_in_use_in_bytes",
+        "Bytes that count towards the quota.",
+        status.db_size_in_use,
+    );
+    let (file_bytes, _) = replica.state().storage().size();
+    page.gauge("detcd_db_file_size_in_bytes", "Length of the database file.", number(file_bytes));
+    page.gauge(
+        "etcd_mvcc_db_open_read_transactions",
+        "Reads in progress.",
+        i64::try_from(replica.state().reader_count()).unwrap_or(i64::MAX),
+    );
+    page.gauge(
+        "etcd_server_snapshot_apply_in_progress_total",
+        "Whether a snapshot from the leader is replacing the state.",
+        replica.state().is_replacing().into(),
+    );
+    let (revision, compacted, keys, auth) = replica.state().with_machine(|machine| {
+        let auth = machine.auth().revision();
+        (machine.revision(), machine.compact_revision(), machine.live_key_count(), auth)
+    });
+    page.gauge("etcd_debugging_mvcc_current_revision", "Current revision.", revision);
+    page.gauge("etcd_debugging_mvcc_compact_revision", "Compacted revision.", compacted);
+    let keys = i64::try_from(keys).unwrap_or(i64::MAX);
+    page.gauge("etcd_debugging_mvcc_keys_total", "Number of keys.", keys);
+    page.gauge("etcd_debugging_auth_revision", "Auth revision.", number(auth));
+}
+
+fn process(page: &Page, process: &Process) {
+    let cpu = Counter::new("process_cpu_seconds_total", "Used processor time in seconds.");
+    page.add(cpu.inspect(|counter| counter.inc_by(process.cpu_time.as_secs_f64())));
+    let help = "Start of the process in seconds since the Unix epoch.";
+    page.seconds("process_start_time_seconds", help, process.started_at);
+    for (names, help, value) in [
+        (["process_open_fds", "os_fd_used"], "Open file descriptors.", process.open_files),
+        (
+            ["process_max_fds", "os_fd_limit"],
+            "Limit on open file descriptors.",
+            process.open_files_max,
+        ),
+    ] {
+        names.into_iter().for_each(|name| page.gauge(name, help, number(value)));
+    }
+    let (resident, all) = (number(process.resident_bytes), number(process.virtual_bytes));
+    page.gauge("process_resident_memory_bytes", "Resident memory.", resident);
+    page.gauge("process_virtual_memory_bytes", "Virtual memory.", all);
+}
+
+fn number(value: u64) -> i64 {
+    i64::try_from(value).unwrap_or(i64::MAX)
+}

@@ -1,0 +1,173 @@
+//! Encodes the response to a range request directly from the rows.
+//!
+//! The generated `RangeResponse` would need a message for each key-value, and one buffer for the whole response.
+
+use bytes::{Buf, BufMut, Bytes};
+use detcd_api::etcdserverpb::{RangeResponse, ResponseHeader};
+use detcd_state::{KeyValues, RangeAnswer};
+use detcd_transport::Reply;
+use prost::encoding::{
+    DecodeContext, WireType, encode_key, encode_varint, encoded_len_varint, key_len, skip_field,
+};
+use prost::{DecodeError, Message};
+
+/// The number of the field `kvs` in `RangeResponse`.
+const KVS: u32 = 2;
+/// The number of the field `range_response` in `RangeStreamResponse`.
+const RANGE_RESPONSE: u32 = 1;
+/// A large response is sent in parts of about this size.
+const PART_BYTES: usize = 64 << 10;
+
+/// A `RangeResponse`.
+#[derive(Debug)]
+pub(super) struct RangeReply {
+    /// The fields before the key-values.
+    head: RangeResponse,
+    kvs: KeyValues,
+    /// The fields after the key-values.
+    tail: RangeResponse,
+    size: usize,
+    /// The number of key-values that earlier parts contain.
+    sent: usize,
+}
+
+impl RangeReply {
+    pub(super) fn new(header: Option<ResponseHeader>, answer: RangeAnswer) -> Self {
+        let RangeAnswer { kvs, more, count, .. } = answer;
+        let head = RangeResponse { header, ..RangeResponse::default() };
+        let tail = RangeResponse { more, count, ..RangeResponse::default() };
+        let kvs_len: usize = (0..kvs.count()).map(|at| field_len(KVS, kvs.encoded_len(at))).sum();
+        Self { size: head.encoded_len() + kvs_len + tail.encoded_len(), head, kvs, tail, sent: 0 }
+    }
+
+    /// The response for a caller inside the member.
+    pub(super) fn decoded(&self) -> RangeResponse {
+        let mut bytes = Vec::with_capacity(self.size);
+        self.encode(&mut bytes);
+        RangeResponse::decode(Bytes::from(bytes)).expect("this member has encoded the response")
+    }
+
+    fn encode(&self, buffer: &mut impl BufMut) {
+        self.head.encode_raw(buffer);
+        for at in 0..self.kvs.count() {
+            begin_field(KVS, self.kvs.encoded_len(at), buffer);
+            self.kvs.encode(at, buffer);
+        }
+        self.tail.encode_raw(buffer);
+    }
+}
+
+impl Reply for RangeReply {
+    fn size(&self) -> usize {
+        self.size
+    }
+
+    fn part_size(&self) -> usize {
+        PART_BYTES
+    }
+
+    fn append_part(&mut self, buffer: &mut Vec<u8>) {
+        let first = self.sent;
+        if first == 0 {
+            self.head.encode_raw(buffer);
+        }
+        while self.sent < self.kvs.count() {
+            let len = self.kvs.encoded_len(self.sent);
+            let room = buffer.capacity() - buffer.len();
+            if field_len(KVS, len) > room {
+                if self.sent > first {
+                    return;
+                }
+                buffer.reserve_exact(field_len(KVS, len) + self.tail.encoded_len());
+            }
+            begin_field(KVS, len, buffer);
+            self.kvs.encode(self.sent, buffer);
+            self.sent += 1;
+        }
+        self.tail.encode_raw(buffer);
+    }
+}
+
+/// A `RangeStreamResponse`. It can only be encoded.
+#[derive(Debug)]
+pub(super) struct StreamReply(pub(super) RangeReply);
+
+impl Message for StreamReply {
+    fn encode_raw(&self, buffer: &mut impl BufMut) {
+        begin_field(RANGE_RESPONSE, self.0.size, buffer);
+        self.0.encode(buffer);
+    }
+
+    fn encoded_len(&self) -> usize {
+        field_len(RANGE_RESPONSE, self.0.size)
+    }
+
+    fn merge_field(
+        &mut self,
+        field: u32,
+        kind: WireType,
+        buffer: &mut impl Buf,
+        context: DecodeContext,
+    ) -> Result<(), DecodeError> {
+        skip_field(kind, field, buffer, context)
+    }
+
+    fn clear(&mut self) {}
+}
+
+/// The size of a field that contains a message of `len` bytes.
+fn field_len(field: u32, len: usize) -> usize {
+    key_len(field) + encoded_len_varint(len as u64) + len
+}
+
+fn begin_field(field: u32, len: usize, buffer: &mut impl BufMut) {
+    encode_key(field, WireType::LengthDelimited, buffer);
+    encode_varint(len as u64, buffer);
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use detcd_api::etcdserverpb::RangeStreamResponse;
+    use detcd_convert::messages;
+    use detcd_machine::KeyValue;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn replies_are_encoded_as_the_generated_messages(
+            lens in vec(prop_oneof![0..200usize, 20_000..2 * PART_BYTES], 0..12),
+            revision: Option<i64>, more: bool, count: i64, lease: i64,
+        ) {
+            let kv = |len: &usize| {
+                let kv = KeyValue::copy_of(b"key", &vec![7; *len]);
+                Arc::new(KeyValue { version: *len as i64, lease, ..kv })
+            };
+            let kvs: Vec<_> = lens.iter().map(kv).collect();
+            let header = revision.map(|revision| ResponseHeader { revision, ..Default::default() });
+            let messages = kvs.iter().map(|kv| messages::key_value(kv)).collect();
+            let expected = RangeResponse { header, kvs: messages, more, count };
+            let answer = RangeAnswer { revision: 0, kvs: KeyValues::Shared(kvs), more, count };
+
+            let (mut reply, mut joined) = (RangeReply::new(header, answer.clone()), Vec::new());
+            while joined.len() < reply.size() {
+                let mut part = Vec::with_capacity(PART_BYTES.min(reply.size() - joined.len()));
+                reply.append_part(&mut part);
+                prop_assert!((1..3 * PART_BYTES).contains(&part.len()));
+                joined.extend(part);
+            }
+            prop_assert!(joined == expected.encode_to_vec());
+
+            prop_assert!(reply.decoded() == expected);
+
+            let streamed = StreamReply(RangeReply::new(header, answer));
+            let expected = RangeStreamResponse { range_response: Some(expected) };
+            prop_assert_eq!(streamed.encoded_len(), expected.encoded_len());
+            prop_assert!(streamed.encode_to_vec() == expected.encode_to_vec());
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Applies log entries in order, and replaces the state with received snapshots.
+
+use std::collections::BTreeMap;
+
+use detcd_machine::{Applied, Command, Machine, Requester, Revision, Row, Rows};
+use detcd_runtime::Runtime;
+use detcd_storage::{Error, Mark};
+use detcd_wal::Position;
+
+use super::{Advanced, MembershipStep, State, Step};
+
+/// The stored key versions (rows) that a command reads. They are fetched before the command is applied, because the
+/// state machine does no I/O.
+pub(super) struct Fetched {
+    pub(super) rows: BTreeMap<Revision, Row>,
+}
+
+impl Rows for Fetched {
+    fn row(&self, revision: Revision) -> Option<Row> {
+        self.rows.get(&revision).cloned()
+    }
+}
+
+impl<R: Runtime> State<R> {
+    /// Applies the entry at `position`. For a command, calls `publish` with the result before waking the tasks that
+    /// wait for the entry. An error means that the disk failed and the member must stop.
+    pub async fn advance(
+        &self,
+        position: Position,
+        step: Step<'_>,
+        publish: impl FnOnce(&Applied),
+    ) -> Result<Advanced, Error> {
+        self.storage.room().await;
+        match step {
+            Step::Command(by, command) => {
+                self.advance_command(position, (by, command), publish).await
+            }
+            Step::Blank => Ok(self.advance_mark(position, None)),
+            Step::Membership(change) => Ok(self.advance_mark(position, Some(change))),
+        }
+    }
+
+    async fn advance_command(
+        &self,
+        position: Position,
+        (by, command): (&Requester, &Command),
+        publish: impl FnOnce(&Applied),
+    ) -> Result<Advanced, Error> {
+        // The lock is released while the rows are fetched from storage. That is safe: only this task applies commands,
+        // so the set of rows that `command` needs cannot change in the meantime.
+        let needed = self.with_machine(|machine| machine.rows_needed(command));
+        let rows = if needed.is_empty() {
+            BTreeMap::new()
+        } else {
+            self.storage.fetch_all(needed).await?
+        };
+        let fetched = Fetched { rows };
+        let mut core = self.write_core();
+        assert!(
+            core.mark.position.index < position.index || core.mark.position.index == 0,
+            "index {} applied after {}",
+            position.index,
+            core.mark.position.index
+        );
+        let mut applied = core.machine.apply(by, command, &fetched);
+        if let Command::SetMember(_) = command {
+            self.copy_cluster_history(&core.machine);
+        }
+        core.mark.position = position;
+        self.storage.stage(core.mark.clone(), std::mem::take(&mut applied.changes));
+        let digest = core.machine.digest();
+        let compacting = core.machine.compaction_pending();
+        drop(core);
+        publish(&applied);
+        self.applied.raise(position.index);
+        if compacting {
+            self.compaction.notify_one();
+        }
+        Ok(Advanced { position, revision: applied.revision, digest, applied: Some(applied) })
+    }
+
+    fn advance_mark(&self, position: Position, change: Option<MembershipStep>) -> Advanced {
+        let mut core = self.write_core();
+        core.mark.position = position;
+        let mut changes = Vec::new();
+        if let Some(MembershipStep { membership, removed }) = change {
+            core.mark.membership = membership;
+            changes = core.machine.remove_members(&removed);
+            self.copy_cluster_history(&core.machine);
+        }
+        self.storage.stage(core.mark.clone(), changes);
+        let (revision, digest) = (core.machine.revision(), core.machine.digest());
+        drop(core);
+        self.applied.raise(position.index);
+        Advanced { position, revision, digest, applied: None }
+    }
+
+    /// Installs a received snapshot with `install` and loads the new state.
+    pub async fn replace(
+        &self,
+        install: impl Future<Output = Result<Mark, Error>>,
+    ) -> Result<Advanced, Error> {
+        {
+            // `replacing` stops background tasks, such as compaction, from writing to storage. The new `epoch` makes
+            // running reads start over, so that none combines the old key index with the snapshot's rows.
+            let mut core = self.write_core();
+            core.replacing = true;
+            core.epoch += 1;
+        }
+        let installed = self.install_and_restore(install).await;
+        let mut core = self.write_core();
+        core.replacing = false;
+        let (machine, mark) = installed?;
+        let position = mark.position;
+        let (revision, digest) = (machine.revision(), machine.digest());
+        self.copy_cluster_history(&machine);
+        core.machine = machine;
+        core.mark = mark;
+        drop(core);
+        self.applied.raise(position.index);
+        self.compaction.notify_one();
+        Ok(Advanced { position, revision, digest, applied: None })
+    }
+
+    async fn install_and_restore(
+        &self,
+        install: impl Future<Output = Result<Mark, Error>>,
+    ) -> Result<(Machine, Mark), Error> {
+        let mark = install.await?;
+        Ok((self.storage.restore().await?, mark))
+    }
+}

@@ -1,0 +1,111 @@
+//! The hash of the key space at a revision, as etcd defines it (G74).
+//!
+//! Rows are read in bounded chunks, and log entries may be applied between two chunks. A pin keeps compaction from
+//! removing the rows meanwhile. Members remove compacted rows at different times. So that they all get the same hash,
+//! rows that a compaction has made obsolete are skipped even if they are still stored.
+
+use detcd_config::Sizes;
+use detcd_etcd_format::RowHasher;
+use detcd_machine::{HashSource, HashSpan, KeptRows, Machine, Revision, SpanHash};
+use detcd_runtime::Runtime;
+use detcd_storage as storage;
+use openraft_rt::Instant;
+
+use super::State;
+use super::read::{ATTEMPTS_MAX, ReadError};
+
+/// A hash and the store's revision at the time of the request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct HashAnswer {
+    pub revision: i64,
+    pub hash: SpanHash,
+}
+
+impl<R: Runtime> State<R> {
+    /// The hash at `revision`. 0 means the current revision. A negative revision gives the hash of no rows.
+    pub async fn hash_at(&self, revision: i64) -> Result<HashAnswer, ReadError> {
+        let begin = R::Instant::now();
+        let answer = self.try_hash_at(revision).await;
+        self.meter.hashed(begin.elapsed());
+        answer
+    }
+
+    /// Returns the current revision, and a hash of the key space, users, roles, leases and alarms (G75).
+    pub async fn hash_whole(&self) -> Result<(i64, u32), ReadError> {
+        let begin = R::Instant::now();
+        self.settled().await;
+        let metadata = self.with_machine(Machine::metadata_digest);
+        let HashAnswer { revision, hash } = self.try_hash_at(0).await?;
+        self.meter.hashed_whole(begin.elapsed());
+        Ok((revision, crc32c::crc32c_append(hash.hash, &metadata.to_be_bytes())))
+    }
+
+    async fn try_hash_at(&self, revision: i64) -> Result<HashAnswer, ReadError> {
+        for _ in 0..ATTEMPTS_MAX {
+            let epoch = self.settled().await;
+            let (span, current, _pin) = {
+                let core = self.read_core();
+                let current = core.machine.revision();
+                match core.machine.hash_source(revision)? {
+                    HashSource::Known(hash) => return Ok(HashAnswer { revision: current, hash }),
+                    HashSource::Rows(span) => (span, current, self.pin(span.compact_revision)),
+                }
+            };
+            if let Some(hash) = self.hash_span(span, epoch).await? {
+                return Ok(HashAnswer { revision: current, hash: SpanHash { span, hash } });
+            }
+        }
+        Err(ReadError::Replaced)
+    }
+
+    /// Computes and stores the hash of the key space for each pending compaction. This must happen before the
+    /// compaction removes rows, because the hash covers them.
+    pub(super) async fn settle_hashes(&self) -> Result<(), storage::Error> {
+        loop {
+            let epoch = self.settled().await;
+            let Some(span) = self.with_machine(|machine| machine.hash_owed()) else {
+                return Ok(());
+            };
+            let Some(hash) = self.hash_span(span, epoch).await? else { continue };
+            let mut core = self.write_core();
+            if core.epoch == epoch {
+                let changes = core.machine.hashed(SpanHash { span, hash });
+                self.storage.stage(core.mark.clone(), changes);
+            }
+        }
+    }
+
+    /// Computes the hash of a span of revisions. `None` if a snapshot replaced the state during the computation.
+    async fn hash_span(&self, span: HashSpan, epoch: u64) -> Result<Option<u32>, storage::Error> {
+        if span.revision < 0 {
+            return Ok(Some(RowHasher::new(span.compact_revision, Vec::new()).finish()));
+        }
+        let Some(kept) = self.kept_rows(span, epoch).await else { return Ok(None) };
+        let mut hasher = RowHasher::new(span.compact_revision, kept);
+        let end = Revision { main: span.revision.saturating_add(1), sub: 0 };
+        let Sizes { chunk_rows, chunk_bytes, .. } = self.sizes();
+        let mut from = Revision::default();
+        while self.is_still(epoch) {
+            let rows = self.storage.scan(from, end, chunk_rows, chunk_bytes).await?;
+            let Some((last, _)) = rows.last() else { break };
+            from = Revision { main: last.main, sub: last.sub + 1 };
+            for (revision, row) in &rows {
+                hasher.take(*revision, row.into());
+            }
+        }
+        Ok(self.is_still(epoch).then(|| hasher.finish()))
+    }
+
+    /// Runs a [`KeptRows`] walk in chunks. `None` if a snapshot replaced the state meanwhile.
+    async fn kept_rows(&self, span: HashSpan, epoch: u64) -> Option<Vec<Revision>> {
+        let (mut kept, chunk_rows) = (KeptRows::new(span), self.sizes().chunk_rows);
+        while self.with_machine(|machine| kept.step(machine, chunk_rows)) {
+            R::yield_now().await;
+            if !self.is_still(epoch) {
+                return None;
+            }
+        }
+        let rows = R::blocking(move || kept.finish()).await;
+        self.is_still(epoch).then_some(rows)
+    }
+}

@@ -1,0 +1,58 @@
+//! Adapts a [`Disk`](detcd_runtime::Disk) file for redb.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use detcd_runtime::File;
+
+use super::page_checksums::PageChecksums;
+
+/// redb's storage backend for a file. It implements no locks, because the member has exclusive access to its data
+/// directory.
+#[derive(Debug)]
+pub(super) struct RedbFile {
+    file: Arc<dyn File>,
+    pages: PageChecksums,
+    /// Once this is set, writes and syncs fail without touching the disk.
+    is_abandoned: Arc<AtomicBool>,
+}
+
+impl RedbFile {
+    pub(super) fn new(file: Arc<dyn File>, is_abandoned: Arc<AtomicBool>) -> Self {
+        Self { file, pages: PageChecksums::default(), is_abandoned }
+    }
+
+    fn writable(&self) -> io::Result<&dyn File> {
+        if self.is_abandoned.load(Ordering::Relaxed) {
+            return Err(io::Error::other("the file is abandoned"));
+        }
+        Ok(&*self.file)
+    }
+}
+
+impl redb::StorageBackend for RedbFile {
+    fn len(&self) -> io::Result<u64> {
+        self.file.len()
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        self.file.read_at(offset, out)?;
+        self.pages.verify(offset, out)
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.pages.truncate(len);
+        self.writable()?.set_len(len)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        self.writable()?.sync()
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.writable()?.write_at(offset, data)?;
+        self.pages.written(offset, data);
+        Ok(())
+    }
+}

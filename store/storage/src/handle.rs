@@ -1,0 +1,335 @@
+//! The handle through which other parts of the member use the storage.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use detcd_machine::{Change, Revision, Row};
+use detcd_runtime::{Disk, Runtime};
+use openraft_rt::WatchReceiver;
+
+use super::Options;
+use super::catch_panic::blocking;
+use super::database::damaged;
+use super::error::Error;
+use super::flusher::Flusher;
+use super::install::SnapshotWriter;
+use super::last_applied::{Identity, Mark};
+use super::meter::StorageMeter;
+use super::open::{self, Recovered, STATE_FILE};
+use super::pinned::{Collect, Pinned};
+use super::rows::Lookup;
+use super::scan::{Budget, scan};
+use super::shared::{Receiver, Shared};
+use super::snapshot::SnapshotReader;
+use super::value_checksum::first_from;
+
+/// A read that returns more rows than this does not add them to the cache.
+const KEPT_ROWS_MAX: usize = 500;
+
+/// A handle to the durable state of a member. All clones refer to the same state.
+pub struct Storage<R: Runtime> {
+    pub(super) shared: Arc<Shared<R>>,
+}
+
+impl<R: Runtime> Clone for Storage<R> {
+    fn clone(&self) -> Self {
+        Self { shared: Arc::clone(&self.shared) }
+    }
+}
+
+impl<R: Runtime> fmt::Debug for Storage<R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Storage").field("identity", &self.shared.identity).finish_non_exhaustive()
+    }
+}
+
+impl<R: Runtime> Storage<R> {
+    /// Opens the state on `disk`, or creates an empty one.
+    ///
+    /// `log_durable` contains the last durable index of the member's log. The [module](super) explains why commits
+    /// never go beyond this index.
+    pub async fn open(
+        disk: Arc<dyn Disk>,
+        identity: Identity,
+        options: Options,
+        log_durable: Receiver<R, Option<u64>>,
+    ) -> Result<(Self, Recovered), Error> {
+        let on_disk = Arc::clone(&disk);
+        let opened = blocking::<R, _>(move || {
+            open::open(&*on_disk, identity, options.sizes.page_cache_bytes)
+        })
+        .await?;
+        let open::Opened { database, size, recovered } = opened;
+        let mark = recovered.mark.clone();
+        let shared = Arc::new(Shared::new(disk, identity, options, database, size, mark));
+        let flusher = Flusher::new(Arc::clone(&shared), log_durable);
+        shared.state().flusher = Some(R::spawn(flusher.run()));
+        Ok((Self { shared }, recovered))
+    }
+
+    /// The member that owns the state on `disk`. This opens the database, which takes long.
+    pub async fn identify(disk: Arc<dyn Disk>) -> Result<Identity, Error> {
+        blocking::<R, _>(move || open::owner(&*disk)).await
+    }
+
+    pub fn options(&self) -> &Options {
+        &self.shared.options
+    }
+
+    pub fn meter(&self) -> &StorageMeter {
+        &self.shared.meter
+    }
+
+    /// Buffers the changes of applied log entries in memory until the next database commit. `mark` names the last of
+    /// those entries.
+    ///
+    /// The changes are readable at once. They become durable later, all in the same commit. Call this in log order,
+    /// even for entries without changes, because the stored applied index must advance. For changes that belong to no
+    /// entry, such as those of a compaction step, pass the `mark` of the last applied entry again.
+    pub fn stage(&self, mark: Mark, changes: Vec<Change>) {
+        let options = &self.shared.options;
+        let mut state = self.shared.state();
+        let index = mark.position.index;
+        if let Some(applied) = state.applied {
+            assert!(applied <= index, "index {index} was staged after index {applied}");
+        }
+        state.applied = Some(index);
+        let was_idle = state.queue.due_at().is_none();
+        let was_urgent = state.queue.is_urgent(options);
+        let sequence = state.queue.sequence() + 1;
+        state.rows.stage(sequence, &changes);
+        state.queue.push(mark, changes, options.flush_interval);
+        if was_idle || (!was_urgent && state.queue.is_urgent(options)) {
+            self.shared.wake.notify_one();
+        }
+    }
+
+    /// Applies backpressure: waits until the uncommitted changes fit within their size limit. Also returns after the
+    /// storage has failed or stopped.
+    pub async fn room(&self) {
+        let has_room =
+            || self.shared.state().queue.pending_bytes() <= self.shared.options.sizes.pending_bytes;
+        if has_room() {
+            return;
+        }
+        let mut progress = self.shared.progress();
+        loop {
+            // Mark the watch channel as seen before checking the size, so that a commit after the check still wakes
+            // `changed()` below.
+            let is_running = {
+                let progress = progress.borrow_and_update();
+                progress.failed.is_none() && !progress.stopped
+            };
+            if !is_running || has_room() {
+                return;
+            }
+            if progress.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// The row at `revision` if it is in memory. Never reads the disk.
+    pub fn cached(&self, revision: Revision) -> Option<Row> {
+        match self.shared.state().rows.lookup(revision) {
+            Lookup::Row(row) => Some(row),
+            Lookup::Removed | Lookup::Unknown => None,
+        }
+    }
+
+    /// Returns the rows at `revisions`. The result omits rows that do not exist.
+    pub async fn fetch(&self, revisions: Vec<Revision>) -> Result<BTreeMap<Revision, Row>, Error> {
+        self.shared.check()?;
+        let (mut found, missing, epoch) = self.lookup(revisions);
+        if missing.is_empty() {
+            return Ok(found);
+        }
+        let storage = self.clone();
+        let mut rest = R::blocking(move || storage.read_all(missing, epoch)).await?;
+        found.append(&mut rest);
+        Ok(found)
+    }
+
+    /// The rows at `revisions`, all of which must exist. A missing row shows that the database is damaged.
+    pub async fn fetch_all(
+        &self,
+        revisions: Vec<Revision>,
+    ) -> Result<BTreeMap<Revision, Row>, Error> {
+        let count = revisions.len();
+        let rows = self.fetch(revisions).await?;
+        if rows.len() == count {
+            return Ok(rows);
+        }
+        let reason = format!("{} of {count} rows are missing", count - rows.len());
+        self.shared.note(Err(damaged(STATE_FILE, &reason)))
+    }
+
+    /// Returns the row at `revision`, if there is one. Blocks the thread, so call this inside [`Runtime::blocking`].
+    pub fn read(&self, revision: Revision) -> Result<Option<Row>, Error> {
+        self.shared.check()?;
+        let (mut found, missing, epoch) = self.lookup(vec![revision]);
+        if !missing.is_empty() {
+            found = self.read_all(missing, epoch)?;
+        }
+        Ok(found.remove(&revision))
+    }
+
+    /// Returns the rows from `from` up to but excluding `to`, in revision order, including staged changes. Returns at
+    /// most `rows_max` rows and stops after `bytes_max` bytes. The result is empty only if the range contains no rows.
+    pub async fn scan(
+        &self,
+        from: Revision,
+        to: Revision,
+        rows_max: usize,
+        bytes_max: usize,
+    ) -> Result<Vec<(Revision, Row)>, Error> {
+        let budget = Budget { rows: rows_max, bytes: bytes_max };
+        self.work(move |shared| scan(shared, from, to, budget)).await
+    }
+
+    /// Commits all buffered changes now, and returns the last applied entry that is durable. The commit may also
+    /// include changes that were added during this call.
+    pub async fn flush(&self) -> Result<Mark, Error> {
+        let wanted = self.shared.state().queue.want();
+        self.shared.wake.notify_one();
+        let mut progress = self.shared.progress();
+        loop {
+            self.shared.check()?;
+            {
+                let progress = progress.borrow_and_update();
+                if progress.sequence >= wanted {
+                    return progress.mark.clone().ok_or(Error::Empty);
+                }
+            }
+            progress.changed().await.map_err(|_| Error::Stopped)?;
+        }
+    }
+
+    /// The last applied entry and the membership, as of the last durable commit.
+    pub fn durable(&self) -> Option<Mark> {
+        self.shared.now().mark
+    }
+
+    /// Makes all staged changes durable and opens a consistent view to send as a snapshot.
+    pub async fn snapshot(&self) -> Result<SnapshotReader<R>, Error> {
+        self.flush().await?;
+        SnapshotReader::open(Arc::clone(&self.shared)).await
+    }
+
+    /// Makes all staged changes durable and opens a consistent view that can be read repeatedly.
+    pub async fn pinned<C: Collect>(&self) -> Result<Pinned<R, C>, Error> {
+        self.flush().await?;
+        Pinned::open(Arc::clone(&self.shared)).await
+    }
+
+    /// Starts to receive a snapshot, which replaces the state when it is complete.
+    pub async fn install(&self) -> Result<SnapshotWriter<R>, Error> {
+        SnapshotWriter::begin(Arc::clone(&self.shared)).await
+    }
+
+    /// Returns the file size after the last commit, and [`used_bytes`](Self::used_bytes) capped at that size.
+    pub fn size(&self) -> (u64, u64) {
+        let total = self.shared.state().size.total;
+        (total, self.used_bytes().min(total))
+    }
+
+    /// Returns the total and the used size in etcd's sense, in whole pages. The used size counts towards the quota, and
+    /// the total also has the space that a defragmentation would free.
+    ///
+    /// The file's length is no measure of either: redb doubles the file in advance, and pads large rows.
+    pub fn size_like_etcd(&self) -> (u64, u64) {
+        const PAGE_BYTES: u64 = 4096;
+        let used = self.used_bytes();
+        let size = self.shared.state().size;
+        // redb shrinks the file by itself if its end is free.
+        let total = size.peak.min(size.total).max(used);
+        (total.next_multiple_of(PAGE_BYTES), used.next_multiple_of(PAGE_BYTES))
+    }
+
+    /// Total size of keys and values, including staged changes.
+    pub fn used_bytes(&self) -> u64 {
+        let state = self.shared.state();
+        state.size.stored.saturating_add(state.queue.pending_bytes() as u64)
+    }
+
+    /// Waits until the storage fails.
+    pub async fn failed(&self) -> Error {
+        let mut progress = self.shared.progress();
+        loop {
+            if let Some(reason) = &progress.borrow_and_update().failed {
+                return Error::Failed(Arc::clone(reason));
+            }
+            if progress.changed().await.is_err() {
+                return std::future::pending().await;
+            }
+        }
+    }
+
+    /// Commits the staged changes whose log entries are durable, stops the flusher and closes the database.
+    pub async fn stop(&self) {
+        let flusher = {
+            let mut state = self.shared.state();
+            state.stopping = true;
+            state.flusher.take()
+        };
+        self.shared.wake.notify_one();
+        if let Some(flusher) = flusher {
+            if let Err(error) = flusher.await {
+                tracing::error!(%error, "the flusher task failed");
+            }
+            let _turn = self.shared.turn.lock().await;
+            let database = self.shared.finish();
+            // Closing writes to the disk, so it must not block other tasks. If readers still use the database, the last
+            // of them closes it.
+            R::blocking(move || drop(database)).await;
+        }
+    }
+
+    /// Runs blocking work on the open database. A fatal error marks the storage as failed.
+    pub(super) async fn work<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Shared<R>) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let shared = Arc::clone(&self.shared);
+        R::blocking(move || shared.guard(|| work(&shared))).await
+    }
+
+    /// Looks `revisions` up in memory. Returns the rows that were found, the revisions that must be read from the
+    /// database, and the cache's epoch. `Rows::keep` later uses the epoch to avoid caching rows that were removed in
+    /// the meantime.
+    pub(super) fn lookup(
+        &self,
+        revisions: Vec<Revision>,
+    ) -> (BTreeMap<Revision, Row>, Vec<Revision>, u64) {
+        let mut found = BTreeMap::new();
+        let mut missing = Vec::new();
+        let mut state = self.shared.state();
+        for revision in revisions {
+            match state.rows.lookup(revision) {
+                Lookup::Row(row) => {
+                    found.insert(revision, row);
+                }
+                Lookup::Unknown if revision == first_from(revision) => missing.push(revision),
+                Lookup::Removed | Lookup::Unknown => {}
+            }
+        }
+        (found, missing, state.rows.epoch())
+    }
+
+    /// Reads rows from the database. Call this after the lookup in memory. In the opposite order, both lookups could
+    /// miss a row that a commit moves from memory to the database in between.
+    fn read_all(
+        &self,
+        revisions: Vec<Revision>,
+        epoch: u64,
+    ) -> Result<BTreeMap<Revision, Row>, Error> {
+        let found = self.shared.guard(|| self.shared.view()?.select(revisions))?;
+        // Large reads are not cached, because they would evict most other rows.
+        if found.len() <= KEPT_ROWS_MAX {
+            let rows = found.iter().map(|(revision, row)| (*revision, row.clone()));
+            self.shared.state().rows.keep(epoch, rows);
+        }
+        Ok(found)
+    }
+}

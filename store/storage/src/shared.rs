@@ -1,0 +1,258 @@
+//! Data shared by the handle, the flusher and snapshot transfers.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use detcd_machine::Revision;
+use detcd_runtime::{Disk, Runtime};
+use openraft_rt::{AsyncRuntime, Watch, WatchReceiver, WatchSender};
+use tokio::sync::Notify;
+
+use super::Options;
+use super::catch_panic::guarded;
+use super::database::{Database, Size};
+use super::delta::Delta;
+use super::error::{Error, SnapshotError};
+use super::last_applied::{Identity, Mark};
+use super::meter::StorageMeter;
+use super::queue::Queue;
+use super::rows::Rows;
+use super::view::View;
+
+pub(super) type Receiver<R, T> = <<R as AsyncRuntime>::Watch as Watch>::Receiver<T>;
+type Sender<R, T> = <<R as AsyncRuntime>::Watch as Watch>::Sender<T>;
+
+/// What is durable, and whether the storage still works. Tasks can wait for changes.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Progress {
+    pub(super) sequence: u64,
+    pub(super) mark: Option<Mark>,
+    pub(super) failed: Option<Arc<str>>,
+    /// Whether the storage has stopped, so that no further change will become durable.
+    pub(super) stopped: bool,
+}
+
+pub(super) struct Shared<R: Runtime> {
+    pub(super) identity: Identity,
+    pub(super) options: Options,
+    pub(super) meter: StorageMeter,
+    state: Mutex<State<R>>,
+    /// Wakes the flusher to check the queue.
+    pub(super) wake: Notify,
+    /// Held while the database is written or replaced.
+    pub(super) turn: Arc<tokio::sync::Mutex<()>>,
+    /// Held while the database is copied.
+    pub(super) copying: Arc<tokio::sync::Mutex<()>>,
+    progress: Receiver<R, Progress>,
+    /// Dropping the disk unlocks the directory. This field comes last, so that `state` drops the database first.
+    /// An open reader can still keep the database open for longer.
+    pub(super) disk: Arc<dyn Disk>,
+}
+
+pub(super) struct State<R: Runtime> {
+    /// The open database; `None` after the storage has stopped.
+    pub(super) database: Option<Arc<Database>>,
+    pub(super) rows: Rows,
+    pub(super) queue: Queue<R::Instant>,
+    pub(super) size: Size,
+    pub(super) stopping: bool,
+    pub(super) flusher: Option<R::JoinHandle<()>>,
+    /// Counts the snapshot installations and defragmentations started, to give their temporary files unique names.
+    pub(super) installs: u64,
+    /// Names of the files into which snapshots or copies are being written.
+    pub(super) installing: BTreeSet<String>,
+    pub(super) defragments: Defragments,
+    /// The log index of the last staged entry or installed snapshot.
+    pub(super) applied: Option<u64>,
+    progress: Sender<R, Progress>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Defragments {
+    /// Number of defragmentations started so far.
+    pub(super) begun: u64,
+    /// The sequence number of the last completed defragmentation.
+    pub(super) done: u64,
+    /// Rows removed from the database that the running defragmentation must still remove from its copy. `None` if no
+    /// defragmentation is running.
+    pub(super) removed: Option<Vec<Revision>>,
+}
+
+impl<R: Runtime> Shared<R> {
+    pub(super) fn new(
+        disk: Arc<dyn Disk>,
+        identity: Identity,
+        options: Options,
+        database: Arc<Database>,
+        size: Size,
+        mark: Option<Mark>,
+    ) -> Self {
+        let applied = mark.as_ref().map(|mark| mark.position.index);
+        let (sender, progress) = R::Watch::channel(Progress { mark, ..Progress::default() });
+        let state = State {
+            database: Some(database),
+            rows: Rows::new(options.sizes.row_cache_bytes),
+            queue: Queue::new(),
+            size,
+            stopping: false,
+            flusher: None,
+            installs: 0,
+            installing: BTreeSet::new(),
+            defragments: Defragments::default(),
+            applied,
+            progress: sender,
+        };
+        Self {
+            disk,
+            identity,
+            options,
+            meter: StorageMeter::default(),
+            state: Mutex::new(state),
+            wake: Notify::new(),
+            turn: Arc::default(),
+            copying: Arc::default(),
+            progress,
+        }
+    }
+
+    /// Locks the state. The holder must be quick and must not wait for anything.
+    pub(super) fn state(&self) -> MutexGuard<'_, State<R>> {
+        self.state.lock().expect("nobody panics while changing the state")
+    }
+
+    pub(super) fn progress(&self) -> Receiver<R, Progress> {
+        self.progress.clone()
+    }
+
+    pub(super) fn now(&self) -> Progress {
+        self.progress.borrow_watched().clone()
+    }
+
+    /// Returns an error if the storage has failed or stopped.
+    pub(super) fn check(&self) -> Result<(), Error> {
+        let progress = self.progress.borrow_watched();
+        match &progress.failed {
+            Some(reason) => Err(Error::Failed(Arc::clone(reason))),
+            None if progress.stopped => Err(Error::Stopped),
+            None => Ok(()),
+        }
+    }
+
+    /// Opens a consistent view of the last commit. Blocks the thread.
+    pub(super) fn view(&self) -> Result<View, Error> {
+        self.check()?;
+        let database = self.state().database.clone();
+        database.ok_or(Error::Stopped)?.view()
+    }
+
+    /// Runs blocking work on the open database. A fatal error marks the storage as failed.
+    pub(super) fn guard<T>(&self, work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+        self.note(guarded(work))
+    }
+
+    /// Returns `result` unchanged. A fatal error marks the storage as failed.
+    pub(super) fn note<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
+        if let Err(error @ (Error::Io { .. } | Error::Database { .. } | Error::Damaged { .. })) =
+            &result
+        {
+            self.fail(error);
+        }
+        result
+    }
+
+    /// Prevents all further writes and reports `error` to everyone who uses this storage.
+    pub(super) fn fail(&self, error: &Error) {
+        let reason: Arc<str> = error.to_string().into();
+        let state = self.state();
+        if let Some(database) = &state.database {
+            database.doom();
+        }
+        let first = state.progress.send_if_modified(|progress| {
+            let first = progress.failed.is_none();
+            progress.failed.get_or_insert(Arc::clone(&reason));
+            first
+        });
+        drop(state);
+        if first {
+            tracing::error!(%reason, "storage failed");
+            self.wake.notify_one();
+        }
+    }
+
+    /// Records that the batches up to `sequence` are durable. `mark` is the last log entry that they contain.
+    pub(super) fn settle(&self, sequence: u64, mark: Mark, delta: Delta, size: Size) {
+        let mut state = self.state();
+        if let Some(removed) = &mut state.defragments.removed {
+            let rows = delta.rows.iter().filter(|(_, row)| row.is_none());
+            removed.extend(rows.map(|(revision, _)| *revision));
+        }
+        state.rows.settle(sequence, delta);
+        state.queue.settle();
+        state.size = size;
+        state.advance(sequence, mark);
+    }
+
+    /// Replaces the database with a received snapshot. Returns the old database, which readers may still use. Staged
+    /// changes are dropped, because the snapshot contains them.
+    pub(super) fn replace(
+        &self,
+        database: Arc<Database>,
+        mark: Mark,
+        size: Size,
+    ) -> Option<Arc<Database>> {
+        let mut state = self.state();
+        let old = state.database.replace(database);
+        state.rows.clear();
+        state.queue.clear();
+        state.size = size;
+        state.applied = Some(mark.position.index);
+        let sequence = state.queue.sequence();
+        state.advance(sequence, mark);
+        old
+    }
+
+    /// Replaces the database with the copy from defragmentation `number`. Returns the old database, which readers may
+    /// still use.
+    pub(super) fn exchange(
+        &self,
+        database: Arc<Database>,
+        size: Size,
+        number: u64,
+    ) -> Option<Arc<Database>> {
+        let mut state = self.state();
+        state.size = size;
+        state.defragments.done = number;
+        state.database.replace(database)
+    }
+
+    /// Refuses a snapshot that is older than the applied state.
+    pub(super) fn check_not_behind(&self, mark: &Mark) -> Result<(), Error> {
+        let found = mark.position.index;
+        match self.state().applied {
+            Some(applied) if found < applied => {
+                Err(SnapshotError::Behind { found, applied }.into())
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Prevents all further writes, and returns the database so that the caller can close it.
+    pub(super) fn finish(&self) -> Option<Arc<Database>> {
+        let mut state = self.state();
+        state.progress.send_if_modified(|progress| {
+            progress.stopped = true;
+            true
+        });
+        state.database.take()
+    }
+}
+
+impl<R: Runtime> State<R> {
+    fn advance(&mut self, sequence: u64, mark: Mark) {
+        self.progress.send_if_modified(|progress| {
+            progress.sequence = sequence;
+            progress.mark = Some(mark);
+            true
+        });
+    }
+}

@@ -1,0 +1,16 @@
+//! Tests the storage on disks that fail or lose power, and compares its state with a model.
+
+#![expect(clippy::unwrap_used, reason = "a failed test panics")]
+
+mod blank_read;
+mod defragment;
+mod failure;
+mod format_versions;
+mod install;
+mod lost_write;
+mod many_rows;
+mod model;
+mod power_loss;
+mod reads;
+mod restore;
+mod world;

@@ -1,0 +1,75 @@
+//! Opens storages with a simulated log for the tests.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use detcd_config::Sizes;
+use detcd_runtime::tokio::TokioRuntime;
+use detcd_storage::{Error, Identity, Mark, Options, Recovered, Storage};
+use detcd_testing::disk::TestDisk;
+use openraft_rt::{AsyncRuntime, Watch, WatchSender};
+
+pub(crate) const IDENTITY: Identity = Identity { cluster_id: 0xc1, member_id: 0x11 };
+
+/// With these options, the storage flushes only on request.
+pub(crate) const OPTIONS: Options =
+    Options { flush_interval: Duration::from_secs(1_000_000), sizes: SIZES };
+
+pub(crate) const SIZES: Sizes = Sizes {
+    compaction_rows: 0,
+    compaction_pause: Duration::ZERO,
+    chunk_rows: 1000,
+    chunk_bytes: 1 << 20,
+    txn_attempts: 10,
+    unsynced_bytes: 8 << 20,
+    row_cache_bytes: 20_000,
+    page_cache_bytes: 1 << 20,
+    log_cache_bytes: 0,
+    flush_changes: usize::MAX,
+    pending_bytes: usize::MAX,
+};
+
+type Sender = <<TokioRuntime as AsyncRuntime>::Watch as Watch>::Sender<Option<u64>>;
+
+/// An open storage with its log.
+pub(crate) struct Member {
+    pub(crate) storage: Storage<TokioRuntime>,
+    pub(crate) recovered: Recovered,
+    pub(crate) log: Log,
+}
+
+/// A fake write-ahead log, which only reports its durable index to the storage.
+#[derive(Clone)]
+pub(crate) struct Log(Sender);
+
+impl Log {
+    /// Reports that the log is durable up to and including `index`.
+    pub(crate) fn reach(&self, index: u64) {
+        // Ignore the error that occurs if the storage has failed and dropped its receiver.
+        let _ = self.0.send(Some(index));
+    }
+}
+
+/// Opens the storage on `disk`. Its log is durable up to `log_index`; `None` means an empty log.
+pub(crate) async fn open_beside(
+    disk: &TestDisk,
+    options: Options,
+    log_index: Option<u64>,
+) -> Result<Member, Error> {
+    let (log, log_durable) = <TokioRuntime as AsyncRuntime>::Watch::channel(log_index);
+    let disk = Arc::new(disk.clone());
+    let (storage, recovered) = Storage::open(disk, IDENTITY, options, log_durable).await?;
+    Ok(Member { storage, recovered, log: Log(log) })
+}
+
+/// Opens the storage on `disk`. Its fake log reports every index as durable, so commits never wait for the log.
+pub(crate) async fn open(disk: &TestDisk) -> Result<Member, Error> {
+    open_beside(disk, OPTIONS, Some(u64::MAX)).await
+}
+
+pub(crate) fn spawn_flush(
+    storage: &Storage<TokioRuntime>,
+) -> <TokioRuntime as AsyncRuntime>::JoinHandle<Result<Mark, Error>> {
+    let storage = storage.clone();
+    TokioRuntime::spawn(async move { storage.flush().await })
+}

@@ -1,0 +1,121 @@
+//! Encodes the response of a unary call, in one part or in several.
+
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use bytes::{BufMut, Bytes};
+use http::{HeaderMap, HeaderValue};
+use http_body::Frame;
+use prost::Message;
+use tonic::Status;
+
+/// Size of the prefix before each gRPC message: a compression flag and the message length.
+pub(super) const PREFIX_BYTES: usize = 5;
+
+/// A response message of any type.
+pub trait Reply: Send {
+    fn size(&self) -> usize;
+
+    /// The capacity to allocate for a part, unless the rest of the message is smaller.
+    fn part_size(&self) -> usize {
+        usize::MAX
+    }
+
+    /// Appends the next part of the message. The parts have [`size`](Self::size) bytes in total.
+    fn append_part(&mut self, buffer: &mut Vec<u8>);
+}
+
+impl<M: Message> Reply for M {
+    fn size(&self) -> usize {
+        self.encoded_len()
+    }
+
+    fn append_part(&mut self, buffer: &mut Vec<u8>) {
+        self.encode_raw(buffer);
+    }
+}
+
+/// Marks a response whose message is sent in several parts. Trailers must not interrupt the message, because clients
+/// would report it as malformed.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct InParts;
+
+/// The body of a successful response: the message, then the trailers with the status OK. A part is encoded only when
+/// the client is ready for it.
+pub(super) struct ReplyBody {
+    /// `None` after the last part.
+    reply: Option<Box<dyn Reply>>,
+    /// The length in the prefix; `None` after the first part.
+    length: Option<u32>,
+    unsent: usize,
+    has_ended: bool,
+}
+
+impl ReplyBody {
+    pub(super) fn new(reply: Box<dyn Reply>, bytes_max: usize) -> Result<Self, Status> {
+        let size = reply.size();
+        let length = u32::try_from(size).ok().filter(|_| size <= bytes_max).ok_or_else(|| {
+            let text =
+                format!("grpc: trying to send message larger than max ({size} vs. {bytes_max})");
+            Status::resource_exhausted(text)
+        })?;
+        Ok(Self { reply: Some(reply), length: Some(length), unsent: size, has_ended: false })
+    }
+
+    pub(super) fn has_several_parts(&self) -> bool {
+        self.reply.as_ref().is_some_and(|reply| PREFIX_BYTES + self.unsent > reply.part_size())
+    }
+
+    /// The whole message without its prefix.
+    pub(super) fn into_message(mut self) -> Bytes {
+        let mut message = Vec::with_capacity(self.unsent);
+        while self.reply.is_some() {
+            self.append_part(&mut message);
+        }
+        message.into()
+    }
+
+    fn next_part(&mut self) -> Option<Bytes> {
+        let part_size = self.reply.as_ref()?.part_size();
+        let mut part = Vec::with_capacity((PREFIX_BYTES + self.unsent).min(part_size));
+        if let Some(length) = self.length.take() {
+            part.put_u8(0);
+            part.put_u32(length);
+        }
+        self.append_part(&mut part);
+        Some(part.into())
+    }
+
+    fn append_part(&mut self, buffer: &mut Vec<u8>) {
+        let Some(reply) = &mut self.reply else { return };
+        let before = buffer.len();
+        reply.append_part(buffer);
+        self.unsent -= buffer.len() - before;
+        if self.unsent == 0 {
+            self.reply = None;
+        }
+    }
+}
+
+impl http_body::Body for ReplyBody {
+    type Data = Bytes;
+    type Error = Status;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        _: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        if let Some(part) = self.next_part() {
+            return Poll::Ready(Some(Ok(Frame::data(part))));
+        }
+        if std::mem::replace(&mut self.has_ended, true) {
+            return Poll::Ready(None);
+        }
+        let ok = HeaderMap::from_iter([(Status::GRPC_STATUS, HeaderValue::from_static("0"))]);
+        Poll::Ready(Some(Ok(Frame::trailers(ok))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.has_ended
+    }
+}

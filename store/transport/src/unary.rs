@@ -1,0 +1,282 @@
+//! Answers unary gRPC calls.
+//!
+//! Nearly every request is one uncompressed message in one HTTP/2 frame. Such a request is decoded directly, and the
+//! response is encoded into buffers of the right size. tonic handles all other requests.
+
+use std::sync::Arc;
+
+use bytes::{Buf, BufMut, Bytes};
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt, stream};
+use http::{HeaderName, header};
+use http_body::Frame;
+use http_body_util::{BodyExt, BodyStream, StreamBody};
+use prost::Message;
+use tonic::body::Body;
+use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::metadata::{GRPC_CONTENT_TYPE, MetadataMap};
+use tonic::{Request, Response, Status};
+
+use super::methods::{Bound, MessageLimits};
+use super::reply::{InParts, PREFIX_BYTES, Reply, ReplyBody};
+
+const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
+
+type Executing<'a> = BoxFuture<'a, Result<Box<dyn Reply>, Status>>;
+type Read = Option<Result<Frame<Bytes>, Status>>;
+
+/// A unary method without its message types, so that the rest of this module is compiled only once.
+pub(super) trait Method: Send + Sync {
+    /// Executes an encoded request.
+    fn call(&self, metadata: MetadataMap, message: Bytes) -> Executing<'_>;
+}
+
+impl<S, I, O> Method for Bound<S, I, O>
+where
+    S: Send + Sync,
+    I: Message + Default,
+    O: Reply + 'static,
+{
+    fn call(&self, metadata: MetadataMap, message: Bytes) -> Executing<'_> {
+        let executing = I::decode(message).map(|message| {
+            let request = Request::from_parts(metadata, http::Extensions::new(), message);
+            (self.function)(&self.service, request)
+        });
+        Box::pin(async move {
+            let response = executing.map_err(malformed)?.await?;
+            Ok(Box::new(response.into_inner()) as Box<dyn Reply>)
+        })
+    }
+}
+
+fn malformed(error: prost::DecodeError) -> Status {
+    Status::internal(error.to_string())
+}
+
+pub(super) async fn answer(
+    method: Arc<dyn Method>,
+    mut request: http::Request<Body>,
+    limits: MessageLimits,
+) -> http::Response<Body> {
+    let Some(message) = take_plain_message(&mut request, limits.request).await else {
+        return answer_with_tonic(method, request, limits).await;
+    };
+    let metadata = MetadataMap::from_headers(std::mem::take(request.headers_mut()));
+    let reply = method.call(metadata, message).await;
+    match reply.and_then(|reply| ReplyBody::new(reply, limits.response)) {
+        Ok(body) => {
+            let mut response = http::Response::new(body);
+            if response.body().has_several_parts() {
+                response.extensions_mut().insert(InParts);
+            }
+            response.headers_mut().insert(header::CONTENT_TYPE, GRPC_CONTENT_TYPE);
+            response.map(Body::new)
+        }
+        Err(status) => status.into_http(),
+    }
+}
+
+/// Returns the request's message if the body is one frame with exactly one uncompressed message of at most `bytes_max`
+/// bytes. If this function returns `None`, `request` still has its whole body.
+async fn take_plain_message(request: &mut http::Request<Body>, bytes_max: usize) -> Option<Bytes> {
+    if request.headers().contains_key(ENCODING) {
+        return None;
+    }
+    let body = request.body_mut();
+    let (first, mut second) = (next_frame(body).await, None);
+    if let Some(message) = data(&first).and_then(|data| plain_message(data, bytes_max)) {
+        second = next_frame(body).await;
+        if second.is_none() {
+            // A slice would keep h2's whole read buffer alive while the request runs.
+            return Some(Bytes::copy_from_slice(message));
+        }
+    }
+    let read = stream::iter(first.into_iter().chain(second));
+    *body = Body::new(StreamBody::new(read.chain(BodyStream::new(std::mem::take(body)))));
+    None
+}
+
+/// Skips empty data frames, with which some clients end a request.
+async fn next_frame(body: &mut Body) -> Read {
+    loop {
+        let read = body.frame().await;
+        if read.is_none() {
+            // Some bodies panic if they are polled again after their end.
+            *body = Body::empty();
+        }
+        if !data(&read).is_some_and(Bytes::is_empty) {
+            return read;
+        }
+    }
+}
+
+fn data(read: &Read) -> Option<&Bytes> {
+    read.as_ref()?.as_ref().ok()?.data_ref()
+}
+
+fn plain_message(data: &[u8], bytes_max: usize) -> Option<&[u8]> {
+    let ([compressed, length @ ..], message) = data.split_first_chunk::<PREFIX_BYTES>()?;
+    let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;
+    (*compressed == 0 && length == message.len() && length <= bytes_max).then_some(message)
+}
+
+fn answer_with_tonic(
+    method: Arc<dyn Method>,
+    request: http::Request<Body>,
+    limits: MessageLimits,
+) -> BoxFuture<'static, http::Response<Body>> {
+    let bound = Bound {
+        service: Arc::new(Untyped { method, limits }),
+        function: |untyped: &Untyped, request| Box::pin(untyped.call(request)),
+    };
+    Box::pin(async move { limits.server(Verbatim).unary(bound, request).await })
+}
+
+/// A method that takes and returns encoded messages.
+struct Untyped {
+    method: Arc<dyn Method>,
+    limits: MessageLimits,
+}
+
+impl Untyped {
+    async fn call(&self, request: Request<Bytes>) -> Result<Response<Bytes>, Status> {
+        let (metadata, _, message) = request.into_parts();
+        let reply = self.method.call(metadata, message).await?;
+        Ok(Response::new(ReplyBody::new(reply, self.limits.response)?.into_message()))
+    }
+}
+
+/// A codec that passes encoded messages through unchanged.
+struct Verbatim;
+
+impl Codec for Verbatim {
+    type Encode = Bytes;
+    type Decode = Bytes;
+    type Encoder = Self;
+    type Decoder = Self;
+
+    fn encoder(&mut self) -> Self {
+        Self
+    }
+
+    fn decoder(&mut self) -> Self {
+        Self
+    }
+}
+
+impl Encoder for Verbatim {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn encode(&mut self, message: Bytes, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        buffer.put_slice(&message);
+        Ok(())
+    }
+}
+
+impl Decoder for Verbatim {
+    type Item = Bytes;
+    type Error = Status;
+
+    fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
+        Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use detcd_runtime::tokio::TokioRuntime;
+    use futures_util::FutureExt;
+    use http_body_util::Full;
+    use openraft_rt::AsyncRuntime;
+    use tonic::Code;
+
+    use super::*;
+    use crate::{TIMEOUT, within_deadline};
+
+    /// The string "abc" as a gRPC message.
+    const ABC: &[u8] = b"\0\0\0\0\x05\x0a\x03abc";
+    const LIMITS: MessageLimits = MessageLimits { request: 5, response: 5 };
+
+    /// Sends `frames` to a method that returns its request.
+    fn echo(frames: &[&[u8]], limits: MessageLimits) -> (Code, Bytes) {
+        let method = Bound {
+            service: Arc::new(()),
+            function: |(), request: Request<String>| {
+                Box::pin(async { Ok(Response::new(request.into_inner())) })
+            },
+        };
+        let frame = |data: &&[u8]| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(data)));
+        let frames: Vec<_> = frames.iter().map(frame).collect();
+        let request = http::Request::new(Body::new(StreamBody::new(stream::iter(frames))));
+        let response = answer(Arc::new(method), request, limits).now_or_never().unwrap();
+        let (parts, body) = response.into_parts();
+        let body = body.collect().now_or_never().unwrap().unwrap();
+        let status = Status::from_header_map(body.trailers().unwrap_or(&parts.headers));
+        (status.unwrap().code(), body.to_bytes())
+    }
+
+    #[test]
+    fn the_response_does_not_depend_on_how_the_request_is_split_into_frames() {
+        for at in 0..=ABC.len() {
+            assert_eq!(echo(&[&ABC[..at], &ABC[at..]], LIMITS), (Code::Ok, ABC.into()), "{at}");
+        }
+    }
+
+    #[test]
+    fn limits_apply_to_whole_and_split_requests() {
+        for frames in [[ABC, b""], [&ABC[..7], &ABC[7..]]] {
+            assert_eq!(echo(&frames, MessageLimits { request: 4, ..LIMITS }).0, Code::OutOfRange);
+            let limits = MessageLimits { response: 4, ..LIMITS };
+            assert_eq!(echo(&frames, limits).0, Code::ResourceExhausted);
+        }
+    }
+
+    /// Sends its bytes one at a time.
+    struct Dripping(&'static [u8]);
+
+    impl Reply for Dripping {
+        fn size(&self) -> usize {
+            self.0.len()
+        }
+
+        fn part_size(&self) -> usize {
+            1
+        }
+
+        fn append_part(&mut self, buffer: &mut Vec<u8>) {
+            buffer.extend(self.0.split_off_first());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_deadline_does_not_interrupt_a_response_of_several_parts() {
+        let method = Arc::new(Bound {
+            service: Arc::new(()),
+            function: |(), _: Request<String>| {
+                Box::pin(async { Ok(Response::new(Dripping(&ABC[PREFIX_BYTES..]))) })
+            },
+        });
+        let request = http::Request::builder().header(TIMEOUT, "5m");
+        let request = request.body(Body::new(Full::new(Bytes::from(ABC)))).unwrap();
+        let answering = within_deadline::<TokioRuntime, _>(request, |request| {
+            Box::pin(answer(method, request, LIMITS).map(Ok))
+        });
+        // The timer cannot fire before this task yields.
+        let Ok(response) = answering.now_or_never().unwrap();
+        let mut body = response.into_body();
+        let first = body.frame().await.unwrap().unwrap().into_data().unwrap();
+        TokioRuntime::sleep(Duration::from_millis(20)).await;
+        let rest = body.collect().await.unwrap().to_bytes();
+        assert_eq!((&first[..], &rest[..]), ABC.split_at(PREFIX_BYTES + 1));
+    }
+
+    #[test]
+    fn invalid_requests_are_refused() {
+        for frame in [&ABC[..7], b"", b"\0\0\0\0\x01\xff", b"\x01\0\0\0\0"] {
+            assert_eq!(echo(&[frame], LIMITS).0, Code::Internal, "{frame:?}");
+        }
+    }
+}

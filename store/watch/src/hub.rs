@@ -1,0 +1,322 @@
+//! Distributes applied revisions to watchers.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use detcd_api::Error;
+use detcd_machine::Event;
+use detcd_telemetry::meter::counter;
+use prometheus::IntCounter;
+
+use super::history::History;
+use super::index::{Index, Synced};
+use super::queue::{Delivery, Lagging, Output, Queue};
+use super::range::KeyRange;
+use super::subscription::{NO_WATCHER, Subscription};
+use super::watcher::{Watcher, WatcherId};
+
+/// Memory limits of watches.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Limits {
+    /// Size limit of a stream's queue in bytes. While the queue is full, the stream's watchers get no new events; they
+    /// catch up from the history later.
+    pub queue_bytes_max: usize,
+    /// Maximum number of revisions per read of the history.
+    pub batch_revisions_max: usize,
+    /// Maximum size of a read of the history in bytes.
+    pub batch_bytes_max: usize,
+    /// Maximum number of lagging watchers served by one read.
+    pub batch_watchers_max: usize,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            queue_bytes_max: 1 << 20,
+            batch_revisions_max: 1000,
+            batch_bytes_max: 1 << 20,
+            batch_watchers_max: 512,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Counts {
+    pub streams: usize,
+    /// Number of watchers that are up to date and get each revision when it is published.
+    pub synced: usize,
+    /// Number of lagging watchers, which are served from the history.
+    pub unsynced: usize,
+}
+
+/// A watcher and its progress.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Watching {
+    pub watcher: Arc<Watcher>,
+    /// The next revision that a lagging watcher needs; `None` if the watcher is synced.
+    pub lags_at: Option<i64>,
+}
+
+/// Passes each published revision to the watchers of its keys. Clones share the hub.
+///
+/// One lock serializes three things: publishing a revision, marking a lagging watcher as synced, and queueing a
+/// progress notification. It is held only for steps in memory, never during an await. Each stream's queue also has a
+/// lock; a task that needs both takes the hub's lock first.
+#[derive(Clone)]
+pub struct Hub {
+    shared: Arc<Shared>,
+}
+
+struct Shared {
+    sent_events: IntCounter,
+    history: Arc<dyn History>,
+    limits: Limits,
+    state: Mutex<State>,
+}
+
+struct State {
+    revision: i64,
+    /// The synced watchers. All their events up to `revision` are in their queues.
+    index: Index,
+    queues: BTreeMap<u64, Arc<Queue>>,
+    /// The users of the streams that have one.
+    users: BTreeMap<u64, String>,
+    /// Counts the calls of [`Hub::revoke`].
+    revocations: u64,
+    next_stream: u64,
+}
+
+/// The result of a permission check for a new watcher.
+pub(super) struct Permit {
+    pub(super) user: Option<String>,
+    /// The value of [`Hub::revocations`] before the check.
+    pub(super) revocations: u64,
+}
+
+impl Hub {
+    /// Starts at the current revision of the history.
+    pub fn new(history: Arc<dyn History>, limits: Limits) -> Self {
+        let state = State {
+            revision: history.revision(),
+            index: Index::default(),
+            queues: BTreeMap::new(),
+            users: BTreeMap::new(),
+            revocations: 0,
+            next_stream: 0,
+        };
+        let help = "Events sent to watchers.";
+        let sent_events = counter("etcd_debugging_mvcc_events_total", help);
+        let state = Mutex::new(state);
+        Self { shared: Arc::new(Shared { sent_events, history, limits, state }) }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        // A poisoned lock is safe to use: all assertions run before the state is changed.
+        self.shared.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn revision(&self) -> i64 {
+        self.state().revision
+    }
+
+    pub fn counts(&self) -> Counts {
+        let state = self.state();
+        let unsynced = state.queues.values().map(|queue| queue.lagging_count()).sum();
+        Counts { streams: state.queues.len(), synced: state.index.len(), unsynced }
+    }
+
+    pub fn watchers(&self) -> Vec<Watching> {
+        let state = self.state();
+        let synced = state.index.watchers().map(|watcher| Watching { watcher, lags_at: None });
+        let lagging = state.queues.values().flat_map(|queue| queue.lagging_from(0, usize::MAX));
+        let lagging = lagging
+            .map(|lagging| Watching { watcher: lagging.watcher, lags_at: Some(lagging.next) });
+        let mut all: Vec<Watching> = synced.chain(lagging).collect();
+        all.sort_by_key(|watching| watching.watcher.id);
+        all
+    }
+
+    /// Size of the events in all queues. Each queue may exceed its limit by one revision.
+    pub fn queued_bytes(&self) -> usize {
+        self.state().queues.values().map(|queue| queue.bytes()).sum()
+    }
+
+    pub fn history(&self) -> &Arc<dyn History> {
+        &self.shared.history
+    }
+
+    pub(super) fn sent_events(&self) -> &IntCounter {
+        &self.shared.sent_events
+    }
+
+    pub(super) fn limits(&self) -> Limits {
+        self.shared.limits
+    }
+
+    /// Publishes the next applied revision. The applier calls it after the history contains the revision and before
+    /// any client gets a response. It never waits, and its cost depends only on the watchers of the changed keys.
+    pub fn publish(&self, revision: i64, events: &[Event]) {
+        let mut state = self.state();
+        let last = state.revision;
+        assert!(revision == last + 1, "revision {revision} is published after {last}");
+        let foreign = events.iter().map(|event| event.kv.mod_revision).find(|own| *own != revision);
+        assert!(foreign.is_none(), "an event of {foreign:?} is published as one of {revision}");
+        state.revision = revision;
+        for (id, (watcher, events)) in state.index.matches(revision, events) {
+            let delivered = state.queue(id).offer(Delivery { watcher, revision, events });
+            if !delivered {
+                state.index.remove(id);
+            }
+        }
+    }
+
+    /// Jumps to `revision` after a snapshot replaced the state. The revisions in between were never published, so
+    /// synced watchers start to lag and read them from the history (etcd #15271). Watchers that already lag keep their
+    /// next revision (etcd #9281).
+    pub fn reset(&self, revision: i64) {
+        let mut state = self.state();
+        let last = state.revision;
+        assert!(revision >= last, "the state went back from revision {last} to {revision}");
+        state.revision = revision;
+        for synced in state.index.take() {
+            let next = synced.from.max(last + 1);
+            state.resume(synced.watcher, next);
+        }
+    }
+
+    /// Cancels the watchers for whose user and keys `check` fails. The applier calls this after a change of
+    /// permissions, and before it publishes a later revision.
+    pub fn revoke(&self, check: impl Fn(Option<&str>, &KeyRange) -> Result<(), Error>) {
+        let mut state = self.state();
+        state.revocations += 1;
+        let lagging = state.queues.values().flat_map(|queue| queue.lagging_from(0, usize::MAX));
+        let all = state.index.watchers().chain(lagging.map(|lagging| lagging.watcher));
+        let refused = all.filter_map(|watcher| {
+            let user = state.users.get(&watcher.id.stream).map(String::as_str);
+            Some((watcher.id, check(user, &watcher.interest.range).err()?))
+        });
+        for (id, reason) in refused.collect::<Vec<_>>() {
+            state.index.remove(id);
+            state.queue(id).unlag(id.watch);
+            state.queue(id).revoke(id.watch, state.revision, reason);
+        }
+    }
+
+    pub(super) fn revocations(&self) -> u64 {
+        self.state().revocations
+    }
+
+    pub fn subscribe(&self) -> Subscription {
+        let mut state = self.state();
+        let stream = state.next_stream;
+        state.next_stream += 1;
+        let queue = Arc::new(Queue::new(self.shared.limits.queue_bytes_max));
+        state.queues.insert(stream, Arc::clone(&queue));
+        Subscription::new(self.clone(), stream, queue)
+    }
+
+    pub(super) fn unsubscribe(&self, stream: u64, watch_ids: impl Iterator<Item = i64>) {
+        let mut state = self.state();
+        state.queues.remove(&stream);
+        state.users.remove(&stream);
+        for watch in watch_ids {
+            state.index.remove(WatcherId { stream, watch });
+        }
+    }
+
+    /// Registers a watcher. Its `created` response is queued before any of its events. Fails if permissions have
+    /// changed since `permit` was given, because [`Self::revoke`] did not see the watcher then.
+    pub(super) fn start(&self, watcher: Arc<Watcher>, permit: Option<Permit>) -> Result<(), Error> {
+        let mut state = self.state();
+        if let Some(Permit { user, revocations }) = permit {
+            if revocations != state.revocations {
+                return Err(Error::AuthOldRevision);
+            }
+            state.users.extend(user.map(|user| (watcher.id.stream, user)));
+        }
+        let (revision, watch_id) = (state.revision, watcher.id.watch);
+        state.queue(watcher.id).push(Output::Created { watch_id, revision });
+        let start = watcher.interest.start_revision;
+        state.resume(watcher, if start == 0 { revision + 1 } else { start });
+        Ok(())
+    }
+
+    /// Cancels a watcher. Its `canceled` response is queued after all its other messages.
+    pub(super) fn cancel(&self, id: WatcherId) {
+        let mut state = self.state();
+        if state.queue(id).take_revoked(id.watch).is_some() {
+            return;
+        }
+        let revision = state.revision;
+        state.index.remove(id);
+        state.queue(id).unlag(id.watch);
+        state.queue(id).push(Output::Canceled { watch_id: id.watch, revision });
+    }
+
+    /// Queues a progress notification for `watch_id`, or for the whole stream if that is [`NO_WATCHER`]. `latest_start`
+    /// is the highest start revision of the watchers concerned. The notification is queued after the events that it
+    /// covers (etcd #15220).
+    pub(super) fn promise(&self, queue: &Queue, watch_id: i64, latest_start: i64) -> Promise {
+        let state = self.state();
+        let revision = state.revision;
+        let lags = match watch_id {
+            NO_WATCHER => queue.lagging_count() > 0,
+            watch_id => queue.is_lagging(watch_id),
+        };
+        if lags {
+            return Promise::Later;
+        }
+        if latest_start > revision || queue.is_revoked(watch_id) {
+            return Promise::Never;
+        }
+        queue.push(Output::Progress { watch_id, revision });
+        Promise::Given
+    }
+
+    /// Queues past events for lagging watchers, and marks the watchers that have caught up as synced. Both happen under
+    /// the hub's lock, so that a watcher cannot miss a revision that is published in between (etcd #17529).
+    pub(super) fn hand_over(&self, caught_up: Vec<(Lagging, Option<Delivery>)>) {
+        let mut state = self.state();
+        for (lagging, delivery) in caught_up {
+            let queue = Arc::clone(state.queue(lagging.watcher.id));
+            if queue.is_revoked(lagging.watcher.id.watch) {
+                continue;
+            }
+            let known = queue.unlag(lagging.watcher.id.watch);
+            assert!(
+                known.is_some(),
+                "watcher {:?} got past events but is not lagging",
+                lagging.watcher.id
+            );
+            if let Some(delivery) = delivery {
+                queue.push_past(delivery);
+            }
+            state.resume(lagging.watcher, lagging.next);
+        }
+    }
+}
+
+/// The result of a progress request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Promise {
+    Given,
+    /// A watcher lags, so the notification must wait.
+    Later,
+    /// A watcher has lost its permission, or starts at a future revision. etcd does not answer in the latter case.
+    Never,
+}
+
+impl State {
+    fn queue(&self, id: WatcherId) -> &Arc<Queue> {
+        self.queues.get(&id.stream).expect("a stream is known as long as it has watchers")
+    }
+
+    /// Resumes a watcher at revision `next`: as synced if `next` is not published yet, otherwise as lagging.
+    fn resume(&mut self, watcher: Arc<Watcher>, next: i64) {
+        if next > self.revision {
+            self.index.insert(Synced { watcher, from: next });
+        } else {
+            self.queue(watcher.id).lag(watcher, next);
+        }
+    }
+}

@@ -1,0 +1,269 @@
+//! Serves one client stream: passes messages between the client and its [`Subscription`].
+//!
+//! One task serves a stream. The subscription makes all decisions, and this module does all the waiting.
+
+use std::future::pending;
+use std::pin::pin;
+
+use bytes::Bytes;
+use detcd_api::Error;
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
+use detcd_machine::Revision;
+use detcd_runtime::Runtime;
+use detcd_runtime::stop::Stop;
+use futures_util::future::BoxFuture;
+use futures_util::{Stream, StreamExt};
+use tokio::sync::mpsc;
+use tonic::metadata::MetadataMap;
+use tonic::{Code, Status};
+
+use super::catch_up::Reading;
+use super::history::{Batch, HistoryError};
+use super::hub::Permit;
+use super::queue::Output;
+use super::range::KeyRange;
+use super::response::{Previous, fragments, previous_needed, response};
+use super::response_stream::Group;
+use super::service::WatchService;
+use super::subscription::Subscription;
+use super::watcher::Interest;
+
+/// The task stops reading requests while this many control messages (those without events) are queued.
+const CONTROL_COUNT_MAX: usize = 16;
+
+/// Maximum number of queued messages that are sent as one group.
+const GROUP_MESSAGES_MAX: usize = 128;
+/// A group takes no further message once it has this size.
+const GROUP_BYTES_MAX: usize = 64 << 10;
+
+/// How often the permission for a new watcher is checked if permissions keep changing meanwhile.
+const CHECKS_MAX: usize = 8;
+
+/// Serves one Watch stream: passes requests to its `Subscription` and sends the responses.
+pub(super) struct Session<R> {
+    service: WatchService<R>,
+    metadata: MetadataMap,
+    subscription: Subscription,
+}
+
+type Responses = mpsc::Sender<Group>;
+
+/// A completed read of the history.
+type Read = (Reading, Result<Batch, HistoryError>);
+
+impl<R: Runtime> Session<R> {
+    pub(super) fn new(service: WatchService<R>, metadata: MetadataMap) -> Self {
+        let subscription = service.hub.subscribe();
+        Self { service, metadata, subscription }
+    }
+
+    /// Serves the stream until the client disconnects, an error occurs or the member stops. If the client requires a
+    /// leader, the stream also ends when the leader is lost. A client may end its request stream and still receive
+    /// responses.
+    pub(super) async fn run(
+        &mut self,
+        requests: &mut (impl Stream<Item = Result<WatchRequest, Status>> + Send + Unpin),
+        responses: &Responses,
+    ) -> Result<(), Status> {
+        let stop = self.service.stop.clone();
+        let mut ends = pin!(ends(responses, &stop, self.leader_lost()));
+        let mut reading: Option<BoxFuture<'static, Read>> = None;
+        let mut tick: Option<BoxFuture<'static, ()>> = None;
+        let mut requests_open = true;
+        loop {
+            if reading.is_none() {
+                reading = self.subscription.next_reading().map(|next| self.read(next));
+            }
+            if tick.is_none() && self.subscription.wants_ticks() {
+                tick = Some(Box::pin(R::sleep(self.service.options.interval::<R>())));
+            }
+            let accepts = requests_open && self.subscription.control_count() < CONTROL_COUNT_MAX;
+            let sends = !self.subscription.is_quiet();
+            // Branches are polled in order. The busiest come last, so that they do not starve the others.
+            tokio::select! {
+                biased;
+                end = &mut ends => return end,
+                () = finished(&mut tick) => {
+                    tick = None;
+                    self.subscription.tick();
+                }
+                request = requests.next(), if accepts => match request {
+                    Some(request) => self.accept(request.map_err(broken)?).await,
+                    None => requests_open = false,
+                },
+                (done, read) = finished(&mut reading) => {
+                    reading = None;
+                    self.feed(done, read)?;
+                }
+                permit = responses.reserve(), if sends => {
+                    let Ok(permit) = permit else { return Ok(()) };
+                    let group = self.next_group().await?;
+                    permit.send(Ok(group));
+                }
+                () = self.subscription.changed() => {}
+            }
+        }
+    }
+
+    fn leader_lost(&self) -> BoxFuture<'static, ()> {
+        match requires_leader(&self.metadata) {
+            true => self.service.member.leader_lost(),
+            false => Box::pin(pending()),
+        }
+    }
+
+    async fn accept(&mut self, request: WatchRequest) {
+        match request.request_union {
+            Some(RequestUnion::CreateRequest(request)) => {
+                if let Err(reason) = self.create(&request).await {
+                    self.subscription.refuse(reason);
+                }
+            }
+            Some(RequestUnion::CancelRequest(request)) => {
+                self.subscription.cancel(request.watch_id);
+            }
+            Some(RequestUnion::ProgressRequest(_)) => self.subscription.request_progress(),
+            // Unknown request types are ignored, as in etcd.
+            None => {}
+        }
+    }
+
+    /// Creates a watcher, or returns the reason for refusing it. The checks have the same order as in etcd.
+    async fn create(&mut self, request: &WatchCreateRequest) -> Result<(), String> {
+        if request.start_revision < 0 {
+            return Err(Error::Compacted.to_string());
+        }
+        for _ in 0..CHECKS_MAX {
+            let permit = self.permit(request).await.map_err(Error::with_code_in_text)?;
+            let range = KeyRange::from_wire(&request.key, &request.range_end)
+                .ok_or_else(|| Error::EmptyWatcherRange.to_string())?;
+            let interest = Interest::new(request, range);
+            match self.subscription.create_with(request.watch_id, interest, Some(permit)) {
+                Err(Error::AuthOldRevision) => {}
+                created => return created.map(|_| ()).map_err(|error| error.to_string()),
+            }
+        }
+        Err(Error::AuthOldRevision.with_code_in_text())
+    }
+
+    async fn permit(&self, request: &WatchCreateRequest) -> Result<Permit, Error> {
+        let key = match request.key.is_empty() {
+            true => Bytes::from_static(&[0]),
+            false => request.key.clone(),
+        };
+        let revocations = self.service.hub.revocations();
+        let user = self.service.member.user(&self.metadata).await;
+        self.service.member.permits(&self.metadata, key, request.range_end.clone()).await?;
+        Ok(Permit { user, revocations })
+    }
+
+    fn read(&self, reading: Reading) -> BoxFuture<'static, Read> {
+        let hub = &self.service.hub;
+        let limits = hub.limits();
+        let read = hub.history().events(
+            reading.from,
+            reading.to,
+            limits.batch_revisions_max,
+            limits.batch_bytes_max,
+        );
+        Box::pin(async move { (reading, read.await) })
+    }
+
+    fn feed(&mut self, reading: Reading, read: Result<Batch, HistoryError>) -> Result<(), Status> {
+        match read {
+            Ok(batch) => self.subscription.feed(reading, batch),
+            Err(HistoryError::Compacted { compact_revision }) => {
+                self.subscription.feed_compacted(reading, compact_revision);
+            }
+            Err(HistoryError::Stopped) => return Err(Error::Stopped.into()),
+        }
+        Ok(())
+    }
+
+    /// Takes the next messages from the queue, and converts them to responses.
+    async fn next_group(&mut self) -> Group {
+        // Counting first ensures that the header's term is not older than any message of the group.
+        let count = self.subscription.queue.len().min(GROUP_MESSAGES_MAX);
+        let header = self.service.member.header();
+        let mut group: Vec<WatchResponse> = Vec::with_capacity(count);
+        let (mut bytes, mut events) = (0, 0);
+        for _ in 0..count {
+            let Some(output) = self.subscription.pop() else { break };
+            bytes += output.bytes();
+            let (needed, fragmented) = match &output {
+                Output::Events(delivery) => (
+                    previous_needed(delivery, || self.service.hub.history().compact_revision()),
+                    delivery.watcher.interest.fragment,
+                ),
+                _ => (Vec::new(), false),
+            };
+            let previous = self.previous(needed).await?;
+            bytes += previous.values().map(|kv| kv.key.len() + kv.value.len()).sum::<usize>();
+            let revoked = self.subscription.end_revoked(&output);
+            let mut response = response(header, output, &previous);
+            if let Some(reason) = revoked {
+                response.cancel_reason = reason.with_code_in_text();
+            }
+            events += response.events.len() as u64;
+            if fragmented {
+                group.extend(fragments(response, self.service.member.fragment_bytes_max()));
+            } else {
+                group.push(response);
+            }
+            if bytes >= GROUP_BYTES_MAX {
+                break;
+            }
+        }
+        self.service.hub.sent_events().inc_by(events);
+        Ok(group)
+    }
+
+    async fn previous(&self, needed: Vec<Revision>) -> Result<Previous, Status> {
+        if needed.is_empty() {
+            return Ok(Previous::new());
+        }
+        match self.service.hub.history().previous(needed).await {
+            Ok(previous) => Ok(previous),
+            // A compaction has removed previous values, so the events are sent without them (G46).
+            Err(HistoryError::Compacted { .. }) => Ok(Previous::new()),
+            Err(HistoryError::Stopped) => Err(Error::Stopped.into()),
+        }
+    }
+}
+
+/// Whether the client wants its stream to end when there is no leader (G52).
+pub(super) fn requires_leader(metadata: &MetadataMap) -> bool {
+    metadata.get("hasleader").is_some_and(|value| value == "true")
+}
+
+/// Waits until the client disconnects, the member stops or the leader is lost.
+async fn ends(
+    responses: &Responses,
+    stop: &Stop,
+    leader_lost: BoxFuture<'static, ()>,
+) -> Result<(), Status> {
+    tokio::select! {
+        biased;
+        () = responses.closed() => Ok(()),
+        () = stop.stopped() => Err(Error::Stopped.into()),
+        () = leader_lost => Err(Error::NoLeader.into()),
+    }
+}
+
+/// Converts an error of the request stream to the final status of the watch stream.
+fn broken(status: Status) -> Status {
+    match status.code() {
+        Code::Cancelled => Error::WatchCanceled.into(),
+        _ => status,
+    }
+}
+
+/// Waits for the future, or forever if there is none. The caller must then set it to `None`, because a completed future
+/// must not be polled again.
+async fn finished<T>(future: &mut Option<BoxFuture<'static, T>>) -> T {
+    match future {
+        Some(future) => future.await,
+        None => pending().await,
+    }
+}
