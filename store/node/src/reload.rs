@@ -20,7 +20,7 @@ impl<R: Runtime> Reloader<R> {
     pub async fn reload(&self, new: &Config) -> Result<(), Vec<String>> {
         let (config, credentials) = self.prepare(new).await?;
         self.credentials.replace(&credentials);
-        self.replica.set_config(config);
+        self.replica.settings().replace(config);
         Ok(())
     }
 

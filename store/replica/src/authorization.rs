@@ -9,7 +9,7 @@ use detcd_machine::{Auth, AuthRejection, Machine, Rejection, Requester};
 use detcd_runtime::Runtime;
 use futures_util::FutureExt;
 
-use super::Replica;
+use crate::Replica;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("invalid auth token")]
@@ -49,7 +49,9 @@ impl<R: Runtime> Replica<R> {
                 Owner::Nobody => return Err(InvalidToken),
                 Owner::KnownAt(index) => {
                     let applied = self.inner.state.applied(index).map(Ok);
-                    Box::pin(self.bounded(applied)).await.map_err(|_| InvalidToken)?;
+                    Box::pin(self.inner.leadership.bounded(applied))
+                        .await
+                        .map_err(|_| InvalidToken)?;
                 }
             }
         }

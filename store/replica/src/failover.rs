@@ -5,26 +5,33 @@
 //! pre-vote. Safety does not depend on leader leases: every read is confirmed by a quorum.
 
 use std::io::ErrorKind;
+use std::sync::Arc;
 use std::time::Duration;
 
-use detcd_raft::peers::Purpose;
+use detcd_raft::peers::{Peers, Purpose};
 use detcd_runtime::Runtime;
 use openraft::raft::TransferLeaderRequest;
 use openraft_rt::WatchReceiver;
 
-use super::Replica;
+use crate::leadership::Leadership;
 
 /// A dying process closes its sockets one by one, so its port may still be open at the first probe.
 const PROBES: usize = 4;
 const PROBE_PAUSE: Duration = Duration::from_millis(5);
 
-impl<R: Runtime> Replica<R> {
+pub(crate) struct Failover<R: Runtime> {
+    pub(crate) leadership: Arc<Leadership<R>>,
+    pub(crate) peers: Peers<R>,
+}
+
+impl<R: Runtime> Failover<R> {
     /// Runs until the member stops.
-    pub async fn replace_dead_leaders(&self) {
+    pub(crate) async fn run(&self) {
         loop {
-            self.inner.leader_contact.stream_ended().await;
-            if let Some(leader) = self.leader().filter(|leader| *leader != self.member_id()) {
-                R::select2(self.leads_no_more(leader), self.replace_if_dead(leader)).await;
+            self.leadership.contact.stream_ended().await;
+            if let Some(leader) = self.leadership.remote_leader() {
+                R::select2(self.leadership.until_replaced(leader), self.replace_if_dead(leader))
+                    .await;
             }
         }
     }
@@ -32,19 +39,19 @@ impl<R: Runtime> Replica<R> {
     /// Whether this member has ended the lease of a leader that is still sending. openraft does not renew such a lease
     /// within the term, so the caller must refuse pre-votes in its place.
     pub(crate) fn suspected_leader_is_alive(&self) -> bool {
-        let lease = Duration::from_millis(self.inner.raft.config().election_timeout_max);
-        let contact = &self.inner.leader_contact;
+        let lease = Duration::from_millis(self.leadership.raft.config().election_timeout_max);
+        let contact = &self.leadership.contact;
         contact.is_suspicion_refuted() && contact.is_heard_within(lease)
     }
 
     async fn replace_if_dead(&self, leader: u64) {
-        let raft = &self.inner.raft;
+        let raft = &self.leadership.raft;
         let metrics = raft.server_metrics().borrow_watched().clone();
         if metrics.current_leader != Some(leader) || !self.refuses_connections(leader).await {
             return;
         }
         tracing::debug!(leader = format!("{leader:x}"), "the leader refuses connections");
-        self.inner.leader_contact.suspect(metrics.vote.leader_id.term);
+        self.leadership.contact.suspect(metrics.vote.leader_id.term);
         // openraft has no call to end a leader lease. But it ends the lease when it learns of a leadership transfer,
         // and does nothing more unless this member is the target.
         let transfer = TransferLeaderRequest::new(metrics.vote, leader, None);
@@ -59,15 +66,18 @@ impl<R: Runtime> Replica<R> {
             .voter_ids()
             .filter(|id| *id != leader && *id < metrics.id)
             .count();
-        R::sleep(Duration::from_millis(earlier as u64 * self.config().heartbeat_interval_ms)).await;
+        R::sleep(Duration::from_millis(
+            earlier as u64 * self.leadership.config().heartbeat_interval_ms,
+        ))
+        .await;
         // Triggering fails only if Raft has stopped.
         _ = raft.trigger().elect(true).await;
     }
 
     async fn refuses_connections(&self, member: u64) -> bool {
-        let Some(node) = self.node(member) else { return false };
+        let Some(node) = self.leadership.node(member) else { return false };
         for _ in 0..PROBES {
-            let connected = self.inner.peers.client(member, &node, Purpose::Control).await;
+            let connected = self.peers.client(member, &node, Purpose::Control).await;
             if connected.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused) {
                 return true;
             }

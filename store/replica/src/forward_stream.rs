@@ -5,25 +5,21 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
+use detcd_api::peer::peer_client::PeerClient;
 use detcd_api::peer::{ForwardReply, ForwardRequest};
 use detcd_machine::{Command, DeleteRange, Txn, TxnOp};
-use detcd_raft::peers::Purpose;
 use detcd_runtime::Runtime;
+use detcd_transport::Channel;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-use super::Replica;
-
 /// Maximum number of commands that wait to be sent.
 const QUEUED_MAX: usize = 1024;
 /// A larger command gets its own call, so that it does not delay the commands after it.
 const COMMAND_BYTES_MAX: usize = 32 << 10;
-/// The pause before a stream to the same leader is opened again.
-const REOPEN_PAUSE: Duration = Duration::from_secs(1);
 
 /// Whether a command is small and returns no range of keys. A large reply would delay all later replies on the stream.
 /// A transaction that reads many single keys with large values can still cause such a delay.
@@ -52,7 +48,6 @@ fn txn_returns_range(txn: &Txn) -> bool {
 #[derive(Default)]
 pub(super) struct ForwardStream {
     open: Mutex<Option<Open>>,
-    /// Notified when a command finds no open stream.
     wanted: Notify,
 }
 
@@ -74,6 +69,31 @@ pub(super) struct Sent {
 }
 
 impl ForwardStream {
+    /// Waits until a command has found no open stream.
+    pub(super) async fn wanted(&self) {
+        self.wanted.notified().await;
+    }
+
+    /// Opens the stream, and returns when it has ended.
+    pub(super) async fn run<R: Runtime>(&self, leader: u64, mut client: PeerClient<Channel>) {
+        let (requests, queued) = mpsc::channel(QUEUED_MAX);
+        let waiting: Waiting = Arc::new(Mutex::new(Some(BTreeMap::new())));
+        let awaited = Arc::clone(&waiting);
+        // A command is not sent if its client has given up while it was queued.
+        let queued = ReceiverStream::new(queued).filter(move |request: &ForwardRequest| {
+            lock(&awaited).as_ref().is_some_and(|awaited| awaited.contains_key(&request.id))
+        });
+        let Ok(replies) = client.forward_many(queued).await else { return };
+        let open = Open { leader, requests, waiting: Arc::clone(&waiting), last_id: 0 };
+        *lock(&self.open) = Some(open);
+        // The task outlives a leader change, because the former leader still answers the commands that it has received.
+        _ = R::spawn(deliver(replies.into_inner(), waiting)).await;
+    }
+
+    pub(super) fn close(&self) {
+        *lock(&self.open) = None;
+    }
+
     /// Queues the request. `None` means that the stream will never send it.
     pub(super) fn try_send(&self, request: &ForwardRequest) -> Option<Sent> {
         let mut open = lock(&self.open);
@@ -100,41 +120,6 @@ impl Sent {
 impl Drop for Sent {
     fn drop(&mut self) {
         take(&self.waiting, self.id);
-    }
-}
-
-impl<R: Runtime> Replica<R> {
-    /// Opens a stream to the current leader whenever commands need one. Runs until the member stops.
-    pub async fn keep_forward_stream(&self) {
-        let stream = &self.inner.forward_stream;
-        loop {
-            stream.wanted.notified().await;
-            let Some(leader) = self.leader().filter(|leader| *leader != self.member_id()) else {
-                continue;
-            };
-            let forwarding = async {
-                self.run_forward_stream(leader).await;
-                R::sleep(REOPEN_PAUSE).await;
-            };
-            R::select2(self.leads_no_more(leader), forwarding).await;
-            *lock(&stream.open) = None;
-        }
-    }
-
-    async fn run_forward_stream(&self, leader: u64) {
-        let Ok(mut client) = self.leader_client(leader, Purpose::Forward).await else { return };
-        let (requests, queued) = mpsc::channel(QUEUED_MAX);
-        let waiting: Waiting = Arc::new(Mutex::new(Some(BTreeMap::new())));
-        let awaited = Arc::clone(&waiting);
-        // A command is not sent if its client has given up while it was queued.
-        let queued = ReceiverStream::new(queued).filter(move |request: &ForwardRequest| {
-            lock(&awaited).as_ref().is_some_and(|awaited| awaited.contains_key(&request.id))
-        });
-        let Ok(replies) = client.forward_many(queued).await else { return };
-        let open = Open { leader, requests, waiting: Arc::clone(&waiting), last_id: 0 };
-        *lock(&self.inner.forward_stream.open) = Some(open);
-        // The task outlives a leader change, because the former leader still answers the commands that it has received.
-        _ = R::spawn(deliver(replies.into_inner(), waiting)).await;
     }
 }
 

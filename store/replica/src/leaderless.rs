@@ -8,49 +8,47 @@ use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use openraft_rt::{AsyncRuntime, Instant};
 
-use super::Replica;
+use crate::leadership::Leadership;
 
 /// Streams that require a leader are closed after this many election timeouts without one.
 const PATIENCE: u32 = 3;
 
 /// Number of leader checks per election timeout.
-const LOOKS: u32 = 4;
+const CHECKS: u32 = 4;
 
 /// Holds the signal that closes the client streams that require a leader. A signal fires only once, so it is replaced
 /// when there is a leader again.
 #[derive(Debug, Default)]
 pub(super) struct Leaderless {
-    told: Mutex<Stop>,
+    signal: Mutex<Stop>,
 }
 
 impl Leaderless {
     fn signal(&self) -> Stop {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.signal.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     fn renew(&self) {
-        *self.told.lock().unwrap_or_else(PoisonError::into_inner) = Stop::default();
+        *self.signal.lock().unwrap_or_else(PoisonError::into_inner) = Stop::default();
     }
-}
 
-impl<R: Runtime> Replica<R> {
     /// Returns when there has been no leader for three election timeouts.
-    pub async fn wait_until_leaderless(&self) {
-        self.inner.leaderless.signal().stopped().await;
+    pub(crate) async fn wait(&self) {
+        self.signal().stopped().await;
     }
 
-    /// Checks periodically whether there is a leader. Wakes the callers of `wait_until_leaderless` after `PATIENCE`
+    /// Checks periodically whether there is a leader. Wakes the callers of `wait` after `PATIENCE`
     /// election timeouts without one.
-    pub async fn watch_leadership(&self) {
-        let timeout = self.config().election_timeout();
+    pub(crate) async fn run<R: Runtime>(&self, leadership: &Leadership<R>) {
+        let timeout = leadership.config().election_timeout();
         let mut led_at = <R as AsyncRuntime>::Instant::now();
         loop {
-            R::sleep(timeout / LOOKS).await;
-            let signal = self.inner.leaderless.signal();
-            if self.present_leader().is_some() {
+            R::sleep(timeout / CHECKS).await;
+            let signal = self.signal();
+            if leadership.present_leader().is_some() {
                 led_at = Instant::now();
                 if signal.is_stopped() {
-                    self.inner.leaderless.renew();
+                    self.renew();
                 }
             } else if led_at.elapsed() >= PATIENCE * timeout {
                 signal.stop();

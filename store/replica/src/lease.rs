@@ -3,19 +3,19 @@
 use detcd_lease::TimeToLive;
 use detcd_runtime::Runtime;
 
-use super::ask_leader::{Leader, Twice};
-use super::{Replica, Unavailable};
+use crate::leadership::{Idempotent, Leader};
+use crate::{Replica, Unavailable};
 
 impl<R: Runtime> Replica<R> {
     /// Renews a lease and returns its TTL in seconds. `None` means that the lease does not exist (G56).
     pub async fn renew_lease(&self, id: i64) -> Result<Option<i64>, Unavailable> {
-        let asking = self.ask_leader(Twice::Harmless, |leader| async move {
+        let asking = self.inner.leadership.ask_leader(Idempotent::Yes, |leader| async move {
             match leader {
                 Leader::This => self.inner.lessor.renew(id).await,
-                Leader::Other(leader) => Box::pin(self.remote_renew(leader, id)).await,
+                Leader::Other(leader) => Box::pin(self.inner.forwarder.renew(leader, id)).await,
             }
         });
-        self.bounded(asking).await
+        self.inner.leadership.bounded(asking).await
     }
 
     /// Returns the remaining time of a lease. `None` means that the lease does not exist (G57).
@@ -24,13 +24,13 @@ impl<R: Runtime> Replica<R> {
         id: i64,
         keys: bool,
     ) -> Result<Option<TimeToLive>, Unavailable> {
-        let asking = self.ask_leader(Twice::Harmless, |leader| async move {
+        let asking = self.inner.leadership.ask_leader(Idempotent::Yes, |leader| async move {
             match leader {
                 Leader::This => self.inner.lessor.time_to_live(id, keys).await,
-                Leader::Other(leader) => self.remote_time_to_live(leader, id, keys).await,
+                Leader::Other(leader) => self.inner.forwarder.time_to_live(leader, id, keys).await,
             }
         });
-        self.bounded(asking).await
+        self.inner.leadership.bounded(asking).await
     }
 
     /// The ids of all leases in this member's applied state (G58). On the leader, they are sorted by expiry.

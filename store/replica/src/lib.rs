@@ -1,19 +1,19 @@
-//! Executes client requests on any member: proposals, reads and requests for information about the cluster.
+//! Executes client requests on any member, and serves the calls of other members.
 //!
-//! Leader-only requests are forwarded to the leader. The gRPC messages and error texts for clients belong to `api`, not
-//! here.
+//! [`Replica`] is the entry point. It hands each request to the part that owns it: `proposals`, `reads`, or the
+//! `forwarder` for other leader-only requests. `leadership` tells these parts where the leader is. The gRPC messages
+//! and error texts for clients belong to `detcd-server`.
 
 mod applied_membership;
-mod ask_leader;
 mod authorization;
 pub mod compactor;
-mod contact;
 pub mod corruption;
 mod failover;
-mod forward;
 mod forward_stream;
-mod hashes;
+mod forwarder;
+mod kv;
 mod leaderless;
+mod leadership;
 mod lease;
 mod lineage;
 mod maintenance;
@@ -23,13 +23,12 @@ mod move_leader;
 pub mod peer;
 mod probes;
 mod progress;
+mod proposals;
 mod quota;
-mod read;
-mod read_rounds;
+mod reads;
 mod settings;
 mod versions;
 mod watch;
-mod write;
 
 use std::fmt;
 use std::sync::Arc;
@@ -40,31 +39,35 @@ use detcd_auth::{LocalTokens, Tokens};
 use detcd_config::Config;
 use detcd_lease::Lessor;
 use detcd_membership::reconfigure::Reconfigurer;
-use detcd_raft::leader_ops::{LeaderError, LeaderOps};
+use detcd_raft::observer::Observer;
 use detcd_raft::peers::Peers;
-use detcd_raft::read_batching::Readers;
-use detcd_raft::{LeaderContact, MemberNode, PeerMeters, Raft, leader_of};
+use detcd_raft::{LeaderContact, PeerMeters, Raft};
 use detcd_runtime::Runtime;
+use detcd_runtime::tasks::Tasks;
 use detcd_state::State;
-use futures_util::FutureExt;
 use openraft_rt::WatchReceiver;
 use tokio::sync::Semaphore;
 
 use self::applied_membership::AppliedMembership;
-use self::forward_stream::ForwardStream;
+use self::failover::Failover;
+use self::forwarder::Forwarder;
 use self::leaderless::Leaderless;
+use self::leadership::Leadership;
 use self::meter::ReplicaMeter;
-use self::settings::Settings;
+use self::probes::Prober;
+use self::proposals::Proposals;
+use self::reads::Reads;
 
-pub use self::authorization::InvalidToken;
-pub(crate) use self::hashes::PeerHash;
-pub use self::membership::{Member, MembershipError};
-pub use self::move_leader::MoveError;
-pub use self::progress::MemberProgress;
-pub use self::read::RangeError;
 pub use detcd_data_dir::snapshot_file::{Piece, SnapshotFile};
 pub use detcd_raft::Unavailable;
 pub use detcd_state::{Answer, RangeAnswer};
+
+pub use self::authorization::InvalidToken;
+pub use self::kv::RangeError;
+pub use self::membership::{Member, MembershipError};
+pub use self::move_leader::MoveError;
+pub use self::progress::{MemberProgress, cluster_progress};
+pub use self::settings::Settings;
 
 /// A handle to this member for the client API. All clones refer to the same member.
 pub struct Replica<R: Runtime> {
@@ -72,25 +75,20 @@ pub struct Replica<R: Runtime> {
 }
 
 struct Inner<R: Runtime> {
-    raft: Raft<R>,
-    local: LeaderOps<R>,
+    leadership: Arc<Leadership<R>>,
+    proposals: Proposals<R>,
+    reads: Arc<Reads<R>>,
+    forwarder: Arc<Forwarder<R>>,
+    failover: Arc<Failover<R>>,
+    prober: Arc<Prober<R>>,
+    leaderless: Leaderless,
     lessor: Lessor<R>,
+    reconfigurer: Reconfigurer<R>,
     peers: Peers<R>,
     state: Arc<State<R>>,
     tokens: Tokens<R>,
     local_tokens: LocalTokens<R>,
-    member_id: u64,
-    cluster_id: u64,
-    settings: Settings,
-    reconfigurer: Reconfigurer<R>,
-    leader_contact: LeaderContact<R>,
-    leaderless: Leaderless,
-    forward_stream: ForwardStream,
-    /// Readers on a follower that wait for the leader's read index.
-    readers: Arc<Readers<Result<u64, LeaderError>>>,
     membership: AppliedMembership,
-    leader_changes: AtomicU64,
-    meter: ReplicaMeter,
     /// Limits how many snapshot files are sent at the same time.
     snapshots: Arc<Semaphore>,
 }
@@ -103,7 +101,7 @@ impl<R: Runtime> Clone for Replica<R> {
 
 impl<R: Runtime> fmt::Debug for Replica<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Replica").field("member_id", &self.inner.member_id).finish_non_exhaustive()
+        f.debug_struct("Replica").field("member_id", &self.member_id()).finish_non_exhaustive()
     }
 }
 
@@ -143,31 +141,76 @@ impl<R: Runtime> Replica<R> {
         config: Config,
     ) -> Self {
         let (cluster_id, member_id) = ids;
-        let local = lessor.local().clone();
+        assert_eq!(cluster_id, peers.cluster_id(), "the peers belong to this member's cluster");
+        let (local, meter) = (lessor.local().clone(), ReplicaMeter::default());
         let reconfigurer =
             Reconfigurer::new(raft.clone(), local.clone(), peers.clone(), state.clone(), &config);
+        let (settings, contact) = (Settings::new(config), LeaderContact::default());
+        let changes = AtomicU64::default();
+        let leadership = Arc::new(Leadership { raft, member_id, settings, contact, changes });
+        let forwarder = Arc::new(Forwarder::new(leadership.clone(), peers.clone()));
         let inner = Inner {
-            raft,
-            local,
+            proposals: Proposals {
+                leadership: leadership.clone(),
+                local: local.clone(),
+                forwarder: forwarder.clone(),
+                state: state.clone(),
+                meter: meter.clone(),
+            },
+            reads: Arc::new(Reads {
+                leadership: leadership.clone(),
+                local,
+                forwarder: forwarder.clone(),
+                state: state.clone(),
+                meter,
+                readers: Arc::default(),
+            }),
+            failover: Arc::new(Failover { leadership: leadership.clone(), peers: peers.clone() }),
+            prober: Arc::new(Prober { leadership: leadership.clone(), peers: peers.clone() }),
+            leadership,
+            forwarder,
             lessor,
+            reconfigurer,
             peers,
             state,
             tokens,
             local_tokens: LocalTokens::default(),
-            member_id,
-            cluster_id,
-            settings: Settings::new(config),
-            reconfigurer,
-            leader_contact: LeaderContact::default(),
-            forward_stream: ForwardStream::default(),
             leaderless: Leaderless::default(),
-            readers: Arc::default(),
             membership: AppliedMembership::default(),
-            leader_changes: AtomicU64::default(),
-            meter: ReplicaMeter::default(),
             snapshots: Arc::new(Semaphore::new(maintenance::STREAMS_MAX)),
         };
         Self { inner: Arc::new(inner) }
+    }
+
+    /// Starts the tasks that requests need. They run until the member stops.
+    pub fn spawn_replication(&self, tasks: &Tasks<R>, observer: Arc<dyn Observer>) {
+        let replica = self.clone();
+        tasks.until_stop(async move { lineage::found(&replica).await });
+        let prober = self.inner.prober.clone();
+        tasks.until_stop(async move { prober.run().await });
+        let inner = self.inner.clone();
+        tasks.until_stop(async move { inner.leaderless.run(&inner.leadership).await });
+        let failover = self.inner.failover.clone();
+        tasks.until_stop(async move { failover.run().await });
+        let forwarder = self.inner.forwarder.clone();
+        tasks.until_stop(async move { forwarder.keep_stream().await });
+        tasks.until_stop(self.inner.reads.clone().serve_rounds(observer));
+    }
+
+    /// Starts the tasks that watch the quota and the leader's timers.
+    pub fn spawn_monitors(&self, tasks: &Tasks<R>) {
+        let replica = self.clone();
+        tasks.until_stop(async move { replica.clear_no_space_alarm().await });
+        let replica = self.clone();
+        tasks.until_stop(async move { meter::count_late_heartbeats(&replica).await });
+    }
+
+    pub fn settings(&self) -> &Settings {
+        &self.inner.leadership.settings
+    }
+
+    pub fn config(&self) -> Arc<Config> {
+        self.settings().current()
     }
 
     pub fn reconfigurer(&self) -> &Reconfigurer<R> {
@@ -175,7 +218,7 @@ impl<R: Runtime> Replica<R> {
     }
 
     pub fn meter(&self) -> &ReplicaMeter {
-        &self.inner.meter
+        &self.inner.proposals.meter
     }
 
     pub fn peers(&self) -> &Peers<R> {
@@ -191,16 +234,16 @@ impl<R: Runtime> Replica<R> {
     }
 
     pub fn heartbeat(&self) -> Duration {
-        Duration::from_millis(self.config().heartbeat_interval_ms)
+        self.inner.leadership.heartbeat()
     }
 
     pub fn member_id(&self) -> u64 {
-        self.inner.member_id
+        self.inner.leadership.member_id
     }
 
     /// Measures the time since the leader's last message.
     pub fn leader_contact(&self) -> &LeaderContact<R> {
-        &self.inner.leader_contact
+        &self.inner.leadership.contact
     }
 
     pub fn state(&self) -> &Arc<State<R>> {
@@ -209,10 +252,11 @@ impl<R: Runtime> Replica<R> {
 
     pub fn header(&self) -> Header {
         let revision = self.inner.state.with_machine(|machine| machine.revision());
-        let raft_term = self.inner.raft.server_metrics().borrow_watched().vote.leader_id.term;
+        let raft_term =
+            self.inner.leadership.raft.server_metrics().borrow_watched().vote.leader_id.term;
         Header {
-            cluster_id: self.inner.cluster_id,
-            member_id: self.inner.member_id,
+            cluster_id: self.inner.peers.cluster_id(),
+            member_id: self.member_id(),
             revision,
             raft_term,
         }
@@ -221,21 +265,38 @@ impl<R: Runtime> Replica<R> {
     /// The leader that this member follows, or this member's own id if it is the leader. The leader may be unreachable;
     /// see [`present_leader`](Self::present_leader).
     pub fn leader(&self) -> Option<u64> {
-        leader_of(&self.inner.raft.server_metrics().borrow_watched())
+        self.inner.leadership.leader()
+    }
+
+    /// The leader. `None` if the leader has been silent for two election timeouts, or if this member is the leader and
+    /// has not heard from a quorum for that long.
+    pub fn present_leader(&self) -> Option<u64> {
+        self.inner.leadership.present_leader()
+    }
+
+    /// Whether the member is leader, or has heard from a leader within an election timeout.
+    pub fn has_contact(&self) -> bool {
+        let leadership = &self.inner.leadership;
+        leadership.is_leader() || leadership.contact.silence() < self.config().election_timeout()
+    }
+
+    /// Returns when there has been no leader for three election timeouts.
+    pub async fn wait_until_leaderless(&self) {
+        self.inner.leaderless.wait().await;
     }
 
     /// The number of leaders that this member has seen since its start.
     pub fn leader_changes(&self) -> u64 {
-        self.inner.leader_changes.load(Ordering::Relaxed)
+        self.inner.leadership.changes.load(Ordering::Relaxed)
     }
 
     pub fn count_leader_change(&self) {
-        self.inner.leader_changes.fetch_add(1, Ordering::Relaxed);
+        self.inner.leadership.changes.fetch_add(1, Ordering::Relaxed);
     }
 
     pub fn status(&self) -> MemberStatus {
         let leader = self.present_leader();
-        let metrics = self.inner.raft.metrics();
+        let metrics = self.inner.leadership.raft.metrics();
         let metrics = metrics.borrow_watched();
         let (db_size, db_size_in_use) = self.inner.state.storage().size_like_etcd();
         let applied = self.inner.state.applied_index();
@@ -249,21 +310,5 @@ impl<R: Runtime> Replica<R> {
             db_size_in_use: i64::try_from(db_size_in_use).unwrap_or(i64::MAX),
             db_size_quota: self.config().quota(),
         }
-    }
-
-    fn node(&self, id: u64) -> Option<MemberNode> {
-        let metrics = self.inner.raft.server_metrics();
-        let metrics = metrics.borrow_watched();
-        metrics.membership_config.membership().get_node(&id).cloned()
-    }
-
-    /// Fails a request that does not finish within the request timeout (G18).
-    // An `async fn` would store `request` twice in its future.
-    fn bounded<T>(
-        &self,
-        request: impl Future<Output = Result<T, Unavailable>> + Send,
-    ) -> impl Future<Output = Result<T, Unavailable>> + Send {
-        let limited = R::timeout(self.config().request_timeout(), request);
-        limited.map(|result| result.unwrap_or_else(|_elapsed| Err(self.too_late())))
     }
 }

@@ -9,56 +9,54 @@ use detcd_state::Lineage;
 use futures_util::future::join_all;
 use openraft_rt::WatchReceiver;
 
-use super::Replica;
+use crate::Replica;
 
-impl<R: Runtime> Replica<R> {
-    /// Runs until the lineage is founded. A cluster of an earlier release gets its lineage after the upgrade.
-    pub async fn found_lineage(&self) {
-        // A failed proposal may still be committed, so a retry must propose the same number.
-        let random = R::random_u64();
-        let mut metrics = self.inner.raft.server_metrics();
-        while !self.lineage().is_founded() {
-            let is_leader = leads(&metrics.borrow_and_update());
-            if !is_leader {
-                if metrics.changed().await.is_err() {
-                    return;
-                }
-            } else if let Err(error) = self.propose_lineage(random).await {
-                tracing::debug!(%error, "founding the lineage failed");
-                R::sleep(self.heartbeat()).await;
+/// Runs until the lineage is founded. A cluster of an earlier release gets its lineage after the upgrade.
+pub(crate) async fn found<R: Runtime>(replica: &Replica<R>) {
+    // A failed proposal may still be committed, so a retry must propose the same number.
+    let random = R::random_u64();
+    let mut metrics = replica.inner.leadership.raft.server_metrics();
+    while !lineage(replica).is_founded() {
+        let is_leader = leads(&metrics.borrow_and_update());
+        if !is_leader {
+            if metrics.changed().await.is_err() {
+                return;
             }
+        } else if let Err(error) = propose_lineage(replica, random).await {
+            tracing::debug!(%error, "founding the lineage failed");
+            R::sleep(replica.heartbeat()).await;
         }
     }
+}
 
-    fn lineage(&self) -> Lineage {
-        self.inner.state.cluster_history().lineage.clone()
-    }
+fn lineage<R: Runtime>(replica: &Replica<R>) -> Lineage {
+    replica.inner.state.cluster_history().lineage.clone()
+}
 
-    async fn propose_lineage(&self, random: u64) -> Result<(), LeaderError> {
-        // An earlier leader's lineage may be in the log, and must not be overwritten.
-        let read = self.inner.local.read_log_id().await?;
-        self.inner.state.applied(read.index).await;
-        let mut known = self.lineage();
-        if known.is_founded() {
-            return Ok(());
-        }
-        if known.is_empty() {
-            known = self.source_of_peers().await.unwrap_or_default();
-        }
-        let command = Command::SetMember(known.extended(random).to_attributes());
-        let proposal = Proposal::new(&Requester::Member, &command);
-        self.inner.local.propose_in_term(proposal, read.leader_id.term).await.map(drop)
+async fn propose_lineage<R: Runtime>(replica: &Replica<R>, random: u64) -> Result<(), LeaderError> {
+    // An earlier leader's lineage may be in the log, and must not be overwritten.
+    let read = replica.inner.lessor.local().read_log_id().await?;
+    replica.inner.state.applied(read.index).await;
+    let mut known = lineage(replica);
+    if known.is_founded() {
+        return Ok(());
     }
+    if known.is_empty() {
+        known = source_of_peers(replica).await.unwrap_or_default();
+    }
+    let command = Command::SetMember(known.extended(random).to_attributes());
+    let proposal = Proposal::new(&Requester::Member, &command);
+    replica.inner.lessor.local().propose_in_term(proposal, read.leader_id.term).await.map(drop)
+}
 
-    /// Other members may know from which snapshot the cluster was restored, although this member does not: an earlier
-    /// release of `detcdutl` may have restored it. They would refuse a lineage without that source.
-    async fn source_of_peers(&self) -> Option<Lineage> {
-        let others = self.members().into_iter().filter(|member| member.id != self.member_id());
-        let asking = others.map(|member| async move {
-            let reply = R::timeout(2 * self.heartbeat(), self.ask_progress(member.id)).await;
-            Some(Caller::read(reply.ok()??.ok()?.metadata()).lineage)
-        });
-        let mut lineages = join_all(asking).await.into_iter().flatten();
-        lineages.find(|lineage| lineage.began_with_data() && !lineage.is_founded())
-    }
+/// Other members may know from which snapshot the cluster was restored, although this member does not: an earlier
+/// release of `detcdutl` may have restored it. They would refuse a lineage without that source.
+async fn source_of_peers<R: Runtime>(replica: &Replica<R>) -> Option<Lineage> {
+    let others = replica.members().into_iter().filter(|member| member.id != replica.member_id());
+    let asking = others.map(|member| async move {
+        let reply = R::timeout(2 * replica.heartbeat(), replica.inner.prober.ask(member.id)).await;
+        Some(Caller::read(reply.ok()??.ok()?.metadata()).lineage)
+    });
+    let mut lineages = join_all(asking).await.into_iter().flatten();
+    lineages.find(|lineage| lineage.began_with_data() && !lineage.is_founded())
 }

@@ -1,4 +1,4 @@
-//! Serves maintenance requests: hashes, defragmentation and alarms.
+//! Serves maintenance requests: snapshots, hashes, defragmentation and alarms.
 
 use std::sync::Arc;
 
@@ -7,7 +7,10 @@ use detcd_runtime::Runtime;
 use detcd_state::HashAnswer;
 use detcd_storage as storage;
 
-use super::{RangeError, Replica, SnapshotFile, Unavailable};
+use crate::{RangeError, Replica, SnapshotFile, Unavailable};
+
+/// Maximum number of snapshot files that are sent at the same time.
+pub(super) const STREAMS_MAX: usize = 8;
 
 impl<R: Runtime> Replica<R> {
     /// The hash of the local key space at `revision`. 0 means the current revision (G74).
@@ -30,12 +33,7 @@ impl<R: Runtime> Replica<R> {
     pub fn alarms(&self) -> Vec<Alarm> {
         self.inner.state.with_machine(|machine| machine.alarms().collect())
     }
-}
 
-/// Maximum number of snapshot files that are sent at the same time.
-pub(super) const STREAMS_MAX: usize = 8;
-
-impl<R: Runtime> Replica<R> {
     /// Prepares a file with the current local state. Fails while too many files are being sent.
     pub async fn snapshot_file(&self) -> Result<SnapshotFile<R>, Unavailable> {
         let permit = Arc::clone(&self.inner.snapshots).try_acquire_owned();

@@ -9,8 +9,8 @@ use detcd_runtime::Runtime;
 use futures_util::FutureExt;
 use openraft_rt::WatchReceiver;
 
-use super::ask_leader::{Leader, Twice};
-use super::{Replica, Unavailable};
+use crate::leadership::{Idempotent, Leader};
+use crate::{Replica, Unavailable};
 
 /// A member as clients see it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -53,7 +53,7 @@ impl<R: Runtime> Replica<R> {
     }
 
     pub fn is_learner(&self) -> bool {
-        let id = self.inner.member_id;
+        let id = self.member_id();
         let stored =
             self.inner.state.with_mark(|_, mark| self.inner.membership.decoded(&mark.membership));
         let node = stored.membership().get_node(&id);
@@ -82,7 +82,7 @@ impl<R: Runtime> Replica<R> {
     pub async fn reconfigure(&self, change: Change) -> Result<Vec<Member>, MembershipError> {
         let is_promotion = matches!(change, Change::Promote(_));
         let changed = self.reconfigure_in_time(&change).await;
-        let meter = &self.inner.meter;
+        let meter = self.meter();
         match &changed {
             Ok(_) if is_promotion => meter.promotions.inc(),
             Err(error) if is_promotion => {
@@ -96,16 +96,17 @@ impl<R: Runtime> Replica<R> {
     async fn reconfigure_in_time(&self, change: &Change) -> Result<Vec<Member>, MembershipError> {
         let limit = self.config().request_timeout();
         let index = R::timeout(limit, self.reconfigure_until_done(change)).await;
-        let index = index.unwrap_or_else(|_elapsed| Err(self.too_late().into()))?;
-        self.bounded(self.inner.state.applied(index).map(Ok)).await?;
+        let index =
+            index.unwrap_or_else(|_elapsed| Err(self.inner.leadership.timeout_error().into()))?;
+        self.inner.leadership.bounded(self.inner.state.applied(index).map(Ok)).await?;
         Ok(self.members())
     }
 
     async fn reconfigure_until_done(&self, change: &Change) -> Result<u64, MembershipError> {
-        let changing = self.ask_leader(Twice::Harmful, |leader| async move {
+        let changing = self.inner.leadership.ask_leader(Idempotent::No, |leader| async move {
             let changed = match leader {
                 Leader::This => self.inner.reconfigurer.change(change.clone()).await,
-                Leader::Other(leader) => self.forward_change(leader, change).await,
+                Leader::Other(leader) => self.inner.forwarder.forward_change(leader, change).await,
             };
             match changed {
                 Ok(index) => Ok(Ok(index)),
@@ -120,10 +121,10 @@ impl<R: Runtime> Replica<R> {
     pub async fn describe(&self, request: peer::DescribeRequest) -> peer::DescribeReply {
         let patience = self.config().election_timeout();
         let confirmed = request.linearizable
-            && self.leader() == Some(self.inner.member_id)
+            && self.leader() == Some(self.member_id())
             && R::timeout(patience, self.read_barrier()).await.is_ok_and(|read| read.is_ok());
         let (established, term, replication) = {
-            let metrics = self.inner.raft.metrics();
+            let metrics = self.inner.leadership.raft.metrics();
             let metrics = metrics.borrow_watched();
             // The cluster is established if this member knows an elected leader, or has entries beyond the initial
             // membership. The first condition covers a member that has no entries because it waits for its first
@@ -148,8 +149,8 @@ impl<R: Runtime> Replica<R> {
             is_learner: member.is_learner,
         };
         peer::DescribeReply {
-            cluster_id: self.inner.cluster_id,
-            member_id: self.inner.member_id,
+            cluster_id: self.inner.peers.cluster_id(),
+            member_id: self.member_id(),
             established,
             confirmed,
             members: self.members().into_iter().map(describe).collect(),
@@ -161,7 +162,7 @@ impl<R: Runtime> Replica<R> {
 
     fn attributes(&self) -> MemberAttributes {
         MemberAttributes {
-            id: self.inner.member_id,
+            id: self.member_id(),
             name: self.config().name.clone(),
             client_urls: self.config().advertise_client_urls.clone(),
         }

@@ -7,7 +7,7 @@ use detcd_telemetry::meter::{counter, counters, gauge, meter};
 use openraft_rt::Instant;
 use prometheus::{IntCounter, IntCounterVec, IntGauge};
 
-use super::Replica;
+use crate::Replica;
 
 /// A ReadIndex request that takes longer than this is counted as slow, as in etcd.
 pub(super) const SLOW_READ_INDEX: Duration = Duration::from_millis(500);
@@ -72,22 +72,20 @@ impl Drop for Pending<'_> {
     }
 }
 
-impl<R: Runtime> Replica<R> {
-    /// Counts a late heartbeat for each follower whenever the leader's timers take twice the heartbeat interval. The
-    /// gaps between real heartbeats would not tell, because openraft omits them while it sends entries.
-    pub async fn count_late_heartbeats(&self) {
-        let interval = Duration::from_millis(self.config().heartbeat_interval_ms);
-        loop {
-            let followers = self.members().len().saturating_sub(1) as u64;
-            if followers == 0 || self.present_leader() != Some(self.inner.member_id) {
-                R::sleep(self.config().election_timeout()).await;
-                continue;
-            }
-            let begin = R::Instant::now();
-            R::sleep(interval).await;
-            if begin.elapsed() > 2 * interval {
-                self.inner.meter.late_heartbeats.inc_by(followers);
-            }
+/// Counts a late heartbeat for each follower whenever the leader's timers take twice the heartbeat interval. The
+/// gaps between real heartbeats would not tell, because openraft omits them while it sends entries.
+pub(crate) async fn count_late_heartbeats<R: Runtime>(replica: &Replica<R>) {
+    let interval = Duration::from_millis(replica.config().heartbeat_interval_ms);
+    loop {
+        let followers = replica.members().len().saturating_sub(1) as u64;
+        if followers == 0 || replica.present_leader() != Some(replica.member_id()) {
+            R::sleep(replica.config().election_timeout()).await;
+            continue;
+        }
+        let begin = R::Instant::now();
+        R::sleep(interval).await;
+        if begin.elapsed() > 2 * interval {
+            replica.meter().late_heartbeats.inc_by(followers);
         }
     }
 }

@@ -4,7 +4,7 @@ use detcd_raft::{is_voter, leader_of, leads};
 use detcd_runtime::Runtime;
 use openraft_rt::WatchReceiver;
 
-use super::{Replica, Unavailable};
+use crate::{Replica, Unavailable};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum MoveError {
@@ -23,12 +23,12 @@ pub enum MoveError {
 impl<R: Runtime> Replica<R> {
     /// Waits until all proposals of this leader are answered.
     pub async fn settled(&self) {
-        self.inner.local.settled().await;
+        self.inner.lessor.local().settled().await;
     }
 
     /// Transfers leadership to `target` and returns when `target` is the leader (G77, K10).
     pub async fn move_leader(&self, target: u64) -> Result<(), MoveError> {
-        let mut metrics = self.inner.raft.server_metrics();
+        let mut metrics = self.inner.leadership.raft.server_metrics();
         {
             let now = metrics.borrow_and_update();
             if !leads(&now) {
@@ -42,7 +42,7 @@ impl<R: Runtime> Replica<R> {
             }
         }
         let stopped = |_| MoveError::Unavailable(Unavailable::Stopped);
-        self.inner.raft.trigger().transfer_leader(target).await.map_err(stopped)?;
+        self.inner.leadership.raft.trigger().transfer_leader(target).await.map_err(stopped)?;
         let moved = async {
             while leader_of(&metrics.borrow_and_update()) != Some(target) {
                 if metrics.changed().await.is_err() {

@@ -4,22 +4,31 @@
 //! A founder that has lost its disk relies on such a call to learn that its cluster exists; see
 //! [`listening_time`](detcd_membership::bootstrap::listening_time). Elections are too rare for that, and learners start none.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_api::peer;
+use detcd_raft::peers::{Peers, Purpose};
 use detcd_runtime::Runtime;
 use futures_util::future::join_all;
 use openraft_rt::{Instant, Select2, WatchReceiver};
+use tonic::{Response, Status};
 
-use super::Replica;
+use crate::leadership::Leadership;
 
-impl<R: Runtime> Replica<R> {
+pub(crate) struct Prober<R: Runtime> {
+    pub(crate) leadership: Arc<Leadership<R>>,
+    pub(crate) peers: Peers<R>,
+}
+
+impl<R: Runtime> Prober<R> {
     /// Runs until the member stops.
-    pub async fn probe_members(&self) {
-        let mut metrics = self.inner.raft.server_metrics();
+    pub(crate) async fn run(&self) {
+        let mut metrics = self.leadership.raft.server_metrics();
         loop {
             let stored = metrics.borrow_and_update().membership_config.clone();
-            let others = stored.nodes().map(|(id, _)| *id).filter(|id| *id != self.member_id());
+            let others =
+                stored.nodes().map(|(id, _)| *id).filter(|id| *id != self.leadership.member_id);
             let probing = async {
                 join_all(others.map(|id| self.probe(id))).await;
                 std::future::pending::<()>().await;
@@ -31,7 +40,7 @@ impl<R: Runtime> Replica<R> {
     }
 
     async fn probe(&self, id: u64) {
-        let (heartbeat, since) = (self.heartbeat(), R::Instant::now());
+        let (heartbeat, since) = (self.leadership.heartbeat(), R::Instant::now());
         loop {
             let wait = (2 * heartbeat).saturating_sub(self.silence_of(id, since));
             if wait.is_zero() {
@@ -46,26 +55,37 @@ impl<R: Runtime> Replica<R> {
 
     /// On the leader, the time since the member `id` answered; on other members, the time since the leader called.
     fn silence_of(&self, id: u64, since: R::Instant) -> Duration {
-        if self.leader() != Some(self.member_id()) {
-            return self.inner.leader_contact.silence();
+        if !self.leadership.is_leader() {
+            return self.leadership.contact.silence();
         }
-        let metrics = self.inner.raft.metrics();
+        let metrics = self.leadership.raft.metrics();
         let answered = metrics.borrow_watched().heartbeat.as_ref().and_then(|all| *all.get(&id)?);
         answered.map_or(since, |at| *at).elapsed()
     }
 
     async fn call(&self, id: u64, heartbeat: Duration) {
-        if let Ok(Some(Ok(_))) = R::timeout(heartbeat / 4, self.ask_progress(id)).await {
+        if let Ok(Some(Ok(_))) = R::timeout(heartbeat / 4, self.ask(id)).await {
             return;
         }
         // The shared connection may lead to the member's previous process, or wait seconds for TCP's next retry.
-        let Some(node) = self.node(id) else { return };
+        let Some(node) = self.leadership.node(id) else { return };
         let calling = async {
-            let mut client = self.inner.peers.new_client(id, &node, heartbeat).await.ok()?;
+            let mut client = self.peers.new_client(id, &node, heartbeat).await.ok()?;
             let request =
-                peer::ProgressRequest { cluster_id: self.inner.cluster_id, recipient: id };
+                peer::ProgressRequest { cluster_id: self.peers.cluster_id(), recipient: id };
             client.progress(request).await.ok()
         };
-        _ = R::timeout(self.config().election_timeout(), calling).await;
+        _ = R::timeout(self.leadership.config().election_timeout(), calling).await;
+    }
+
+    /// `None` if there is no connection to the member.
+    pub(crate) async fn ask(
+        &self,
+        id: u64,
+    ) -> Option<Result<Response<peer::ProgressReply>, Status>> {
+        let mut client =
+            self.peers.client(id, &self.leadership.node(id)?, Purpose::Control).await.ok()?;
+        let request = peer::ProgressRequest { cluster_id: self.peers.cluster_id(), recipient: id };
+        Some(client.progress(request).await)
     }
 }

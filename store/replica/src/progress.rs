@@ -7,9 +7,9 @@ use detcd_raft::peers::Purpose;
 use detcd_runtime::Runtime;
 use futures_util::future::join_all;
 use openraft_rt::Instant as _;
-use tonic::{Code, Response, Status};
+use tonic::Code;
 
-use super::{Member, Replica};
+use crate::{Member, Replica};
 
 #[derive(Debug, Clone)]
 pub struct MemberProgress {
@@ -20,52 +20,47 @@ pub struct MemberProgress {
     pub reply: Option<peer::ProgressReply>,
 }
 
-impl<R: Runtime> Replica<R> {
-    pub(crate) fn own_progress(&self) -> peer::ProgressReply {
-        let status = self.status();
-        peer::ProgressReply {
-            committed_index: status.raft_index,
-            applied_index: status.raft_applied_index,
-            db_size: status.db_size,
-            db_quota: status.db_size_quota,
-        }
+pub(crate) fn own_progress<R: Runtime>(replica: &Replica<R>) -> peer::ProgressReply {
+    let status = replica.status();
+    peer::ProgressReply {
+        committed_index: status.raft_index,
+        applied_index: status.raft_applied_index,
+        db_size: status.db_size,
+        db_quota: status.db_size_quota,
     }
+}
 
-    /// Asks every member for its log indexes and database size. Waits at most one election timeout, and works without a
-    /// leader.
-    pub async fn cluster_progress(&self) -> Vec<MemberProgress> {
-        let limit = self.config().election_timeout();
-        let asking = self.members().into_iter().map(|member| async move {
-            let answer = R::timeout(limit, self.progress_of(member.id)).await;
-            let (round_trip, reply) = answer.ok().flatten().unzip();
-            MemberProgress { member, round_trip, reply: reply.flatten() }
-        });
-        join_all(asking).await
-    }
+/// Asks every member for its log indexes and database size. Waits at most one election timeout, and works without a
+/// leader.
+pub async fn cluster_progress<R: Runtime>(replica: &Replica<R>) -> Vec<MemberProgress> {
+    let limit = replica.config().election_timeout();
+    let asking = replica.members().into_iter().map(|member| async move {
+        let answer = R::timeout(limit, progress_of(replica, member.id)).await;
+        let (round_trip, reply) = answer.ok().flatten().unzip();
+        MemberProgress { member, round_trip, reply: reply.flatten() }
+    });
+    join_all(asking).await
+}
 
-    async fn progress_of(&self, id: u64) -> Option<(Duration, Option<peer::ProgressReply>)> {
-        if id == self.inner.member_id {
-            return Some((Duration::ZERO, Some(self.own_progress())));
-        }
-        // Connect first, so that the handshake does not count as the round trip.
-        self.inner.peers.client(id, &self.node(id)?, Purpose::Control).await.ok()?;
-        let sent_at = R::Instant::now();
-        let reply = match self.ask_progress(id).await? {
-            Ok(reply) => Some(reply.into_inner()),
-            Err(status) if status.code() == Code::Unimplemented => None,
-            Err(_) => return None,
-        };
-        Some((sent_at.elapsed(), reply))
+async fn progress_of<R: Runtime>(
+    replica: &Replica<R>,
+    id: u64,
+) -> Option<(Duration, Option<peer::ProgressReply>)> {
+    if id == replica.member_id() {
+        return Some((Duration::ZERO, Some(own_progress(replica))));
     }
-
-    /// `None` if there is no connection to the member.
-    pub(super) async fn ask_progress(
-        &self,
-        id: u64,
-    ) -> Option<Result<Response<peer::ProgressReply>, Status>> {
-        let mut client =
-            self.inner.peers.client(id, &self.node(id)?, Purpose::Control).await.ok()?;
-        let request = peer::ProgressRequest { cluster_id: self.inner.cluster_id, recipient: id };
-        Some(client.progress(request).await)
-    }
+    // Connect first, so that the handshake does not count as the round trip.
+    replica
+        .inner
+        .peers
+        .client(id, &replica.inner.leadership.node(id)?, Purpose::Control)
+        .await
+        .ok()?;
+    let sent_at = R::Instant::now();
+    let reply = match replica.inner.prober.ask(id).await? {
+        Ok(reply) => Some(reply.into_inner()),
+        Err(status) if status.code() == Code::Unimplemented => None,
+        Err(_) => return None,
+    };
+    Some((sent_at.elapsed(), reply))
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use detcd_machine::{Alarm, AlarmCommand, AlarmKind, Command, Requester};
 use detcd_runtime::Runtime;
 
-use super::{Replica, Unavailable};
+use crate::{Replica, Unavailable};
 
 /// How often a member checks whether it can clear its NOSPACE alarm.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -28,7 +28,7 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Clears this member's NOSPACE alarm when enough space is free again. Runs until the member stops.
-    pub async fn clear_no_space_alarm(&self) {
+    pub(crate) async fn clear_no_space_alarm(&self) {
         let alarm = self.no_space_alarm();
         loop {
             R::sleep(CHECK_INTERVAL).await;
@@ -47,6 +47,6 @@ impl<R: Runtime> Replica<R> {
     }
 
     fn no_space_alarm(&self) -> Alarm {
-        Alarm { kind: AlarmKind::NoSpace, member: self.inner.member_id }
+        Alarm { kind: AlarmKind::NoSpace, member: self.member_id() }
     }
 }

@@ -9,7 +9,7 @@ use detcd_membership::bootstrap;
 use detcd_runtime::Runtime;
 use detcd_tls::Dialer;
 
-use super::{RangeError, Replica};
+use crate::{RangeError, Replica};
 
 /// Interval between checks of the cluster version.
 const INTERVAL: Duration = Duration::from_secs(4);
@@ -46,7 +46,7 @@ impl<R: Runtime> Replica<R> {
     pub async fn keep_version(&self, dialer: &Dialer) {
         loop {
             let known = self.cluster_version();
-            let leads = self.leader() == Some(self.inner.member_id);
+            let leads = self.leader() == Some(self.member_id());
             if leads
                 && let Some(version) = self.version_that_is_right(dialer).await
                 && known != Some(version)
@@ -70,13 +70,14 @@ impl<R: Runtime> Replica<R> {
         }
         let mut lowest: Version = version::ETCD_COMPATIBLE_VERSION.parse().ok()?;
         let is_known = self.cluster_version().is_some();
-        let sender = self.inner.member_id;
+        let sender = self.member_id();
         let request = peer::DescribeRequest { sender, linearizable: false };
         let patience = self.config().election_timeout();
         for member in self.members().into_iter().filter(|member| member.id != sender) {
             let urls = &member.peer_urls;
             let reply = bootstrap::describe::<R>(dialer, urls, &request, patience).await;
-            let reply = reply.ok().filter(|reply| reply.cluster_id == self.inner.cluster_id);
+            let reply =
+                reply.ok().filter(|reply| reply.cluster_id == self.inner.peers.cluster_id());
             match reply.and_then(|reply| reply.version.parse().ok()) {
                 Some(version) => lowest = lowest.min(version),
                 None if is_known => return None,

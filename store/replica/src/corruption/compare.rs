@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use detcd_state::HashAnswer;
 
-use crate::PeerHash;
+use super::peer_hashes::PeerHash;
 
 /// The member id in an alarm that concerns the whole cluster.
 const ANYONE: u64 = 0;

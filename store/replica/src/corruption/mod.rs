@@ -1,6 +1,7 @@
 //! Compares key-space hashes across members, to detect corruption that a member's own checksums miss.
 
 mod compare;
+mod peer_hashes;
 
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use detcd_runtime::Runtime;
 use detcd_state::HashAnswer;
 
 use self::compare::Verdict;
+use self::peer_hashes::peer_hashes;
 use crate::Replica;
 
 pub struct Checker<R: Runtime> {
@@ -20,7 +22,7 @@ impl<R: Runtime> Checker<R> {
     /// answer are skipped.
     pub async fn check_at_start(&self) -> Result<(), String> {
         let local = self.replica.hash_at(0).await.map_err(|error| error.to_string())?;
-        let peers = self.replica.peer_hashes(local.hash.span.revision).await;
+        let peers = peer_hashes(&self.replica, local.hash.span.revision).await;
         let unequal = compare::unequal(&local, &peers);
         if unequal.is_empty() {
             let compared = peers.iter().filter(|peer| peer.answer.is_some()).count();
@@ -51,7 +53,7 @@ impl<R: Runtime> Checker<R> {
 
     async fn check_newest(&self) {
         let Ok(before) = self.replica.hash_at(0).await else { return };
-        let peers = self.replica.peer_hashes(before.hash.span.revision).await;
+        let peers = peer_hashes(&self.replica, before.hash.span.revision).await;
         if self.replica.read_barrier().await.is_err() {
             return;
         }
@@ -81,7 +83,7 @@ impl<R: Runtime> Checker<R> {
         });
         for hash in hashes.into_iter().filter(|hash| hash.span.revision > *checked) {
             let local = HashAnswer { revision, hash };
-            let peers = self.replica.peer_hashes(hash.span.revision).await;
+            let peers = peer_hashes(&self.replica, hash.span.revision).await;
             match compare::compaction(self.replica.member_id(), &local, &peers) {
                 Verdict::Unknown => continue,
                 Verdict::Equal => *checked = hash.span.revision,

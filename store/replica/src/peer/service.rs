@@ -25,6 +25,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::admission::{Admission, Envelope, starting};
 use super::callers::Callers;
 use crate::Replica;
+use crate::progress::own_progress;
 
 /// Maximum number of unanswered commands of one stream. It exceeds the leader's limit on proposals, so an overloaded
 /// leader refuses commands instead of delaying them.
@@ -239,7 +240,7 @@ impl<R: Runtime> Peer for PeerService<R> {
     ) -> Result<Response<peer::VoteResponse>, Status> {
         let (caller, request) = open(request);
         let member = self.admit_candidate(&caller, &request)?;
-        if member.replica.suspected_leader_is_alive() {
+        if member.replica.inner.failover.suspected_leader_is_alive() {
             return Err(Status::failed_precondition("this member still hears from its leader"));
         }
         inbound::pre_vote(&member.raft, request).await.map(Response::new)
@@ -402,7 +403,7 @@ impl<R: Runtime> Peer for PeerService<R> {
         let (caller, request) = open(request);
         let member =
             self.admit(&caller, Envelope::new(request.cluster_id, request.recipient, None))?;
-        let mut response = Response::new(member.replica.own_progress());
+        let mut response = Response::new(own_progress(&member.replica));
         let header = member.replica.peers().header();
         *response.metadata_mut() = MetadataMap::from_headers(header.into_iter().collect());
         Ok(response)

@@ -31,7 +31,7 @@ async fn admit<R: Runtime>(replica: &Replica<R>, headers: &HeaderMap) -> Result<
 }
 
 async fn cluster_json<R: Runtime>(replica: &Replica<R>) -> Value {
-    let members = replica.cluster_progress().await;
+    let members = detcd_replica::cluster_progress(replica).await;
     let replies = members.iter().filter_map(|member| member.reply);
     let committed = replies.map(|reply| reply.committed_index).max().unwrap_or(0);
     let members: Value = members.iter().map(|member| member_json(member, committed)).collect();

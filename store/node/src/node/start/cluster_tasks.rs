@@ -32,17 +32,7 @@ pub(super) fn spawn<R: Runtime>(
 ) {
     let published = replica.clone();
     tasks.until_stop(async move { publish(&published).await });
-    let founder = replica.clone();
-    tasks.until_stop(async move { founder.found_lineage().await });
-    let prober = replica.clone();
-    tasks.until_stop(async move { prober.probe_members().await });
-    let led = replica.clone();
-    tasks.until_stop(async move { led.watch_leadership().await });
-    let follower = replica.clone();
-    tasks.until_stop(async move { follower.replace_dead_leaders().await });
-    let forwarder = replica.clone();
-    tasks.until_stop(async move { forwarder.keep_forward_stream().await });
-    tasks.until_stop(replica.read_rounds(environment.observer.clone()));
+    replica.spawn_replication(tasks, environment.observer.clone());
     tasks.until_stop(follow_role(raft.clone(), replica.clone(), environment.observer.clone()));
     tasks.until_stop(follow_members(raft.clone(), peers));
     let reconfigurer = replica.reconfigurer().clone();

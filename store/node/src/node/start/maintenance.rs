@@ -21,10 +21,7 @@ pub(super) fn start<R: Runtime>(
     state: Arc<State<R>>,
 ) {
     start_checks(tasks, replica);
-    let alarmed = replica.clone();
-    tasks.until_stop(async move { alarmed.clear_no_space_alarm().await });
-    let paced = replica.clone();
-    tasks.until_stop(async move { paced.count_late_heartbeats().await });
+    replica.spawn_monitors(tasks);
     let compactor =
         Compactor { raft: raft.clone(), local: lessor.local().clone(), state: state.clone() };
     tasks.until_stop(compact_automatically(compactor, replica.clone()));
@@ -36,7 +33,7 @@ pub(super) fn start<R: Runtime>(
 async fn compact_automatically<R: Runtime>(compactor: Compactor<R>, replica: Replica<R>) {
     loop {
         let retention = replica.config().auto_compaction;
-        let changed = replica.wait_for_config(|config| config.auto_compaction != retention);
+        let changed = replica.settings().wait_for(|config| config.auto_compaction != retention);
         R::select2(Box::pin(changed), Box::pin(compactor.run(retention))).await;
     }
 }

@@ -3,6 +3,7 @@
 //! In this module, [`LeaderError::NotLeader`] means that the request was certainly not executed.
 //! [`LeaderError::LeadershipLost`] means that it may have been executed.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_api::peer::peer_client::PeerClient;
@@ -14,35 +15,64 @@ use detcd_lease::TimeToLive;
 use detcd_machine::Command;
 use detcd_membership::reconfigure::{Change, ChangeError, change_to_peer, refusal_from_peer};
 use detcd_raft::leader_ops::LeaderError;
-use detcd_raft::peers::Purpose;
-use detcd_raft::{Proposal, Reply, codec, leader_of};
+use detcd_raft::peers::{Peers, Purpose};
+use detcd_raft::{Proposal, Reply, codec};
 use detcd_runtime::Runtime;
 use detcd_transport::Channel;
-use openraft_rt::{Select2, WatchReceiver};
+use openraft_rt::Select2;
 use tonic::{Response, Status};
 
-use super::Replica;
-use super::forward_stream::suits_stream;
+use crate::forward_stream::{ForwardStream, suits_stream};
+use crate::leadership::Leadership;
+
+/// The pause before a stream to the same leader is opened again.
+const REOPEN_PAUSE: Duration = Duration::from_secs(1);
 
 /// A read index from the leader of `term`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ReadIndex {
-    pub(super) index: u64,
-    pub(super) term: u64,
+pub(crate) struct ReadIndex {
+    pub(crate) index: u64,
+    pub(crate) term: u64,
 }
 
-impl<R: Runtime> Replica<R> {
-    pub(super) async fn leader_client(
+pub(crate) struct Forwarder<R: Runtime> {
+    leadership: Arc<Leadership<R>>,
+    peers: Peers<R>,
+    stream: ForwardStream,
+}
+
+impl<R: Runtime> Forwarder<R> {
+    pub(crate) fn new(leadership: Arc<Leadership<R>>, peers: Peers<R>) -> Self {
+        Self { leadership, peers, stream: ForwardStream::default() }
+    }
+
+    /// Opens a stream to the current leader whenever commands need one. Runs until the member stops.
+    pub(crate) async fn keep_stream(&self) {
+        loop {
+            self.stream.wanted().await;
+            let Some(leader) = self.leadership.remote_leader() else { continue };
+            let forwarding = async {
+                if let Ok(client) = self.leader_client(leader, Purpose::Forward).await {
+                    self.stream.run::<R>(leader, client).await;
+                }
+                R::sleep(REOPEN_PAUSE).await;
+            };
+            R::select2(self.leadership.until_replaced(leader), forwarding).await;
+            self.stream.close();
+        }
+    }
+
+    async fn leader_client(
         &self,
         leader: u64,
         purpose: Purpose,
     ) -> Result<PeerClient<Channel>, LeaderError> {
-        let node = self.node(leader).ok_or(LeaderError::NotLeader)?;
-        let client = self.inner.peers.client(leader, &node, purpose).await;
+        let node = self.leadership.node(leader).ok_or(LeaderError::NotLeader)?;
+        let client = self.peers.client(leader, &node, purpose).await;
         client.map_err(|_unreachable| LeaderError::NotLeader)
     }
 
-    pub(super) async fn forward(
+    pub(crate) async fn forward(
         &self,
         leader: u64,
         command: &Command,
@@ -51,12 +81,11 @@ impl<R: Runtime> Replica<R> {
         let request = peer::ForwardRequest {
             id: 0,
             command: proposal.bytes().clone(),
-            cluster_id: self.inner.cluster_id,
+            cluster_id: self.peers.cluster_id(),
             recipient: leader,
-            sender: self.inner.member_id,
+            sender: self.leadership.member_id,
         };
-        let stream =
-            suits_stream(command, request.command.len()).then_some(&self.inner.forward_stream);
+        let stream = suits_stream(command, request.command.len()).then_some(&self.stream);
         let reply = match stream.and_then(|stream| stream.try_send(&request)) {
             Some(sent) => sent.reply().await.ok_or(LeaderError::LeadershipLost)?,
             None => Box::pin(self.forward_alone(request)).await?,
@@ -81,16 +110,16 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Forwards a membership change and returns the log index at which the change is complete.
-    pub(super) async fn forward_change(
+    pub(crate) async fn forward_change(
         &self,
         leader: u64,
         change: &Change,
     ) -> Result<u64, ChangeError> {
         let mut client = self.leader_client(leader, Purpose::Forward).await?;
         let request = peer::ReconfigureRequest {
-            cluster_id: self.inner.cluster_id,
+            cluster_id: self.peers.cluster_id(),
             recipient: leader,
-            sender: self.inner.member_id,
+            sender: self.leadership.member_id,
             change: Some(change_to_peer(change)),
         };
         let reply = received(client.reconfigure(request).await)?;
@@ -103,15 +132,15 @@ impl<R: Runtime> Replica<R> {
 
     /// Requests a read index for readers that were waiting before this call. The request contains this member's vote,
     /// which helps the leader to confirm its leadership.
-    pub(super) async fn remote_read_index(&self, leader: u64) -> Result<ReadIndex, LeaderError> {
+    pub(crate) async fn read_index(&self, leader: u64) -> Result<ReadIndex, LeaderError> {
         let asking = async {
             let mut client = self.leader_client(leader, Purpose::Control).await?;
-            let vote = self.inner.raft.with_raft_state(|state| *state.vote_ref()).await;
+            let vote = self.leadership.raft.with_raft_state(|state| *state.vote_ref()).await;
             let vote = vote.map_err(|_fatal| LeaderError::Stopped)?;
             let request = peer::ReadIndexRequest {
-                cluster_id: self.inner.cluster_id,
+                cluster_id: self.peers.cluster_id(),
                 recipient: leader,
-                sender: self.inner.member_id,
+                sender: self.leadership.member_id,
                 vote: Some(codec::vote_to_peer(&vote)),
             };
             let reply = received(client.read_index(request).await)?;
@@ -124,14 +153,10 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Forwards the renewal of a lease and returns its TTL in seconds. `None` means that the lease does not exist.
-    pub(super) async fn remote_renew(
-        &self,
-        leader: u64,
-        id: i64,
-    ) -> Result<Option<i64>, LeaderError> {
+    pub(crate) async fn renew(&self, leader: u64, id: i64) -> Result<Option<i64>, LeaderError> {
         let asking = async {
             let mut client = self.leader_client(leader, Purpose::Control).await?;
-            let cluster_id = self.inner.cluster_id;
+            let cluster_id = self.peers.cluster_id();
             let request = peer::LeaseRenewRequest { id, cluster_id, recipient: leader };
             let reply = received(client.lease_renew(request).await)?;
             match reply.result.ok_or(LeaderError::LeadershipLost)? {
@@ -143,7 +168,7 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Requests the remaining time of a lease. `None` means that the lease does not exist.
-    pub(super) async fn remote_time_to_live(
+    pub(crate) async fn time_to_live(
         &self,
         leader: u64,
         id: i64,
@@ -152,7 +177,7 @@ impl<R: Runtime> Replica<R> {
         use lease_time_to_live_reply::Result as Answer;
         let asking = async {
             let mut client = self.leader_client(leader, Purpose::Control).await?;
-            let cluster_id = self.inner.cluster_id;
+            let cluster_id = self.peers.cluster_id();
             let request = peer::LeaseTimeToLiveRequest { id, keys, cluster_id, recipient: leader };
             let reply = received(client.lease_time_to_live(request).await)?;
             match reply.result.ok_or(LeaderError::LeadershipLost)? {
@@ -176,32 +201,11 @@ impl<R: Runtime> Replica<R> {
         leader: u64,
         asking: impl Future<Output = Result<T, LeaderError>> + Send,
     ) -> Result<T, LeaderError> {
-        let gone = R::select2(self.leads_no_more(leader), self.silence());
+        let gone =
+            R::select2(self.leadership.until_replaced(leader), self.leadership.until_silent());
         match R::select2(gone, asking).await {
             Select2::First(_) => Err(LeaderError::LeadershipLost),
             Select2::Second(answer) => answer,
-        }
-    }
-
-    /// Waits until this member no longer follows `leader`.
-    pub(super) async fn leads_no_more(&self, leader: u64) {
-        let mut metrics = self.inner.raft.server_metrics();
-        while leader_of(&metrics.borrow_and_update()) == Some(leader) {
-            if metrics.changed().await.is_err() {
-                return;
-            }
-        }
-    }
-
-    /// Returns once this member has gone an election timeout without hearing from a leader.
-    async fn silence(&self) {
-        let patience: Duration = self.config().election_timeout();
-        loop {
-            let silence = self.inner.leader_contact.silence();
-            if silence >= patience {
-                return;
-            }
-            R::sleep(patience - silence).await;
         }
     }
 }

@@ -1,13 +1,10 @@
-//! Serves reads from the local state, and makes them linearizable on request.
+//! Reads and writes keys.
 
 use detcd_machine::{AuthRejection, Command, Machine, Range, Rejection, Requester, Txn};
 use detcd_runtime::Runtime;
 use detcd_state::ReadError;
-use openraft_rt::Instant;
 
-use super::ask_leader::{Leader, Twice};
-use super::meter::SLOW_READ_INDEX;
-use super::{Answer, RangeAnswer, Replica, Unavailable};
+use crate::{Answer, RangeAnswer, Replica, Unavailable};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RangeError {
@@ -31,38 +28,35 @@ impl From<ReadError> for RangeError {
 }
 
 impl<R: Runtime> Replica<R> {
+    /// Replicates a command through the leader and waits until this member has applied it. The requester's permission
+    /// is checked when the command is applied.
+    ///
+    /// After [`Unavailable::NoLeader`] and [`Unavailable::NoQuorum`], the command was not executed. After any other
+    /// error, the outcome is unknown.
+    pub async fn propose(&self, by: Requester, command: Command) -> Result<Answer, Unavailable> {
+        let (_, answer) = self.propose_indexed(by, command).await?;
+        Ok(answer)
+    }
+
+    /// Like [`propose`](Self::propose), but also returns the log index of the command.
+    pub fn propose_indexed(
+        &self,
+        by: Requester,
+        command: Command,
+    ) -> impl Future<Output = Result<(u64, Answer), Unavailable>> {
+        self.inner.proposals.propose(by, command)
+    }
+
+    /// Waits until the compaction to `revision` has removed the old rows (G37). This member must already have applied
+    /// the compaction. There is no timeout, because removing many rows can take a long time.
+    pub async fn compact_physically(&self, revision: i64) -> Result<(), Unavailable> {
+        self.inner.state.compacted(revision).await.map_err(|_| Unavailable::Stopped)
+    }
+
     /// Makes later reads of the local state linearizable. When this returns, this member has applied every write that
     /// any member acknowledged before the call (G17).
-    pub async fn read_barrier(&self) -> Result<(), Unavailable> {
-        self.bounded(async {
-            let index = self.read_index().await?;
-            self.inner.state.applied(index).await;
-            Ok(())
-        })
-        .await
-    }
-
-    async fn read_index(&self) -> Result<u64, Unavailable> {
-        let begin = R::Instant::now();
-        let asked = self.ask_for_read_index().await;
-        let meter = &self.inner.meter;
-        if asked.is_err() {
-            meter.failed_read_indexes.inc();
-        }
-        if begin.elapsed() > SLOW_READ_INDEX {
-            meter.slow_read_indexes.inc();
-        }
-        asked
-    }
-
-    async fn ask_for_read_index(&self) -> Result<u64, Unavailable> {
-        self.ask_leader(Twice::Harmless, |leader| async move {
-            if leader == Leader::This {
-                return self.inner.local.read_index().await;
-            }
-            self.inner.readers.join().await.unwrap_or_else(|unserved| Err(unserved.into()))
-        })
-        .await
+    pub fn read_barrier(&self) -> impl Future<Output = Result<(), Unavailable>> {
+        self.inner.reads.barrier()
     }
 
     /// Reads the local state. The read is linearizable only after a [`read_barrier`](Self::read_barrier) (G11, G17).

@@ -1,0 +1,200 @@
+//! Tracks the leader, and directs leader-only requests to it.
+//!
+//! openraft keeps reporting a lost leader until there is a new one, and a leader without a quorum stays leader until it
+//! hears of a new one. Clients must learn earlier that there is no leader. etcd's members notice this within two
+//! election timeouts (K12, K26).
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use detcd_config::Config;
+use detcd_raft::leader_ops::LeaderError;
+use detcd_raft::{LeaderContact, MemberNode, Raft, Unavailable, leader_of, quorum_silence};
+use detcd_runtime::Runtime;
+use futures_util::FutureExt;
+use openraft_rt::WatchReceiver;
+
+use crate::Settings;
+
+/// Interval between checks for a leader.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The pause before the leader is asked again (G59).
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Which member must execute the request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Leader {
+    This,
+    Other(u64),
+}
+
+/// Whether a request may be executed twice. If not, it is retried only if it was certainly not executed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Idempotent {
+    Yes,
+    No,
+}
+
+pub(crate) struct Leadership<R: Runtime> {
+    pub(crate) raft: Raft<R>,
+    pub(crate) member_id: u64,
+    pub(crate) settings: Settings,
+    pub(crate) contact: LeaderContact<R>,
+    /// The number of leaders that this member has seen since its start.
+    pub(crate) changes: AtomicU64,
+}
+
+impl<R: Runtime> Leadership<R> {
+    pub(crate) fn config(&self) -> Arc<Config> {
+        self.settings.current()
+    }
+
+    pub(crate) fn heartbeat(&self) -> Duration {
+        Duration::from_millis(self.config().heartbeat_interval_ms)
+    }
+
+    pub(crate) fn leader(&self) -> Option<u64> {
+        leader_of(&self.raft.server_metrics().borrow_watched())
+    }
+
+    pub(crate) fn is_leader(&self) -> bool {
+        self.leader() == Some(self.member_id)
+    }
+
+    /// The leader, unless it is this member.
+    pub(crate) fn remote_leader(&self) -> Option<u64> {
+        self.leader().filter(|leader| *leader != self.member_id)
+    }
+
+    pub(crate) fn node(&self, id: u64) -> Option<MemberNode> {
+        let metrics = self.raft.server_metrics();
+        let metrics = metrics.borrow_watched();
+        metrics.membership_config.membership().get_node(&id).cloned()
+    }
+
+    pub(crate) fn present_leader(&self) -> Option<u64> {
+        let patience = 2 * self.config().election_timeout();
+        let leader = self.leader()?;
+        let is_present = if leader == self.member_id {
+            quorum_silence(&self.raft).is_none_or(|silence| silence < patience)
+        } else {
+            self.contact.is_heard_within(patience)
+        };
+        is_present.then_some(leader)
+    }
+
+    /// Calls `ask` with the current leader, and retries after a leader change.
+    pub(crate) async fn ask_leader<T, F>(
+        &self,
+        idempotent: Idempotent,
+        mut ask: impl FnMut(Leader) -> F,
+    ) -> Result<T, Unavailable>
+    where
+        F: Future<Output = Result<T, LeaderError>>,
+    {
+        loop {
+            let id = self.await_leader().await?;
+            let is_this = id == self.member_id;
+            let error = match ask(if is_this { Leader::This } else { Leader::Other(id) }).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            if let Some(reason) = failure(&error, idempotent) {
+                return Err(reason);
+            }
+            R::sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Waits for a leader for at most two election timeouts. etcd instead waits for the whole request timeout.
+    async fn await_leader(&self) -> Result<u64, Unavailable> {
+        if let Some(leader) = self.present_leader() {
+            return Ok(leader);
+        }
+        let waiting = async {
+            loop {
+                if let Some(leader) = self.present_leader() {
+                    return leader;
+                }
+                // openraft does not report that a silent leader has become active again, so this must poll.
+                R::sleep(POLL_INTERVAL).await;
+            }
+        };
+        let patience = 2 * self.config().election_timeout();
+        Box::pin(R::timeout(patience, waiting)).await.map_err(|_elapsed| Unavailable::NoLeader)
+    }
+
+    /// Fails a request that does not finish within the request timeout (G18).
+    // An `async fn` would store `request` twice in its future.
+    pub(crate) fn bounded<T>(
+        &self,
+        request: impl Future<Output = Result<T, Unavailable>> + Send,
+    ) -> impl Future<Output = Result<T, Unavailable>> + Send {
+        let limited = R::timeout(self.config().request_timeout(), request);
+        limited.map(|result| result.unwrap_or_else(|_elapsed| Err(self.timeout_error())))
+    }
+
+    /// The error for a request that timed out: `Timeout` if this member has a live leader, else `ConnectionLost` (E51).
+    pub(crate) fn timeout_error(&self) -> Unavailable {
+        match self.present_leader() {
+            Some(_) => Unavailable::Timeout,
+            None => Unavailable::ConnectionLost,
+        }
+    }
+
+    /// Waits until this member no longer follows `leader`.
+    pub(crate) async fn until_replaced(&self, leader: u64) {
+        let mut metrics = self.raft.server_metrics();
+        while leader_of(&metrics.borrow_and_update()) == Some(leader) {
+            if metrics.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Returns once this member has gone an election timeout without hearing from a leader.
+    pub(crate) async fn until_silent(&self) {
+        let patience: Duration = self.config().election_timeout();
+        loop {
+            let silence = self.contact.silence();
+            if silence >= patience {
+                return;
+            }
+            R::sleep(patience - silence).await;
+        }
+    }
+}
+
+/// The error for the client. `None` means that the request should be retried.
+fn failure(error: &LeaderError, idempotent: Idempotent) -> Option<Unavailable> {
+    match error {
+        LeaderError::NotLeader => None,
+        LeaderError::LeadershipLost if idempotent == Idempotent::Yes => None,
+        LeaderError::LeadershipLost => Some(Unavailable::LeaderChanged),
+        LeaderError::NoQuorum => Some(Unavailable::NoQuorum),
+        LeaderError::TooManyRequests => Some(Unavailable::TooManyRequests),
+        LeaderError::Stopped => Some(Unavailable::Stopped),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_with_an_unknown_outcome_is_retried_only_if_idempotent() {
+        assert_eq!(failure(&LeaderError::NotLeader, Idempotent::No), None);
+        assert_eq!(failure(&LeaderError::LeadershipLost, Idempotent::Yes), None);
+        let changed = Some(Unavailable::LeaderChanged);
+        assert_eq!(failure(&LeaderError::LeadershipLost, Idempotent::No), changed);
+    }
+
+    #[test]
+    fn a_leader_without_a_quorum_is_not_asked_again() {
+        // The error is returned without a retry, so that the client can try another member that may reach a quorum.
+        for idempotent in [Idempotent::Yes, Idempotent::No] {
+            assert_eq!(failure(&LeaderError::NoQuorum, idempotent), Some(Unavailable::NoQuorum));
+        }
+    }
+}

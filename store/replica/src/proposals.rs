@@ -1,0 +1,54 @@
+//! Replicates commands and waits for their results.
+
+use std::sync::Arc;
+
+use detcd_machine::{Command, Requester};
+use detcd_raft::leader_ops::LeaderOps;
+use detcd_raft::{Proposal, Unavailable};
+use detcd_runtime::Runtime;
+use detcd_state::{Answer, State};
+
+use crate::forwarder::Forwarder;
+use crate::leadership::{Idempotent, Leader, Leadership};
+use crate::meter::{Pending, ReplicaMeter};
+
+pub(crate) struct Proposals<R: Runtime> {
+    pub(crate) leadership: Arc<Leadership<R>>,
+    pub(crate) local: LeaderOps<R>,
+    pub(crate) forwarder: Arc<Forwarder<R>>,
+    pub(crate) state: Arc<State<R>>,
+    pub(crate) meter: ReplicaMeter,
+}
+
+impl<R: Runtime> Proposals<R> {
+    /// Returns the log index of the command and its result, after this member has applied it.
+    pub(crate) async fn propose(
+        &self,
+        by: Requester,
+        command: Command,
+    ) -> Result<(u64, Answer), Unavailable> {
+        let pending = Pending::begin(&self.meter);
+        let timed = self.state.meter().time_proposal::<R>(&command);
+        let proposed = self.leadership.bounded(self.propose_until_done(&by, &command)).await?;
+        pending.done();
+        timed.succeeded();
+        Ok(proposed)
+    }
+
+    async fn propose_until_done(
+        &self,
+        by: &Requester,
+        command: &Command,
+    ) -> Result<(u64, Answer), Unavailable> {
+        let proposal = &Proposal::new(by, command);
+        let proposing = self.leadership.ask_leader(Idempotent::No, |leader| async move {
+            match leader {
+                Leader::This => self.local.propose(proposal.clone()).await,
+                Leader::Other(leader) => self.forwarder.forward(leader, command, proposal).await,
+            }
+        });
+        let reply = proposing.await?;
+        self.state.applied(reply.index).await;
+        Ok((reply.index, reply.answer.ok_or(Unavailable::LeaderChanged)?))
+    }
+}

@@ -1,0 +1,87 @@
+//! Obtains the read index that makes a local read linearizable.
+
+use std::sync::Arc;
+
+use detcd_raft::Unavailable;
+use detcd_raft::leader_ops::{LeaderError, LeaderOps};
+use detcd_raft::observer::{Observation, Observer};
+use detcd_raft::read_batching::Readers;
+use detcd_runtime::Runtime;
+use detcd_state::State;
+use openraft_rt::Instant;
+
+use crate::forwarder::{Forwarder, ReadIndex};
+use crate::leadership::{Idempotent, Leader, Leadership};
+use crate::meter::{ReplicaMeter, SLOW_READ_INDEX};
+
+pub(crate) struct Reads<R: Runtime> {
+    pub(crate) leadership: Arc<Leadership<R>>,
+    pub(crate) local: LeaderOps<R>,
+    pub(crate) forwarder: Arc<Forwarder<R>>,
+    pub(crate) state: Arc<State<R>>,
+    pub(crate) meter: ReplicaMeter,
+    /// Readers on a follower that wait for the leader's read index.
+    pub(crate) readers: Arc<Readers<Result<u64, LeaderError>>>,
+}
+
+impl<R: Runtime> Reads<R> {
+    pub(crate) async fn barrier(&self) -> Result<(), Unavailable> {
+        self.leadership
+            .bounded(async {
+                let index = self.read_index().await?;
+                self.state.applied(index).await;
+                Ok(())
+            })
+            .await
+    }
+
+    async fn read_index(&self) -> Result<u64, Unavailable> {
+        let begin = R::Instant::now();
+        let asked = self.ask_for_read_index().await;
+        let meter = &self.meter;
+        if asked.is_err() {
+            meter.failed_read_indexes.inc();
+        }
+        if begin.elapsed() > SLOW_READ_INDEX {
+            meter.slow_read_indexes.inc();
+        }
+        asked
+    }
+
+    async fn ask_for_read_index(&self) -> Result<u64, Unavailable> {
+        self.leadership
+            .ask_leader(Idempotent::Yes, |leader| async move {
+                if leader == Leader::This {
+                    return self.local.read_index().await;
+                }
+                self.readers.join().await.unwrap_or_else(|unserved| Err(unserved.into()))
+            })
+            .await
+    }
+
+    /// Serves waiting readers in rounds. Each round requests one read index from the leader for all readers that were
+    /// waiting when the round began. Dropping the future fails all waiting readers.
+    pub(crate) fn serve_rounds(
+        self: Arc<Self>,
+        observer: Arc<dyn Observer>,
+    ) -> impl Future<Output = ()> + Send + 'static {
+        let closing = self.readers.closing();
+        async move {
+            let _closing = closing;
+            loop {
+                let round = self.readers.next_round().await;
+                observer.observe(Observation::ReadAsked);
+                let read = self.read_index_of_leader().await;
+                if let Ok(ReadIndex { index, term }) = read {
+                    observer.observe(Observation::ReadAnswered { index, term });
+                }
+                round.answer(&read.map(|read| read.index));
+            }
+        }
+    }
+
+    async fn read_index_of_leader(&self) -> Result<ReadIndex, LeaderError> {
+        let leader = self.leadership.remote_leader().ok_or(LeaderError::NotLeader)?;
+        self.forwarder.read_index(leader).await
+    }
+}
