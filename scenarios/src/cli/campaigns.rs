@@ -86,8 +86,8 @@ pub(super) fn run_single(common: &Common, run: &RunName, verbose: u8) -> Result<
 fn filter(verbose: u8) -> Option<&'static str> {
     match verbose {
         0 => None,
-        1 => Some("off,scenario=info,detcd_node=info"),
-        2 => Some("info,scenario=debug,detcd_node=debug"),
+        1 => Some("off,scenario=info,detcd=info"),
+        2 => Some("info,scenario=debug,detcd=debug"),
         _ => Some("debug"),
     }
 }

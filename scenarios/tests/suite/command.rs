@@ -177,10 +177,7 @@ fn the_verbose_log_names_members_and_omits_libraries() {
         lines.iter().any(|it| it.starts_with(start) && it.contains(words))
     };
     assert!(has("[setup s", "] n") && has("[s1000.", "killed member=2"), "{log}");
-    assert!(
-        lines.iter().all(|it| it.contains(" scenario: ") || it.contains(" detcd_node")),
-        "{log}"
-    );
+    assert!(lines.iter().all(|it| it.contains(" scenario: ") || it.contains(" detcd_")), "{log}");
 }
 
 #[test]

@@ -139,7 +139,7 @@ async fn recover(disk: Arc<dyn Disk>) -> Result<Content, String> {
         purged: found.purged.map(|position| position.index),
         torn_tail_bytes: found.torn_tail_bytes,
         log: entries,
-        applied: recovered.mark.as_ref().map(|mark| mark.position.index),
+        applied: recovered.mark.as_ref().map(|last_applied| last_applied.position.index),
         revision: machine.revision(),
         compact_revision: machine.compact_revision(),
         keys: machine.key_count(),

@@ -17,8 +17,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_node::config::Config;
+use detcd_node::inspect;
 use detcd_node::node::{self, Ending, Environment};
-use detcd_node::window;
 use openraft_rt::AsyncRuntime;
 
 use crate::network::Farewell;
@@ -179,7 +179,7 @@ impl Cluster {
     }
 
     /// Inspects a running member, listing at most `keys_max` keys. `None` if the member is down or still starting.
-    pub fn look(&self, member: usize, keys_max: usize) -> Option<window::View> {
+    pub fn look(&self, member: usize, keys_max: usize) -> Option<inspect::View> {
         self.live.access(member).map(|access| access.window.look(keys_max))
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_node::observer::{Observation, Observer};
-use detcd_node::wal::Reach;
+use detcd_node::wal::DurableEnd;
 
 use crate::disk::SimDisk;
 use crate::memory::uncharged;
@@ -292,7 +292,7 @@ fn look(disk: &SimDisk, has_lost_disk: bool, observation: &Observation) -> Optio
 
 /// Checks whether a power loss could remove log data that the member reports as durable. `reach` is the end of the
 /// durable data, so all earlier log files must be completely durable.
-fn at_risk(disk: &SimDisk, reach: &Reach) -> Option<Witness> {
+fn at_risk(disk: &SimDisk, reach: &DurableEnd) -> Option<Witness> {
     let is_before = |name: &String| {
         name.starts_with("wal-") && name.ends_with(".log") && name.as_str() < &*reach.file
     };

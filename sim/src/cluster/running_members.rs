@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use detcd_node::inspect::Inspector;
 use detcd_node::node::Reloader;
-use detcd_node::window::Window;
 
 use super::membership::Settings;
 use crate::runtime::SimRuntime;
 
 #[derive(Clone)]
 pub(super) struct Access {
-    pub(super) window: Window<SimRuntime>,
+    pub(super) window: Inspector<SimRuntime>,
     pub(super) reloader: Reloader<SimRuntime>,
     pub(super) settings: Settings,
 }

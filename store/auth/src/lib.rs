@@ -19,7 +19,7 @@ pub use self::local::LocalTokens;
 pub use self::local::{ACCEPTS_LOCAL_TOKEN, LOCAL_TOKEN_PREFIX};
 pub use self::simple::SimpleTokens;
 
-/// The metadata keys that may contain a token, in order of precedence (G80).
+/// The metadata keys that may contain a token, in order of precedence.
 const TOKEN_KEYS: [&str; 2] = ["token", "authorization"];
 
 /// An optional, case-sensitive prefix of a token. As in etcd, it may appear in `token` as well as in `authorization`.
@@ -38,7 +38,7 @@ pub enum Credential {
 }
 
 impl Credential {
-    /// Extracts the credential from a request's metadata. A token takes precedence over a certificate (G82).
+    /// Extracts the credential from a request's metadata. A token takes precedence over a certificate.
     pub fn of(metadata: &MetadataMap) -> Self {
         if let Some(value) = TOKEN_KEYS.iter().find_map(|key| metadata.get(*key)) {
             let value = value.as_encoded_bytes();

@@ -1,4 +1,4 @@
-//! Simple tokens (G80). A token consists of random letters and the index of the log entry that created it.
+//! Simple tokens. A token consists of random letters and the index of the log entry that created it.
 //!
 //! The entry is replicated, so every member knows the token after it has applied the entry. Each member keeps its own
 //! expiry time for the token. Every use of the token on that member extends this time.

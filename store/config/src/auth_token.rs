@@ -1,4 +1,4 @@
-//! Parses `--auth-token`, which selects the kind of tokens and the keys for signed tokens (F85).
+//! Parses `--auth-token`, which selects the kind of tokens and the keys for signed tokens.
 
 use std::collections::BTreeMap;
 use std::fmt;

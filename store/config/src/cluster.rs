@@ -1,4 +1,4 @@
-//! Parses `--initial-cluster`, and derives the member ids and the cluster id from it (G64).
+//! Parses `--initial-cluster`, and derives the member ids and the cluster id from it.
 
 use std::collections::BTreeMap;
 
@@ -150,7 +150,7 @@ pub fn member_id(sorted_peer_urls: &[String], token: &str) -> u64 {
 }
 
 /// The id of a member that is added to a running cluster. As in etcd, the Unix time in seconds replaces the cluster
-/// token (G64).
+/// token.
 pub fn added_member_id(sorted_peer_urls: &[String], unix_seconds: u64) -> u64 {
     member_id(sorted_peer_urls, &unix_seconds.to_string())
 }

@@ -1,4 +1,4 @@
-//! Settings for v3 discovery, where founding members find each other through another etcd cluster (K4).
+//! Settings for v3 discovery, where founding members find each other through another etcd cluster.
 
 use std::time::Duration;
 

@@ -209,13 +209,12 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Timeout of a client request: 5 s plus two election timeouts, as in etcd (G18).
+    /// Timeout of a client request: 5 s plus two election timeouts, as in etcd.
     pub fn request_timeout(&self) -> Duration {
         Duration::from_secs(5) + 2 * self.election_timeout()
     }
 
-    /// Maximum size of a client's gRPC message: `--max-request-bytes` plus the 512 KiB that etcd allows for overhead
-    /// (G24).
+    /// Maximum size of a client's gRPC message: `--max-request-bytes` plus the 512 KiB that etcd allows for overhead.
     pub fn message_bytes_max(&self) -> usize {
         self.max_request_bytes.saturating_add(512 << 10)
     }
@@ -230,7 +229,7 @@ impl Config {
     }
 
     /// Minimum TTL of a lease in seconds: one and a half election timeouts. Like etcd, this rounds down to whole
-    /// heartbeats, then up to whole seconds (G54).
+    /// heartbeats, then up to whole seconds.
     pub fn lease_ttl_min(&self) -> i64 {
         let heartbeat = self.heartbeat_interval_ms.max(1);
         let ticks = 3 * (self.election_timeout_ms / heartbeat) / 2;
@@ -259,7 +258,7 @@ impl Config {
     }
 
     /// Returns one error message per invalid setting, in etcd's wording where etcd has the same check. Skips
-    /// `--initial-cluster`, because only a member without data needs it to be valid (K2).
+    /// `--initial-cluster`, because only a member without data needs it to be valid.
     pub fn validate(&self) -> Result<(), Vec<String>> {
         let mut problems = Vec::new();
         let (heartbeat, election) = (self.heartbeat_interval_ms, self.election_timeout_ms);

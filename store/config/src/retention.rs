@@ -1,4 +1,4 @@
-//! Parses `--auto-compaction-retention` and `--auto-compaction-mode` (K16, K17).
+//! Parses `--auto-compaction-retention` and `--auto-compaction-mode`.
 
 use std::time::Duration;
 

@@ -12,14 +12,14 @@ use detcd_machine::{
 const TEXT_BYTES_MAX: usize = 4 << 10;
 
 /// Wraps a request so that `Display` prints it without its values.
-pub struct Loggable<T>(pub(crate) T);
+pub struct Redacted<T>(pub(crate) T);
 
 /// The description of `request`, shortened if it is long.
 pub fn describe<T>(request: T) -> String
 where
-    Loggable<T>: Display,
+    Redacted<T>: Display,
 {
-    let mut text = Loggable(request).to_string();
+    let mut text = Redacted(request).to_string();
     if text.len() > TEXT_BYTES_MAX {
         text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
         text.push_str("...");
@@ -52,7 +52,7 @@ fn keys(f: &mut Formatter<'_>, key: &[u8], range_end: &[u8]) -> fmt::Result {
     write!(f, " range_end:\"{}\"", range_end.escape_ascii())
 }
 
-impl Display for Loggable<&Put> {
+impl Display for Redacted<&Put> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         keys(f, &self.0.key, &[])?;
         write!(f, " value_size:{} ", self.0.value.len())?;
@@ -63,7 +63,7 @@ impl Display for Loggable<&Put> {
     }
 }
 
-impl Display for Loggable<&Range> {
+impl Display for Redacted<&Range> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         keys(f, &self.0.key, &self.0.range_end)?;
         for (name, number) in [("limit", self.0.limit), ("revision", self.0.revision)] {
@@ -80,13 +80,13 @@ impl Display for Loggable<&Range> {
     }
 }
 
-impl Display for Loggable<&DeleteRange> {
+impl Display for Redacted<&DeleteRange> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         keys(f, &self.0.key, &self.0.range_end)
     }
 }
 
-impl Display for Loggable<&Compare> {
+impl Display for Redacted<&Compare> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let target = match &self.0.target {
             CompareTarget::Version(version) => format!("version:{version}"),
@@ -101,13 +101,13 @@ impl Display for Loggable<&Compare> {
     }
 }
 
-impl Display for Loggable<&TxnOp> {
+impl Display for Redacted<&TxnOp> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self.0 {
-            TxnOp::Range(range) => write!(f, "request_range:<{}>", Loggable(range)),
-            TxnOp::Put(put) => write!(f, "request_put:<{}>", Loggable(put)),
-            TxnOp::DeleteRange(range) => write!(f, "request_delete_range:<{}>", Loggable(range)),
-            TxnOp::Txn(txn) => write!(f, "request_txn:<{}>", Loggable(txn)),
+            TxnOp::Range(range) => write!(f, "request_range:<{}>", Redacted(range)),
+            TxnOp::Put(put) => write!(f, "request_put:<{}>", Redacted(put)),
+            TxnOp::DeleteRange(range) => write!(f, "request_delete_range:<{}>", Redacted(range)),
+            TxnOp::Txn(txn) => write!(f, "request_txn:<{}>", Redacted(txn)),
         }
     }
 }
@@ -118,17 +118,17 @@ fn list<'a, T: 'a>(
     items: impl IntoIterator<Item = &'a T>,
 ) -> fmt::Result
 where
-    Loggable<&'a T>: Display,
+    Redacted<&'a T>: Display,
 {
     write!(f, "{name}:<")?;
     for (number, item) in items.into_iter().enumerate() {
         let space = if number == 0 { "" } else { " " };
-        write!(f, "{space}{}", Loggable(item))?;
+        write!(f, "{space}{}", Redacted(item))?;
     }
     write!(f, ">")
 }
 
-impl Display for Loggable<&Txn> {
+impl Display for Redacted<&Txn> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         list(f, "compare", &self.0.compare)?;
         list(f, " success", &self.0.success)?;
@@ -136,12 +136,12 @@ impl Display for Loggable<&Txn> {
     }
 }
 
-impl Display for Loggable<&Command> {
+impl Display for Redacted<&Command> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self.0 {
-            Command::Put(put) => write!(f, "put:<{}>", Loggable(put)),
-            Command::DeleteRange(range) => write!(f, "delete_range:<{}>", Loggable(range)),
-            Command::Txn(txn) => write!(f, "txn:<{}>", Loggable(txn)),
+            Command::Put(put) => write!(f, "put:<{}>", Redacted(put)),
+            Command::DeleteRange(range) => write!(f, "delete_range:<{}>", Redacted(range)),
+            Command::Txn(txn) => write!(f, "txn:<{}>", Redacted(txn)),
             Command::Compact(compact) => write!(f, "compaction:<revision:{}>", compact.revision),
             Command::Lease(LeaseCommand::Grant(lease)) => {
                 write!(f, "lease_grant:<ttl:{}-second id:{:016x}>", lease.ttl, lease.id)

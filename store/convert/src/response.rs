@@ -40,11 +40,11 @@ pub fn delete_range_response(
     }
 }
 
-/// The header of each operation's response has only `revision` set, and a nested transaction's header is empty (G2). If
+/// The header of each operation's response has only `revision` set, and a nested transaction's header is empty. If
 /// `header` is `None`, all inner headers are `None` too.
 ///
 /// Operations before the first write report the old revision. The first write and all later operations report the new
-/// one (G34).
+/// one.
 pub fn txn_response(outcome: &TxnOutcome, header: Option<rpc::ResponseHeader>) -> rpc::TxnResponse {
     let changes = outcome.responses.iter().any(is_change);
     let revision = header.as_ref().map(|header| header.revision - i64::from(changes));

@@ -12,7 +12,7 @@ use detcd_machine::Import;
 use detcd_raft::{LogId, MemberNode, Membership, RaftVote, StoredMembership, codec};
 use detcd_runtime::{Disk, Runtime};
 use detcd_state::Lineage;
-use detcd_storage::{self as storage, Mark, StateBuilder};
+use detcd_storage::{self as storage, LastApplied, StateBuilder};
 use detcd_wal as wal;
 use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
 use prost::Message;
@@ -35,7 +35,7 @@ pub enum RestoreError {
 /// A database that has the rows of a snapshot, but no metadata yet. A member ignores its file.
 pub struct Draft<'a> {
     builder: StateBuilder<'a>,
-    mark: Mark,
+    last_applied: LastApplied,
 }
 
 impl<'a> Draft<'a> {
@@ -50,7 +50,7 @@ impl<'a> Draft<'a> {
         content.rows(|revision, row| {
             builder.row(revision, row).map_err(|error| ImportError::Taken(error.to_string()))
         })?;
-        Ok(Self { builder, mark: mark(cluster)? })
+        Ok(Self { builder, last_applied: last_applied(cluster)? })
     }
 
     /// Completes the database. `state` is the result of `content.state()`, possibly modified. The caller must have
@@ -59,7 +59,7 @@ impl<'a> Draft<'a> {
         // Members of the cluster that made the snapshot may still run, with the same ids.
         state.members.push(Lineage::from_source(state.revision.cast_unsigned()).to_attributes());
         self.builder.meta(state.into_meta());
-        Ok(self.builder.finish(&self.mark)?)
+        Ok(self.builder.finish(&self.last_applied)?)
     }
 }
 
@@ -81,7 +81,7 @@ pub async fn restore_log<R: Runtime>(
     Ok(())
 }
 
-fn mark(cluster: &InitialCluster) -> Result<Mark, RestoreError> {
+fn last_applied(cluster: &InitialCluster) -> Result<LastApplied, RestoreError> {
     let nodes: BTreeMap<u64, MemberNode> = cluster
         .members
         .values()
@@ -95,5 +95,5 @@ fn mark(cluster: &InitialCluster) -> Result<Mark, RestoreError> {
     let log_id = LogId { leader_id: CommittedLeaderId::new(FIRST), index: FIRST };
     let stored = StoredMembership::new(Some(log_id), membership);
     let position = storage::Position { term: FIRST, node: 0, index: FIRST };
-    Ok(Mark { position, membership: codec::encode_stored_membership(&stored) })
+    Ok(LastApplied { position, membership: codec::encode_stored_membership(&stored) })
 }

@@ -1,4 +1,4 @@
-//! Streams the state as an etcd database file (G76, K25).
+//! Streams the state as an etcd database file.
 //!
 //! The file size must be known before the first byte is sent. To avoid reading the rows twice, an upper bound is
 //! computed from the database's row and byte counts; the surplus becomes free pages in the file. No temporary file is
@@ -174,8 +174,8 @@ impl<R: Runtime> SnapshotFile<R> {
         machine: &Machine,
         pinned: &Pinned<R, Encoded>,
     ) -> Result<FileState, codec::DecodeError> {
-        let mark = pinned.mark();
-        let stored = codec::decode_stored_membership(mark.membership.clone())?;
+        let last_applied = pinned.last_applied();
+        let stored = codec::decode_stored_membership(last_applied.membership.clone())?;
         let membership = stored.membership();
         let learners: Vec<u64> = membership.learner_ids().collect();
         let members = membership.nodes().map(|(id, node)| {
@@ -189,8 +189,8 @@ impl<R: Runtime> SnapshotFile<R> {
             }
         });
         Ok(FileState {
-            index: mark.position.index,
-            term: mark.position.term,
+            index: last_applied.position.index,
+            term: last_applied.position.term,
             members: members.collect(),
         })
     }

@@ -1,4 +1,4 @@
-//! Computes the hash of the key space as in etcd (G74): the CRC32C of the bucket's name and of all rows in etcd's
+//! Computes the hash of the key space as in etcd: the CRC32C of the bucket's name and of all rows in etcd's
 //! encoding.
 
 use std::iter::Peekable;

@@ -1,4 +1,4 @@
-//! Reads keys and metadata from an etcd database file (K25). Their format is the same in etcd 3.4 to 3.7.
+//! Reads keys and metadata from an etcd database file. Their format is the same in etcd 3.4 to 3.7.
 
 use std::collections::BTreeMap;
 

@@ -2,19 +2,19 @@
 
 use std::time::Duration;
 
-/// Interval between checks for expired leases (G60).
+/// Interval between checks for expired leases.
 pub(super) const TICK: Duration = Duration::from_millis(500);
 
-/// Maximum number of revocations per tick: a thousand per second (G60).
+/// Maximum number of revocations per tick: a thousand per second.
 pub(super) const REVOKES_PER_TICK_MAX: usize = 500;
 
-/// Maximum number of concurrent revocations (G60), so that they do not block client requests.
+/// Maximum number of concurrent revocations, so that they do not block client requests.
 pub(super) const REVOKES_IN_FLIGHT_MAX: usize = 16;
 
 /// Delay before a failed revocation is proposed again.
 pub(super) const REVOKE_RETRY: Duration = Duration::from_secs(3);
 
-/// Maximum number of leases in one checkpoint command (G61).
+/// Maximum number of leases in one checkpoint command.
 pub(super) const CHECKPOINT_LEASES_MAX: usize = 1000;
 
 /// With at least this many leases, a new leader spreads their deadlines over time.

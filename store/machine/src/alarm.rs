@@ -1,6 +1,6 @@
 //! Alarms. An alarm reports a problem of one member. While it is active, the whole cluster refuses some commands.
 //!
-//! Alarms are replicated state, so every member starts refusing commands at the same log entry (G71).
+//! Alarms are replicated state, so every member starts refusing commands at the same log entry.
 
 use std::collections::BTreeSet;
 

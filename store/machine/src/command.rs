@@ -51,7 +51,7 @@ pub struct Range {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum SortOrder {
-    /// Sorts in ascending order, like `Ascend`, but may apply the limit before sorting, as in etcd (G13).
+    /// Sorts in ascending order, like `Ascend`, but may apply the limit before sorting, as in etcd.
     #[default]
     None,
     Ascend,

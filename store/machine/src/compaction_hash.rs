@@ -83,7 +83,7 @@ impl CompactionHashes {
 }
 
 impl Machine {
-    /// Returns the known hash at `revision`, or the rows from which the caller must compute the hash (G74). Revision 0
+    /// Returns the known hash at `revision`, or the rows from which the caller must compute the hash. Revision 0
     /// means the current revision. The hash at a negative revision covers no rows.
     pub fn hash_source(&self, revision: i64) -> Result<HashSource, Rejection> {
         let of_compaction = self.hashes.0.iter().find(|(span, _)| span.revision == revision);

@@ -17,7 +17,7 @@ use crate::row::{Revision, Rows};
 use crate::txn;
 use crate::write::{Effects, Write};
 
-/// Revision of a store without any write (G4).
+/// Revision of a store without any write.
 pub(crate) const REVISION_FIRST: i64 = 1;
 
 #[derive(Debug)]
@@ -73,7 +73,7 @@ impl Machine {
         }
     }
 
-    /// Revision of the last write (G5, G6).
+    /// Revision of the last write.
     #[must_use]
     pub fn revision(&self) -> i64 {
         self.revision
@@ -97,25 +97,25 @@ impl Machine {
         self.cluster.members()
     }
 
-    /// Members that were removed and can never return (G65).
+    /// Members that were removed and can never return.
     #[must_use]
     pub fn removed_members(&self) -> &BTreeSet<u64> {
         self.cluster.removed()
     }
 
-    /// The cluster version; `None` until the leader has determined it (K38).
+    /// The cluster version; `None` until the leader has determined it.
     #[must_use]
     pub fn cluster_version(&self) -> Option<Version> {
         self.cluster.version()
     }
 
-    /// The target of the downgrade in progress (K37); `None` if there is none.
+    /// The target of the downgrade in progress; `None` if there is none.
     #[must_use]
     pub fn downgrade(&self) -> Option<Version> {
         self.cluster.downgrade()
     }
 
-    /// Returns the cluster version if a downgrade to `target` is allowed (G78).
+    /// Returns the cluster version if a downgrade to `target` is allowed.
     pub fn check_downgrade(&self, target: Version) -> Result<Version, Rejection> {
         self.cluster.check_downgrade(target)
     }
@@ -158,7 +158,7 @@ impl Machine {
         (&mut self.index, &mut self.compaction)
     }
 
-    /// Returns the revision at which a read is served, or an error if it is compacted or in the future (G10). 0 or less
+    /// Returns the revision at which a read is served, or an error if it is compacted or in the future. 0 or less
     /// means the current revision.
     pub(crate) fn readable(&self, revision: i64) -> Result<i64, Rejection> {
         if revision > self.revision {
@@ -183,7 +183,7 @@ impl Machine {
     }
 
     /// Returns the revision of the previous key-value (`prev_kv`) for the change of `key` at `revision`. `None` if the
-    /// key did not exist before that write request, or if the previous key-value is compacted (G46).
+    /// key did not exist before that write request, or if the previous key-value is compacted.
     #[must_use]
     pub fn previous(&self, key: &[u8], revision: Revision) -> Option<Revision> {
         // Checks the replicated compact revision instead of the index. Members remove compacted rows at different
@@ -316,7 +316,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Checks that the lease exists (G22); 0 means no lease.
+    /// Checks that the lease exists; 0 means no lease.
     pub(crate) fn check_lease(&self, lease: i64) -> Result<(), Rejection> {
         if lease == 0 || self.leases.get(lease).is_some() {
             Ok(())

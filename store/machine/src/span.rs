@@ -10,7 +10,7 @@ pub(crate) struct Span {
 }
 
 impl Span {
-    /// Decodes etcd's `key` and `range_end` (G8).
+    /// Decodes etcd's `key` and `range_end`.
     pub(crate) fn new(key: &Bytes, range_end: &Bytes) -> Self {
         let end = match range_end.as_ref() {
             [] => Some(successor(key)),

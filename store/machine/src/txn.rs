@@ -95,7 +95,7 @@ fn check_after<'a>(
     Ok(())
 }
 
-/// Checks that the revision of a read inside a transaction is readable (G32). The revision that the transaction itself
+/// Checks that the revision of a read inside a transaction is readable. The revision that the transaction itself
 /// will create counts as a future revision. As in etcd, a negative revision below the compact revision fails with
 /// `Compacted`. Outside a transaction, a negative revision always means the current revision.
 fn check_range(machine: &Machine, range: &Range) -> Result<(), Rejection> {
@@ -128,7 +128,7 @@ fn will_exist(machine: &Machine, key: &[u8], earlier: &[&TxnOp]) -> bool {
     touched.unwrap_or_else(|| machine.index().latest(key).is_some())
 }
 
-/// Whether the comparison holds for every key of its range (G28, G29).
+/// Whether the comparison holds for every key of its range.
 fn holds(compare: &Compare, index: &Index, rows: &dyn Rows) -> bool {
     let found = index.latest_in(&compare.key, &compare.range_end);
     if found.is_empty() {

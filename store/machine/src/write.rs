@@ -1,4 +1,4 @@
-//! Executes one write request. All changes of the request share one main revision (G5).
+//! Executes one write request. All changes of the request share one main revision.
 //!
 //! The request has already been checked, so no operation can fail and no rollback is needed.
 
@@ -85,7 +85,7 @@ impl<'a> Write<'a> {
             let prev = self.before_this_write(&key, &seen);
             self.leases.attach(&key, lease_of(Some(&seen)), 0);
             self.index.delete(&key, revision);
-            // The event of a deletion contains only the key and the revision (G46).
+            // The event of a deletion contains only the key and the revision.
             let kv = Arc::new(KeyValue {
                 key: key.clone(),
                 mod_revision: revision.main,
@@ -108,7 +108,7 @@ impl<'a> Write<'a> {
     }
 
     /// The revision that `key` had before this request. All of the request's events for this key use it as their
-    /// `prev_kv` (G46).
+    /// `prev_kv`.
     fn before_this_write(&self, key: &Bytes, current: &Seen) -> Option<Revision> {
         if current.revision.main <= self.before {
             return Some(current.revision);

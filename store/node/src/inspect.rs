@@ -7,22 +7,22 @@ use std::sync::Arc;
 
 use detcd_machine::LiveKey;
 use detcd_raft::Raft;
-use detcd_raft::raft_status::Standing;
+use detcd_raft::raft_status::RaftStatus;
 use detcd_runtime::Runtime;
 use detcd_state::State;
 use detcd_wal as wal;
-use detcd_watch::{Hub, Watching};
+use detcd_watch::{Hub, WatcherStatus};
 
 /// A read-only handle to a member's internal state. It keeps parts of the member alive, so drop it when the member
 /// stops.
-pub struct Window<R: Runtime> {
+pub struct Inspector<R: Runtime> {
     pub(crate) raft: Raft<R>,
     pub(crate) log: wal::Log<R>,
     pub(crate) state: Arc<State<R>>,
     pub(crate) hub: Hub,
 }
 
-impl<R: Runtime> Clone for Window<R> {
+impl<R: Runtime> Clone for Inspector<R> {
     fn clone(&self) -> Self {
         Self {
             raft: self.raft.clone(),
@@ -36,7 +36,7 @@ impl<R: Runtime> Clone for Window<R> {
 /// The state of a member at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct View {
-    pub raft: Standing,
+    pub raft: RaftStatus,
     /// The last durable log index.
     pub durable: Option<u64>,
     /// The last index that was purged from the log files. Raft may report another value for a moment.
@@ -53,17 +53,17 @@ pub struct View {
     pub live_keys: usize,
     pub leases: usize,
     /// All watchers, sorted by stream and `watch_id`.
-    pub watchers: Vec<Watching>,
+    pub watchers: Vec<WatcherStatus>,
     /// Number of open watch streams.
     pub watch_streams: usize,
     /// Approximate size of the messages in the queues of all watch streams.
     pub queued_bytes: usize,
 }
 
-impl<R: Runtime> Window<R> {
+impl<R: Runtime> Inspector<R> {
     /// Reads the state, with at most `keys_max` keys.
     pub fn look(&self, keys_max: usize) -> View {
-        let raft = Standing::of(&self.raft);
+        let raft = RaftStatus::of(&self.raft);
         let (durable, watchers) = (self.log.durable(), self.hub.watchers());
         let log_purged = self.log.purged().map(|position| position.index);
         let log_segments = self.log.segments();
@@ -85,3 +85,6 @@ impl<R: Runtime> Window<R> {
         })
     }
 }
+
+/// The earlier name of [`Inspector`].
+pub use self::Inspector as Window;

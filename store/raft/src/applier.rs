@@ -11,7 +11,7 @@ use detcd_machine::{Applied, Command};
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use detcd_state::{Advanced, Answer, MembershipStep, State, Step};
-use detcd_storage::{Mark, SnapshotReader, SnapshotWriter};
+use detcd_storage::{LastApplied, SnapshotReader, SnapshotWriter};
 use detcd_watch::Hub;
 use futures_util::{Stream, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
@@ -79,8 +79,8 @@ fn fatal(error: impl std::error::Error + Send + Sync + 'static) -> io::Error {
     io::Error::other(error)
 }
 
-fn covered(mark: &Mark) -> Option<LogId> {
-    (*mark != Mark::default()).then(|| codec::log_id(mark.position))
+fn covered(last_applied: &LastApplied) -> Option<LogId> {
+    (*last_applied != LastApplied::default()).then(|| codec::log_id(last_applied.position))
 }
 
 fn reply(advanced: Advanced) -> Reply {
@@ -89,10 +89,10 @@ fn reply(advanced: Advanced) -> Reply {
     Reply { index: position.index, answer }
 }
 
-pub(super) fn snapshot_meta(mark: &Mark) -> io::Result<SnapshotMeta> {
+pub(super) fn snapshot_meta(last_applied: &LastApplied) -> io::Result<SnapshotMeta> {
     let last_membership =
-        codec::decode_stored_membership(mark.membership.clone()).map_err(fatal)?;
-    Ok(SnapshotMeta { last_log_id: covered(mark), last_membership })
+        codec::decode_stored_membership(last_applied.membership.clone()).map_err(fatal)?;
+    Ok(SnapshotMeta { last_log_id: covered(last_applied), last_membership })
 }
 
 /// The encoded command of an entry; empty for other entries. The bytes are shared with the entry, not copied.
@@ -187,7 +187,7 @@ impl<R: Runtime> Applier<R> {
 
     /// Returns the ids of the current members that `membership` removes.
     fn left_out(&self, membership: &Membership) -> io::Result<Vec<u64>> {
-        let before = snapshot_meta(&self.state.mark())?.last_membership;
+        let before = snapshot_meta(&self.state.last_applied())?.last_membership;
         let gone = before.nodes().map(|(id, _)| *id).filter(|id| membership.get_node(id).is_none());
         Ok(gone.collect())
     }
@@ -208,8 +208,8 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for Applier<R> {
     type SnapshotBuilder = Self;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
-        let mark = self.state.mark();
-        let meta = snapshot_meta(&mark)?;
+        let last_applied = self.state.last_applied();
+        let meta = snapshot_meta(&last_applied)?;
         Ok((meta.last_log_id, meta.last_membership))
     }
 
@@ -271,10 +271,11 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for Applier<R> {
         }
         // The metadata comes from the same database transaction as the content.
         let reader = self.state.storage().snapshot().await.map_err(fatal)?;
-        let meta = snapshot_meta(reader.mark())?;
+        let meta = snapshot_meta(reader.last_applied())?;
         // The observer is told that a snapshot was built, because the effect is the same: the database is durable up to
         // this index, so openraft may purge the log up to this index.
-        let (index, term) = (reader.mark().position.index, reader.mark().position.term);
+        let (index, term) =
+            (reader.last_applied().position.index, reader.last_applied().position.term);
         self.observer.observe(Observation::SnapshotBuilt { index, term });
         Ok(Some(Snapshot::<R> { meta, snapshot: SnapshotData::Local(Box::new(reader)) }))
     }
@@ -287,10 +288,10 @@ impl<R: Runtime> RaftSnapshotBuilder<TypeConfig<R>> for Applier<R> {
     /// this must be the flushed index and not the applied one.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot<R>> {
         let begin = R::Instant::now();
-        let mark = self.state.storage().flush().await.map_err(fatal)?;
+        let last_applied = self.state.storage().flush().await.map_err(fatal)?;
         self.state.storage().meter().built_snapshot(begin.elapsed());
-        let meta = snapshot_meta(&mark)?;
-        let (index, term) = (mark.position.index, mark.position.term);
+        let meta = snapshot_meta(&last_applied)?;
+        let (index, term) = (last_applied.position.index, last_applied.position.term);
         self.observer.observe(Observation::SnapshotBuilt { index, term });
         tracing::info!("snapshot-index" = index, "saved snapshot to disk");
         Ok(Snapshot::<R> { meta, snapshot: SnapshotData::Built })

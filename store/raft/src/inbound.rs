@@ -182,7 +182,9 @@ pub async fn install<R: Runtime>(
     let meta = header.meta.ok_or_else(|| missing("snapshot meta"))?;
     let meta = codec::snapshot_meta_from_peer(meta).map_err(malformed)?;
     // openraft treats a failed installation as fatal.
-    if received.mark().and_then(|mark| snapshot_meta(mark).ok()).as_ref() != Some(&meta) {
+    if received.last_applied().and_then(|last_applied| snapshot_meta(last_applied).ok()).as_ref()
+        != Some(&meta)
+    {
         return Err(malformed("the snapshot differs from its metadata"));
     }
     let snapshot = Snapshot::<R> { meta, snapshot: SnapshotData::Received(Box::new(received)) };

@@ -358,7 +358,7 @@ fn is_purged<R: Runtime>(log: &wal::Log<R>, request: &AppendEntriesRequest<C<R>>
 }
 
 /// The answers to a stream of appends, in order.
-struct Answers<R: Runtime> {
+struct AppendResponses<R: Runtime> {
     answers: Streaming<peer::AppendResponse>,
     responses: Responses<R>,
     /// Set if the request stream ended because the entries that the follower needs were purged; see [`is_purged`].
@@ -367,7 +367,7 @@ struct Answers<R: Runtime> {
     _lender: Box<dyn Send>,
 }
 
-impl<R: Runtime> Answers<R> {
+impl<R: Runtime> AppendResponses<R> {
     async fn next(&mut self) -> Option<Result<StreamAppendResult<C<R>>, RPCError<C<R>>>> {
         match self.answers.next().await {
             Some(Ok(response)) => Some(self.responses.read(response).map_err(malformed::<R>)),
@@ -447,7 +447,7 @@ impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
                 client.append(requests).await.map_err(|status| unreachable::<R>(status).into())
             };
             let answers = self.bounded(self.purpose, opening).await?.into_inner();
-            let answers = Answers { answers, responses, purged, _lender: Box::new(lender) };
+            let answers = AppendResponses { answers, responses, purged, _lender: Box::new(lender) };
             Ok(unfold(answers, |mut answers| async {
                 answers.next().await.map(|answer| (answer, answers))
             })

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use detcd_machine::{Applied, Command, Requester};
-use detcd_wal::Reach;
+use detcd_wal::DurableEnd;
 
 /// A vote as stored on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub enum Observation {
         index: u64,
         term: u64,
         /// The position on the disk after the last durable entry.
-        reach: Reach,
+        reach: DurableEnd,
     },
     /// Raft considers entries up to `index` committed. Reported before any of them is applied.
     Committed { index: u64, term: u64 },

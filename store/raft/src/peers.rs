@@ -12,7 +12,7 @@ use detcd_api::peer::peer_client::PeerClient;
 use detcd_config::Url;
 use detcd_runtime::Runtime;
 use detcd_state::State;
-use detcd_telemetry::throttle::Reminders;
+use detcd_telemetry::throttle::KeyedThrottle;
 use detcd_tls::Dialer;
 use detcd_transport::{self as transport, Channel, KeepAlive};
 use openraft_rt::AsyncRuntime;
@@ -53,7 +53,7 @@ struct Local<R: Runtime> {
     id: u64,
     state: Arc<State<R>>,
     observer: Arc<dyn Observer>,
-    violations: Reminders<R, Flaw>,
+    violations: KeyedThrottle<R, Flaw>,
 }
 
 struct Inner {
@@ -104,7 +104,7 @@ impl<R: Runtime> Peers<R> {
 
     /// Makes all calls identify the member `id` and the lineage in `state`.
     pub fn of_member(self, id: u64, state: Arc<State<R>>, observer: Arc<dyn Observer>) -> Self {
-        let local = Local { id, state, observer, violations: Reminders::default() };
+        let local = Local { id, state, observer, violations: KeyedThrottle::default() };
         Self { local: Some(Arc::new(local)), ..self }
     }
 

@@ -1,4 +1,4 @@
-//! Limits the unanswered proposals of a leader (G94).
+//! Limits the unanswered proposals of a leader.
 //!
 //! Unanswered proposals stay in memory, so a leader with a stalled disk or without a quorum must refuse new ones at
 //! some point. A client that gives up frees no memory, because Raft still holds its proposal. Therefore a proposal

@@ -30,7 +30,7 @@ impl Role {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Standing {
+pub struct RaftStatus {
     pub role: Role,
     pub term: u64,
     /// The candidate for which the member has voted in its current term.
@@ -51,7 +51,7 @@ pub struct Standing {
     pub learners: BTreeSet<u64>,
 }
 
-impl Standing {
+impl RaftStatus {
     /// Reads the state from openraft's latest metrics.
     pub fn of<R: Runtime>(raft: &Raft<R>) -> Self {
         let metrics = raft.metrics();
@@ -84,3 +84,6 @@ impl Standing {
         }
     }
 }
+
+/// The earlier name of [`RaftStatus`].
+pub use self::RaftStatus as Standing;

@@ -67,7 +67,7 @@ impl<R: Runtime> Replica<R> {
         self.inner.state.with_machine(|machine| machine.check_leases_readable(by))
     }
 
-    /// Checks that the requester `by` may read all `keys`, and was authenticated at the current auth revision (G84).
+    /// Checks that the requester `by` may read all `keys`, and was authenticated at the current auth revision.
     pub fn check_readable<'k>(
         &self,
         by: &Requester,

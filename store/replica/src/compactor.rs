@@ -1,4 +1,4 @@
-//! Compacts the history automatically while this member is the leader (K16, K17).
+//! Compacts the history automatically while this member is the leader.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -47,26 +47,26 @@ impl<R: Runtime> Replica<R> {
         self.inner.proposals.propose(by, command)
     }
 
-    /// Waits until the compaction to `revision` has removed the old rows (G37). This member must already have applied
+    /// Waits until the compaction to `revision` has removed the old rows. This member must already have applied
     /// the compaction. There is no timeout, because removing many rows can take a long time.
     pub async fn compact_physically(&self, revision: i64) -> Result<(), Unavailable> {
         self.inner.state.compacted(revision).await.map_err(|_| Unavailable::Stopped)
     }
 
     /// Makes later reads of the local state linearizable. When this returns, this member has applied every write that
-    /// any member acknowledged before the call (G17).
+    /// any member acknowledged before the call.
     pub fn read_barrier(&self) -> impl Future<Output = Result<(), Unavailable>> {
         self.inner.reads.barrier()
     }
 
-    /// Reads the local state. The read is linearizable only after a [`read_barrier`](Self::read_barrier) (G11, G17).
+    /// Reads the local state. The read is linearizable only after a [`read_barrier`](Self::read_barrier).
     pub async fn range(&self, by: &Requester, range: Range) -> Result<RangeAnswer, RangeError> {
         let check = |machine: &Machine| machine.check_range_permitted(by, &range);
         let read = async { Ok(self.inner.state.range(&range).await?) };
         self.checked(by, check, read).await
     }
 
-    /// Executes a read-only transaction on the local state (G35).
+    /// Executes a read-only transaction on the local state.
     pub async fn read_txn(&self, by: &Requester, txn: Txn) -> Result<Answer, RangeError> {
         let check = |machine: &Machine| machine.check_txn_permitted(by, &txn);
         let read = async { Ok::<_, RangeError>(self.inner.state.read_txn(&txn).await?) };

@@ -1,4 +1,4 @@
-//! When the cluster has had no leader for some time, closes the client streams that require one (G52).
+//! When the cluster has had no leader for some time, closes the client streams that require one.
 //!
 //! One task checks for all streams, because thousands of separate timers would be expensive.
 

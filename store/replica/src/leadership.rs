@@ -2,7 +2,7 @@
 //!
 //! openraft keeps reporting a lost leader until there is a new one, and a leader without a quorum stays leader until it
 //! hears of a new one. Clients must learn earlier that there is no leader. etcd's members notice this within two
-//! election timeouts (K12, K26).
+//! election timeouts.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -19,7 +19,7 @@ use crate::Settings;
 
 /// Interval between checks for a leader.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The pause before the leader is asked again (G59).
+/// The pause before the leader is asked again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Which member must execute the request.
@@ -125,7 +125,7 @@ impl<R: Runtime> Leadership<R> {
         Box::pin(R::timeout(patience, waiting)).await.map_err(|_elapsed| Unavailable::NoLeader)
     }
 
-    /// Fails a request that does not finish within the request timeout (G18).
+    /// Fails a request that does not finish within the request timeout.
     // An `async fn` would store `request` twice in its future.
     pub(crate) fn bounded<T>(
         &self,
@@ -135,7 +135,7 @@ impl<R: Runtime> Leadership<R> {
         limited.map(|result| result.unwrap_or_else(|_elapsed| Err(self.timeout_error())))
     }
 
-    /// The error for a request that timed out: `Timeout` if this member has a live leader, else `ConnectionLost` (E51).
+    /// The error for a request that timed out: `Timeout` if this member has a live leader, else `ConnectionLost`.
     pub(crate) fn timeout_error(&self) -> Unavailable {
         match self.present_leader() {
             Some(_) => Unavailable::Timeout,

@@ -7,7 +7,7 @@ use crate::leadership::{Idempotent, Leader};
 use crate::{Replica, Unavailable};
 
 impl<R: Runtime> Replica<R> {
-    /// Renews a lease and returns its TTL in seconds. `None` means that the lease does not exist (G56).
+    /// Renews a lease and returns its TTL in seconds. `None` means that the lease does not exist.
     pub async fn renew_lease(&self, id: i64) -> Result<Option<i64>, Unavailable> {
         let asking = self.inner.leadership.ask_leader(Idempotent::Yes, |leader| async move {
             match leader {
@@ -18,7 +18,7 @@ impl<R: Runtime> Replica<R> {
         self.inner.leadership.bounded(asking).await
     }
 
-    /// Returns the remaining time of a lease. `None` means that the lease does not exist (G57).
+    /// Returns the remaining time of a lease. `None` means that the lease does not exist.
     pub async fn lease_time_to_live(
         &self,
         id: i64,
@@ -33,7 +33,7 @@ impl<R: Runtime> Replica<R> {
         self.inner.leadership.bounded(asking).await
     }
 
-    /// The ids of all leases in this member's applied state (G58). On the leader, they are sorted by expiry.
+    /// The ids of all leases in this member's applied state. On the leader, they are sorted by expiry.
     pub fn leases(&self) -> Vec<i64> {
         self.inner.lessor.ids()
     }

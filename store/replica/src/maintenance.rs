@@ -13,7 +13,7 @@ use crate::{RangeError, Replica, SnapshotFile, Unavailable};
 pub(super) const STREAMS_MAX: usize = 8;
 
 impl<R: Runtime> Replica<R> {
-    /// The hash of the local key space at `revision`. 0 means the current revision (G74).
+    /// The hash of the local key space at `revision`. 0 means the current revision.
     pub async fn hash_at(&self, revision: i64) -> Result<HashAnswer, RangeError> {
         Ok(self.inner.state.hash_at(revision).await?)
     }
@@ -24,7 +24,7 @@ impl<R: Runtime> Replica<R> {
         crc32c::crc32c(&digest.to_be_bytes())
     }
 
-    /// Returns unused database space to the file system while the member keeps serving (G73).
+    /// Returns unused database space to the file system while the member keeps serving.
     pub async fn defragment(&self) -> Result<(), storage::Error> {
         self.inner.state.storage().defragment().await
     }

@@ -36,8 +36,8 @@ pub enum MembershipError {
 impl<R: Runtime> Replica<R> {
     /// The members in this member's applied state, sorted by id.
     pub fn members(&self) -> Vec<Member> {
-        self.inner.state.with_mark(|machine, mark| {
-            let stored = self.inner.membership.decoded(&mark.membership);
+        self.inner.state.with_last_applied(|machine, last_applied| {
+            let stored = self.inner.membership.decoded(&last_applied.membership);
             let member = |(id, node): (&u64, &detcd_raft::MemberNode)| {
                 let attributes = machine.members().get(id).cloned().unwrap_or_default();
                 Member {
@@ -54,8 +54,9 @@ impl<R: Runtime> Replica<R> {
 
     pub fn is_learner(&self) -> bool {
         let id = self.member_id();
-        let stored =
-            self.inner.state.with_mark(|_, mark| self.inner.membership.decoded(&mark.membership));
+        let stored = self.inner.state.with_last_applied(|_, last_applied| {
+            self.inner.membership.decoded(&last_applied.membership)
+        });
         let node = stored.membership().get_node(&id);
         node.is_some_and(|node| !node.awaits_vote) && !is_voter(&stored, id)
     }
@@ -66,8 +67,8 @@ impl<R: Runtime> Replica<R> {
     /// initial cluster has run before. Without it, a member that lost its disk would look new and could rejoin with an
     /// empty log, which could lose acknowledged writes.
     pub fn is_founded(&self) -> bool {
-        self.inner.state.with_mark(|machine, mark| {
-            let stored = self.inner.membership.decoded(&mark.membership);
+        self.inner.state.with_last_applied(|machine, last_applied| {
+            let stored = self.inner.membership.decoded(&last_applied.membership);
             let is_named =
                 |id: &&u64| machine.members().get(*id).is_some_and(|told| !told.name.is_empty());
             let sets = stored.membership().get_joint_config();
@@ -134,10 +135,11 @@ impl<R: Runtime> Replica<R> {
             let replication = metrics.replication.clone().unwrap_or_default();
             (established, metrics.vote.leader_id.term, replication)
         };
-        let (stored, sender_removed) = self.inner.state.with_mark(|machine, mark| {
-            let removed = machine.removed_members().contains(&request.sender);
-            (self.inner.membership.decoded(&mark.membership), removed)
-        });
+        let (stored, sender_removed) =
+            self.inner.state.with_last_applied(|machine, last_applied| {
+                let removed = machine.removed_members().contains(&request.sender);
+                (self.inner.membership.decoded(&last_applied.membership), removed)
+            });
         let describe = |member: Member| peer::MemberDescription {
             votes: is_voter(&stored, member.id)
                 && stored.membership().get_node(&member.id).is_some_and(|node| node.awaits_vote),

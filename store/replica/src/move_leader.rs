@@ -26,7 +26,7 @@ impl<R: Runtime> Replica<R> {
         self.inner.lessor.local().settled().await;
     }
 
-    /// Transfers leadership to `target` and returns when `target` is the leader (G77, K10).
+    /// Transfers leadership to `target` and returns when `target` is the leader.
     pub async fn move_leader(&self, target: u64) -> Result<(), MoveError> {
         let mut metrics = self.inner.leadership.raft.server_metrics();
         {

@@ -11,7 +11,7 @@ use crate::{Replica, Unavailable};
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 impl<R: Runtime> Replica<R> {
-    /// Whether the database has room for `bytes` more bytes. If not, this raises an alarm before it returns (G72).
+    /// Whether the database has room for `bytes` more bytes. If not, this raises an alarm before it returns.
     ///
     /// The check uses the size of the stored data, not the file size, because the database reuses free pages.
     pub async fn has_room(&self, bytes: u64) -> bool {

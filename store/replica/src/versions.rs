@@ -1,4 +1,4 @@
-//! Updates the cluster version and handles downgrades (K37, K38).
+//! Updates the cluster version and handles downgrades.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ impl<R: Runtime> Replica<R> {
         self.inner.state.with_machine(|machine| machine.downgrade())
     }
 
-    /// Checks whether a downgrade to `target` is allowed, and returns the cluster version (G78).
+    /// Checks whether a downgrade to `target` is allowed, and returns the cluster version.
     pub async fn validate_downgrade(&self, target: Version) -> Result<Version, RangeError> {
         self.read_barrier().await?;
         Ok(self.inner.state.with_machine(|machine| machine.check_downgrade(target))?)

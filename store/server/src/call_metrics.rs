@@ -1,4 +1,4 @@
-//! Counts gRPC calls and their messages by method (M107 to M111). [`call`](super::call) tracks each call.
+//! Counts gRPC calls and their messages by method. [`call`](super::call) tracks each call.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;

@@ -50,7 +50,7 @@ impl<R: Runtime> Cluster for ClusterService<R> {
     }
 
     /// Adds a member. As in etcd, its id is derived from the wall clock. Clocks differ between members, so this member
-    /// computes the id and includes it in the proposal (R13).
+    /// computes the id and includes it in the proposal.
     async fn member_add(
         &self,
         request: Request<MemberAddRequest>,

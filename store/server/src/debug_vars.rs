@@ -1,4 +1,4 @@
-//! Serves `/debug/vars` (H9).
+//! Serves `/debug/vars`.
 
 use detcd_config::without_passwords;
 use detcd_replica::Replica;

@@ -1,4 +1,4 @@
-//! Refuses transactions that change a key twice (G31).
+//! Refuses transactions that change a key twice.
 //!
 //! The success and the failure branch are both checked, although only one of them will run. The two branches of a
 //! nested transaction exclude each other, so they may change the same keys. Deletions may overlap.

@@ -13,7 +13,7 @@ const STREAMS: [&str; 2] = ["/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/Le
 /// Prefix of tonic's error message for a malformed request.
 const MALFORMED: &str = "failed to decode Protobuf message: ";
 
-/// Rewords tonic's errors about messages that are too large (E78), malformed or compressed with an unknown algorithm,
+/// Rewords tonic's errors about messages that are too large, malformed or compressed with an unknown algorithm,
 /// and about unknown methods.
 pub(super) fn like_grpc(response: Response<Body>, path: &str) -> Response<Body> {
     let refused =

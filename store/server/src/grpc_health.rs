@@ -1,4 +1,4 @@
-//! The gRPC service `grpc.health.v1.Health` (G95). Only the empty service name (the whole server) is known, and it is
+//! The gRPC service `grpc.health.v1.Health`. Only the empty service name (the whole server) is known, and it is
 //! always `SERVING`.
 
 use std::pin::Pin;

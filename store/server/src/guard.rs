@@ -46,8 +46,8 @@ pub(super) async fn guard<R: Runtime>(
     error_texts::like_grpc(response, path)
 }
 
-/// Refuses most calls on a learner (G69). While there is no leader, also refuses calls that require one with the
-/// metadata `hasleader: true` (G93). The closures are evaluated only when needed.
+/// Refuses most calls on a learner. While there is no leader, also refuses calls that require one with the
+/// metadata `hasleader: true`. The closures are evaluated only when needed.
 fn admit(
     path: &str,
     headers: &HeaderMap,

@@ -4,7 +4,7 @@ use detcd_api::etcdserverpb::ResponseHeader;
 use detcd_replica::Replica;
 use detcd_runtime::Runtime;
 
-/// The header with the revision at which the request was answered (G1).
+/// The header with the revision at which the request was answered.
 pub(super) fn at<R: Runtime>(replica: &Replica<R>, revision: i64) -> Option<ResponseHeader> {
     Some(ResponseHeader { revision, ..current(replica) })
 }
@@ -13,7 +13,7 @@ pub(super) fn now<R: Runtime>(replica: &Replica<R>) -> Option<ResponseHeader> {
     Some(current(replica))
 }
 
-/// The header of membership responses, whose revision is always 0 (G2).
+/// The header of membership responses, whose revision is always 0.
 pub(super) fn without_revision<R: Runtime>(replica: &Replica<R>) -> Option<ResponseHeader> {
     at(replica, 0)
 }

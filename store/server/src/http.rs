@@ -1,4 +1,4 @@
-//! The plain HTTP endpoints: health checks, metrics, version and debug variables (H1 to H7).
+//! The plain HTTP endpoints: health checks, metrics, version and debug variables.
 
 use axum::Router;
 use axum::body::Body;
@@ -21,7 +21,7 @@ const TEXT: [(header::HeaderName, &str); 2] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
 ];
 
-/// etcd's response to a gateway request whose client certificate has a common name (J23).
+/// etcd's response to a gateway request whose client certificate has a common name.
 pub(super) fn refuse_certificate_user() -> Response<tonic::body::Body> {
     let text = "CommonName of client sending a request against gateway will be ignored and not \
                 used as expected\n";
@@ -52,7 +52,7 @@ pub(super) fn router<R: Runtime>(replica: Replica<R>, monitor: Monitor) -> Route
     router.fallback(not_found).with_state((replica, monitor))
 }
 
-/// The member is healthy if no alarm is active, a leader is known, and a read succeeds (H1). With `serializable`, no
+/// The member is healthy if no alarm is active, a leader is known, and a read succeeds. With `serializable`, no
 /// leader is needed.
 async fn health<R: Runtime>(
     State((replica, monitor)): Shared<R>,
@@ -117,7 +117,7 @@ async fn vars<R: Runtime>(State((replica, _)): Shared<R>) -> Response<Body> {
     (kind, debug_vars::json(&replica).to_string()).into_response()
 }
 
-/// Serves `/version` (H7). The cluster version is `not_decided` until the leader has set it.
+/// Serves `/version`. The cluster version is `not_decided` until the leader has set it.
 async fn versions<R: Runtime>(State((replica, _)): Shared<R>, method: Method) -> Response<Body> {
     if method != Method::GET {
         return only_get();
@@ -150,7 +150,7 @@ async fn readyz<R: Runtime>(
     checks((&replica, &monitor), &method, &uri, Check::READY).await
 }
 
-/// Runs a single check. The last part of the path is the name of the check (H4).
+/// Runs a single check. The last part of the path is the name of the check.
 async fn single<R: Runtime>(
     State((replica, monitor)): Shared<R>,
     method: Method,
@@ -161,8 +161,8 @@ async fn single<R: Runtime>(
     checks((&replica, &monitor), &method, &uri, check.map_or(&[], std::slice::from_ref)).await
 }
 
-/// Runs the checks, except those that the query excludes (H2, H3). The response lists all checks if one fails or the
-/// query contains `verbose` (H5).
+/// Runs the checks, except those that the query excludes. The response lists all checks if one fails or the
+/// query contains `verbose`.
 async fn checks<R: Runtime>(
     (replica, monitor): (&Replica<R>, &Monitor),
     method: &Method,

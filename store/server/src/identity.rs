@@ -10,7 +10,7 @@ use tonic::metadata::MetadataMap;
 
 use super::error_mapping;
 
-/// Identifies the requester by the token in the metadata (G80) or by the client's certificate (G82).
+/// Identifies the requester by the token in the metadata or by the client's certificate.
 pub(super) async fn requester<R: Runtime>(
     replica: &Replica<R>,
     metadata: &MetadataMap,
@@ -63,7 +63,7 @@ const FOR_USERS: [&str; 8] = [
     "/etcdserverpb.Lease/LeaseLeases",
 ];
 
-/// Refuses the call if the requester may not call this method (G85). Like etcd, uses only this member's state, which
+/// Refuses the call if the requester may not call this method. Like etcd, uses only this member's state, which
 /// may be outdated. Permissions for commands are checked again when a command is applied.
 pub(super) async fn admit<R: Runtime>(
     replica: &Replica<R>,

@@ -67,7 +67,7 @@ enum Path {
     Serializable,
 }
 
-/// Decides how to execute a transaction. Transactions that only read need no log entry (G35). A transaction that
+/// Decides how to execute a transaction. Transactions that only read need no log entry. A transaction that
 /// contains another transaction always goes through the log.
 fn path(txn: &TxnRequest) -> Path {
     let path = |op: &RequestOp| match &op.request {
@@ -93,7 +93,7 @@ impl<R: Runtime> KvService<R> {
         request: Request<RangeRequest>,
     ) -> Result<Response<RangeReply>, Status> {
         let (metadata, _, request) = request.into_parts();
-        // A learner may lag arbitrarily far behind the leader, so it refuses linearizable reads (G69).
+        // A learner may lag arbitrarily far behind the leader, so it refuses linearizable reads.
         if !request.serializable && self.replica.is_learner() {
             return Err(Error::NotSupportedForLearner.into());
         }

@@ -21,7 +21,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::{error_mapping, guard, header, identity};
 
-/// Number of bytes that the quota check assumes for a new lease (G72).
+/// Number of bytes that the quota check assumes for a new lease.
 const GRANT_BYTES: u64 = 64;
 
 /// Maximum number of concurrent renewals per stream. Responses are sent in request order.
@@ -33,7 +33,7 @@ pub(super) struct LeaseService<R: Runtime> {
     stop: Stop,
 }
 
-/// Refuses a TTL above the maximum, and raises a TTL below `ttl_min` to `ttl_min` (G54).
+/// Refuses a TTL above the maximum, and raises a TTL below `ttl_min` to `ttl_min`.
 fn granted(request: &LeaseGrantRequest, id: i64, ttl_min: i64) -> Result<LeaseGrant, Error> {
     if request.ttl > detcd_convert::LEASE_TTL_MAX {
         return Err(Error::LeaseTTLTooLarge);
@@ -41,7 +41,7 @@ fn granted(request: &LeaseGrantRequest, id: i64, ttl_min: i64) -> Result<LeaseGr
     Ok(LeaseGrant { id, ttl: request.ttl.max(ttl_min) })
 }
 
-/// The error for a failed renewal. A leader without a quorum returns etcd's `NotPrimaryLessor` (E73).
+/// The error for a failed renewal. A leader without a quorum returns etcd's `NotPrimaryLessor`.
 fn not_renewed(reason: Unavailable) -> Error {
     match reason {
         Unavailable::NoQuorum => Error::NotPrimaryLessor,
@@ -79,7 +79,7 @@ impl<R: Runtime> LeaseService<R> {
         }
     }
 
-    /// Renews a lease. The client needs write permission for all keys attached to the lease (G84).
+    /// Renews a lease. The client needs write permission for all keys attached to the lease.
     async fn renew(
         &self,
         credential: &Credential,
@@ -88,7 +88,7 @@ impl<R: Runtime> LeaseService<R> {
         let by = self.replica.identify(credential).await.map_err(|_| Error::InvalidAuthToken)?;
         self.replica.check_renewable(&by, id).map_err(error_mapping::auth)?;
         // Build the header before renewing. The response implies that the lease existed at the header's revision, and a
-        // revision read after the renewal could already include the lease's revocation (G56).
+        // revision read after the renewal could already include the lease's revocation.
         let header = header::now(&self.replica);
         let ttl = self.replica.renew_lease(id).await.map_err(not_renewed)?;
         Ok(LeaseKeepAliveResponse { header, id, ttl: ttl.unwrap_or(0) })

@@ -60,39 +60,39 @@ use self::kv::KvService;
 use self::lease::LeaseService;
 use self::maintenance::MaintenanceService;
 use self::monitor::Monitor;
-use self::router::Front;
+use self::router::Frontend;
 use self::services::Services;
 use crate::gateway::Gateway;
 
 pub use self::prefixes::Grouping;
-pub use self::router::Answers;
+pub use self::router::ApiRouter;
 pub use self::starting::until_started;
 pub use self::validate::Limits;
 
-/// Returns the HTTP-only handler for `--listen-metrics-urls` (H12). `meters` supplies the WAL and watch metrics,
+/// Returns the HTTP-only handler for `--listen-metrics-urls`. `meters` supplies the WAL and watch metrics,
 /// because `replica` has no access to them.
 pub fn pages<R: Runtime>(
     replica: Replica<R>,
     meters: &[&dyn Meter],
     observer: Arc<dyn Observer>,
-) -> Answers<R> {
+) -> ApiRouter<R> {
     let state = replica.state();
     let known: [&dyn Meter; 4] =
         [state.meter(), state.storage().meter(), replica.meter(), replica.peer_meters()];
     let meters = [meters, &known].concat();
     let monitor = Monitor::new(CallMetrics::new(&replica.config()), &meters);
-    Answers::new(replica, monitor, observer)
+    ApiRouter::new(replica, monitor, observer)
 }
 
 /// Extends `pages` with the gRPC services and the gateway, for the client URLs. Lock and election calls run in `tasks`,
 /// because they must finish even if the client disconnects.
 pub fn answers<R: Runtime>(
-    pages: Answers<R>,
+    pages: ApiRouter<R>,
     replica: Replica<R>,
     watch: WatchService<R>,
     config: &Config,
     tasks: &Tasks<R>,
-) -> Answers<R> {
+) -> ApiRouter<R> {
     let reads = Arc::new(prefixes::Reads::default());
     let usage = prefixes::page(replica.clone(), watch.hub.clone(), Arc::clone(&reads));
     let pages = pages.with_page("/debug/prefixes", usage);
@@ -111,10 +111,13 @@ pub fn answers<R: Runtime>(
         services::lock(LockService::new(client.clone())),
         services::election(ElectionService::new(client)),
     ]);
-    let front = Front {
+    let front = Frontend {
         access: CorsPolicy::new(&config.cors, &config.host_whitelist),
         gateway: config.enable_grpc_gateway.then(Gateway::default),
         extended: OnceLock::new(),
     };
     pages.with(services, front)
 }
+
+/// The earlier name of [`ApiRouter`].
+pub use self::ApiRouter as Answers;

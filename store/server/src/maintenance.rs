@@ -73,7 +73,7 @@ fn in_words(alarm: Alarm) -> String {
 impl<R: Runtime> Maintenance for MaintenanceService<R> {
     type SnapshotStream = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, Status>> + Send>>;
 
-    /// Reports the state of this member (G70). Works without a leader or a quorum.
+    /// Reports the state of this member. Works without a leader or a quorum.
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let status = self.replica.status();
         let mut errors = match status.leader {
@@ -98,7 +98,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
         }))
     }
 
-    /// Lists, raises or clears alarms (G71).
+    /// Lists, raises or clears alarms.
     async fn alarm(
         &self,
         request: Request<AlarmRequest>,
@@ -109,7 +109,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
         Ok(Response::new(convert::alarm_response(alarms, header::now(&self.replica))))
     }
 
-    /// Returns unused database space to the file system (G73). Unlike in etcd, the member serves other requests
+    /// Returns unused database space to the file system. Unlike in etcd, the member serves other requests
     /// meanwhile.
     async fn defragment(
         &self,
@@ -124,14 +124,14 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
         Ok(Response::new(DefragmentResponse::default()))
     }
 
-    /// Hashes the whole state (G75). The hash is equal on members with the same applied index.
+    /// Hashes the whole state. The hash is equal on members with the same applied index.
     async fn hash(&self, _: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
         let hashed = self.replica.state().hash_whole().await;
         let (revision, hash) = hashed.map_err(|error| error_mapping::range(error.into()))?;
         Ok(Response::new(HashResponse { header: header::at(&self.replica, revision), hash }))
     }
 
-    /// Hashes the key space at a revision, so that clients can compare members (G74).
+    /// Hashes the key space at a revision, so that clients can compare members.
     async fn hash_kv(
         &self,
         request: Request<HashKvRequest>,
@@ -146,7 +146,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
         }))
     }
 
-    /// Streams a snapshot as an etcd database file (G76).
+    /// Streams a snapshot as an etcd database file.
     async fn snapshot(
         &self,
         request: Request<SnapshotRequest>,

@@ -1,4 +1,4 @@
-//! Serves `/metrics` in Prometheus's text format (H8). The response combines the metrics that each component records
+//! Serves `/metrics` in Prometheus's text format. The response combines the metrics that each component records
 //! with values that are read at scrape time. Names, types and labels are the same as in etcd.
 
 use std::time::Duration;

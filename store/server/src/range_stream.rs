@@ -1,4 +1,4 @@
-//! Streams the result of a range request in chunks (G19).
+//! Streams the result of a range request in chunks.
 //!
 //! All chunks show the same revision. The next chunk is read only after the previous one was sent, so a stream needs
 //! memory for one chunk. Each chunk is about as large as the largest allowed request. If the revision is compacted
@@ -23,7 +23,7 @@ use super::{Limits, error_mapping, header, validate};
 const FIRST_CHUNK_KEYS: i64 = 10;
 
 /// Validates a request without reading the store. The stream returns keys in ascending order, so requests for another
-/// order (E76) or for a revision filter (E77) are refused. A sort target without an order is accepted, as in etcd.
+/// order or for a revision filter are refused. A sort target without an order is accepted, as in etcd.
 pub(super) fn check(request: &RangeRequest) -> Result<(), Error> {
     validate::range(request)?;
     let in_key_order = match request.sort_order() {

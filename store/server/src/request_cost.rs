@@ -1,4 +1,4 @@
-//! Estimates how many bytes a request adds to the database, as etcd does for its quota (G72).
+//! Estimates how many bytes a request adds to the database, as etcd does for its quota.
 
 use detcd_api::etcdserverpb::request_op::Request as Op;
 use detcd_api::etcdserverpb::{PutRequest, RequestOp, TxnRequest};

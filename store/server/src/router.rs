@@ -28,26 +28,26 @@ use crate::gateway::{Gateway, web_socket};
 /// Routes gRPC calls to their service, and other requests to the JSON gateway or to HTTP endpoints such as `/health`.
 /// Clones share the services.
 #[derive(Clone)]
-pub struct Answers<R: Runtime> {
+pub struct ApiRouter<R: Runtime> {
     replica: Replica<R>,
     services: Arc<Services>,
     calls: Arc<CallMetrics>,
     observer: Arc<dyn Observer>,
     http: Router,
     /// The CORS policy and the JSON gateway; `None` on `--listen-metrics-urls`.
-    front: Option<Arc<Front>>,
+    front: Option<Arc<Frontend>>,
 }
 
 /// The CORS policy and the JSON gateway. They apply on the client URLs, but not on `--listen-metrics-urls`.
-pub(super) struct Front {
+pub(super) struct Frontend {
     pub(super) access: CorsPolicy,
     /// `None` if `--enable-grpc-gateway` is false.
     pub(super) gateway: Option<Gateway>,
-    /// The built-in HTTP endpoints merged with those from `Answers::add_pages`. Unset until that method is called.
+    /// The built-in HTTP endpoints merged with those from `Router::add_pages`. Unset until that method is called.
     pub(super) extended: OnceLock<Router>,
 }
 
-impl Front {
+impl Frontend {
     /// Checks the host name against the whitelist. As in etcd, TLS requests are exempt, because the browser has already
     /// matched the name against the certificate.
     fn refuse_host<B>(&self, request: &Request<B>) -> Option<Response<Body>> {
@@ -56,7 +56,7 @@ impl Front {
     }
 }
 
-impl<R: Runtime> Answers<R> {
+impl<R: Runtime> ApiRouter<R> {
     /// Creates a handler that serves only the HTTP endpoints, and no gRPC calls.
     pub(super) fn new(replica: Replica<R>, monitor: Monitor, observer: Arc<dyn Observer>) -> Self {
         let calls = monitor.calls.clone();
@@ -68,7 +68,7 @@ impl<R: Runtime> Answers<R> {
         Self { http: self.http.route(path, page), ..self }
     }
 
-    pub(super) fn with(self, services: Services, front: Front) -> Self {
+    pub(super) fn with(self, services: Services, front: Frontend) -> Self {
         Self { services: Arc::new(services), front: Some(Arc::new(front)), ..self }
     }
 
@@ -110,7 +110,7 @@ impl<R: Runtime> Answers<R> {
         call.follow(guard::guard(&self.replica, request, service).await)
     }
 
-    async fn over_http(self, mut request: Request<Body>, front: &Front) -> Response<Body> {
+    async fn over_http(self, mut request: Request<Body>, front: &Frontend) -> Response<Body> {
         if let Some(refusal) = front.refuse_host(&request) {
             return refusal;
         }
@@ -167,7 +167,7 @@ impl<R: Runtime> Answers<R> {
     }
 }
 
-impl<R, B> Service<Request<B>> for Answers<R>
+impl<R, B> Service<Request<B>> for ApiRouter<R>
 where
     R: Runtime,
     B: http_body::Body<Data = Bytes> + Send + 'static,
@@ -189,7 +189,7 @@ where
 
 /// Serves the gateway's in-process gRPC calls and enforces their deadlines. For remote gRPC clients, the connection
 /// enforces the deadline.
-struct Local<R: Runtime>(Answers<R>);
+struct Local<R: Runtime>(ApiRouter<R>);
 
 impl<R: Runtime> Service<Request<Body>> for Local<R> {
     type Response = Response<Body>;
@@ -212,7 +212,7 @@ mod tests {
     #[test]
     fn host_names_are_checked_only_without_tls() {
         let access = CorsPolicy::new(&[], &["a.example".to_owned()]);
-        let front = Front { access, gateway: None, extended: OnceLock::new() };
+        let front = Frontend { access, gateway: None, extended: OnceLock::new() };
         let mut request = Request::builder().header("host", "b.example").body(()).unwrap();
         assert!(front.refuse_host(&request).is_some());
         request.extensions_mut().insert(transport::Secured);

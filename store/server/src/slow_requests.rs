@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use detcd_api::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest};
 use detcd_convert as convert;
-use detcd_convert::redact::{Loggable, describe, utc};
+use detcd_convert::redact::{Redacted, describe, utc};
 use detcd_replica::Replica;
 use detcd_runtime::Runtime;
 use openraft_rt::Instant;
@@ -36,7 +36,7 @@ pub(super) fn note_read<R: Runtime, T>(
     request: T,
     response: impl FnOnce() -> String,
 ) where
-    Loggable<T>: Display,
+    Redacted<T>: Display,
 {
     let (duration, patience) = (begin.elapsed(), replica.config().warning_apply_duration);
     if duration <= patience {

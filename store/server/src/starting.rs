@@ -8,10 +8,10 @@ use axum::http::StatusCode;
 use detcd_runtime::Runtime;
 use detcd_transport::Handler;
 
-use super::{Answers, http};
+use super::{ApiRouter, http};
 
 /// Passes requests to `pages` once that is set.
-pub fn until_started<R: Runtime>(pages: Arc<OnceLock<Answers<R>>>) -> Handler {
+pub fn until_started<R: Runtime>(pages: Arc<OnceLock<ApiRouter<R>>>) -> Handler {
     Handler::from_fn(move |request| {
         if let Some(pages) = pages.get().cloned() {
             return Box::pin(async move { Ok(pages.answer(request).await) });

@@ -21,7 +21,7 @@ const ENVELOPE_BYTES: usize = 15;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// Maximum number of comparisons, or of operations in a branch. Nested transactions count towards this limit (G26).
+    /// Maximum number of comparisons, or of operations in a branch. Nested transactions count towards this limit.
     pub max_txn_ops: usize,
     /// Maximum size of a request in bytes, including etcd's `InternalRaftRequest` wrapper.
     pub max_request_bytes: usize,
@@ -38,7 +38,7 @@ impl Limits {
         Self { max_txn_ops: config.max_txn_ops, max_request_bytes: config.max_request_bytes }
     }
 
-    /// Refuses a request that is too large for the log (G24).
+    /// Refuses a request that is too large for the log.
     pub(crate) fn check_size(&self, request: &impl Message) -> Result<(), Error> {
         let body = request.encoded_len();
         let total = ENVELOPE_BYTES + prost::length_delimiter_len(body) + body;
@@ -46,7 +46,7 @@ impl Limits {
     }
 }
 
-/// Checks the key, then the sort options (G7).
+/// Checks the key, then the sort options.
 pub(crate) fn range(request: &RangeRequest) -> Result<(), Error> {
     key(&request.key)?;
     let sort_known = SortOrder::try_from(request.sort_order).is_ok()
@@ -54,7 +54,7 @@ pub(crate) fn range(request: &RangeRequest) -> Result<(), Error> {
     if sort_known { Ok(()) } else { Err(Error::InvalidSortOption) }
 }
 
-/// Checks that a put has a key, no value with `ignore_value`, and no lease with `ignore_lease` (G20).
+/// Checks that a put has a key, no value with `ignore_value`, and no lease with `ignore_lease`.
 pub(crate) fn put(request: &PutRequest) -> Result<(), Error> {
     key(&request.key)?;
     if request.ignore_value && !request.value.is_empty() {
@@ -70,8 +70,7 @@ pub(crate) fn delete_range(request: &DeleteRangeRequest) -> Result<(), Error> {
     key(&request.key)
 }
 
-/// Checks the number of operations (G26), then each comparison and operation (G33), then whether a key changes twice
-/// (G31).
+/// Checks the number of operations, then each comparison and operation, then whether a key changes twice.
 pub(crate) fn txn(request: &TxnRequest, limits: &Limits) -> Result<(), Error> {
     operations(request, limits.max_txn_ops, TXN_DEPTH_MAX)?;
     duplicate_keys::check(&request.success)?;

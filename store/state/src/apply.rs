@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use detcd_machine::{Applied, Command, Machine, Requester, Revision, Row, Rows};
 use detcd_runtime::Runtime;
-use detcd_storage::{Error, Mark};
+use detcd_storage::{Error, LastApplied};
 use detcd_wal::Position;
 
 use super::{Advanced, MembershipStep, State, Step};
@@ -57,17 +57,18 @@ impl<R: Runtime> State<R> {
         let fetched = Fetched { rows };
         let mut core = self.write_core();
         assert!(
-            core.mark.position.index < position.index || core.mark.position.index == 0,
+            core.last_applied.position.index < position.index
+                || core.last_applied.position.index == 0,
             "index {} applied after {}",
             position.index,
-            core.mark.position.index
+            core.last_applied.position.index
         );
         let mut applied = core.machine.apply(by, command, &fetched);
         if let Command::SetMember(_) = command {
             self.copy_cluster_history(&core.machine);
         }
-        core.mark.position = position;
-        self.storage.stage(core.mark.clone(), std::mem::take(&mut applied.changes));
+        core.last_applied.position = position;
+        self.storage.stage(core.last_applied.clone(), std::mem::take(&mut applied.changes));
         let digest = core.machine.digest();
         let compacting = core.machine.compaction_pending();
         drop(core);
@@ -81,14 +82,14 @@ impl<R: Runtime> State<R> {
 
     fn advance_mark(&self, position: Position, change: Option<MembershipStep>) -> Advanced {
         let mut core = self.write_core();
-        core.mark.position = position;
+        core.last_applied.position = position;
         let mut changes = Vec::new();
         if let Some(MembershipStep { membership, removed }) = change {
-            core.mark.membership = membership;
+            core.last_applied.membership = membership;
             changes = core.machine.remove_members(&removed);
             self.copy_cluster_history(&core.machine);
         }
-        self.storage.stage(core.mark.clone(), changes);
+        self.storage.stage(core.last_applied.clone(), changes);
         let (revision, digest) = (core.machine.revision(), core.machine.digest());
         drop(core);
         self.applied.raise(position.index);
@@ -98,7 +99,7 @@ impl<R: Runtime> State<R> {
     /// Installs a received snapshot with `install` and loads the new state.
     pub async fn replace(
         &self,
-        install: impl Future<Output = Result<Mark, Error>>,
+        install: impl Future<Output = Result<LastApplied, Error>>,
     ) -> Result<Advanced, Error> {
         {
             // `replacing` stops background tasks, such as compaction, from writing to storage. The new `epoch` makes
@@ -110,12 +111,12 @@ impl<R: Runtime> State<R> {
         let installed = self.install_and_restore(install).await;
         let mut core = self.write_core();
         core.replacing = false;
-        let (machine, mark) = installed?;
-        let position = mark.position;
+        let (machine, last_applied) = installed?;
+        let position = last_applied.position;
         let (revision, digest) = (machine.revision(), machine.digest());
         self.copy_cluster_history(&machine);
         core.machine = machine;
-        core.mark = mark;
+        core.last_applied = last_applied;
         drop(core);
         self.applied.raise(position.index);
         self.compaction.notify_one();
@@ -124,9 +125,9 @@ impl<R: Runtime> State<R> {
 
     async fn install_and_restore(
         &self,
-        install: impl Future<Output = Result<Mark, Error>>,
-    ) -> Result<(Machine, Mark), Error> {
-        let mark = install.await?;
-        Ok((self.storage.restore().await?, mark))
+        install: impl Future<Output = Result<LastApplied, Error>>,
+    ) -> Result<(Machine, LastApplied), Error> {
+        let last_applied = install.await?;
+        Ok((self.storage.restore().await?, last_applied))
     }
 }

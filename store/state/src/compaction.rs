@@ -132,7 +132,7 @@ impl<R: Runtime> State<R> {
         let core = self.read_core();
         if core.epoch == epoch {
             self.meter.compacted(&changes, R::wall_clock());
-            self.storage.stage(core.mark.clone(), changes);
+            self.storage.stage(core.last_applied.clone(), changes);
         }
         core.epoch == epoch
     }

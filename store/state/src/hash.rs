@@ -1,4 +1,4 @@
-//! The hash of the key space at a revision, as etcd defines it (G74).
+//! The hash of the key space at a revision, as etcd defines it.
 //!
 //! Rows are read in bounded chunks, and log entries may be applied between two chunks. A pin keeps compaction from
 //! removing the rows meanwhile. Members remove compacted rows at different times. So that they all get the same hash,
@@ -30,7 +30,7 @@ impl<R: Runtime> State<R> {
         answer
     }
 
-    /// Returns the current revision, and a hash of the key space, users, roles, leases and alarms (G75).
+    /// Returns the current revision, and a hash of the key space, users, roles, leases and alarms.
     pub async fn hash_whole(&self) -> Result<(i64, u32), ReadError> {
         let begin = R::Instant::now();
         self.settled().await;
@@ -70,7 +70,7 @@ impl<R: Runtime> State<R> {
             let mut core = self.write_core();
             if core.epoch == epoch {
                 let changes = core.machine.hashed(SpanHash { span, hash });
-                self.storage.stage(core.mark.clone(), changes);
+                self.storage.stage(core.last_applied.clone(), changes);
             }
         }
     }

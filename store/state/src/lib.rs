@@ -25,7 +25,7 @@ use bytes::Bytes;
 use detcd_config::Sizes;
 use detcd_machine::{Applied, Machine};
 use detcd_runtime::Runtime;
-use detcd_storage::{self as storage, Mark, Storage};
+use detcd_storage::{self as storage, LastApplied, Storage};
 use detcd_wal::Position;
 use tokio::sync::Notify;
 
@@ -60,7 +60,7 @@ pub struct State<R: Runtime> {
 struct Core {
     machine: Machine,
     /// The last applied entry and the membership. Every database commit stores them together with the changed data.
-    mark: Mark,
+    last_applied: LastApplied,
     /// Incremented when a snapshot begins to replace the state. A read that sees the value change starts over.
     epoch: u64,
     /// `true` while a snapshot is being installed. `machine` and the storage may then contain different states.
@@ -71,11 +71,11 @@ impl<R: Runtime> State<R> {
     /// Loads the state from storage.
     pub async fn restore(storage: Storage<R>) -> Result<Arc<Self>, storage::Error> {
         let machine = storage.restore().await?;
-        let mark = storage.durable().unwrap_or_default();
-        let applied = Watermark::new(mark.position.index);
+        let last_applied = storage.durable().unwrap_or_default();
+        let applied = Watermark::new(last_applied.position.index);
         Ok(Arc::new(Self {
             cluster_history: Mutex::new(Arc::new(ClusterHistory::of(&machine))),
-            core: RwLock::new(Core { machine, mark, epoch: 0, replacing: false }),
+            core: RwLock::new(Core { machine, last_applied, epoch: 0, replacing: false }),
             storage,
             pins: Mutex::default(),
             applied,
@@ -108,8 +108,13 @@ impl<R: Runtime> State<R> {
     }
 
     /// The last applied entry and the membership.
-    pub fn mark(&self) -> Mark {
-        self.read_core().mark.clone()
+    pub fn last_applied(&self) -> LastApplied {
+        self.read_core().last_applied.clone()
+    }
+
+    /// The earlier name of [`last_applied`](Self::last_applied).
+    pub fn mark(&self) -> LastApplied {
+        self.last_applied()
     }
 
     pub fn with_machine<T>(&self, read: impl FnOnce(&Machine) -> T) -> T {
@@ -117,9 +122,14 @@ impl<R: Runtime> State<R> {
     }
 
     /// Calls `read` with the state machine and its last applied entry, both read under one lock.
-    pub fn with_mark<T>(&self, read: impl FnOnce(&Machine, &Mark) -> T) -> T {
+    pub fn with_last_applied<T>(&self, read: impl FnOnce(&Machine, &LastApplied) -> T) -> T {
         let core = self.read_core();
-        read(&core.machine, &core.mark)
+        read(&core.machine, &core.last_applied)
+    }
+
+    /// The earlier name of [`with_last_applied`](Self::with_last_applied).
+    pub fn with_mark<T>(&self, read: impl FnOnce(&Machine, &LastApplied) -> T) -> T {
+        self.with_last_applied(read)
     }
 
     pub fn cluster_history(&self) -> Arc<ClusterHistory> {

@@ -7,7 +7,7 @@ use detcd_runtime::Disk;
 use super::database::{Database, damaged};
 use super::delta::Delta;
 use super::error::Error;
-use super::last_applied::{Identity, Mark};
+use super::last_applied::{Identity, LastApplied};
 use super::open::{STATE_FILE, new_name, publish};
 
 /// Maximum number of row bytes written between two syncs. The limit saves memory, because the database keeps a record
@@ -57,10 +57,10 @@ impl<'a> StateBuilder<'a> {
         Ok(())
     }
 
-    /// Stores `mark` as the last applied entry, makes the database durable, and gives the file its final name.
-    pub fn finish(self, mark: &Mark) -> Result<(), Error> {
-        self.database.note_received(mark.position.index)?;
-        self.database.commit(&self.delta, mark)?;
+    /// Stores `last_applied` as the last applied entry, makes the database durable, and gives the file its final name.
+    pub fn finish(self, last_applied: &LastApplied) -> Result<(), Error> {
+        self.database.note_received(last_applied.position.index)?;
+        self.database.commit(&self.delta, last_applied)?;
         self.database.close()?;
         publish(self.disk, &new_name(0))
     }

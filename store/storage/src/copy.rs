@@ -11,7 +11,7 @@ use super::checksum::Checksum;
 use super::database::Database;
 use super::delta::Delta;
 use super::error::Error;
-use super::last_applied::Mark;
+use super::last_applied::LastApplied;
 use super::open::{self, new_name};
 use super::shared::Shared;
 
@@ -174,7 +174,10 @@ impl<R: Runtime> Copy<R> {
 
     /// Copies the remaining rows and the metadata, and makes the copy durable. No other task may write to the source
     /// during this call.
-    pub(super) fn finish(mut self, mut source: Source<R>) -> Result<(Arc<Ticket<R>>, Mark), Error> {
+    pub(super) fn finish(
+        mut self,
+        mut source: Source<R>,
+    ) -> Result<(Arc<Ticket<R>>, LastApplied), Error> {
         let mut left = Left::More;
         while left == Left::More {
             let chunk = source.read()?;
@@ -182,18 +185,18 @@ impl<R: Runtime> Copy<R> {
             self.write(chunk)?;
         }
         let view = source.database.view()?;
-        let mark = view.mark()?.ok_or(Error::Empty)?;
+        let last_applied = view.last_applied()?.ok_or(Error::Empty)?;
         let received = view.received()?;
         let mut delta = Delta::default();
         for entry in view.meta()? {
             let (key, value) = entry?;
             delta.meta.insert(key, Some(value));
         }
-        let (rows, sum) =
-            complete(self.target, received, &delta, &mark).map_err(Error::in_unused_file)?;
+        let (rows, sum) = complete(self.target, received, &delta, &last_applied)
+            .map_err(Error::in_unused_file)?;
         view.verify_count(rows)?;
         view.verify_sum(sum)?;
-        Ok((self.ticket, mark))
+        Ok((self.ticket, last_applied))
     }
 
     pub(super) fn write(&mut self, Chunk { delta, .. }: Chunk) -> Result<(), Error> {
@@ -218,12 +221,12 @@ fn complete(
     target: Database,
     received: Option<u64>,
     delta: &Delta,
-    mark: &Mark,
+    last_applied: &LastApplied,
 ) -> Result<(u64, Checksum), Error> {
     if let Some(index) = received {
         target.note_received(index)?;
     }
-    target.commit(delta, mark)?;
+    target.commit(delta, last_applied)?;
     let rows = target.count_rows()?;
     let sum = target.sum()?;
     target.close()?;

@@ -2,9 +2,9 @@
 //!
 //! - `history`: revision → row.
 //! - `meta`: the machine's metadata.
-//! - `about`: the header, with format, owner, last applied entry (the mark), size and checksum.
+//! - `about`: the header, with format, owner, last applied entry, size and checksum.
 //!
-//! Each commit contains rows, metadata, removals and the mark together. A commit has two phases: redb syncs the pages
+//! Each commit contains rows, metadata, removals and the last applied entry together. A commit has two phases: redb syncs the pages
 //! before it writes the header that refers to them. Commits do not store the list of used pages, because this would
 //! make small commits several times as expensive, especially in large files. redb stores the list only when it closes
 //! the file. After a crash, it therefore reads the whole file and verifies all checksums, as bbolt does without a
@@ -23,7 +23,7 @@ use super::checksum::Checksum;
 use super::delta::{Content, Delta};
 use super::error::Error;
 use super::file::RedbFile;
-use super::last_applied::{Identity, Mark};
+use super::last_applied::{Identity, LastApplied};
 use super::value_checksum;
 use super::view::View;
 
@@ -33,7 +33,7 @@ pub(super) const ABOUT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new(
 
 pub(super) const FORMAT: &str = "format";
 pub(super) const IDENTITY: &str = "identity";
-pub(super) const MARK: &str = "mark";
+pub(super) const LAST_APPLIED: &str = "mark";
 /// Header key for the last log index of the snapshot from which this database was installed.
 pub(super) const RECEIVED: &str = "received";
 pub(super) const STORED: &str = "stored";
@@ -145,12 +145,12 @@ impl Database {
         write.commit().map_err(self.error("write"))
     }
 
-    /// Writes the changes in `delta` and the last applied entry `mark` in one durable transaction.
-    pub(super) fn commit(&self, delta: &Delta, mark: &Mark) -> Result<Size, Error> {
+    /// Writes the changes in `delta` and the last applied entry `last_applied` in one durable transaction.
+    pub(super) fn commit(&self, delta: &Delta, last_applied: &LastApplied) -> Result<Size, Error> {
         let mut write = self.begin_write(redb::Durability::Immediate)?;
         write.set_two_phase_commit(true);
         let Content { stored, peak, .. } =
-            delta.apply(&write, Some(mark)).map_err(self.error("commit"))?;
+            delta.apply(&write, Some(last_applied)).map_err(self.error("commit"))?;
         // This reader makes redb free the replaced pages in the next commit. Otherwise redb would free them in an extra
         // commit in memory, after which each cache miss locks all 131 write buffers and large reads slow down.
         let _reader = self.begin_read()?;

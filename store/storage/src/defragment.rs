@@ -155,14 +155,14 @@ impl<R: Runtime> Storage<R> {
         self.shared.check()?;
         self.work(move |shared| {
             let _turn = turn;
-            let (ticket, mark) = copy.finish(source)?;
+            let (ticket, last_applied) = copy.finish(source)?;
             let disk = &*shared.disk;
             open::publish(disk, ticket.name())?;
             let cache = shared.options.sizes.page_cache_bytes;
             let (database, size, found) = open::open_existing(disk, shared.identity, cache)?;
             assert_eq!(
                 found.as_ref(),
-                Some(&mark),
+                Some(&last_applied),
                 "the copy keeps its last applied entry when reopened"
             );
             // If readers still use the old database, the last of them closes it.

@@ -8,8 +8,8 @@ use detcd_machine::{MetaKey, Revision, Row};
 use redb::{ReadableTable, Table, WriteTransaction};
 
 use super::checksum::Checksum;
-use super::database::{ABOUT, HISTORY, MARK, META, PEAK, STORED, SUM};
-use super::last_applied::Mark;
+use super::database::{ABOUT, HISTORY, LAST_APPLIED, META, PEAK, STORED, SUM};
+use super::last_applied::LastApplied;
 use super::sealed::Sealed;
 use super::value_checksum;
 
@@ -28,11 +28,11 @@ pub(super) struct Delta {
 }
 
 impl Delta {
-    /// Applies the changes and `mark` in a transaction, and returns the new totals.
+    /// Applies the changes and `last_applied` in a transaction, and returns the new totals.
     pub(super) fn apply(
         &self,
         write: &WriteTransaction,
-        mark: Option<&Mark>,
+        last_applied: Option<&LastApplied>,
     ) -> Result<Content, redb::Error> {
         // Keep only one table open at a time. `open_table` can panic on a corrupt file. A second open table would then
         // panic again while it is dropped, and a double panic aborts the process.
@@ -46,8 +46,11 @@ impl Delta {
             let peak = value_checksum::seal(PEAK.as_bytes(), &content.peak.to_le_bytes());
             about.insert(PEAK, &*peak)?;
         }
-        if let Some(mark) = mark {
-            about.insert(MARK, &*value_checksum::seal(MARK.as_bytes(), &mark.encode()))?;
+        if let Some(last_applied) = last_applied {
+            about.insert(
+                LAST_APPLIED,
+                &*value_checksum::seal(LAST_APPLIED.as_bytes(), &last_applied.encode()),
+            )?;
         }
         Ok(content)
     }

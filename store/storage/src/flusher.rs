@@ -99,18 +99,18 @@ impl<R: Runtime> Flusher<R> {
         let Some(database) = self.shared.state().database.clone() else {
             return Err(Error::Stopped);
         };
-        let (sequence, mark) = (flush.sequence, flush.mark.clone());
+        let (sequence, last_applied) = (flush.sequence, flush.last_applied.clone());
         let commits = self.shared.meter.commits.clone();
         let (delta, size) = blocking::<R, _>(move || {
-            let mark = flush.mark.clone();
+            let last_applied = flush.last_applied.clone();
             let delta = flush.into_delta();
             let begin = R::Instant::now();
-            let size = database.commit(&delta, &mark)?;
+            let size = database.commit(&delta, &last_applied)?;
             commits.observe(begin.elapsed().as_secs_f64());
             Ok((delta, size))
         })
         .await?;
-        self.shared.settle(sequence, mark, delta, size);
+        self.shared.settle(sequence, last_applied, delta, size);
         Ok(())
     }
 }

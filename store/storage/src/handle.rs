@@ -14,7 +14,7 @@ use super::database::damaged;
 use super::error::Error;
 use super::flusher::Flusher;
 use super::install::SnapshotWriter;
-use super::last_applied::{Identity, Mark};
+use super::last_applied::{Identity, LastApplied};
 use super::meter::StorageMeter;
 use super::open::{self, Recovered, STATE_FILE};
 use super::pinned::{Collect, Pinned};
@@ -61,8 +61,8 @@ impl<R: Runtime> Storage<R> {
         })
         .await?;
         let open::Opened { database, size, recovered } = opened;
-        let mark = recovered.mark.clone();
-        let shared = Arc::new(Shared::new(disk, identity, options, database, size, mark));
+        let last_applied = recovered.mark.clone();
+        let shared = Arc::new(Shared::new(disk, identity, options, database, size, last_applied));
         let flusher = Flusher::new(Arc::clone(&shared), log_durable);
         shared.state().flusher = Some(R::spawn(flusher.run()));
         Ok((Self { shared }, recovered))
@@ -81,16 +81,16 @@ impl<R: Runtime> Storage<R> {
         &self.shared.meter
     }
 
-    /// Buffers the changes of applied log entries in memory until the next database commit. `mark` names the last of
+    /// Buffers the changes of applied log entries in memory until the next database commit. `last_applied` names the last of
     /// those entries.
     ///
     /// The changes are readable at once. They become durable later, all in the same commit. Call this in log order,
     /// even for entries without changes, because the stored applied index must advance. For changes that belong to no
-    /// entry, such as those of a compaction step, pass the `mark` of the last applied entry again.
-    pub fn stage(&self, mark: Mark, changes: Vec<Change>) {
+    /// entry, such as those of a compaction step, pass the `last_applied` of the last applied entry again.
+    pub fn stage(&self, last_applied: LastApplied, changes: Vec<Change>) {
         let options = &self.shared.options;
         let mut state = self.shared.state();
-        let index = mark.position.index;
+        let index = last_applied.position.index;
         if let Some(applied) = state.applied {
             assert!(applied <= index, "index {index} was staged after index {applied}");
         }
@@ -99,7 +99,7 @@ impl<R: Runtime> Storage<R> {
         let was_urgent = state.queue.is_urgent(options);
         let sequence = state.queue.sequence() + 1;
         state.rows.stage(sequence, &changes);
-        state.queue.push(mark, changes, options.flush_interval);
+        state.queue.push(last_applied, changes, options.flush_interval);
         if was_idle || (!was_urgent && state.queue.is_urgent(options)) {
             self.shared.wake.notify_one();
         }
@@ -190,7 +190,7 @@ impl<R: Runtime> Storage<R> {
 
     /// Commits all buffered changes now, and returns the last applied entry that is durable. The commit may also
     /// include changes that were added during this call.
-    pub async fn flush(&self) -> Result<Mark, Error> {
+    pub async fn flush(&self) -> Result<LastApplied, Error> {
         let wanted = self.shared.state().queue.want();
         self.shared.wake.notify_one();
         let mut progress = self.shared.progress();
@@ -199,7 +199,7 @@ impl<R: Runtime> Storage<R> {
             {
                 let progress = progress.borrow_and_update();
                 if progress.sequence >= wanted {
-                    return progress.mark.clone().ok_or(Error::Empty);
+                    return progress.last_applied.clone().ok_or(Error::Empty);
                 }
             }
             progress.changed().await.map_err(|_| Error::Stopped)?;
@@ -207,8 +207,8 @@ impl<R: Runtime> Storage<R> {
     }
 
     /// The last applied entry and the membership, as of the last durable commit.
-    pub fn durable(&self) -> Option<Mark> {
-        self.shared.now().mark
+    pub fn durable(&self) -> Option<LastApplied> {
+        self.shared.now().last_applied
     }
 
     /// Makes all staged changes durable and opens a consistent view to send as a snapshot.

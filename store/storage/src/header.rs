@@ -7,10 +7,11 @@ use redb::{ReadOnlyTable, ReadTransaction};
 
 use super::checksum::Checksum;
 use super::database::{
-    ABOUT, Database, FORMAT, FORMAT_VERSION, IDENTITY, MARK, PEAK, RECEIVED, STORED, SUM, damaged,
+    ABOUT, Database, FORMAT, FORMAT_VERSION, IDENTITY, LAST_APPLIED, PEAK, RECEIVED, STORED, SUM,
+    damaged,
 };
 use super::error::Error;
-use super::last_applied::{Identity, Mark};
+use super::last_applied::{Identity, LastApplied};
 use super::value_checksum;
 use super::view::open_table;
 
@@ -50,9 +51,9 @@ impl Header {
     }
 
     /// The last applied entry and the membership; `None` if no entry was ever applied.
-    pub(super) fn mark(&self) -> Result<Option<Mark>, Error> {
-        let Some(bytes) = self.get(MARK)? else { return Ok(None) };
-        Mark::decode(&bytes)
+    pub(super) fn last_applied(&self) -> Result<Option<LastApplied>, Error> {
+        let Some(bytes) = self.get(LAST_APPLIED)? else { return Ok(None) };
+        LastApplied::decode(&bytes)
             .map(Some)
             .ok_or_else(|| self.damaged("the last applied entry cannot be decoded"))
     }

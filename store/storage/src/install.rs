@@ -11,7 +11,7 @@ use openraft_rt::Instant;
 use super::database::{Database, io_error};
 use super::delta::Delta;
 use super::error::{Error, SnapshotError};
-use super::last_applied::Mark;
+use super::last_applied::LastApplied;
 use super::open::{self, new_name};
 use super::shared::Shared;
 use super::snapshot_format::{self, Decoder, Frame};
@@ -31,14 +31,14 @@ pub struct SnapshotWriter<R: Runtime> {
 
 enum Progress {
     Receiving(Target),
-    Complete(Mark),
+    Complete(LastApplied),
     Interrupted,
 }
 
 struct Target {
     database: Database,
     decoder: Decoder,
-    mark: Option<Mark>,
+    last_applied: Option<LastApplied>,
     last_row: Option<Revision>,
     unsynced_bytes: usize,
     unsynced_bytes_max: usize,
@@ -81,19 +81,24 @@ impl<R: Runtime> SnapshotWriter<R> {
     pub async fn complete(&mut self) -> Result<(), Error> {
         let target = self.take_target()?;
         let closing = R::Instant::now();
-        let mark = self.work(|_, _| target.close()).await?;
+        let last_applied = self.work(|_, _| target.close()).await?;
         self.shared.meter.received_syncs.observe(closing.elapsed().as_secs_f64());
         self.shared.meter.received_saves.observe(self.begin.elapsed().as_secs_f64());
-        self.progress = Progress::Complete(mark);
+        self.progress = Progress::Complete(last_applied);
         Ok(())
     }
 
     /// The snapshot's last applied entry; `None` until the snapshot is [complete](Self::complete).
-    pub fn mark(&self) -> Option<&Mark> {
+    pub fn last_applied(&self) -> Option<&LastApplied> {
         match &self.progress {
-            Progress::Complete(mark) => Some(mark),
+            Progress::Complete(last_applied) => Some(last_applied),
             Progress::Receiving(_) | Progress::Interrupted => None,
         }
+    }
+
+    /// The earlier name of [`last_applied`](Self::last_applied).
+    pub fn mark(&self) -> Option<&LastApplied> {
+        self.last_applied()
     }
 
     /// Replaces the state with the snapshot, after [completing](Self::complete) it if necessary. Returns the snapshot's
@@ -102,11 +107,12 @@ impl<R: Runtime> SnapshotWriter<R> {
     /// The applier must not stage changes during this call.
     ///
     /// After an error other than [`Error::Snapshot`] and [`Error::Full`], a restart may find the old or the new state.
-    pub async fn finish(mut self) -> Result<Mark, Error> {
+    pub async fn finish(mut self) -> Result<LastApplied, Error> {
         if let Progress::Receiving(_) = self.progress {
             self.complete().await?;
         }
-        let Progress::Complete(mark) = std::mem::replace(&mut self.progress, Progress::Interrupted)
+        let Progress::Complete(last_applied) =
+            std::mem::replace(&mut self.progress, Progress::Interrupted)
         else {
             return Err(Error::Interrupted);
         };
@@ -114,11 +120,11 @@ impl<R: Runtime> SnapshotWriter<R> {
         // cancelled. If it were released early, a commit could go to the old database while that is being replaced.
         let turn = Arc::clone(&self.shared.turn).lock_owned().await;
         self.shared.check()?;
-        self.shared.check_not_behind(&mark)?;
+        self.shared.check_not_behind(&last_applied)?;
         let (shared, name) = (Arc::clone(&self.shared), self.name.clone());
         R::blocking(move || {
             let _turn = turn;
-            shared.guard(|| swap(&shared, &name, mark))
+            shared.guard(|| swap(&shared, &name, last_applied))
         })
         .await
     }
@@ -170,19 +176,23 @@ impl<R: Runtime> Drop for SnapshotWriter<R> {
 }
 
 /// Replaces the state's file with the snapshot and opens it. These steps cannot be cancelled.
-fn swap<R: Runtime>(shared: &Shared<R>, name: &str, mark: Mark) -> Result<Mark, Error> {
+fn swap<R: Runtime>(
+    shared: &Shared<R>,
+    name: &str,
+    last_applied: LastApplied,
+) -> Result<LastApplied, Error> {
     let disk = &*shared.disk;
     open::publish(disk, name)?;
     let cache = shared.options.sizes.page_cache_bytes;
     let (database, size, found) = open::open_existing(disk, shared.identity, cache)?;
     assert_eq!(
         found.as_ref(),
-        Some(&mark),
+        Some(&last_applied),
         "the snapshot keeps its last applied entry when reopened"
     );
     // If readers still use the old database, the last of them closes it.
-    drop(shared.replace(database, mark.clone(), size));
-    Ok(mark)
+    drop(shared.replace(database, last_applied.clone(), size));
+    Ok(last_applied)
 }
 
 impl Target {
@@ -196,7 +206,7 @@ impl Target {
         Ok(Self {
             database,
             decoder,
-            mark: None,
+            last_applied: None,
             last_row: None,
             unsynced_bytes: 0,
             unsynced_bytes_max: shared.options.sizes.unsynced_bytes,
@@ -225,8 +235,9 @@ impl Target {
     fn take(&mut self, frame: &Frame, delta: &mut Delta) -> Result<(), SnapshotError> {
         let undecodable = || frame.content_error();
         match frame.kind {
-            snapshot_format::MARK => {
-                self.mark = Some(Mark::decode(&frame.value).ok_or_else(undecodable)?);
+            snapshot_format::LAST_APPLIED => {
+                self.last_applied =
+                    Some(LastApplied::decode(&frame.value).ok_or_else(undecodable)?);
             }
             snapshot_format::META => {
                 let key = MetaKey::decode(&frame.key).map_err(|_| undecodable())?;
@@ -249,13 +260,13 @@ impl Target {
     }
 
     /// Makes a complete snapshot durable and closes its database.
-    fn close(self) -> Result<Mark, Error> {
+    fn close(self) -> Result<LastApplied, Error> {
         self.decoder.finish()?;
         let torn = SnapshotError::Torn { bytes: 0 };
-        let mark = self.mark.ok_or(torn)?;
-        self.database.note_received(mark.position.index)?;
-        self.database.commit(&Delta::default(), &mark)?;
+        let last_applied = self.last_applied.ok_or(torn)?;
+        self.database.note_received(last_applied.position.index)?;
+        self.database.commit(&Delta::default(), &last_applied)?;
         self.database.close()?;
-        Ok(mark)
+        Ok(last_applied)
     }
 }

@@ -6,13 +6,13 @@ pub use detcd_wal::Position;
 
 /// The last applied entry and the membership at that time.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Mark {
+pub struct LastApplied {
     pub position: Position,
     /// The last applied membership with its log id, encoded by the caller.
     pub membership: Bytes,
 }
 
-impl Mark {
+impl LastApplied {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(24 + self.membership.len());
         out.put_u64_le(self.position.term);
@@ -62,16 +62,16 @@ mod tests {
         #[test]
         fn mark_survives_encoding(term: u64, node: u64, index: u64, membership: Vec<u8>) {
             let position = Position { term, node, index };
-            let mark = Mark { position, membership: membership.into() };
-            prop_assert_eq!(Mark::decode(&mark.encode()), Some(mark));
+            let last_applied = LastApplied { position, membership: membership.into() };
+            prop_assert_eq!(LastApplied::decode(&last_applied.encode()), Some(last_applied));
         }
     }
 
     #[test]
     fn short_mark_is_refused() {
-        let bytes = Mark::default().encode();
+        let bytes = LastApplied::default().encode();
         for len in 0..bytes.len() {
-            assert_eq!(Mark::decode(&bytes[..len]), None);
+            assert_eq!(LastApplied::decode(&bytes[..len]), None);
         }
     }
 }

@@ -4,7 +4,7 @@
 //!
 //! The applier [stages](Storage::stage) the changes of each applied entry. Staged changes are readable at once from
 //! memory, and the flusher task writes them in batches. One durable commit contains the rows, the metadata, the
-//! removals and the [`Mark`] of the last entry, so the durable state is always exactly the state after some applied
+//! removals and the [`LastApplied`] of the last entry, so the durable state is always exactly the state after some applied
 //! entry (compare etcd #13766 and #14685).
 //!
 //! # Why a commit waits for the log
@@ -71,7 +71,7 @@ pub use self::build::StateBuilder;
 pub use self::error::{Error, SnapshotError};
 pub use self::handle::Storage;
 pub use self::install::SnapshotWriter;
-pub use self::last_applied::{Identity, Mark, Position};
+pub use self::last_applied::{Identity, LastApplied, Position};
 pub use self::open::{Recovered, STATE_FILE};
 pub use self::packed::{Encoding, Packed};
 pub use self::pinned::{ChunkSize, Collect, Extent, Pinned};
@@ -92,3 +92,6 @@ impl Default for Options {
         Self { flush_interval: Duration::from_secs(1), sizes: Sizes::default() }
     }
 }
+
+/// The earlier name of [`LastApplied`].
+pub use self::LastApplied as Mark;

@@ -7,7 +7,7 @@ use detcd_runtime::Disk;
 use super::database::{Database, Size, io_error};
 use super::error::Error;
 use super::header::Header;
-use super::last_applied::{Identity, Mark};
+use super::last_applied::{Identity, LastApplied};
 
 /// The file name of the database.
 pub const STATE_FILE: &str = "state.redb";
@@ -19,7 +19,7 @@ const NEW_PREFIX: &str = "state.redb.new-";
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Recovered {
     /// The last applied entry and the membership; `None` if no entry was ever applied.
-    pub mark: Option<Mark>,
+    pub mark: Option<LastApplied>,
     /// If the database was installed from a snapshot, the snapshot's last log index. A database that is ahead of the
     /// WAL is valid only if its applied index equals this index. That happens if power fails after the snapshot is
     /// installed but before the WAL is reset.
@@ -49,9 +49,13 @@ pub(super) fn open(disk: &dyn Disk, identity: Identity, cache: usize) -> Result<
     if created {
         create(disk, identity, cache)?;
     }
-    let (database, size, mark) = open_existing(disk, identity, cache)?;
+    let (database, size, last_applied) = open_existing(disk, identity, cache)?;
     let received = Header::open(&database, &database.begin_read()?)?.received()?;
-    Ok(Opened { database, size, recovered: Recovered { mark, received, created, removed } })
+    Ok(Opened {
+        database,
+        size,
+        recovered: Recovered { mark: last_applied, received, created, removed },
+    })
 }
 
 /// The member that owns the state. Blocks the thread.
@@ -85,15 +89,15 @@ pub(super) fn open_existing(
     disk: &dyn Disk,
     identity: Identity,
     cache: usize,
-) -> Result<(Arc<Database>, Size, Option<Mark>), Error> {
+) -> Result<(Arc<Database>, Size, Option<LastApplied>), Error> {
     let database = Arc::new(Database::open(disk, STATE_FILE, cache)?);
     // The format is checked before the other tables are opened, because a newer format may have different tables.
     Header::open(&database, &database.begin_read()?)?.verify(identity)?;
     let view = database.view()?;
-    let mark = view.mark()?;
+    let last_applied = view.last_applied()?;
     let size = Size { total: database.len()?, stored: view.stored()?, peak: view.peak()? };
     drop(view);
-    Ok((database, size, mark))
+    Ok((database, size, last_applied))
 }
 
 /// Replaces `state.redb` with the finished and closed database `name`.

@@ -10,7 +10,7 @@ use openraft_rt::AsyncRuntime;
 
 use super::checksum::Checksum;
 use super::error::Error;
-use super::last_applied::Mark;
+use super::last_applied::LastApplied;
 use super::shared::Shared;
 use super::view::View;
 
@@ -31,7 +31,7 @@ impl Collect for Vec<(Revision, Row)> {
 /// The rows of each chunk are collected in a `C` on the thread that reads them.
 pub struct Pinned<R: Runtime, C: Collect> {
     shared: Arc<Shared<R>>,
-    mark: Mark,
+    last_applied: LastApplied,
     meta: Vec<(MetaKey, Bytes)>,
     pass: Pass,
     /// The next chunk, which is already being read while the caller uses the previous one.
@@ -72,22 +72,27 @@ pub struct ChunkSize {
 impl<R: Runtime, C: Collect> Pinned<R, C> {
     pub(super) async fn open(shared: Arc<Shared<R>>) -> Result<Self, Error> {
         let inner = Arc::clone(&shared);
-        let (mark, meta, bounds, view) = R::blocking(move || {
+        let (last_applied, meta, bounds, view) = R::blocking(move || {
             inner.guard(|| {
                 let view = inner.view()?;
-                let mark = view.mark()?.ok_or(Error::Empty)?;
+                let last_applied = view.last_applied()?.ok_or(Error::Empty)?;
                 let meta: Vec<_> = view.meta()?.collect::<Result<_, _>>()?;
                 let bounds = Extent { rows: view.count_rows()?, bytes: view.stored()? };
-                Ok((mark, meta, bounds, view))
+                Ok((last_applied, meta, bounds, view))
             })
         })
         .await?;
         let pass = Pass::begin(Some(view), bounds, &meta);
-        Ok(Self { shared, mark, meta, pass, ahead: None })
+        Ok(Self { shared, last_applied, meta, pass, ahead: None })
     }
 
-    pub fn mark(&self) -> &Mark {
-        &self.mark
+    pub fn last_applied(&self) -> &LastApplied {
+        &self.last_applied
+    }
+
+    /// The earlier name of [`last_applied`](Self::last_applied).
+    pub fn mark(&self) -> &LastApplied {
+        self.last_applied()
     }
 
     pub fn meta(&self) -> &[(MetaKey, Bytes)] {

@@ -9,13 +9,13 @@ use openraft_rt::Instant;
 use super::Options;
 use super::cache::{ROW_OVERHEAD, row_size};
 use super::delta::Delta;
-use super::last_applied::Mark;
+use super::last_applied::LastApplied;
 
 /// The changes of one call to `stage`, which become durable together.
 #[derive(Debug)]
 pub(super) struct Batch {
     sequence: u64,
-    mark: Mark,
+    last_applied: LastApplied,
     changes: Vec<Change>,
     bytes: usize,
 }
@@ -39,7 +39,7 @@ pub(super) struct Queue<I> {
 #[derive(Debug)]
 pub(super) struct Flush {
     pub(super) sequence: u64,
-    pub(super) mark: Mark,
+    pub(super) last_applied: LastApplied,
     batches: Vec<Batch>,
 }
 
@@ -80,9 +80,14 @@ impl<I: Instant> Queue<I> {
     }
 
     /// Adds a batch and returns its sequence number.
-    pub(super) fn push(&mut self, mark: Mark, changes: Vec<Change>, interval: Duration) -> u64 {
+    pub(super) fn push(
+        &mut self,
+        last_applied: LastApplied,
+        changes: Vec<Change>,
+        interval: Duration,
+    ) -> u64 {
         if let Some(last) = self.batches.back() {
-            let (last, next) = (last.mark.position.index, mark.position.index);
+            let (last, next) = (last.last_applied.position.index, last_applied.position.index);
             assert!(last <= next, "index {next} was staged after index {last}");
         }
         if self.batches.is_empty() {
@@ -92,7 +97,7 @@ impl<I: Instant> Queue<I> {
         self.sequence += 1;
         self.bytes += bytes;
         self.changes += changes.len();
-        self.batches.push_back(Batch { sequence: self.sequence, mark, changes, bytes });
+        self.batches.push_back(Batch { sequence: self.sequence, last_applied, changes, bytes });
         self.sequence
     }
 
@@ -109,7 +114,7 @@ impl<I: Instant> Queue<I> {
 
     /// The log index of the first batch in the queue.
     pub(super) fn first_index(&self) -> Option<u64> {
-        self.batches.front().map(|batch| batch.mark.position.index)
+        self.batches.front().map(|batch| batch.last_applied.position.index)
     }
 
     /// Whether batches must be written before the flush interval has elapsed.
@@ -130,17 +135,17 @@ impl<I: Instant> Queue<I> {
 
     /// Takes all batches up to log index `covered_index`. `None` if there are no such batches.
     pub(super) fn take(&mut self, covered_index: Option<u64>, interval: Duration) -> Option<Flush> {
-        let is_covered = |batch: &Batch| Some(batch.mark.position.index) <= covered_index;
+        let is_covered = |batch: &Batch| Some(batch.last_applied.position.index) <= covered_index;
         let covered = self.batches.partition_point(is_covered);
         let batches: Vec<Batch> = self.batches.drain(..covered).collect();
         let last = batches.last()?;
-        let (sequence, mark) = (last.sequence, last.mark.clone());
+        let (sequence, last_applied) = (last.sequence, last.last_applied.clone());
         let bytes = batches.iter().map(|batch| batch.bytes).sum::<usize>();
         self.bytes -= bytes;
         self.flushing_bytes += bytes;
         self.changes -= batches.iter().map(|batch| batch.changes.len()).sum::<usize>();
         self.due_at = (!self.batches.is_empty()).then(|| I::now() + interval);
-        Some(Flush { sequence, mark, batches })
+        Some(Flush { sequence, last_applied, batches })
     }
 
     /// Records that the batches returned by `take` are durable.

@@ -13,7 +13,7 @@ use super::catch_panic::guarded;
 use super::database::{Database, Size};
 use super::delta::Delta;
 use super::error::{Error, SnapshotError};
-use super::last_applied::{Identity, Mark};
+use super::last_applied::{Identity, LastApplied};
 use super::meter::StorageMeter;
 use super::queue::Queue;
 use super::rows::Rows;
@@ -26,7 +26,7 @@ type Sender<R, T> = <<R as AsyncRuntime>::Watch as Watch>::Sender<T>;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Progress {
     pub(super) sequence: u64,
-    pub(super) mark: Option<Mark>,
+    pub(super) last_applied: Option<LastApplied>,
     pub(super) failed: Option<Arc<str>>,
     /// Whether the storage has stopped, so that no further change will become durable.
     pub(super) stopped: bool,
@@ -85,10 +85,11 @@ impl<R: Runtime> Shared<R> {
         options: Options,
         database: Arc<Database>,
         size: Size,
-        mark: Option<Mark>,
+        last_applied: Option<LastApplied>,
     ) -> Self {
-        let applied = mark.as_ref().map(|mark| mark.position.index);
-        let (sender, progress) = R::Watch::channel(Progress { mark, ..Progress::default() });
+        let applied = last_applied.as_ref().map(|last_applied| last_applied.position.index);
+        let (sender, progress) =
+            R::Watch::channel(Progress { last_applied, ..Progress::default() });
         let state = State {
             database: Some(database),
             rows: Rows::new(options.sizes.row_cache_bytes),
@@ -179,8 +180,14 @@ impl<R: Runtime> Shared<R> {
         }
     }
 
-    /// Records that the batches up to `sequence` are durable. `mark` is the last log entry that they contain.
-    pub(super) fn settle(&self, sequence: u64, mark: Mark, delta: Delta, size: Size) {
+    /// Records that the batches up to `sequence` are durable. `last_applied` is the last log entry that they contain.
+    pub(super) fn settle(
+        &self,
+        sequence: u64,
+        last_applied: LastApplied,
+        delta: Delta,
+        size: Size,
+    ) {
         let mut state = self.state();
         if let Some(removed) = &mut state.defragments.removed {
             let rows = delta.rows.iter().filter(|(_, row)| row.is_none());
@@ -189,7 +196,7 @@ impl<R: Runtime> Shared<R> {
         state.rows.settle(sequence, delta);
         state.queue.settle();
         state.size = size;
-        state.advance(sequence, mark);
+        state.advance(sequence, last_applied);
     }
 
     /// Replaces the database with a received snapshot. Returns the old database, which readers may still use. Staged
@@ -197,7 +204,7 @@ impl<R: Runtime> Shared<R> {
     pub(super) fn replace(
         &self,
         database: Arc<Database>,
-        mark: Mark,
+        last_applied: LastApplied,
         size: Size,
     ) -> Option<Arc<Database>> {
         let mut state = self.state();
@@ -205,9 +212,9 @@ impl<R: Runtime> Shared<R> {
         state.rows.clear();
         state.queue.clear();
         state.size = size;
-        state.applied = Some(mark.position.index);
+        state.applied = Some(last_applied.position.index);
         let sequence = state.queue.sequence();
-        state.advance(sequence, mark);
+        state.advance(sequence, last_applied);
         old
     }
 
@@ -226,8 +233,8 @@ impl<R: Runtime> Shared<R> {
     }
 
     /// Refuses a snapshot that is older than the applied state.
-    pub(super) fn check_not_behind(&self, mark: &Mark) -> Result<(), Error> {
-        let found = mark.position.index;
+    pub(super) fn check_not_behind(&self, last_applied: &LastApplied) -> Result<(), Error> {
+        let found = last_applied.position.index;
         match self.state().applied {
             Some(applied) if found < applied => {
                 Err(SnapshotError::Behind { found, applied }.into())
@@ -248,10 +255,10 @@ impl<R: Runtime> Shared<R> {
 }
 
 impl<R: Runtime> State<R> {
-    fn advance(&mut self, sequence: u64, mark: Mark) {
+    fn advance(&mut self, sequence: u64, last_applied: LastApplied) {
         self.progress.send_if_modified(|progress| {
             progress.sequence = sequence;
-            progress.mark = Some(mark);
+            progress.last_applied = Some(last_applied);
             true
         });
     }

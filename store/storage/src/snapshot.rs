@@ -9,7 +9,7 @@ use detcd_runtime::Runtime;
 
 use super::checksum::Checksum;
 use super::error::Error;
-use super::last_applied::Mark;
+use super::last_applied::LastApplied;
 use super::shared::Shared;
 use super::snapshot_format::{self, Encoder};
 use super::view::View;
@@ -20,7 +20,7 @@ use super::view::View;
 /// that an open reader needs, so its file grows while a reader stays open.
 pub struct SnapshotReader<R: Runtime> {
     shared: Arc<Shared<R>>,
-    mark: Mark,
+    last_applied: LastApplied,
     /// The database view and the encoder. `None` while a chunk is being created, and after a failed or cancelled call.
     source: Option<Source>,
 }
@@ -37,13 +37,19 @@ struct Source {
 impl<R: Runtime> SnapshotReader<R> {
     pub(super) async fn open(shared: Arc<Shared<R>>) -> Result<Self, Error> {
         let inner = Arc::clone(&shared);
-        let (mark, source) = R::blocking(move || inner.guard(|| Source::open(&inner))).await?;
-        Ok(Self { shared, mark, source: Some(source) })
+        let (last_applied, source) =
+            R::blocking(move || inner.guard(|| Source::open(&inner))).await?;
+        Ok(Self { shared, last_applied, source: Some(source) })
     }
 
     /// The last applied entry and the membership of this snapshot.
-    pub fn mark(&self) -> &Mark {
-        &self.mark
+    pub fn last_applied(&self) -> &LastApplied {
+        &self.last_applied
+    }
+
+    /// The earlier name of [`last_applied`](Self::last_applied).
+    pub fn mark(&self) -> &LastApplied {
+        self.last_applied()
     }
 
     /// The next chunk of at most `bytes_max` bytes; `None` after the last one.
@@ -63,11 +69,11 @@ impl<R: Runtime> SnapshotReader<R> {
 }
 
 impl Source {
-    fn open<R: Runtime>(shared: &Shared<R>) -> Result<(Mark, Self), Error> {
+    fn open<R: Runtime>(shared: &Shared<R>) -> Result<(LastApplied, Self), Error> {
         let view = shared.view()?;
-        let mark = view.mark()?.ok_or(Error::Empty)?;
+        let last_applied = view.last_applied()?.ok_or(Error::Empty)?;
         let mut encoder = Encoder::new(shared.identity.cluster_id);
-        encoder.put(snapshot_format::MARK, &[], &mark.encode());
+        encoder.put(snapshot_format::LAST_APPLIED, &[], &last_applied.encode());
         // All metadata is encoded at once, because there are only a few small values.
         let mut sum = Checksum::default();
         for entry in view.meta()? {
@@ -75,7 +81,7 @@ impl Source {
             sum.add(View::sum_of_meta(&key, &value));
             encoder.put(snapshot_format::META, &key.encode(), &value);
         }
-        Ok((mark, Self { view, encoder, sum, next: Some(Bound::Unbounded) }))
+        Ok((last_applied, Self { view, encoder, sum, next: Some(Bound::Unbounded) }))
     }
 
     /// Encodes rows until `bytes` bytes are available or no row is left.

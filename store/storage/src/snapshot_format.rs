@@ -1,7 +1,7 @@
 //! The format in which members send snapshots to each other.
 //!
 //! A snapshot is a sequence of frames. Each frame consists of a kind (1 byte), the lengths of the key and the value (4
-//! bytes each, little-endian), the key and the value. There is one `HEADER`, one `MARK`, any number of `META`, any
+//! bytes each, little-endian), the key and the value. There is one `HEADER`, one `LAST_APPLIED`, any number of `META`, any
 //! number of `ROW` in revision order, and one `END`. The header contains the format version and the cluster id. The end
 //! frame contains the number of rows and of metadata values, and a CRC32C of all bytes before it. Chunks may split the
 //! stream anywhere.
@@ -11,7 +11,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use super::error::SnapshotError;
 
 pub(super) const HEADER: u8 = 0;
-pub(super) const MARK: u8 = 1;
+pub(super) const LAST_APPLIED: u8 = 1;
 pub(super) const META: u8 = 2;
 pub(super) const ROW: u8 = 3;
 pub(super) const END: u8 = 4;
@@ -188,8 +188,8 @@ impl Decoder {
 
     fn check_order(&self, frame: &Frame) -> Result<(), SnapshotError> {
         let in_order = match (self.last, frame.kind) {
-            (None, HEADER) | (Some(HEADER), MARK) => true,
-            (Some(MARK | META), META | ROW | END) => true,
+            (None, HEADER) | (Some(HEADER), LAST_APPLIED) => true,
+            (Some(LAST_APPLIED | META), META | ROW | END) => true,
             (Some(ROW), ROW | END) => true,
             (Some(_) | None, _) => false,
         };

@@ -12,7 +12,7 @@ use super::checksum::Checksum;
 use super::database::{Database, HISTORY, META, damaged};
 use super::error::Error;
 use super::header::Header;
-use super::last_applied::Mark;
+use super::last_applied::LastApplied;
 use super::value_checksum;
 
 /// Maximum number of unwanted rows that a read scans past. For larger gaps, a new lookup is faster.
@@ -42,8 +42,8 @@ impl View {
     }
 
     /// The last applied entry and the membership; `None` if no entry was ever applied.
-    pub(super) fn mark(&self) -> Result<Option<Mark>, Error> {
-        self.about.mark()
+    pub(super) fn last_applied(&self) -> Result<Option<LastApplied>, Error> {
+        self.about.last_applied()
     }
 
     /// If this database was installed from a snapshot, returns the snapshot's last log index.

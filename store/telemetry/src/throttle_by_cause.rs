@@ -10,7 +10,7 @@ const CAUSES_MAX: usize = 32;
 
 /// Clones share their state.
 #[derive(Debug, Clone, Default)]
-pub struct Complaints(Arc<Mutex<BTreeMap<String, Cause>>>);
+pub struct CauseThrottle(Arc<Mutex<BTreeMap<String, Cause>>>);
 
 #[derive(Debug)]
 struct Cause {
@@ -18,7 +18,7 @@ struct Cause {
     skipped: u64,
 }
 
-impl Complaints {
+impl CauseThrottle {
     /// If a line about `cause` is due, returns how many were skipped since the last one. `now` is the wall clock.
     pub fn due(&self, cause: &str, now: Duration) -> Option<u64> {
         let is_recent = |known: &Cause| known.logged_at.abs_diff(now) < INTERVAL;
@@ -44,8 +44,8 @@ mod tests {
 
     #[test]
     fn each_cause_is_due_once_a_minute() {
-        let complaints = Complaints::default();
-        let due = |cause: &str, seconds: u64| complaints.due(cause, Duration::from_secs(seconds));
+        let log_throttle = CauseThrottle::default();
+        let due = |cause: &str, seconds: u64| log_throttle.due(cause, Duration::from_secs(seconds));
         assert_eq!([100, 101, 159].map(|at| due("a", at)), [Some(0), None, None]);
         assert_eq!(due("b", 159), Some(0));
         assert_eq!(due("a", 160), Some(2));
@@ -54,9 +54,10 @@ mod tests {
 
     #[test]
     fn ever_new_causes_are_limited_too() {
-        let complaints = Complaints::default();
+        let log_throttle = CauseThrottle::default();
         for now in [Duration::ZERO, INTERVAL] {
-            let due = (0..100).filter_map(|cause| complaints.due(&format!("{now:?}{cause}"), now));
+            let due =
+                (0..100).filter_map(|cause| log_throttle.due(&format!("{now:?}{cause}"), now));
             assert_eq!(due.count(), CAUSES_MAX);
         }
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use detcd_config::Url;
 use detcd_runtime::{Connection, Network, Runtime, UNIX_PREFIX, forward_writes};
-use detcd_telemetry::throttle_by_cause::Complaints;
+use detcd_telemetry::throttle_by_cause::CauseThrottle;
 use futures_util::FutureExt;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio_rustls::TlsConnector;
@@ -21,12 +21,12 @@ use super::credentials::Credentials;
 pub struct Dialer {
     network: Arc<dyn Network>,
     credentials: Credentials,
-    complaints: Complaints,
+    log_throttle: CauseThrottle,
 }
 
 impl Dialer {
     pub fn new(network: Arc<dyn Network>, credentials: Credentials) -> Self {
-        Self { network, credentials, complaints: Complaints::default() }
+        Self { network, credentials, log_throttle: CauseThrottle::default() }
     }
 
     pub fn network(&self) -> &dyn Network {
@@ -90,7 +90,7 @@ impl Dialer {
 
     /// Returns a function that logs an error if it comes from TLS and not from the network.
     fn reporter<R: Runtime>(&self, url: &Url) -> impl Fn(&io::Error) + Send + use<R> {
-        let (complaints, url) = (self.complaints.clone(), url.clone());
+        let (log_throttle, url) = (self.log_throttle.clone(), url.clone());
         move |error| {
             let Some(error) = error.get_ref().and_then(|inner| inner.downcast_ref()) else {
                 return;
@@ -104,7 +104,7 @@ impl Dialer {
                 }
                 _ => "the TLS handshake failed",
             };
-            if let Some(skipped) = complaints.due(&format!("{url} {error}"), R::wall_clock()) {
+            if let Some(skipped) = log_throttle.due(&format!("{url} {error}"), R::wall_clock()) {
                 tracing::warn!(%url, %error, skipped, "{message}");
             }
         }

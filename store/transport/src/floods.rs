@@ -17,7 +17,7 @@ pub(super) struct Floods {
 }
 
 impl Floods {
-    /// `ping_distance` is the minimum interval between pings (G96).
+    /// `ping_distance` is the minimum interval between pings.
     pub(super) fn new(ping_distance: Option<Duration>) -> Self {
         Self {
             pings: Pings::new(ping_distance),

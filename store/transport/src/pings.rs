@@ -1,4 +1,4 @@
-//! Limits the pings of clients (G96).
+//! Limits the pings of clients.
 //!
 //! Follows grpc-go's keepalive enforcement, because clients are configured for it. A ping within the minimum interval
 //! of the previous one is a strike, and the third strike closes the connection. The interval is longer while no stream

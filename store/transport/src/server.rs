@@ -6,8 +6,8 @@ use std::time::Duration;
 use detcd_runtime::stop::Stop;
 use detcd_runtime::tasks::Tasks;
 use detcd_runtime::{Connection, Listener, Network, Runtime};
-use detcd_telemetry::throttle::Reminder;
-use detcd_telemetry::throttle_by_cause::Complaints;
+use detcd_telemetry::throttle::Throttle;
+use detcd_telemetry::throttle_by_cause::CauseThrottle;
 use detcd_tls::Acceptor;
 use openraft_rt::Select2;
 
@@ -30,7 +30,7 @@ pub struct ServerOptions {
     pub keep_alive_interval: Duration,
     /// The server closes a connection if a ping is not answered within this time.
     pub keep_alive_timeout: Duration,
-    /// Minimum interval between pings of a client. A client that pings more often is disconnected (G96). `None` for no
+    /// Minimum interval between pings of a client. A client that pings more often is disconnected. `None` for no
     /// minimum.
     pub ping_distance: Option<Duration>,
     /// Timeout for the HTTP/2 preface or the HTTP/1 request line after the connection is opened.
@@ -70,7 +70,7 @@ pub struct Server {
     handshakes: Admission,
     /// The options for clients without TLS, if this server uses TLS and serves them too.
     plain: Option<ServerOptions>,
-    complaints: Complaints,
+    log_throttle: CauseThrottle,
 }
 
 impl Server {
@@ -82,7 +82,7 @@ impl Server {
             tls: None,
             handshakes: Admission::new(HANDSHAKES_MAX),
             plain: None,
-            complaints: Complaints::default(),
+            log_throttle: CauseThrottle::default(),
         }
     }
 
@@ -128,7 +128,7 @@ impl Server {
 
     async fn accept<R: Runtime>(&self, listener: Box<dyn Listener>, stop: Stop) {
         let mut pause = Pause::default();
-        let (mut failures, mut refusals) = (Reminder::<R>::default(), Reminder::<R>::default());
+        let (mut failures, mut refusals) = (Throttle::<R>::default(), Throttle::<R>::default());
         loop {
             let (connection, client) = match R::select2(stop.stopped(), listener.accept()).await {
                 Select2::First(()) => return,
@@ -176,9 +176,9 @@ impl Server {
                 }
             }
         };
-        let complaints = self.complaints;
+        let log_throttle = self.log_throttle;
         let report = move |error: &str| {
-            if let Some(skipped) = complaints.due(error, R::wall_clock()) {
+            if let Some(skipped) = log_throttle.due(error, R::wall_clock()) {
                 tracing::warn!(client, error, skipped, "a client violated the rules of HTTP/2");
             }
         };
@@ -222,7 +222,7 @@ impl Server {
             true => "the client closed the connection during the TLS handshake".to_owned(),
             false => error.to_string(),
         };
-        match self.complaints.due(&error, R::wall_clock()) {
+        match self.log_throttle.due(&error, R::wall_clock()) {
             Some(skipped) if is_aborted => {
                 tracing::info!(client, error, skipped, "rejected connection")
             }

@@ -67,7 +67,7 @@ mod writer;
 use bytes::Bytes;
 use detcd_runtime::WAL_PREFIX;
 
-pub use self::durable_offset::{Reach, Reached};
+pub use self::durable_offset::{DurableEnd, DurableEndReader};
 pub use self::error::{Damage, Error, Refusal};
 pub use self::log::Log;
 
@@ -140,3 +140,9 @@ pub struct Recovered {
     /// Size in bytes of the torn tail that recovery discarded.
     pub torn_tail_bytes: u64,
 }
+
+/// The earlier name of [`DurableEnd`].
+pub use self::DurableEnd as Reach;
+
+/// The earlier name of [`DurableEndReader`].
+pub use self::DurableEndReader as Reached;

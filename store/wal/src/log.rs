@@ -10,7 +10,7 @@ use detcd_runtime::{Disk, Runtime};
 use openraft_rt::Watch;
 use tokio::sync::{Mutex, oneshot};
 
-use super::durable_offset::Reached;
+use super::durable_offset::DurableEndReader;
 use super::frame::{BODY_BYTES_MAX, entry_bytes};
 use super::group_commit::{self, Shared};
 use super::log_ids::Installed;
@@ -262,7 +262,7 @@ impl<R: Runtime> Log<R> {
     }
 
     /// Returns a handle that reports the file offset up to which the log is durable. Later data was never acknowledged.
-    pub fn reached(&self) -> Reached {
+    pub fn reached(&self) -> DurableEndReader {
         self.handle.shared.state().reached.clone()
     }
 

@@ -8,7 +8,7 @@ use detcd_runtime::Runtime;
 use openraft_rt::{Watch, WatchSender};
 
 use super::cache::Cache;
-use super::durable_offset::Reached;
+use super::durable_offset::DurableEndReader;
 use super::locations::Locations;
 use super::log_ids::{LogIds, next_after};
 use super::queue::{Batch, Op, Queue, Queued};
@@ -34,7 +34,7 @@ pub(super) struct State<R: Runtime> {
     pub ended: Option<Ended>,
     pub queue: Queue,
     /// The end of the last durable batch.
-    pub reached: Reached,
+    pub reached: DurableEndReader,
     /// Whether to check for segments that hold no live entry and can be deleted.
     sweep_due: bool,
     durable: Durable<R>,
@@ -106,7 +106,7 @@ impl<R: Runtime> State<R> {
             segments,
             ended: None,
             queue: Queue::default(),
-            reached: Reached::default(),
+            reached: DurableEndReader::default(),
             sweep_due: true,
             durable: Durable { next, cuts: VecDeque::new(), sender },
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use detcd_runtime::Disk;
 
-use super::durable_offset::Reach;
+use super::durable_offset::DurableEnd;
 use super::error::failed;
 use super::frame::{self, Checkpoint, Place, Record};
 use super::locations::Location;
@@ -66,7 +66,7 @@ pub(super) struct Receipt {
     /// The segment that was created for the batch, if the previous segment had no room.
     pub created: Option<Segment>,
     /// The durable end of the log after this batch.
-    pub reach: Reach,
+    pub reach: DurableEnd,
 }
 
 impl fmt::Debug for Writer {
@@ -117,8 +117,8 @@ impl Writer {
     }
 
     /// The position on the disk up to which the log is durable.
-    pub(super) fn reach(&self) -> Reach {
-        Reach { file: self.segment.name.clone(), bytes: self.offset() }
+    pub(super) fn reach(&self) -> DurableEnd {
+        DurableEnd { file: self.segment.name.clone(), bytes: self.offset() }
     }
 
     fn offset(&self) -> u64 {

@@ -17,7 +17,7 @@ pub struct Reading {
 
 impl Subscription {
     /// Chooses the next read for a lagging watcher. Returns `None` if no watcher lags or the queue is full. Watchers
-    /// whose next revision is compacted are cancelled here (G42).
+    /// whose next revision is compacted are cancelled here.
     pub fn next_reading(&mut self) -> Option<Reading> {
         self.feed_kept();
         while self.queue.has_room() {

@@ -51,7 +51,7 @@ pub struct Counts {
 
 /// A watcher and its progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Watching {
+pub struct WatcherStatus {
     pub watcher: Arc<Watcher>,
     /// The next revision that a lagging watcher needs; `None` if the watcher is synced.
     pub lags_at: Option<i64>,
@@ -125,13 +125,13 @@ impl Hub {
         Counts { streams: state.queues.len(), synced: state.index.len(), unsynced }
     }
 
-    pub fn watchers(&self) -> Vec<Watching> {
+    pub fn watchers(&self) -> Vec<WatcherStatus> {
         let state = self.state();
-        let synced = state.index.watchers().map(|watcher| Watching { watcher, lags_at: None });
+        let synced = state.index.watchers().map(|watcher| WatcherStatus { watcher, lags_at: None });
         let lagging = state.queues.values().flat_map(|queue| queue.lagging_from(0, usize::MAX));
         let lagging = lagging
-            .map(|lagging| Watching { watcher: lagging.watcher, lags_at: Some(lagging.next) });
-        let mut all: Vec<Watching> = synced.chain(lagging).collect();
+            .map(|lagging| WatcherStatus { watcher: lagging.watcher, lags_at: Some(lagging.next) });
+        let mut all: Vec<WatcherStatus> = synced.chain(lagging).collect();
         all.sort_by_key(|watching| watching.watcher.id);
         all
     }

@@ -49,7 +49,7 @@ mod watcher;
 
 pub use self::catch_up::Reading;
 pub use self::history::{Batch, History, HistoryError};
-pub use self::hub::{Counts, Hub, Limits, Watching};
+pub use self::hub::{Counts, Hub, Limits, WatcherStatus};
 pub use self::queue::{Delivery, Output};
 pub use self::range::{End, KeyRange, Span};
 pub use self::response::fragments;
@@ -57,3 +57,6 @@ pub use self::response_stream::ResponseStream;
 pub use self::service::{Member, Options, WatchService};
 pub use self::subscription::{NO_WATCHER, Subscription};
 pub use self::watcher::{Interest, Watcher, WatcherId};
+
+/// The earlier name of [`WatcherStatus`].
+pub use self::WatcherStatus as Watching;

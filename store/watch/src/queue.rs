@@ -15,12 +15,12 @@ const OVERHEAD_BYTES: usize = 128;
 /// A message for the client of a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Output {
-    /// A watcher was created (G40).
+    /// A watcher was created.
     Created {
         watch_id: i64,
         revision: i64,
     },
-    /// A watcher was refused (G39, G43).
+    /// A watcher was refused.
     Refused {
         revision: i64,
         /// Sent to the client as `cancel_reason`.
@@ -33,12 +33,12 @@ pub enum Output {
         watch_id: i64,
         revision: i64,
     },
-    /// The client cancelled a watcher (G51), or its user lost the permission.
+    /// The client cancelled a watcher, or its user lost the permission.
     Canceled {
         watch_id: i64,
         revision: i64,
     },
-    /// A watcher ended because its next revision is compacted (G42).
+    /// A watcher ended because its next revision is compacted.
     Compacted {
         watch_id: i64,
         /// The oldest available revision.

@@ -39,7 +39,7 @@ pub enum KeyRange {
 }
 
 impl KeyRange {
-    /// Decodes the range of a request (G39); `None` if the range is empty. An empty `key` means `\0`, the smallest key.
+    /// Decodes the range of a request; `None` if the range is empty. An empty `key` means `\0`, the smallest key.
     /// An empty `range_end` selects only `key`, and a `range_end` of `\0` selects all keys from `key` on. The keys are
     /// copied, because a watcher outlives its request buffer.
     pub fn from_wire(key: &[u8], range_end: &[u8]) -> Option<Self> {

@@ -56,7 +56,7 @@ pub(super) fn response(
 fn wire_event(event: &Event, previous: &Previous) -> mvccpb::Event {
     let kv = match event.kind {
         EventKind::Put => messages::key_value(&event.kv),
-        // A deletion event contains only the key and the revision (G46).
+        // A deletion event contains only the key and the revision.
         EventKind::Delete => mvccpb::KeyValue {
             key: event.kv.key.clone(),
             mod_revision: event.kv.mod_revision,
@@ -73,7 +73,7 @@ fn wire_event(event: &Event, previous: &Previous) -> mvccpb::Event {
 }
 
 /// Returns the revisions to fetch for the events' `prev_kv` fields; empty if the watcher did not ask for `prev_kv`.
-/// Events at or before `compact_revision` are sent without a previous value (G46).
+/// Events at or before `compact_revision` are sent without a previous value.
 pub(super) fn previous_needed(
     delivery: &Delivery,
     compact_revision: impl FnOnce() -> i64,
@@ -86,7 +86,7 @@ pub(super) fn previous_needed(
     delivery.events.iter().filter(whole).filter_map(|event| event.prev).collect()
 }
 
-/// Splits a response into fragments smaller than `bytes_max` (G48). A single event is never split, so its fragment may
+/// Splits a response into fragments smaller than `bytes_max`. A single event is never split, so its fragment may
 /// be larger. All fragments except the last have `fragment: true`.
 pub fn fragments(response: WatchResponse, bytes_max: usize) -> Vec<WatchResponse> {
     if response.events.len() < 2 || response.encoded_len() < bytes_max {

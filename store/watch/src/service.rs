@@ -29,7 +29,7 @@ pub trait Member: Send + Sync + 'static {
     /// Returns a response header for this member. The caller overwrites the revision for each response.
     fn header(&self) -> ResponseHeader;
 
-    /// The size at which a response is split into fragments (G48). A reload can change it.
+    /// The size at which a response is split into fragments. A reload can change it.
     fn fragment_bytes_max(&self) -> usize;
 
     /// Whether the member currently knows a leader.
@@ -39,7 +39,7 @@ pub trait Member: Send + Sync + 'static {
     fn leader_lost(&self) -> BoxFuture<'static, ()>;
 
     /// Checks whether the caller may read these keys. `range_end` must be exactly what the client sent: a single zero
-    /// byte means all keys from `key` on (G44).
+    /// byte means all keys from `key` on.
     fn permits(
         &self,
         metadata: &MetadataMap,
@@ -55,7 +55,7 @@ pub trait Member: Send + Sync + 'static {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Options {
-    /// A watcher gets a progress notification after this time without events (G49). The minimum is 100 ms. Up to 10
+    /// A watcher gets a progress notification after this time without events. The minimum is 100 ms. Up to 10
     /// percent is added at random, so that the member does not notify many clients at the same moment.
     pub progress_notify_interval: Duration,
 }

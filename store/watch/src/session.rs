@@ -225,14 +225,14 @@ impl<R: Runtime> Session<R> {
         }
         match self.service.hub.history().previous(needed).await {
             Ok(previous) => Ok(previous),
-            // A compaction has removed previous values, so the events are sent without them (G46).
+            // A compaction has removed previous values, so the events are sent without them.
             Err(HistoryError::Compacted { .. }) => Ok(Previous::new()),
             Err(HistoryError::Stopped) => Err(Error::Stopped.into()),
         }
     }
 }
 
-/// Whether the client wants its stream to end when there is no leader (G52).
+/// Whether the client wants its stream to end when there is no leader.
 pub(super) fn requires_leader(metadata: &MetadataMap) -> bool {
     metadata.get("hasleader").is_some_and(|value| value == "true")
 }

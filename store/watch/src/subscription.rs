@@ -28,7 +28,7 @@ pub struct Subscription {
     /// Ids of watchers that were cancelled because of a compaction. As in etcd, such an id becomes free only when the
     /// client cancels the watcher.
     ended: BTreeSet<i64>,
-    /// Where the server starts to search for a free id (G38).
+    /// Where the server starts to search for a free id.
     next_id: i64,
     /// The id at which the round-robin search for the next lagging watcher starts.
     pub(super) turn: i64,
@@ -53,7 +53,7 @@ impl Subscription {
         }
     }
 
-    /// Adds a watcher and returns its id. If `watch_id` is 0, the server chooses the next free id (G38).
+    /// Adds a watcher and returns its id. If `watch_id` is 0, the server chooses the next free id.
     pub fn create(&mut self, watch_id: i64, interest: Interest) -> Result<i64, Error> {
         self.create_with(watch_id, interest, None)
     }
@@ -93,7 +93,7 @@ impl Subscription {
     }
 
     /// Cancels a watcher and frees its id, even if a compaction has already ended the watcher. An unknown id gets no
-    /// response (G51).
+    /// response.
     pub fn cancel(&mut self, watch_id: i64) {
         if self.watchers.remove(watch_id) || self.ended.remove(&watch_id) {
             self.hub.cancel(WatcherId { stream: self.stream, watch: watch_id });
@@ -101,7 +101,7 @@ impl Subscription {
         }
     }
 
-    /// Queues a progress notification for the whole stream, immediately or as soon as no watcher lags (G50). A stream
+    /// Queues a progress notification for the whole stream, immediately or as soon as no watcher lags. A stream
     /// without watchers gets no response.
     pub fn request_progress(&mut self) {
         self.progress_awaited = true;
@@ -119,7 +119,7 @@ impl Subscription {
         }
     }
 
-    /// Queues progress notifications for the watchers that want them and got no events since the last tick (G49),
+    /// Queues progress notifications for the watchers that want them and got no events since the last tick,
     /// unless the queue is full.
     pub fn tick(&mut self) {
         for (watch_id, start) in self.watchers.take_silent() {

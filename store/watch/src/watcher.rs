@@ -21,11 +21,11 @@ pub struct Interest {
     pub start_revision: i64,
     pub puts: bool,
     pub deletes: bool,
-    /// Include the previous value of the key in each event (G46).
+    /// Include the previous value of the key in each event.
     pub prev_kv: bool,
-    /// Send progress notifications (G49).
+    /// Send progress notifications.
     pub progress_notify: bool,
-    /// Split large responses (G48).
+    /// Split large responses.
     pub fragment: bool,
 }
 
@@ -52,7 +52,7 @@ pub struct Watcher {
 }
 
 impl Watcher {
-    /// Whether the filters of the watcher accept this kind of event (G47).
+    /// Whether the filters of the watcher accept this kind of event.
     pub(super) fn wants_kind(&self, kind: EventKind) -> bool {
         match kind {
             EventKind::Put => self.interest.puts,

@@ -1,4 +1,4 @@
-//! Signed tokens (G80). A token contains the name of its user, the auth revision at which it was issued, and its expiry
+//! Signed tokens. A token contains the name of its user, the auth revision at which it was issued, and its expiry
 //! time. Members store no signed tokens: any member with the key can check them.
 
 mod claims;

@@ -24,7 +24,7 @@ use detcd_etcd_format::{FileMembership, ImportError, SnapshotContent};
 use detcd_raft::{Entry, LogId, Proposal, RaftVote, StoredMembership, codec};
 use detcd_runtime::{Disk, Runtime};
 use detcd_state::Lineage;
-use detcd_storage::{self as storage, Mark, StateBuilder};
+use detcd_storage::{self as storage, LastApplied, StateBuilder};
 use detcd_wal as wal;
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry;
@@ -197,7 +197,7 @@ struct RaftState {
     log: EtcdLog,
     /// The members as of the last applied entry.
     members: Members,
-    mark: Mark,
+    last_applied: LastApplied,
     /// The converted entries that etcd has not applied.
     entries: Vec<wal::Entry>,
     /// Whether the member is alone, and no later entry changes that.
@@ -223,7 +223,7 @@ fn raft_state<R: Runtime>(
     let log_id = LogId { leader_id: CommittedLeaderId::new(term), index: stored.applied };
     let membership =
         codec::encode_stored_membership(&StoredMembership::new(Some(log_id), membership));
-    let mark = Mark { position: codec::position(log_id), membership };
+    let last_applied = LastApplied { position: codec::position(log_id), membership };
     let mut later = members.clone();
     let mut entries = Vec::with_capacity(log.entries.len());
     for entry in &log.entries {
@@ -231,7 +231,7 @@ fn raft_state<R: Runtime>(
         entries.push(codec::entry_to_wal::<R>(&entry));
     }
     let is_alone = later == members && members.voting().ids().eq([&log.owner.node_id]);
-    Ok(RaftState { stored, log, members, mark, entries, is_alone })
+    Ok(RaftState { stored, log, members, last_applied, entries, is_alone })
 }
 
 /// Reads and checks etcd's files, and writes the new database. Returns the content of the new log.
@@ -242,9 +242,9 @@ fn convert<R: Runtime>(
 ) -> Result<NewLog, TakeoverError> {
     let file = source::database(folders)?;
     let content = SnapshotContent::open(&file)?;
-    let RaftState { stored, log, members, mark, entries, is_alone } =
+    let RaftState { stored, log, members, last_applied, entries, is_alone } =
         raft_state::<R>(&content, folders, lease_ttl_min)?;
-    let (applied, position) = (stored.applied, mark.position);
+    let (applied, position) = (stored.applied, last_applied.position);
     let (cluster_id, member_id) = (log.owner.cluster_id, log.owner.node_id);
     let mut state = content.state()?;
     // Members at the same applied index must get the same digest. So do not derive it from the rows: one etcd member
@@ -265,7 +265,7 @@ fn convert<R: Runtime>(
     content.rows(|revision, row| {
         builder.row(revision, row).map_err(|error| ImportError::Taken(error.to_string()))
     })?;
-    builder.finish(&mark)?;
+    builder.finish(&last_applied)?;
 
     let last = entries.last().map_or(position, |last| last.position);
     // etcd does not persist every commit index, so `commit` can be below `applied`. No entry matches then, and the last

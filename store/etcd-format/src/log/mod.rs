@@ -1,4 +1,4 @@
-//! Reads etcd's write-ahead log (K24).
+//! Reads etcd's write-ahead log.
 //!
 //! The log is a series of files named `<sequence>-<first index>.wal`. An entry overwrites any previously written
 //! entries with the same or a higher index. etcd removes old files, so the first file can have any sequence number.

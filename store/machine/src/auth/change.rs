@@ -38,7 +38,7 @@ impl Auth {
         }
     }
 
-    /// Enables authentication. Requires the user `root` with the role `root` (G79). Does not increment the auth
+    /// Enables authentication. Requires the user `root` with the role `root`. Does not increment the auth
     /// revision, because no user's permissions change.
     fn enable(&mut self) -> Done {
         if self.enabled {
@@ -103,7 +103,7 @@ impl Auth {
         Ok(self.user_changed(name))
     }
 
-    /// Grants a role to a user. The role must exist, except for `root`, which needs no `RoleAdd` first (G88).
+    /// Grants a role to a user. The role must exist, except for `root`, which needs no `RoleAdd` first.
     fn user_grant_role(&mut self, name: &str, role: &str) -> Done {
         let user = self.users.get_mut(name).ok_or(AuthRejection::UserNotFound)?;
         if role != ROOT_ROLE && !self.roles.contains_key(role) {
@@ -154,7 +154,7 @@ impl Auth {
     }
 
     /// Grants a permission. If the role already has one on exactly this range, only its kind (read, write or both)
-    /// changes (G87).
+    /// changes.
     fn role_grant_permission(&mut self, name: &str, permission: &Permission) -> Done {
         if !permission.is_valid() {
             return Err(AuthRejection::InvalidAuthMgmt);
@@ -216,7 +216,7 @@ impl Auth {
     }
 
     /// Increments the auth revision. Key-value requests whose credentials were checked at an older auth revision then
-    /// fail with `AuthOldRevision` (G81).
+    /// fail with `AuthOldRevision`.
     fn changed(&mut self, mut changes: Vec<Change>) -> Vec<Change> {
         self.revision += 1;
         changes.push(self.kept());

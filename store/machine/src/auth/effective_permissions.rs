@@ -47,7 +47,7 @@ struct Cover {
 
 impl Cover {
     /// Adds a range and merges it with all overlapping or adjacent ranges. After merging, a request that spans several
-    /// permissions lies within a single range (G83).
+    /// permissions lies within a single range.
     fn add(&mut self, span: &Span) {
         let mut start = Bytes::copy_from_slice(span.start());
         let mut end = span.end().map(Bytes::copy_from_slice);

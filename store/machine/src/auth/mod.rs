@@ -81,7 +81,7 @@ impl Auth {
         self.enabled
     }
 
-    /// The auth revision, which every change of users, roles or permissions increments (G81).
+    /// The auth revision, which every change of users, roles or permissions increments.
     #[must_use]
     pub fn revision(&self) -> u64 {
         self.revision

@@ -30,7 +30,7 @@ pub struct Permission {
 }
 
 impl Permission {
-    /// Whether the key and the range are both non-empty (G87).
+    /// Whether the key and the range are both non-empty.
     pub(super) fn is_valid(&self) -> bool {
         let Self { key, range_end, .. } = self;
         !key.is_empty() && (range_end.is_empty() || range_end.as_ref() == [0] || key < range_end)

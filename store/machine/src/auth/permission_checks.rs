@@ -22,7 +22,7 @@ impl Auth {
 
     /// Checks that the requester is an administrator: a cluster member, or a user with the role `root`. Everyone passes
     /// while authentication is disabled. Unlike `check_read` and `check_write`, this check accepts credentials from an
-    /// older auth revision (G85).
+    /// older auth revision.
     pub fn check_admin(&self, requester: &Requester) -> Checked {
         if !self.enabled {
             return Ok(());
@@ -133,7 +133,7 @@ impl Machine {
         self.auth.check_read(requester, &range.key, &range.range_end)
     }
 
-    /// Checks both branches, although only one of them will be executed (G84).
+    /// Checks both branches, although only one of them will be executed.
     pub fn check_txn_permitted(&self, requester: &Requester, txn: &Txn) -> Checked {
         for compare in &txn.compare {
             self.auth.check_read(requester, &compare.key, &compare.range_end)?;

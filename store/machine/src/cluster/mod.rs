@@ -17,7 +17,7 @@ pub use version::{Version, VersionError};
 pub enum ClusterCommand {
     /// Sets the cluster version. The leader proposes the lowest version among the members.
     SetVersion(Version),
-    /// Starts a downgrade to this version, which must be one minor version below the cluster version (G78).
+    /// Starts a downgrade to this version, which must be one minor version below the cluster version.
     EnableDowngrade(Version),
     CancelDowngrade,
 }
@@ -63,7 +63,7 @@ impl Cluster {
         vec![set(MetaKey::Member(member.id), encode_member(member))]
     }
 
-    /// Deletes the attributes of these members and marks the members as permanently removed (G65).
+    /// Deletes the attributes of these members and marks the members as permanently removed.
     pub(crate) fn remove(&mut self, ids: &[u64], digest: &mut Digest) -> Vec<Change> {
         let mut changes = Vec::new();
         for id in ids {

@@ -18,7 +18,7 @@ impl Machine {
     }
 
     /// Creates a lease. Fails only if the id is in use, because the member that proposed the command has already chosen
-    /// a valid id and TTL (G54).
+    /// a valid id and TTL.
     fn grant_lease(&mut self, grant: LeaseGrant) -> Applied {
         let LeaseGrant { id, ttl } = grant;
         assert!(id != 0, "a lease id must not be 0");
@@ -32,7 +32,7 @@ impl Machine {
         self.applied(Outcome::Lease(LeaseOutcome::Granted(grant)), Vec::new(), changes)
     }
 
-    /// Deletes all keys of the lease in key order and in one revision (G55). Revoking a lease without keys creates no
+    /// Deletes all keys of the lease in key order and in one revision. Revoking a lease without keys creates no
     /// revision.
     fn revoke_lease(&mut self, id: i64, rows: &dyn Rows) -> Applied {
         let Some(lease) = self.leases().get(id) else {

@@ -1,4 +1,4 @@
-//! Permission checks for leases, which depend on the attached keys (G84).
+//! Permission checks for leases, which depend on the attached keys.
 
 use bytes::Bytes;
 

@@ -41,7 +41,7 @@ impl Request {
         let limit = (range.limit > 0).then(|| usize::try_from(range.limit).unwrap_or(usize::MAX));
         Self {
             limit,
-            // Without an order, results are sorted by the target in ascending order (G14).
+            // Without an order, results are sorted by the target in ascending order.
             is_descending: match range.sort_order {
                 SortOrder::None | SortOrder::Ascend => false,
                 SortOrder::Descend => true,
@@ -58,7 +58,7 @@ impl Request {
         }
     }
 
-    /// Whether the key-value passes the revision filters (G15).
+    /// Whether the key-value passes the revision filters.
     pub(super) fn passes(&self, seen: &Seen) -> bool {
         self.mod_revisions.contain(seen.revision.main)
             && self.create_revisions.contain(seen.create_revision)
@@ -127,7 +127,7 @@ impl Request {
 }
 
 /// Without a sort order and revision filters, etcd takes the first `limit` + 1 keys in key order and sorts only those
-/// keys (G13). etcd 3.7.1 still does this, and clients can observe it.
+/// keys. etcd 3.7.1 still does this, and clients can observe it.
 pub(crate) fn is_cut_before_sorting(range: &Range) -> bool {
     let filters = [
         range.min_mod_revision,

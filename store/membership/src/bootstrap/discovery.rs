@@ -1,4 +1,4 @@
-//! Finds the founding members through keys in another cluster, by etcd's v3 discovery protocol (K4).
+//! Finds the founding members through keys in another cluster, by etcd's v3 discovery protocol.
 //!
 //! The operator stores the size of the new cluster, and each member registers its name and peer URLs under its own key.
 //! The first members to register, by create revision, form the cluster. Registering again does not change a key's

@@ -1,4 +1,4 @@
-//! Finds the identity of a member that joins an existing cluster (K3).
+//! Finds the identity of a member that joins an existing cluster.
 
 use detcd_api::peer;
 use detcd_config::{Config, InitialCluster, same_urls};

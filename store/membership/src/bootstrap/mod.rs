@@ -1,6 +1,6 @@
 //! Determines the identity of a starting member: from its data, from its flags, or from the cluster that it joins.
 //!
-//! A member with data keeps the identity in its data, whatever its flags say (K2). A member without data bootstraps a
+//! A member with data keeps the identity in its data, whatever its flags say. A member without data bootstraps a
 //! cluster with the other members in `--initial-cluster` (the founders), or joins an existing cluster.
 //!
 //! A voter that has lost its disk must not start again under its old id. It no longer knows how it voted and which
@@ -50,19 +50,19 @@ pub enum BootstrapError {
     Flags(String),
     #[error("discovery: {0}")]
     Discovery(String),
-    /// None of the other members answered in time as the leader, so the current member list is unknown (K3).
+    /// None of the other members answered in time as the leader, so the current member list is unknown.
     #[error("cannot fetch cluster info from peer urls: {0}")]
     NobodyAnswers(String),
-    /// The flags do not match the members of the cluster (K3).
+    /// The flags do not match the members of the cluster.
     #[error("error validating peerURLs {members}: {problem}")]
     Unlike { members: String, problem: String },
-    /// The cluster knows that this member has started before, but the member has no data (K1, K3).
+    /// The cluster knows that this member has started before, but the member has no data.
     #[error(
         "member {member:x} has already been bootstrapped, and its data is gone: a member that has lost \
          its disk must not vote; remove it from the cluster and add it anew"
     )]
     AlreadyBootstrapped { member: u64 },
-    /// The cluster has removed this member (K2).
+    /// The cluster has removed this member.
     #[error("the member has been permanently removed from the cluster")]
     Removed,
 }

@@ -243,8 +243,8 @@ impl<R: Runtime> Reconfigurer<R> {
         let (leader, last) = (metrics.id, metrics.last_log_index.unwrap_or(0));
         let matched = metrics.replication.ok_or(LeaderError::NotLeader)?;
         let contacts = self.contacts();
-        self.state.with_mark(|machine, mark| {
-            let stored = codec::decode_stored_membership(mark.membership.clone())
+        self.state.with_last_applied(|machine, last_applied| {
+            let stored = codec::decode_stored_membership(last_applied.membership.clone())
                 .map_err(|_damaged| LeaderError::Stopped)?;
             let membership = stored.membership();
             let standing = |(id, node): (&u64, &MemberNode)| MemberState {

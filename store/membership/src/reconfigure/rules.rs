@@ -92,7 +92,7 @@ pub struct View {
 }
 
 impl View {
-    /// Checks a change against etcd's rules (G62, G63, G65 to G67).
+    /// Checks a change against etcd's rules.
     pub fn check(&self, change: &Change) -> Result<(), Refusal> {
         match change {
             Change::Add { id, peer_urls, is_learner } => {

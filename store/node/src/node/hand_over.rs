@@ -1,4 +1,4 @@
-//! Transfers the leadership of a stopping member, so that clients need not wait for an election (K10, K43).
+//! Transfers the leadership of a stopping member, so that clients need not wait for an election.
 
 use std::time::Duration;
 

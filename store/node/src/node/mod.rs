@@ -16,14 +16,14 @@ use detcd_replica::peer::Callers;
 use detcd_runtime::stop::Stop;
 use detcd_runtime::tasks::Tasks;
 use detcd_runtime::{Disk, Network, Runtime};
-use detcd_server::Answers;
+use detcd_server::ApiRouter;
 use detcd_storage::{self as storage, Storage};
 use detcd_wal as wal;
 use detcd_watch::Hub;
 use futures_util::future::BoxFuture;
 use openraft_rt::{Select2, WatchReceiver};
 
-use crate::inspect::Window;
+use crate::inspect::Inspector;
 
 pub use self::start::start;
 pub use crate::reload::Reloader;
@@ -106,7 +106,7 @@ pub struct Node<R: Runtime> {
 
 /// The part of a member that serves clients.
 pub(crate) struct Clients<R: Runtime> {
-    pub(crate) answers: Answers<R>,
+    pub(crate) answers: ApiRouter<R>,
     pub(crate) addresses: Vec<String>,
     pub(crate) tasks: Tasks<R>,
 }
@@ -137,9 +137,9 @@ impl<R: Runtime> Node<R> {
     }
 
     /// A view of the member's internal state while it runs.
-    pub fn window(&self) -> Window<R> {
+    pub fn window(&self) -> Inspector<R> {
         let state = self.replica.state().clone();
-        Window { raft: self.raft.clone(), log: self.log.clone(), state, hub: self.hub.clone() }
+        Inspector { raft: self.raft.clone(), log: self.log.clone(), state, hub: self.hub.clone() }
     }
 
     /// The bound client addresses. If a URL has port 0, its address has the port that was assigned.
@@ -148,7 +148,7 @@ impl<R: Runtime> Node<R> {
     }
 
     /// The handler for client requests. The caller can use it without a network connection.
-    pub fn answers(&self) -> Answers<R> {
+    pub fn answers(&self) -> ApiRouter<R> {
         self.clients.answers.clone()
     }
 
@@ -178,7 +178,7 @@ impl<R: Runtime> Node<R> {
         }
     }
 
-    /// Stops the member (K43). A leader first transfers its leadership, because ending many connections at once can keep
+    /// Stops the member. A leader first transfers its leadership, because ending many connections at once can keep
     /// it from leading. Then the member accepts no new connections, ends watches and other long streams, and answers
     /// all accepted requests while it is still part of the cluster. Finally, it stops Raft and makes all data durable.
     ///

@@ -6,7 +6,7 @@ use std::time::Duration;
 use detcd_machine::{Change, KeyValue, Revision, Row};
 use detcd_node::config::Sizes;
 use detcd_node::runtime::{Disk, Runtime};
-use detcd_node::storage::{Identity, Mark, Options, Storage};
+use detcd_node::storage::{Identity, LastApplied, Options, Storage};
 use futures_util::future::BoxFuture;
 use openraft_rt::Watch;
 use sim::network::NetworkOptions;
@@ -49,10 +49,11 @@ fn live_bytes(row_cache_bytes: usize, rows: usize, value_bytes: usize) -> [u64; 
         let opening = open::<SimRuntime>(disk, options);
         let writing = host.spawn(async move {
             let storage = opening.await;
-            let (mut mark, value) = (Mark::default(), vec![b'v'; value_bytes]);
+            let (mut last_applied, value) = (LastApplied::default(), vec![b'v'; value_bytes]);
             for batch in revisions.chunks(BATCH_ROWS) {
-                mark.position.index += 1;
-                storage.stage(mark.clone(), batch.iter().map(|at| put(*at, &value)).collect());
+                last_applied.position.index += 1;
+                storage
+                    .stage(last_applied.clone(), batch.iter().map(|at| put(*at, &value)).collect());
                 storage.flush().await.expect("the disk works");
             }
             (storage, revisions)

@@ -9,7 +9,7 @@ use super::peer_hashes::PeerHash;
 /// The member id in an alarm that concerns the whole cluster.
 const ANYONE: u64 = 0;
 
-/// The members whose hash differs from the local one for the same range of revisions (K20).
+/// The members whose hash differs from the local one for the same range of revisions.
 pub(super) fn unequal(local: &HashAnswer, peers: &[PeerHash]) -> Vec<u64> {
     let differs = |peer: &&PeerHash| {
         peer.answer.is_some_and(|theirs| {
@@ -19,7 +19,7 @@ pub(super) fn unequal(local: &HashAnswer, peers: &[PeerHash]) -> Vec<u64> {
     peers.iter().filter(differs).map(|peer| peer.member_id).collect()
 }
 
-/// Returns the first corrupt member, if any (K21). The leader computed `before`, then fetched the hashes of `peers`,
+/// Returns the first corrupt member, if any. The leader computed `before`, then fetched the hashes of `peers`,
 /// then waited for a read index and computed `after`. So `after` includes everything that a follower had applied, and a
 /// follower with a higher revision is corrupt.
 pub(super) fn damaged(
@@ -50,7 +50,7 @@ pub(super) enum Verdict {
     Damaged(Vec<u64>),
 }
 
-/// Compares the hashes of one compaction on all members (K22).
+/// Compares the hashes of one compaction on all members.
 pub(super) fn compaction(leader: u64, local: &HashAnswer, peers: &[PeerHash]) -> Verdict {
     let mut by_hash = BTreeMap::from([(local.hash.hash, vec![leader])]);
     let mut is_complete = true;

@@ -18,7 +18,7 @@ pub struct Checker<R: Runtime> {
 }
 
 impl<R: Runtime> Checker<R> {
-    /// Compares this member's hash with those of the other members, before it serves clients (K20). Members that do not
+    /// Compares this member's hash with those of the other members, before it serves clients. Members that do not
     /// answer are skipped.
     pub async fn check_at_start(&self) -> Result<(), String> {
         let local = self.replica.hash_at(0).await.map_err(|error| error.to_string())?;
@@ -41,7 +41,7 @@ impl<R: Runtime> Checker<R> {
         ))
     }
 
-    /// Compares hashes at the current revision every `interval` while this member is the leader (K21).
+    /// Compares hashes at the current revision every `interval` while this member is the leader.
     pub async fn check_regularly(&self, interval: Duration) {
         loop {
             R::sleep(interval).await;
@@ -63,7 +63,7 @@ impl<R: Runtime> Checker<R> {
         }
     }
 
-    /// Compares the hashes of compactions while this member is the leader (K22).
+    /// Compares the hashes of compactions while this member is the leader.
     pub async fn check_compactions(&self, interval: Duration) {
         let mut checked = 0;
         loop {

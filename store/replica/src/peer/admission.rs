@@ -7,7 +7,7 @@ use detcd_api::peer;
 use detcd_raft::caller::Caller;
 use detcd_raft::{StoredMembership, is_voter};
 use detcd_runtime::Runtime;
-use detcd_telemetry::throttle::Reminders;
+use detcd_telemetry::throttle::KeyedThrottle;
 use openraft_rt::WatchReceiver;
 use tonic::Status;
 
@@ -51,12 +51,17 @@ pub(super) struct Admission<R: Runtime> {
     pub(super) member_id: u64,
     pub(super) callers: Callers,
     /// A refused peer retries several times a second.
-    warnings: Reminders<R, Refusal>,
+    warnings: KeyedThrottle<R, Refusal>,
 }
 
 impl<R: Runtime> Admission<R> {
     pub(super) fn new((cluster_id, member_id): (u64, u64)) -> Self {
-        Self { cluster_id, member_id, callers: Callers::default(), warnings: Reminders::default() }
+        Self {
+            cluster_id,
+            member_id,
+            callers: Callers::default(),
+            warnings: KeyedThrottle::default(),
+        }
     }
 
     /// Returns `member` if it has started and accepts the request.

@@ -5,7 +5,7 @@ use std::future::ready;
 use detcd_api::peer::peer_server::{Peer, SERVICE_NAME};
 use detcd_raft::peers::PEER_MESSAGE_BYTES_MAX;
 use detcd_runtime::Runtime;
-use detcd_telemetry::throttle::Reminders;
+use detcd_telemetry::throttle::KeyedThrottle;
 use detcd_transport::{self as transport, Handler, MessageLimits, methods};
 use tonic::Status;
 
@@ -32,7 +32,7 @@ pub fn handler<R: Runtime>(service: impl Peer) -> Handler {
         unary "Hash" => hash,
         unary "Progress" => progress,
     });
-    let warnings = Reminders::<R, ()>::default();
+    let warnings = KeyedThrottle::<R, ()>::default();
     Handler::from_fn(move |request| {
         if !transport::is_call(&request) {
             let sender = request.headers().get(ETCD_SENDER).and_then(|id| id.to_str().ok());

@@ -1,4 +1,4 @@
-//! Listens and connects on Unix sockets (K35).
+//! Listens and connects on Unix sockets.
 
 use std::os::unix::fs::FileTypeExt as _;
 use std::{fs, io};

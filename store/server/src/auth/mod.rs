@@ -117,7 +117,7 @@ impl<R: Runtime> Auth for AuthService<R> {
         Ok(Response::new(AuthRoleRevokePermissionResponse { header }))
     }
 
-    /// Adds a user. The password is hashed on this member, so that only the hash is replicated (G90).
+    /// Adds a user. The password is hashed on this member, so that only the hash is replicated.
     async fn user_add(
         &self,
         request: Request<AuthUserAddRequest>,
@@ -152,7 +152,7 @@ impl<R: Runtime> Auth for AuthService<R> {
         Ok(Response::new(AuthUserChangePasswordResponse { header }))
     }
 
-    /// Checks the password against local state, then proposes an entry that creates the token (G80, G86). Starts over
+    /// Checks the password against local state, then proposes an entry that creates the token. Starts over
     /// if the auth revision changes between the check and the apply.
     async fn authenticate(
         &self,

@@ -1,4 +1,4 @@
-//! The gRPC service `v3electionpb.Election` (G92).
+//! The gRPC service `v3electionpb.Election`.
 
 use std::pin::Pin;
 

@@ -1,4 +1,4 @@
-//! The gRPC service `v3lockpb.Lock` (G91).
+//! The gRPC service `v3lockpb.Lock`.
 
 use bytes::Bytes;
 use detcd_api::Error;

@@ -40,7 +40,7 @@ use super::lease::LeaseService;
 pub(super) use self::election::ElectionService;
 pub(super) use self::lock::LockService;
 
-/// TTL in seconds of the lease that a call grants if the caller names no lease (G91).
+/// TTL in seconds of the lease that a call grants if the caller names no lease.
 const SESSION_TTL: i64 = 60;
 
 /// The gRPC path of `LeaseGrant`. A lock or election request without a lease gets a new lease, so its sender must be

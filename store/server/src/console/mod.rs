@@ -1,4 +1,4 @@
-//! Serves the web console (S123).
+//! Serves the web console.
 //!
 //! The console calls the JSON gateway from the browser, so it has only the permissions of the logged-in user. Its
 //! static files contain no cluster data, so they are served without authentication.

@@ -1,4 +1,4 @@
-//! Converts HTTP headers to gRPC metadata and back (J18, J19).
+//! Converts HTTP headers to gRPC metadata and back.
 
 use axum::http::{HeaderMap, HeaderName, header};
 use detcd_transport as transport;

@@ -26,7 +26,7 @@ pub(super) fn message(
     Ok(answer)
 }
 
-/// Builds an error response. Includes the legacy `error` field, which etcd dropped in 3.6 but older clients need (J17).
+/// Builds an error response. Includes the legacy `error` field, which etcd dropped in 3.6 but older clients need.
 pub(super) fn refusal(status: &Status) -> Response<Body> {
     let (code, message) = (i32::from(status.code()), status.message());
     let body = json!({ "error": message, "code": code, "message": message });
@@ -41,7 +41,7 @@ pub(super) fn refusal(status: &Status) -> Response<Body> {
     answer
 }
 
-/// Streams each message or error as one line of JSON (J11). Holds `permit` until the stream ends.
+/// Streams each message or error as one line of JSON. Holds `permit` until the stream ends.
 ///
 /// The HTTP status depends on whether the stream begins with an error, so this waits for the first message.
 pub(super) async fn lines(
@@ -78,7 +78,7 @@ fn line(message: Result<DynamicMessage, Status>) -> Bytes {
     }
 }
 
-/// The HTTP status for a gRPC code (J16).
+/// The HTTP status for a gRPC code.
 fn http_status(code: Code) -> StatusCode {
     let number = match code {
         Code::Ok => 200,

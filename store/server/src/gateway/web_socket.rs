@@ -1,4 +1,4 @@
-//! Serves the gateway over a web socket, for browsers (J15).
+//! Serves the gateway over a web socket, for browsers.
 //!
 //! The client's messages become the body of an ordinary gateway request. Each line of the response becomes a message.
 

@@ -73,7 +73,7 @@ fn unused_space_is_given_back() {
         // After a restart, the new file still has the last applied log position and all data.
         member.storage.stop().await;
         let member = open(&disk).await.unwrap();
-        assert_eq!(member.recovered.mark.as_ref(), Some(&history[799].mark));
+        assert_eq!(member.recovered.mark.as_ref(), Some(&history[799].last_applied));
         assert_eq!(Model::of(&member.storage).await, model);
     });
 }
@@ -111,7 +111,7 @@ fn defragmentation_keeps_concurrent_writes_and_removals() {
             }
             member.storage.stop().await;
             let member = open(&disk).await.unwrap();
-            assert_eq!(member.recovered.mark.as_ref(), Some(&last.mark));
+            assert_eq!(member.recovered.mark.as_ref(), Some(&last.last_applied));
             assert_eq!(Model::of(&member.storage).await, last.after);
         }
     });
@@ -165,7 +165,7 @@ fn a_snapshot_installed_during_defragmentation_is_kept() {
                 member.storage.defragment().await
             };
             let (installed, defragmented) = tokio::join!(install, defragment);
-            assert_eq!(installed.unwrap(), history[399].mark);
+            assert_eq!(installed.unwrap(), history[399].last_applied);
             defragmented.unwrap();
             assert_eq!(Model::of(&member.storage).await, history[399].after);
             member.storage.stop().await;
@@ -202,9 +202,12 @@ fn power_loss_during_defragmentation_leaves_a_consistent_state() {
         let disk = disk.lose_power(&mut Rng(operation));
         run(async {
             let member = open(&disk).await.unwrap();
-            let mark = member.recovered.mark.clone().unwrap();
-            assert!(mark.position >= acknowledged.position, "{mark:?} is before what was durable");
-            let steps = steps_to(&history, Some(&mark), &Model::of(&member.storage).await);
+            let last_applied = member.recovered.mark.clone().unwrap();
+            assert!(
+                last_applied.position >= acknowledged.position,
+                "{last_applied:?} is before what was durable"
+            );
+            let steps = steps_to(&history, Some(&last_applied), &Model::of(&member.storage).await);
             assert_eq!(disk.names(), ["state.redb"]);
             // The storage continues to work, and another defragmentation succeeds.
             stage(&member.storage, &history[steps..]);
@@ -235,14 +238,14 @@ fn defragmentation_on_a_full_disk_keeps_the_old_file_and_can_be_retried() {
             assert_eq!(disk.names(), ["state.redb"]);
             assert_eq!(Model::of(&member.storage).await, history[299].after);
             disk.leave_room(None);
-            let mark = member.storage.flush().await.unwrap();
-            assert_eq!(mark, history[299].mark);
+            let last_applied = member.storage.flush().await.unwrap();
+            assert_eq!(last_applied, history[299].last_applied);
             member.storage.defragment().await.unwrap();
             assert_eq!(Model::of(&member.storage).await, history[299].after);
             member.storage.stop().await;
         });
         let member = run(open(&disk)).unwrap();
-        assert_eq!(member.recovered.mark.as_ref(), Some(&history[299].mark));
+        assert_eq!(member.recovered.mark.as_ref(), Some(&history[299].last_applied));
         assert_eq!(member.recovered.removed, [""; 0]);
     }
     assert!((3..20).contains(&refused), "{refused} of 20 were refused");

@@ -35,10 +35,10 @@ fn a_failed_sync_is_fatal_and_not_retried() {
         member.storage.room().await;
         member.storage.stop().await;
         assert_eq!(disk.syncs(), syncs);
-        assert_eq!(member.storage.durable().as_ref(), Some(&history[9].mark));
+        assert_eq!(member.storage.durable().as_ref(), Some(&history[9].last_applied));
         let disk = disk.lose_power(&mut Rng(20));
         let member = open(&disk).await.unwrap();
-        assert_eq!(member.recovered.mark.as_ref(), Some(&history[9].mark));
+        assert_eq!(member.recovered.mark.as_ref(), Some(&history[9].last_applied));
         assert_eq!(Model::of(&member.storage).await, history[9].after);
     });
 }

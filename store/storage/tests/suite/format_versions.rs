@@ -96,7 +96,7 @@ fn a_format_1_file_stays_usable_and_defragmentation_adds_the_checksum() {
         disk.put(FILE, &as_first(&disk.bytes(FILE)));
 
         let member = open(&disk).await.unwrap();
-        assert_eq!(member.recovered.mark.as_ref(), Some(&history[19].mark));
+        assert_eq!(member.recovered.mark.as_ref(), Some(&history[19].last_applied));
         assert_eq!(Model::of(&member.storage).await, history[19].after);
         stage(&member.storage, &history[20..]);
         member.storage.flush().await.unwrap();

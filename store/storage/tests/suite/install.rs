@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use detcd_runtime::tokio::TokioRuntime;
-use detcd_storage::{Error, Mark, SnapshotError, SnapshotReader, Storage};
+use detcd_storage::{Error, LastApplied, SnapshotError, SnapshotReader, Storage};
 use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
 use detcd_testing::task::run;
@@ -19,7 +19,10 @@ async fn chunks(reader: &mut SnapshotReader<TokioRuntime>, bytes_max: usize) -> 
     chunks
 }
 
-async fn install(storage: &Storage<TokioRuntime>, chunks: Vec<Bytes>) -> Result<Mark, Error> {
+async fn install(
+    storage: &Storage<TokioRuntime>,
+    chunks: Vec<Bytes>,
+) -> Result<LastApplied, Error> {
     let mut writer = storage.install().await?;
     for chunk in chunks {
         writer.write(chunk).await?;
@@ -39,7 +42,7 @@ async fn member_with(disk: &TestDisk, steps: &[Step]) -> Member {
 async fn snapshot_of(steps: &[Step], bytes_max: usize) -> Vec<Bytes> {
     let member = member_with(&TestDisk::new(), steps).await;
     let mut reader = member.storage.snapshot().await.unwrap();
-    assert_eq!(reader.mark(), &steps.last().unwrap().mark);
+    assert_eq!(reader.last_applied(), &steps.last().unwrap().last_applied);
     chunks(&mut reader, bytes_max).await
 }
 
@@ -52,10 +55,10 @@ fn an_installed_snapshot_equals_its_source() {
             let chunks = snapshot_of(steps, bytes_max).await;
             let disk = TestDisk::new();
             let member = member_with(&disk, &history[..2]).await;
-            let mark = install(&member.storage, chunks).await.unwrap();
+            let last_applied = install(&member.storage, chunks).await.unwrap();
             let source = steps.last().unwrap();
-            assert_eq!(mark, source.mark);
-            assert_eq!(member.storage.durable().as_ref(), Some(&mark));
+            assert_eq!(last_applied, source.last_applied);
+            assert_eq!(member.storage.durable().as_ref(), Some(&last_applied));
             assert_eq!(Model::of(&member.storage).await, source.after);
             // Changes after the snapshot are kept, even after a restart.
             stage(&member.storage, &history[40..]);
@@ -63,7 +66,7 @@ fn an_installed_snapshot_equals_its_source() {
             member.storage.stop().await;
             assert_eq!(disk.names(), ["state.redb"]);
             let member = open(&disk).await.unwrap();
-            assert_eq!(member.recovered.mark.as_ref(), Some(&history[49].mark));
+            assert_eq!(member.recovered.mark.as_ref(), Some(&history[49].last_applied));
             if steps.len() == 40 {
                 assert_eq!(Model::of(&member.storage).await, history[49].after);
             }
@@ -79,7 +82,7 @@ fn a_snapshot_does_not_change_while_staging_goes_on() {
         // These changes are only in memory, not flushed yet. The snapshot must include them.
         stage(&source.storage, &history[30..32]);
         let mut reader = source.storage.snapshot().await.unwrap();
-        assert_eq!(reader.mark(), &history[31].mark);
+        assert_eq!(reader.last_applied(), &history[31].last_applied);
         let mut chunks = Vec::new();
         let mut rest = history[32..].chunks(3);
         while let Some(chunk) = reader.next_chunk(2_000).await.unwrap() {
@@ -90,7 +93,7 @@ fn a_snapshot_does_not_change_while_staging_goes_on() {
             }
         }
         let member = open(&TestDisk::new()).await.unwrap();
-        assert_eq!(install(&member.storage, chunks).await.unwrap(), history[31].mark);
+        assert_eq!(install(&member.storage, chunks).await.unwrap(), history[31].last_applied);
         assert_eq!(Model::of(&member.storage).await, history[31].after);
     });
 }
@@ -111,7 +114,7 @@ fn readers_of_the_old_state_finish_after_it_was_replaced() {
         let chunks = chunks(&mut old, 3_000).await;
         drop(old);
         let copy = open(&TestDisk::new()).await.unwrap();
-        assert_eq!(install(&copy.storage, chunks).await.unwrap(), history[19].mark);
+        assert_eq!(install(&copy.storage, chunks).await.unwrap(), history[19].last_applied);
         assert_eq!(Model::of(&copy.storage).await, history[19].after);
         assert_eq!(Model::of(&member.storage).await, history[39].after);
     });
@@ -128,7 +131,7 @@ fn a_flush_that_waits_is_satisfied_by_a_newer_snapshot() {
         let flush = spawn_flush(&member.storage);
         tokio::task::yield_now().await;
         install(&member.storage, new).await.unwrap();
-        assert_eq!(flush.await.unwrap().unwrap(), history[19].mark);
+        assert_eq!(flush.await.unwrap().unwrap(), history[19].last_applied);
     });
 }
 
@@ -263,13 +266,13 @@ fn power_loss_during_an_installation_leaves_the_old_or_the_new_state() {
         let disk = disk.lose_power(&mut Rng(operation));
         run(async {
             let member = open(&disk).await.unwrap();
-            let mark = member.recovered.mark.clone().unwrap();
-            steps_to(&history, Some(&mark), &Model::of(&member.storage).await);
+            let last_applied = member.recovered.mark.clone().unwrap();
+            steps_to(&history, Some(&last_applied), &Model::of(&member.storage).await);
             assert_eq!(disk.names(), ["state.redb"]);
-            if mark == history[39].mark {
+            if last_applied == history[39].last_applied {
                 new += 1;
             } else {
-                assert_eq!(mark, history[14].mark);
+                assert_eq!(last_applied, history[14].last_applied);
                 assert!(!installed, "an installed state was lost");
                 old += 1;
             }

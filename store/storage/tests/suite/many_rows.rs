@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use detcd_machine::{Change, KeyValue, Revision, Row};
-use detcd_storage::{Mark, StateBuilder};
+use detcd_storage::{LastApplied, StateBuilder};
 use detcd_testing::disk::TestDisk;
 use detcd_testing::task::run;
 
@@ -21,7 +21,7 @@ fn sparse_and_dense_removals_leave_exactly_the_other_rows() {
             builder.row(revision, (&row).into()).unwrap();
             model.rows.insert(revision, row);
         }
-        builder.finish(&Mark::default()).unwrap();
+        builder.finish(&LastApplied::default()).unwrap();
 
         let member = open(&disk).await.unwrap();
         // Later rounds also name rows that are already gone.
@@ -30,7 +30,7 @@ fn sparse_and_dense_removals_leave_exactly_the_other_rows() {
                 model.rows.remove(&revision);
                 Change::Remove { revision }
             });
-            member.storage.stage(Mark::default(), removals.collect());
+            member.storage.stage(LastApplied::default(), removals.collect());
             member.storage.flush().await.unwrap();
             assert!(Model::of(&member.storage).await == model, "distance {distance}");
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use detcd_machine::{Change, KeyValue, MetaKey, Revision, Row};
 use detcd_runtime::tokio::TokioRuntime;
-use detcd_storage::{Mark, Position, Replay, Storage};
+use detcd_storage::{LastApplied, Position, Replay, Storage};
 use detcd_testing::rng::Rng;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -61,7 +61,7 @@ impl Replay for Model {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Step {
-    pub(crate) mark: Mark,
+    pub(crate) last_applied: LastApplied,
     pub(crate) changes: Vec<Change>,
     /// The state after the step.
     pub(crate) after: Model,
@@ -79,8 +79,8 @@ pub(crate) fn history(rng: &mut Rng, steps: usize) -> Vec<Step> {
         model.apply(&changes);
         let position = Position { term: 1 + index / 7, node: 1, index };
         let membership = Bytes::from(format!("members as of {}", index / 5));
-        let mark = Mark { position, membership };
-        history.push(Step { mark, changes, after: model.clone() });
+        let last_applied = LastApplied { position, membership };
+        history.push(Step { last_applied, changes, after: model.clone() });
     }
     history
 }
@@ -140,7 +140,10 @@ pub(crate) fn history_with_compaction(rng: &mut Rng, steps: usize) -> Vec<Step> 
         let changes = vec![Change::Remove { revision }];
         let mut after = history[number].after.clone();
         after.apply(&changes);
-        history.insert(number + 1, Step { mark: history[number].mark.clone(), changes, after });
+        history.insert(
+            number + 1,
+            Step { last_applied: history[number].last_applied.clone(), changes, after },
+        );
     }
     history
 }
@@ -162,8 +165,8 @@ pub(crate) fn large_history(rng: &mut Rng, steps: usize) -> Vec<Step> {
         ];
         model.apply(&changes);
         let position = Position { term: 1, node: 1, index: main as u64 };
-        let mark = Mark { position, membership: Bytes::new() };
-        history.push(Step { mark, changes, after: model.clone() });
+        let last_applied = LastApplied { position, membership: Bytes::new() };
+        history.push(Step { last_applied, changes, after: model.clone() });
     }
     history
 }
@@ -185,17 +188,23 @@ pub(crate) fn compact(history: &mut [Step], rng: &mut Rng, from: usize) {
 
 pub(crate) fn stage(storage: &Storage<TokioRuntime>, steps: &[Step]) {
     for step in steps {
-        storage.stage(step.mark.clone(), step.changes.clone());
+        storage.stage(step.last_applied.clone(), step.changes.clone());
     }
 }
 
-/// Returns the number of steps of `history` after which the state is `found` and the applied position is `mark`. Panics
+/// Returns the number of steps of `history` after which the state is `found` and the applied position is `last_applied`. Panics
 /// if there is no such step.
-pub(crate) fn steps_to(history: &[Step], mark: Option<&Mark>, found: &Model) -> usize {
-    let Some(mark) = mark else {
+pub(crate) fn steps_to(
+    history: &[Step],
+    last_applied: Option<&LastApplied>,
+    found: &Model,
+) -> usize {
+    let Some(last_applied) = last_applied else {
         assert_eq!(*found, Model::default());
         return 0;
     };
-    let step = history.iter().rposition(|step| step.mark == *mark && step.after == *found);
-    step.unwrap_or_else(|| panic!("the state under {mark:?} was never staged: {found:?}")) + 1
+    let step =
+        history.iter().rposition(|step| step.last_applied == *last_applied && step.after == *found);
+    step.unwrap_or_else(|| panic!("the state under {last_applied:?} was never staged: {found:?}"))
+        + 1
 }

@@ -1,6 +1,6 @@
 //! Tests the state that the storage recovers after a power loss at any disk operation.
 
-use detcd_storage::Mark;
+use detcd_storage::LastApplied;
 use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
 use detcd_testing::task::run;
@@ -12,7 +12,7 @@ use super::world::{OPTIONS, open, open_beside, spawn_flush};
 #[derive(Debug, Default)]
 struct Reached {
     /// The highest applied log position that a flush has reported as durable.
-    acknowledged: Option<Mark>,
+    acknowledged: Option<LastApplied>,
     /// The highest log index that the log reported as durable, or was about to report.
     log_index: u64,
 }
@@ -23,7 +23,7 @@ async fn live(disk: &TestDisk, steps: &[Step], rng: &mut Rng) -> Reached {
     let Ok(member) = open_beside(disk, OPTIONS, None).await else { return reached };
     for chunk in steps.chunks(5) {
         stage(&member.storage, chunk);
-        reached.log_index = chunk.last().unwrap().mark.position.index;
+        reached.log_index = chunk.last().unwrap().last_applied.position.index;
         // Sometimes report only a part of the log as durable at first. The storage may then commit only the changes up
         // to that index, and must commit the rest later.
         if rng.below(2) == 0 {
@@ -33,9 +33,9 @@ async fn live(disk: &TestDisk, steps: &[Step], rng: &mut Rng) -> Reached {
         tokio::task::yield_now().await;
         member.log.reach(reached.log_index);
         match flush.await.unwrap() {
-            Ok(mark) => {
-                assert_eq!(mark.position.index, reached.log_index);
-                reached.acknowledged = Some(mark);
+            Ok(last_applied) => {
+                assert_eq!(last_applied.position.index, reached.log_index);
+                reached.acknowledged = Some(last_applied);
             }
             Err(_) => return reached,
         }
@@ -48,11 +48,12 @@ async fn live(disk: &TestDisk, steps: &[Step], rng: &mut Rng) -> Reached {
 /// flush.
 async fn check(disk: &TestDisk, history: &[Step], reached: &Reached) {
     let member = open(disk).await.unwrap();
-    let mark = member.recovered.mark.clone();
-    let steps = steps_to(history, mark.as_ref(), &Model::of(&member.storage).await);
-    let index = mark.as_ref().map(|mark| mark.position.index);
+    let last_applied = member.recovered.mark.clone();
+    let steps = steps_to(history, last_applied.as_ref(), &Model::of(&member.storage).await);
+    let index = last_applied.as_ref().map(|last_applied| last_applied.position.index);
     assert!(index <= Some(reached.log_index), "{index:?} is beyond {}", reached.log_index);
-    let acknowledged = reached.acknowledged.as_ref().map(|mark| mark.position.index);
+    let acknowledged =
+        reached.acknowledged.as_ref().map(|last_applied| last_applied.position.index);
     assert!(index >= acknowledged, "{index:?} is before {acknowledged:?}");
     assert_eq!(disk.names(), ["state.redb"]);
     // The storage can continue with the remaining steps.
@@ -80,7 +81,7 @@ fn power_loss_at_any_operation_leaves_a_consistent_state() {
         let reached = run(live(&disk, &history, &mut rng));
         let disk = disk.lose_power(&mut Rng(operation));
         run(check(&disk, &history, &reached));
-        seen.insert(reached.acknowledged.map(|mark| mark.position.index));
+        seen.insert(reached.acknowledged.map(|last_applied| last_applied.position.index));
     }
     assert!(seen.len() > 5, "power was lost at {} different states only", seen.len());
 }
@@ -93,7 +94,7 @@ fn a_commit_never_covers_more_than_the_log() {
         let member = open_beside(&disk, OPTIONS, None).await.unwrap();
         stage(&member.storage, &history);
         let flush = spawn_flush(&member.storage);
-        let middle = &history[6].mark;
+        let middle = &history[6].last_applied;
         member.log.reach(middle.position.index);
         while member.storage.durable().as_ref() != Some(middle) {
             assert_eq!(member.storage.durable(), None);
@@ -115,14 +116,15 @@ fn stopping_commits_only_up_to_the_durable_log_index() {
     run(async {
         let history = history(&mut Rng(3), 12);
         let disk = TestDisk::new();
-        let member =
-            open_beside(&disk, OPTIONS, Some(history[4].mark.position.index)).await.unwrap();
+        let member = open_beside(&disk, OPTIONS, Some(history[4].last_applied.position.index))
+            .await
+            .unwrap();
         assert!(member.recovered.created);
         stage(&member.storage, &history);
         member.storage.stop().await;
         let member = open(&disk).await.unwrap();
         assert!(!member.recovered.created);
-        assert_eq!(member.recovered.mark.as_ref(), Some(&history[4].mark));
+        assert_eq!(member.recovered.mark.as_ref(), Some(&history[4].last_applied));
         assert_eq!(Model::of(&member.storage).await, history[4].after);
     });
 }
@@ -131,16 +133,16 @@ fn stopping_commits_only_up_to_the_durable_log_index() {
 fn a_commit_does_not_cover_the_first_entry_before_the_log_does() {
     // Index 0 is a real entry, so an empty log (`None`) must not be treated as durable up to index 0.
     run(async {
-        let mark = Mark::default();
-        assert_eq!(mark.position.index, 0);
+        let last_applied = LastApplied::default();
+        assert_eq!(last_applied.position.index, 0);
         let member = open_beside(&TestDisk::new(), OPTIONS, None).await.unwrap();
-        member.storage.stage(mark.clone(), Vec::new());
+        member.storage.stage(last_applied.clone(), Vec::new());
         let flush = spawn_flush(&member.storage);
         for _ in 0..100 {
             tokio::task::yield_now().await;
             assert_eq!(member.storage.durable(), None);
         }
         member.log.reach(0);
-        assert_eq!(flush.await.unwrap().unwrap(), mark);
+        assert_eq!(flush.await.unwrap().unwrap(), last_applied);
     });
 }

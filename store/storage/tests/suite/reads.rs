@@ -98,9 +98,9 @@ fn rows_being_written_stay_readable_and_staging_goes_on() {
             check(&member.storage, &history[..=number], &history[number].after).await;
         }
         assert!(!flush.is_finished());
-        assert_eq!(member.storage.durable().as_ref(), Some(&history[9].mark));
+        assert_eq!(member.storage.durable().as_ref(), Some(&history[9].last_applied));
         disk.release_syncs();
-        assert_eq!(flush.await.unwrap().unwrap(), history[19].mark);
+        assert_eq!(flush.await.unwrap().unwrap(), history[19].last_applied);
         assert_eq!(Model::of(&member.storage).await, history[19].after);
         check(&member.storage, &history, &history[39].after).await;
     });
@@ -160,7 +160,7 @@ fn room_blocks_while_pending_bytes_is_exceeded() {
         // `pending_bytes` is exceeded, so the storage flushes by itself as soon as the log is durable.
         member.log.reach(u64::MAX);
         room.await.unwrap();
-        assert_eq!(member.storage.durable().as_ref(), Some(&history[39].mark));
+        assert_eq!(member.storage.durable().as_ref(), Some(&history[39].last_applied));
     });
 }
 
@@ -171,7 +171,7 @@ fn reaching_flush_changes_triggers_a_commit() {
         let options = Options { sizes: Sizes { flush_changes: 10, ..SIZES }, ..OPTIONS };
         let member = open_beside(&TestDisk::new(), options, Some(u64::MAX)).await.unwrap();
         stage(&member.storage, &history);
-        while member.storage.durable().as_ref() != Some(&history[19].mark) {
+        while member.storage.durable().as_ref() != Some(&history[19].last_applied) {
             tokio::task::yield_now().await;
         }
         let (total, in_use) = member.storage.size();

@@ -5,7 +5,7 @@ use detcd_machine::{
     Command, Compact, DeleteRange, Machine, MemberAttributes, Put, Requester, Revision, Row, Rows,
 };
 use detcd_runtime::tokio::TokioRuntime;
-use detcd_storage::{Mark, Position, Storage};
+use detcd_storage::{LastApplied, Position, Storage};
 use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
 use detcd_testing::task::run;
@@ -20,8 +20,8 @@ impl Rows for Stored<'_> {
     }
 }
 
-fn mark(index: u64) -> Mark {
-    Mark { position: Position { term: 1, node: 1, index }, membership: Bytes::new() }
+fn last_applied(index: u64) -> LastApplied {
+    LastApplied { position: Position { term: 1, node: 1, index }, membership: Bytes::new() }
 }
 
 fn command(rng: &mut Rng, index: u64) -> Command {
@@ -54,18 +54,18 @@ fn a_restored_machine_goes_on_as_if_it_had_never_stopped() {
         for index in 1..=300 {
             let command = command(&mut rng, index);
             let applied = machine.apply(&Requester::Anonymous, &command, &Stored(&member.storage));
-            member.storage.stage(mark(index), applied.changes);
+            member.storage.stage(last_applied(index), applied.changes);
             while machine.compaction_pending() && dice.below(3) > 0 {
-                member.storage.stage(mark(index), machine.compact_step(2, None));
+                member.storage.stage(last_applied(index), machine.compact_step(2, None));
             }
             if dice.below(10) == 0 {
-                assert_eq!(member.storage.flush().await.unwrap(), mark(index));
+                assert_eq!(member.storage.flush().await.unwrap(), last_applied(index));
                 let before = portrait(&machine);
                 if dice.below(2) == 0 {
                     member.storage.stop().await;
                 }
                 member = open(&disk.lose_power(&mut dice)).await.unwrap();
-                assert_eq!(member.recovered.mark, Some(mark(index)));
+                assert_eq!(member.recovered.mark, Some(last_applied(index)));
                 machine = member.storage.restore().await.unwrap();
                 assert_eq!(portrait(&machine), before);
                 restarts += 1;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use detcd_config::Sizes;
 use detcd_runtime::tokio::TokioRuntime;
-use detcd_storage::{Error, Identity, Mark, Options, Recovered, Storage};
+use detcd_storage::{Error, Identity, LastApplied, Options, Recovered, Storage};
 use detcd_testing::disk::TestDisk;
 use openraft_rt::{AsyncRuntime, Watch, WatchSender};
 
@@ -69,7 +69,7 @@ pub(crate) async fn open(disk: &TestDisk) -> Result<Member, Error> {
 
 pub(crate) fn spawn_flush(
     storage: &Storage<TokioRuntime>,
-) -> <TokioRuntime as AsyncRuntime>::JoinHandle<Result<Mark, Error>> {
+) -> <TokioRuntime as AsyncRuntime>::JoinHandle<Result<LastApplied, Error>> {
     let storage = storage.clone();
     TokioRuntime::spawn(async move { storage.flush().await })
 }

@@ -35,7 +35,7 @@ pub struct KeepAlive {
     pub interval: Duration,
     pub timeout: Duration,
     /// Whether to send pings while no request is running. Use this only for peer URLs, because client URLs rate-limit
-    /// such pings (G96).
+    /// such pings.
     pub while_idle: bool,
 }
 

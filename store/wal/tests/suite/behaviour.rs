@@ -7,7 +7,7 @@ use detcd_wal::{Error, Options, Refusal};
 use openraft_rt::{AsyncRuntime, WatchReceiver};
 
 use super::world::{
-    Answers, HeldSyncs, OPTIONS, append, at, entry, open, open_with, read_all, segments, text,
+    HeldSyncs, OPTIONS, Results, append, at, entry, open, open_with, read_all, segments, text,
 };
 
 fn refusal<T>(outcome: Result<T, Error>) -> Refusal {
@@ -26,7 +26,7 @@ fn appends_during_a_sync_are_batched_into_the_next_sync() {
         let (log, _) = open_with(&disk, options).await.unwrap();
         let held = HeldSyncs::of(&disk);
         let syncs = disk.syncs();
-        let answers = Answers::default();
+        let answers = Results::default();
         log.append(vec![entry(1, 0, 10)], answers.expect(0));
         tokio::task::yield_now().await;
         for index in 1..100 {
@@ -142,7 +142,7 @@ fn truncation_lowers_the_durable_index_until_new_entries_are_synced() {
         append(&log, (0..9).map(|index| entry(1, index, 10)).collect()).await.unwrap();
         assert_eq!(*watch.borrow_watched(), Some(8));
         let held = HeldSyncs::of(&disk);
-        let answers = Answers::default();
+        let answers = Results::default();
         log.append(vec![entry(1, 9, 10)], answers.expect(9));
         tokio::task::yield_now().await;
         let truncating = log.clone();

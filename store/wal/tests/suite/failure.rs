@@ -6,7 +6,7 @@ use detcd_testing::task::run;
 use detcd_wal::{Error, Options};
 
 use super::model::Model;
-use super::world::{Answers, HeldSyncs, OPTIONS, append, at, entry, open, open_with, text};
+use super::world::{HeldSyncs, OPTIONS, Results, append, at, entry, open, open_with, text};
 
 #[test]
 fn a_failed_sync_fails_all_pending_and_later_requests() {
@@ -16,7 +16,7 @@ fn a_failed_sync_fails_all_pending_and_later_requests() {
         append(&log, vec![entry(1, 0, 10)]).await.unwrap();
         disk.fail_sync_at(disk.syncs());
         let held = HeldSyncs::of(&disk);
-        let answers = Answers::default();
+        let answers = Results::default();
         log.append(vec![entry(1, 1, 10)], answers.expect(1));
         tokio::task::yield_now().await;
         log.append(vec![entry(1, 2, 10)], answers.expect(2));
@@ -68,7 +68,7 @@ fn stopping_writes_queued_requests_and_refuses_new_ones() {
     run(async {
         let disk = TestDisk::new();
         let (log, _) = open(&disk).await.unwrap();
-        let answers = Answers::default();
+        let answers = Results::default();
         log.append(vec![entry(1, 0, 10)], answers.expect(0));
         log.save_committed(Some(at(1, 0)));
         log.stop().await;

@@ -10,7 +10,7 @@ use detcd_wal::Options;
 use openraft_rt::AsyncRuntime;
 
 use super::model::{Action, Model, Request};
-use super::world::{Answers, OPTIONS, TestLog, append, entry, open, open_with};
+use super::world::{OPTIONS, Results, TestLog, append, entry, open, open_with};
 
 fn draw(rng: &mut Rng) -> Action {
     match rng.below(16) {
@@ -59,7 +59,7 @@ impl Promise {
 
     /// Sends up to `count` random requests, pipelining most of them, and then stops the log.
     async fn ask(&mut self, log: &TestLog, rng: &mut Rng, count: usize) {
-        let answers = Answers::default();
+        let answers = Results::default();
         let mut waiting = Vec::new();
         for _ in 0..count {
             let model = self.states.last().expect("never empty");

@@ -43,9 +43,9 @@ pub(crate) fn entry(term: u64, index: u64, payload_bytes: usize) -> Entry {
 
 /// Collects the results of requests in the order in which they arrive.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Answers(Arc<Mutex<Vec<Result<u64, String>>>>);
+pub(crate) struct Results(Arc<Mutex<Vec<Result<u64, String>>>>);
 
-impl Answers {
+impl Results {
     pub(crate) fn expect(&self, tag: u64) -> impl FnOnce(io::Result<()>) + Send + 'static {
         let answers = self.0.clone();
         move |outcome| {

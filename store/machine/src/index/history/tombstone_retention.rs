@@ -22,7 +22,7 @@ impl History {
     }
 
     /// Drops at most `max` revisions that no reader at or after `bound` can see, oldest first, and adds them to
-    /// `removed`. Keeps a tombstone exactly at `bound`, so that a watch from `bound` still gets the deletion (G36, etcd
+    /// `removed`. Keeps a tombstone exactly at `bound`, so that a watch from `bound` still gets the deletion (etcd
     /// #18089, #19179). Returns true if nothing is left to drop.
     pub(crate) fn compact(&mut self, bound: i64, max: usize, removed: &mut Vec<Revision>) -> bool {
         let full = removed.len() + max;

@@ -85,7 +85,7 @@ async fn follow_members<R: Runtime>(raft: Raft<R>, peers: Peers<R>) {
     }
 }
 
-/// Finds out whether this member was removed (K2). While it hears from no leader, it asks the other members that it
+/// Finds out whether this member was removed. While it hears from no leader, it asks the other members that it
 /// knows. They may all have been replaced meanwhile, so it also asks the members in `--initial-cluster`.
 async fn notice_removal<R: Runtime>(replica: Replica<R>, dialer: Dialer, removed: Stop) {
     let patience = replica.config().election_timeout();

@@ -1,5 +1,5 @@
 //! Implements `--force-new-cluster`, which turns this member into a one-member cluster after the other members were
-//! lost (K9).
+//! lost.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -23,12 +23,12 @@ pub(super) async fn force<R: Runtime>(
     member_id: u64,
     config: &Config,
 ) -> io::Result<()> {
-    let mark = state.mark();
-    let stored =
-        codec::decode_stored_membership(mark.membership.clone()).map_err(io::Error::other)?;
+    let last_applied = state.last_applied();
+    let stored = codec::decode_stored_membership(last_applied.membership.clone())
+        .map_err(io::Error::other)?;
     let mut membership = stored.membership().clone();
     let mut lineage = state.cluster_history().lineage.clone();
-    for entry in log_store.try_get_log_entries(mark.position.index..).await? {
+    for entry in log_store.try_get_log_entries(last_applied.position.index..).await? {
         match entry.payload {
             EntryPayload::Membership(later) => membership = later,
             EntryPayload::Normal(proposal) => {

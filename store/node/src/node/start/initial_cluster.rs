@@ -83,12 +83,12 @@ impl<'a> Founding<'a> {
         if is_blank && wants_to_found && !self.is_founder() {
             self.resume::<R>(callers).await?;
         }
-        let begun = match (&self.origin.founders, self.reached) {
+        let opened = match (&self.origin.founders, self.reached) {
             (_, 0) => Ok(()),
             (Some(founders), reached) => log_store.begin_late(nodes(founders), reached).await,
             (None, reached) => log_store.abstain(reached).await,
         };
-        begun.map_err(|error| StartError::Raft(error.to_string()))
+        opened.map_err(|error| StartError::Raft(error.to_string()))
     }
 
     /// Restarts bootstrapping after the member's first start was interrupted and left only an empty log.

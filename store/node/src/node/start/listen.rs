@@ -9,7 +9,7 @@ use detcd_replica::Replica;
 use detcd_replica::peer::{self, Callers, PeerService, Served};
 use detcd_runtime::Runtime;
 use detcd_runtime::tasks::Tasks;
-use detcd_server::{self as api, Answers};
+use detcd_server::{self as api, ApiRouter};
 use detcd_tls::Acceptor;
 use detcd_transport::{Server, ServerOptions};
 use detcd_watch::{self as watch, Hub, WatchService};
@@ -89,13 +89,13 @@ pub(super) async fn to_peers<R: Runtime>(
     Ok(callers)
 }
 
-/// Serves `--listen-metrics-urls`. Until the returned pages are set, it answers only health probes (H12).
+/// Serves `--listen-metrics-urls`. Until the returned pages are set, it answers only health probes.
 pub(super) async fn to_monitors<R: Runtime>(
     config: &Config,
     environment: &Environment,
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
-) -> Result<Arc<OnceLock<Answers<R>>>, StartError> {
-    let pages = Arc::<OnceLock<Answers<R>>>::default();
+) -> Result<Arc<OnceLock<ApiRouter<R>>>, StartError> {
+    let pages = Arc::<OnceLock<ApiRouter<R>>>::default();
     let options = ServerOptions {
         connections_max: side_connections_max(environment),
         ..ServerOptions::default()
@@ -109,7 +109,7 @@ pub(super) async fn to_monitors<R: Runtime>(
 pub(super) async fn to_clients<R: Runtime>(
     config: &Config,
     environment: &Environment,
-    (pages, replica): (Answers<R>, &Replica<R>),
+    (pages, replica): (ApiRouter<R>, &Replica<R>),
     hub: &Hub,
     (tls, tasks): (Option<&Acceptor>, &Tasks<R>),
 ) -> Result<Clients<R>, StartError> {

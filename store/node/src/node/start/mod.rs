@@ -1,10 +1,11 @@
 //! Starts the parts of a member in order, and stops them if one fails.
 
 mod cluster_tasks;
+mod data_checks;
+mod data_tasks;
 mod force_new_cluster;
 mod initial_cluster;
 mod listen;
-mod maintenance;
 mod recover;
 mod tls;
 
@@ -51,17 +52,17 @@ pub fn start<R: Runtime>(
     environment: Environment,
 ) -> BoxFuture<'static, Result<Node<R>, StartError>> {
     Box::pin(async move {
-        let mut begun = Begun::<R>::default();
-        let started = bring_up(config, environment, &mut begun).await;
+        let mut opened = Opened::<R>::default();
+        let started = bring_up(config, environment, &mut opened).await;
         if started.is_err() {
-            begun.abandon().await;
+            opened.abandon().await;
         }
         started
     })
 }
 
 /// The parts that are already running, so that a failed start can stop them.
-struct Begun<R: Runtime> {
+struct Opened<R: Runtime> {
     tasks: Tasks<R>,
     clients: Tasks<R>,
     log: Option<wal::Log<R>>,
@@ -69,7 +70,7 @@ struct Begun<R: Runtime> {
     raft: Option<Raft<R>>,
 }
 
-impl<R: Runtime> Default for Begun<R> {
+impl<R: Runtime> Default for Opened<R> {
     fn default() -> Self {
         Self {
             tasks: Tasks::default(),
@@ -81,7 +82,7 @@ impl<R: Runtime> Default for Begun<R> {
     }
 }
 
-impl<R: Runtime> Begun<R> {
+impl<R: Runtime> Opened<R> {
     async fn abandon(self) {
         self.clients.end(ABANDON_LIMIT).await;
         self.tasks.stop().stop();
@@ -103,17 +104,17 @@ impl<R: Runtime> Begun<R> {
 async fn bring_up<R: Runtime>(
     config: Config,
     environment: Environment,
-    begun: &mut Begun<R>,
+    opened: &mut Opened<R>,
 ) -> Result<Node<R>, StartError> {
     config.validate().map_err(StartError::Config)?;
     let secured = tls::load::<R>(&config, &environment).await?;
     let dialer = &secured.dialer;
-    let clients = begun.clients.clone();
+    let clients = opened.clients.clone();
     let to_clients = (secured.clients.as_ref(), &clients);
     let monitors = listen::to_monitors(&config, &environment, to_clients).await?;
     let origin = identify::<R>(&config, &environment, dialer).await?;
     let ids = (origin.0.cluster_id, origin.0.member_id);
-    let tasks = begun.tasks.clone();
+    let tasks = opened.tasks.clone();
     let served: Arc<OnceLock<Served<R>>> = Arc::default();
     let mut founding = Founding::new(&config, &environment, dialer, origin);
     let (is_founding, serving) = (founding.flag(), (secured.peers.as_ref(), &tasks));
@@ -123,9 +124,9 @@ async fn bring_up<R: Runtime>(
     // A member without data first asks its peers whether it may start. Nothing is written before this check, so the
     // data directory stays empty if they refuse.
     founding.confirm::<R>(&callers).await?;
-    let mut recovered = recover::recover::<R>(&config, ids, &environment, begun).await?;
+    let mut recovered = recover::recover::<R>(&config, ids, &environment, opened).await?;
     founding.prepare_log(&mut recovered, &callers).await?;
-    let parts = assemble(&config, (&environment, dialer), ids, recovered, begun).await?;
+    let parts = assemble(&config, (&environment, dialer), ids, recovered, opened).await?;
     let Parts { raft, memberships, local, lessor, state, hub, tokens, peers, removed, log } = parts;
 
     let replica = Replica::new(
@@ -149,7 +150,7 @@ async fn bring_up<R: Runtime>(
         let alone = former_peers::check::<R>(&config, environment.disk.clone(), &callers);
         alone.await.map_err(StartError::Failed)?;
     }
-    maintenance::check_data(&replica, is_initialized).await?;
+    data_checks::check_data(&replica, is_initialized).await?;
     let member =
         Served { raft: raft.clone(), local, replica: replica.clone(), lessor: lessor.clone() };
     assert!(served.set(member).is_ok(), "a member starts once");
@@ -169,11 +170,11 @@ async fn bring_up<R: Runtime>(
         Select2::First(known) => known?,
         Select2::Second(reason) => return Err(StartError::Failed(reason)),
     }
-    maintenance::defragment(&replica).await;
+    data_checks::defragment(&replica).await;
     let answering = (pages.clone(), &replica);
     let clients = listen::to_clients(&config, &environment, answering, &hub, to_clients).await?;
-    maintenance::start(&tasks, &replica, &raft, lessor, state);
-    let (Some(log), Some(storage)) = (begun.log.take(), begun.storage.take()) else {
+    data_tasks::spawn(&tasks, &replica, &raft, lessor, state);
+    let (Some(log), Some(storage)) = (opened.log.take(), opened.storage.take()) else {
         unreachable!("`recover` has opened the log and the storage");
     };
     let (credentials, disk) = (secured.credentials, environment.disk);
@@ -250,7 +251,7 @@ async fn assemble<R: Runtime>(
     (environment, dialer): (&Environment, &Dialer),
     ids: (u64, u64),
     recovered: Recovered<R>,
-    begun: &mut Begun<R>,
+    opened: &mut Opened<R>,
 ) -> Result<Parts<R>, StartError> {
     let (cluster_id, member_id) = ids;
     let Recovered { log, mut log_store, storage } = recovered;
@@ -294,7 +295,7 @@ async fn assemble<R: Runtime>(
         openraft::Raft::build(member_id, raft_config, links.clone(), log_store, applier)
             .await
             .map_err(|fatal| StartError::Raft(fatal.to_string()))?;
-    begun.raft = Some(raft.clone());
+    opened.raft = Some(raft.clone());
     // openraft has just applied the committed entries that the database lacked. One of them may have removed this
     // member.
     if removed.is_stopped() {
@@ -302,7 +303,7 @@ async fn assemble<R: Runtime>(
     }
     let observer = environment.observer.clone();
     let patience = 2 * election_timeout;
-    let local = LeaderOps::start(raft.clone(), links, member_id, patience, observer, &begun.tasks);
+    let local = LeaderOps::start(raft.clone(), links, member_id, patience, observer, &opened.tasks);
     let lessor =
         Lessor::new(deadlines, state.clone(), raft.clone(), local.clone(), election_timeout);
     Ok(Parts { raft, memberships, local, lessor, state, hub, tokens, peers, removed, log })

@@ -8,7 +8,7 @@ use detcd_state::State;
 use detcd_storage::{self as storage, Storage};
 use detcd_wal as wal;
 
-use super::Begun;
+use super::Opened;
 use crate::node::{Environment, StartError};
 
 pub(super) struct Recovered<R: Runtime> {
@@ -21,7 +21,7 @@ pub(super) async fn recover<R: Runtime>(
     config: &Config,
     ids: (u64, u64),
     environment: &Environment,
-    begun: &mut Begun<R>,
+    opened: &mut Opened<R>,
 ) -> Result<Recovered<R>, StartError> {
     let (cluster_id, member_id) = ids;
     let identity = wal::Identity { cluster_id, member_id };
@@ -31,28 +31,28 @@ pub(super) async fn recover<R: Runtime>(
         ..wal::Options::default()
     };
     let (log, found) = wal::Log::<R>::open(environment.disk.clone(), identity, options).await?;
-    begun.log = Some(log.clone());
+    opened.log = Some(log.clone());
     let identity = storage::Identity { cluster_id, member_id };
     let options = storage::Options { flush_interval: config.flush_interval, sizes: config.sizes };
     let (storage, state) =
         Storage::<R>::open(environment.disk.clone(), identity, options, log.watch_durable())
             .await?;
-    begun.storage = Some(storage.clone());
-    let applied = state.mark.as_ref().map_or(0, |mark| mark.position.index);
+    opened.storage = Some(storage.clone());
+    let applied = state.mark.as_ref().map_or(0, |last_applied| last_applied.position.index);
     if let Some(purged) = found.purged.filter(|purged| purged.index > applied) {
         return Err(StartError::DatabaseLost { purged: purged.index });
     }
-    if let Some(mark) =
-        state.mark.filter(|mark| log.last().is_none_or(|last| last.index < mark.position.index))
-    {
+    if let Some(last_applied) = state.mark.filter(|last_applied| {
+        log.last().is_none_or(|last| last.index < last_applied.position.index)
+    }) {
         // The database is ahead of the log. Ordinary database commits never cause this, because they wait until the log
         // is synced. The only valid cause is a crash while a received snapshot was installed: the snapshot replaces the
         // database first, and the log is reset afterwards.
-        if state.received != Some(mark.position.index) || found.vote.is_none() {
+        if state.received != Some(last_applied.position.index) || found.vote.is_none() {
             let last = log.last().map_or(0, |last| last.index);
             return Err(StartError::LogLost { last, applied });
         }
-        log.install(mark.position).await?;
+        log.install(last_applied.position).await?;
     }
     tracing::info!(
         "cluster-id" = format!("{cluster_id:x}"),
@@ -67,16 +67,16 @@ pub(super) async fn recover<R: Runtime>(
         last_term: log.last().map_or(0, |last| last.term),
         torn_tail_bytes: found.torn_tail_bytes,
         vote: log_store.found_vote(),
-        committed: found.committed.map_or(0, |mark| mark.index),
-        committed_term: found.committed.map_or(0, |mark| mark.term),
+        committed: found.committed.map_or(0, |last_applied| last_applied.index),
+        committed_term: found.committed.map_or(0, |last_applied| last_applied.term),
     });
     Ok(Recovered { log, log_store, storage })
 }
 
 /// Reports the restored state to the observer. Call this before any further entry is applied.
 pub(super) fn tell_restored<R: Runtime>(state: &State<R>, observer: &dyn Observer) {
-    state.with_mark(|machine, mark| {
-        let position = mark.position;
+    state.with_last_applied(|machine, last_applied| {
+        let position = last_applied.position;
         if position.index > 0 {
             observer.observe(Observation::Restored {
                 index: position.index,

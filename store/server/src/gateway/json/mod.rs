@@ -1,4 +1,4 @@
-//! Converts messages to and from JSON like etcd's gateway (J3 to J7).
+//! Converts messages to and from JSON like etcd's gateway.
 
 mod cursor;
 mod read;

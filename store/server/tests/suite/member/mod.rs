@@ -8,10 +8,10 @@ use detcd_config::Config;
 use detcd_node::node::{Environment, Node};
 use detcd_raft::observer::NoObserver;
 use detcd_runtime::tokio::{DirectoryDisk, TcpNetwork, TokioRuntime};
-use detcd_server::Answers;
+use detcd_server::ApiRouter;
 
 /// Clients in these tests pass their requests directly to the member, without a network connection.
-pub(crate) type Channel = Answers<TokioRuntime>;
+pub(crate) type Channel = ApiRouter<TokioRuntime>;
 
 /// The only member of a new cluster, with etcd's default ids. Dropping this value stops the member and deletes its
 /// files.

@@ -1,5 +1,5 @@
 The traffic and the checkers of etcd's robustness tests run against three members (contract K49).
-../../README.md lists the checks.
+../README.md lists the checks.
 
   $ status() { etcdctl --endpoints "$(url $1)" endpoint status -w json | jq -e ".[0].Status | $2"; }
   $ writes_continue() { eventually status $1 ".header.revision > $(eventually status $1 .header.revision) + 150" >/dev/null; }

@@ -11,9 +11,7 @@ use detcd_runtime::Runtime;
 use detcd_runtime::tasks::Tasks;
 use detcd_state::State;
 
-use crate::node::StartError;
-
-pub(super) fn start<R: Runtime>(
+pub(super) fn spawn<R: Runtime>(
     tasks: &Tasks<R>,
     replica: &Replica<R>,
     raft: &Raft<R>,
@@ -36,35 +34,6 @@ async fn compact_automatically<R: Runtime>(compactor: Compactor<R>, replica: Rep
         let changed = replica.settings().wait_for(|config| config.auto_compaction != retention);
         R::select2(Box::pin(changed), Box::pin(compactor.run(retention))).await;
     }
-}
-
-/// Defragments the database if it has at least `--bootstrap-defrag-threshold-megabytes` of unused space.
-pub(super) async fn defragment<R: Runtime>(replica: &Replica<R>) {
-    let threshold = replica.config().bootstrap_defrag_threshold_megabytes;
-    let (size, in_use) = replica.state().storage().size_like_etcd();
-    if threshold == 0 {
-        return;
-    }
-    if size.saturating_sub(in_use) >> 20 < threshold {
-        tracing::info!(size, in_use, "Skipping defragmentation");
-        return;
-    }
-    match replica.defragment().await {
-        Ok(()) => tracing::info!(size, in_use, "defragmented the database at startup"),
-        Err(error) => tracing::warn!(%error, "cannot defragment the database at startup"),
-    }
-}
-
-/// Fails if `InitialCorruptCheck` is on and the member's data differs from the data of other members.
-pub(super) async fn check_data<R: Runtime>(
-    replica: &Replica<R>,
-    has_data: bool,
-) -> Result<(), StartError> {
-    if !has_data || !replica.config().initial_corrupt_check {
-        return Ok(());
-    }
-    let checker = Checker { replica: replica.clone() };
-    checker.check_at_start().await.map_err(StartError::Failed)
 }
 
 /// Starts the tasks that compare the data of the members.

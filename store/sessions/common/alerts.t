@@ -1,6 +1,6 @@
 The conditions of etcd's official alerts in a real Prometheus (contracts A1 to A15).
 
-  $ cp "$CLIENTS/sessions/files/alerts.yaml" .
+  $ cp "$SESSIONS/files/alerts.yaml" .
   $ promtool check rules alerts.yaml | grep -o 'SUCCESS.*'
   SUCCESS: 15 rules found
   $ cat >prometheus.yml <<END
