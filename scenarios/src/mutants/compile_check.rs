@@ -44,7 +44,7 @@ impl Bench<&Mutant> for Patching<'_> {
     }
 
     fn check(&mut self) -> Result<Option<String>> {
-        self.0.cargo("check", &[])
+        self.0.cargo("check")
     }
 }
 

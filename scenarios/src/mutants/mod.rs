@@ -14,7 +14,6 @@
 mod build_cache;
 mod compile_check;
 mod copy;
-mod incremental;
 mod openraft_source;
 mod patch;
 mod scoreboard;
@@ -164,7 +163,7 @@ impl Workshop {
         if let Some(why) = self.apply(mutant)? {
             return Ok(Fate::DoesNotApply(why));
         }
-        if let Some(why) = self.cargo("build", &incremental::arguments(mutant))? {
+        if let Some(why) = self.cargo("build")? {
             return Ok(Fate::DoesNotBuild(why));
         }
         let mut kills = Vec::new();
@@ -200,10 +199,9 @@ impl Workshop {
     }
 
     /// Runs `cargo build` or `cargo check` in the copy and returns the first error.
-    fn cargo(&self, command: &str, options: &[String]) -> Result<Option<String>> {
+    fn cargo(&self, command: &str) -> Result<Option<String>> {
         let mut arguments = vec![command, "-q", "--message-format", "short"];
         arguments.extend(CARGO_TARGETS);
-        arguments.extend(options.iter().map(String::as_str));
         let built = self.run("cargo", &arguments)?;
         Ok((!built.status.success()).then(|| first_error(&built)))
     }
@@ -217,7 +215,7 @@ impl Workshop {
             .args(arguments)
             .current_dir(folder)
             .env("CARGO_TARGET_DIR", &self.target)
-            // This variable would override `incremental::arguments`.
+            // A mutant changes only a few functions, so an incremental build reuses most of the previous one.
             .env_remove("CARGO_INCREMENTAL")
             // Keeps `git apply` from using a repository in a parent folder of the copy.
             .env("GIT_CEILING_DIRECTORIES", env::temp_dir())

@@ -61,7 +61,7 @@ impl ClientHost {
             Box::new(self.host.network())
         };
         let connecting =
-            grpc::connect_with_inspect::<SimRuntime>(&*network, &address, KEEP_ALIVE, window_bytes);
+            grpc::connect_with_window::<SimRuntime>(&*network, &address, KEEP_ALIVE, window_bytes);
         match SimRuntime::timeout(limit + self.slack, connecting).await {
             Ok(result) => result.map_err(ConnectError::Refused),
             Err(_) => Err(ConnectError::TimedOut),

@@ -135,6 +135,12 @@ impl State {
     }
 }
 
+impl Default for TestDisk {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl TestDisk {
     pub fn new() -> Self {
         Self { platter: Arc::default(), life: 0 }

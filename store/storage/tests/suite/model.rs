@@ -113,7 +113,7 @@ fn row(rng: &mut Rng, main: i64) -> Row {
         return Row::Tombstone { key };
     }
     let len = if rng.below(8) == 0 { 6_000 } else { rng.below(300) };
-    let value = (0..len).map(|_| rng.next() as u8).collect();
+    let value = (0..len).map(|_| rng.next_u64() as u8).collect();
     Row::Value(Arc::new(KeyValue {
         key,
         value,
@@ -155,7 +155,7 @@ pub(crate) fn large_history(rng: &mut Rng, steps: usize) -> Vec<Step> {
     let mut history = Vec::new();
     for main in 1..=steps as i64 {
         let key = Bytes::from(format!("key-{}", rng.below(50)));
-        let value = (0..4_000 + rng.below(3_000)).map(|_| rng.next() as u8).collect();
+        let value = (0..4_000 + rng.below(3_000)).map(|_| rng.next_u64() as u8).collect();
         let kv = KeyValue { key, value, mod_revision: main, ..KeyValue::default() };
         let row = Row::Value(Arc::new(kv));
         let value = Bytes::from(main.to_string());

@@ -22,10 +22,10 @@ fn draw(rng: &mut Rng) -> Action {
         9 | 10 => Action::Truncate { back: rng.below(6) },
         11 => Action::Purge { forward: rng.below(9) },
         12 => Action::InstallWithin { forward: rng.below(9) },
-        13 => Action::Vote(rng.next() as u8),
+        13 => Action::Vote(rng.next_u64() as u8),
         14 => Action::Commit { back: rng.below(3) },
         _ if rng.below(3) == 0 => Action::InstallBeyond { gap: rng.below(9) },
-        _ => Action::Vote(rng.next() as u8),
+        _ => Action::Vote(rng.next_u64() as u8),
     }
 }
 
