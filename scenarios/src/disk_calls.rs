@@ -9,7 +9,7 @@ use sim::disk::Call;
 pub(crate) const IN_THE_MAKING: &str = "state.redb.new-*";
 
 /// The disk calls that members make, by file name pattern. The empty pattern stands for the directory. A test in
-/// `run/fault_sites` compares the list with the real calls.
+/// `run/faults/fault_sites` compares the list with the real calls.
 const CALLED: [(&str, &[Call]); 5] = [
     ("", &[Call::List, Call::SyncDirectory]),
     ("wal-*-*.log.tmp", &[Call::Create, Call::Rename, Call::Remove, Call::Write, Call::Sync]),

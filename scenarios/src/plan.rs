@@ -9,7 +9,7 @@ pub use crate::floor::{Counter, Floor};
 pub use crate::sizes::Sizes;
 pub use crate::speeds::Speeds;
 pub use crate::step::{Action, Step};
-use crate::step::{MachineFault, MembershipChange, Upkeep};
+use crate::step::{MachineFault, Maintenance, MembershipChange};
 pub use jepsen_like::workload::{Mix, Workload};
 
 /// Everything about a run except its seed.
@@ -93,7 +93,9 @@ impl Plan {
     }
 
     pub fn defragments(&self) -> bool {
-        self.steps.iter().any(|step| matches!(step.action, Action::Upkeep(_, Upkeep::Defragment)))
+        self.steps
+            .iter()
+            .any(|step| matches!(step.action, Action::Upkeep(_, Maintenance::Defragment)))
     }
 
     /// Whether any step adds, promotes, removes or replaces a member.

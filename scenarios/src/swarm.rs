@@ -14,7 +14,7 @@ mod maintenance;
 mod membership;
 mod misdirected_writes;
 mod schedule;
-mod sizes;
+mod small_limits;
 mod speeds;
 mod targets;
 
@@ -51,8 +51,8 @@ pub fn plan(seed: u64) -> Plan {
     let clock_offsets = clock_offsets(&mut dice("swarm clocks"), users);
     let mut cluster = ClusterPlan { clock_offsets, ..cluster(&mut dice("swarm cluster")) };
     speeds::draw(dice("swarm speeds"), &mut cluster);
-    cluster.sizes = sizes::draw(dice("swarm sizes"));
-    cluster.overwrites = sizes::overwrites(dice("swarm overwrites"));
+    cluster.sizes = small_limits::draw(dice("swarm sizes"));
+    cluster.overwrites = small_limits::overwrites(dice("swarm overwrites"));
     if cluster.overwrites > 0 {
         // Keeps the Raft log short. The run checks that memory and disk usage do not grow, and a long log would hide
         // such growth.

@@ -1,5 +1,5 @@
 //! Access control: a request is admitted only if its permission existed at some moment between call and response, and
-//! denied only if the permission was missing at some moment (etcd's role-based access control; contracts G81 to G83).
+//! denied only if the permission was missing at some moment (etcd's role-based access control).
 //!
 //! Permission changes have no revision that orders them among the operations, so the checker uses real time. An
 //! acknowledged change takes effect at one moment between its call and its response. A change without a response takes

@@ -1,5 +1,5 @@
 //! Alarms: while an alarm is active, members refuse the requests that it forbids. They refuse no other request because
-//! of the alarm (etcd's maintenance API, alarms `NOSPACE` and `CORRUPT`; contract G71).
+//! of the alarm (etcd's maintenance API, alarms `NOSPACE` and `CORRUPT`).
 //!
 //! Alarms have no revision, so the checker uses real time. An alarm counts as active from the
 //! response that lists it until a client asks to clear it. A forbidden request must be refused if
@@ -8,8 +8,8 @@
 use super::txn::operations as operations_of;
 use super::{Findings, Verdict, Violation};
 use crate::history::{
-    AlarmKind, Event, History, LeaseRequest, LockRequest, Micros, Operations, Outcome, RefusalKind,
-    Request, RequestOp, Seconds, TxnRequest, UpkeepLine, UpkeepRecord,
+    AlarmKind, Event, History, LeaseRequest, LockRequest, MaintenanceLine, MaintenanceRecord,
+    Micros, Operations, Outcome, RefusalKind, Request, RequestOp, Seconds, TxnRequest,
 };
 
 const CHECKER: &str = "alarms";
@@ -107,10 +107,10 @@ fn windows(history: &History) -> Vec<Window> {
         Event::Upkeep(line) => Some(line),
         _ => None,
     });
-    let lines: Vec<&UpkeepLine> = lines.collect();
+    let lines: Vec<&MaintenanceLine> = lines.collect();
     let mut windows = Vec::new();
     for line in &lines {
-        let UpkeepRecord::Alarms { active } = &line.record else { continue };
+        let MaintenanceRecord::Alarms { active } = &line.record else { continue };
         for kind in active {
             let disarms = || disarms(&lines, *kind);
             let doubtful =
@@ -128,11 +128,11 @@ fn windows(history: &History) -> Vec<Window> {
 
 /// The periods in which a request to disarm this kind of alarm may have taken effect.
 fn disarms<'l>(
-    lines: &'l [&'l UpkeepLine],
+    lines: &'l [&'l MaintenanceLine],
     kind: AlarmKind,
 ) -> impl Iterator<Item = (Micros, Micros)> + 'l {
     lines.iter().filter_map(move |line| match line.record {
-        UpkeepRecord::Disarmed { kind: disarmed, done } if disarmed == kind => {
+        MaintenanceRecord::Disarmed { kind: disarmed, done } if disarmed == kind => {
             Some((line.called, if done { line.time } else { Micros::MAX }))
         }
         _ => None,
@@ -144,18 +144,18 @@ mod tests {
     use super::*;
     use crate::history::{DeleteRangeRequest, Header, PutRequest, PutResponse, Refusal, Response};
 
-    const ACTIVE: UpkeepRecord = UpkeepRecord::Alarms { active: Vec::new() };
+    const ACTIVE: MaintenanceRecord = MaintenanceRecord::Alarms { active: Vec::new() };
 
-    fn upkeep(called: Micros, time: Micros, record: UpkeepRecord) -> Event {
-        Event::Upkeep(UpkeepLine { time, called, member: 1, record })
+    fn upkeep(called: Micros, time: Micros, record: MaintenanceRecord) -> Event {
+        Event::Upkeep(MaintenanceLine { time, called, member: 1, record })
     }
 
     fn found(called: Micros, time: Micros) -> Event {
-        upkeep(called, time, UpkeepRecord::Alarms { active: vec![AlarmKind::NoSpace] })
+        upkeep(called, time, MaintenanceRecord::Alarms { active: vec![AlarmKind::NoSpace] })
     }
 
     fn disarmed(called: Micros, time: Micros, done: bool) -> Event {
-        upkeep(called, time, UpkeepRecord::Disarmed { kind: AlarmKind::NoSpace, done })
+        upkeep(called, time, MaintenanceRecord::Disarmed { kind: AlarmKind::NoSpace, done })
     }
 
     fn put(time: Micros) -> [Event; 2] {

@@ -1,4 +1,4 @@
-//! Checks what the observers of an election receive (etcd's election service; contract G92). Leaders must arrive in the
+//! Checks what the observers of an election receive (etcd's election service). Leaders must arrive in the
 //! order in which they led. Each value must arrive at most once, and must have been proclaimed by a leader.
 //!
 //! An election is a lock whose key has a value. So the lock checker verifies that there is one leader at a time, and

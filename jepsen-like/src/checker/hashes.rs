@@ -1,10 +1,10 @@
 //! All members return the same hash for the same pair of compacted revision and revision (etcd's HashKV, the basis of
-//! its corruption check; contract G74).
+//! its corruption check).
 
 use std::collections::HashMap;
 
 use super::{Findings, Verdict, Violation};
-use crate::history::{Event, History, MemberId, Micros, Seconds, UpkeepRecord};
+use crate::history::{Event, History, MaintenanceRecord, MemberId, Micros, Seconds};
 
 const CHECKER: &str = "hashes";
 
@@ -13,7 +13,7 @@ pub fn check(history: &History) -> Verdict {
     let mut first: HashMap<(i64, i64), (u32, MemberId, Micros)> = HashMap::new();
     for event in &history.events {
         let Event::Upkeep(line) = event else { continue };
-        let UpkeepRecord::Hash { revision, compacted, hash } = line.record else { continue };
+        let MaintenanceRecord::Hash { revision, compacted, hash } = line.record else { continue };
         let told = (hash, line.member, line.time);
         let (other, member, time) = *first.entry((compacted, revision)).or_insert(told);
         if other != hash {
@@ -33,14 +33,14 @@ pub fn check(history: &History) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::UpkeepLine;
+    use crate::history::MaintenanceLine;
 
     fn told(hashes: &[(MemberId, i64, i64, u32)]) -> Verdict {
         let line = |(time, (member, compacted, revision, hash)): (usize, &(_, _, _, _))| {
             let (member, compacted, revision, hash) = (*member, *compacted, *revision, *hash);
-            let record = UpkeepRecord::Hash { revision, compacted, hash };
+            let record = MaintenanceRecord::Hash { revision, compacted, hash };
             let time = time as Micros;
-            Event::Upkeep(UpkeepLine { time, called: time, member, record })
+            Event::Upkeep(MaintenanceLine { time, called: time, member, record })
         };
         check(&History::from(hashes.iter().enumerate().map(line).collect::<Vec<_>>()))
     }

@@ -1,6 +1,6 @@
 //! Locks: a lock has one owner, until the owner's lease ends or a client deletes the owner's key. The create revision
 //! of that key is a fencing token. Once a write has compared the token of a newer owner, no write with an older token
-//! succeeds (etcd's lock service, contract G91; Kleppmann 2016 on fencing).
+//! succeeds (etcd's lock service; Kleppmann 2016 on fencing).
 //!
 //! The replay in `strict_serializability` checks that the owner's key is the oldest key of its lock.
 

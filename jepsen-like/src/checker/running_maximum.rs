@@ -11,11 +11,11 @@ pub(super) struct Step<S> {
 
 /// Each increase of the maximum, oldest first.
 #[derive(Debug, Clone)]
-pub(super) struct Staircase<S> {
+pub(super) struct RunningMaximum<S> {
     steps: Vec<Step<S>>,
 }
 
-impl<S: Copy> Staircase<S> {
+impl<S: Copy> RunningMaximum<S> {
     /// Sorts the observations by time, and keeps only those that raised the maximum.
     pub(super) fn new(mut facts: Vec<Step<S>>) -> Self {
         facts.sort_by_key(|fact| fact.time);

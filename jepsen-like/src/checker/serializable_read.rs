@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use super::running_maximum::{Staircase, Step};
+use super::running_maximum::{RunningMaximum, Step};
 use super::strict_serializability::{Committed, is_local_answer};
 use super::{Findings, Verdict, Violation};
 use crate::history::{
@@ -92,7 +92,7 @@ fn findings_of_state(
 /// When each member started, and which revision it had applied at which time.
 struct Members {
     started: BTreeMap<MemberId, Vec<Micros>>,
-    applied: BTreeMap<MemberId, Staircase<()>>,
+    applied: BTreeMap<MemberId, RunningMaximum<()>>,
 }
 
 impl Members {
@@ -111,8 +111,10 @@ impl Members {
                 _ => {}
             }
         }
-        let applied =
-            applied.into_iter().map(|(member, steps)| (member, Staircase::new(steps))).collect();
+        let applied = applied
+            .into_iter()
+            .map(|(member, steps)| (member, RunningMaximum::new(steps)))
+            .collect();
         Self { started, applied }
     }
 

@@ -1,20 +1,20 @@
 //! Snapshots: a restored snapshot of a member contains exactly the keys, with all their fields,
-//! that the committed history has at the snapshot's revision (contracts G76, K25).
+//! that the committed history has at the snapshot's revision.
 
 use super::strict_serializability::Committed;
 use super::{Findings, Verdict, Violation};
-use crate::history::{Event, History, KeyValue, Seconds, UpkeepLine, UpkeepRecord};
+use crate::history::{Event, History, KeyValue, MaintenanceLine, MaintenanceRecord, Seconds};
 use crate::model::Span;
 
 const CHECKER: &str = "snapshots";
 
 pub fn check(history: &History, committed: Option<&Committed<'_>>) -> Verdict {
-    let snapshots: Vec<(&UpkeepLine, i64, &[KeyValue])> = history
+    let snapshots: Vec<(&MaintenanceLine, i64, &[KeyValue])> = history
         .events
         .iter()
         .filter_map(|event| match event {
             Event::Upkeep(line) => match &line.record {
-                UpkeepRecord::Snapshot { revision, kvs } => Some((line, *revision, &kvs[..])),
+                MaintenanceRecord::Snapshot { revision, kvs } => Some((line, *revision, &kvs[..])),
                 _ => None,
             },
             _ => None,

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AccessLine, LeaderLine, LeaseLine, Request, Response, UpkeepLine, WatchLine,
+    AccessLine, LeaderLine, LeaseLine, MaintenanceLine, Request, Response, WatchLine,
     request::is_default,
 };
 use crate::observation::Observation;
@@ -59,7 +59,7 @@ pub enum Event {
     /// Names the user of an operation, or records a change of permissions.
     Access(AccessLine),
     /// The result of a maintenance request.
-    Upkeep(UpkeepLine),
+    Upkeep(MaintenanceLine),
     /// A member applied a log entry, or a snapshot that ends with this entry. Only simulated members report it.
     Applied(Applied),
     /// A log entry granted or ended a lease. Only simulated members report it.

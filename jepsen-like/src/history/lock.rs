@@ -47,8 +47,7 @@ pub fn lock_prefix(name: &Blob) -> Blob {
     Blob::from([name.as_bytes(), b"/"].concat())
 }
 
-/// The key that represents a client in the lock `name`: the name, a slash, and the client's lease id in hexadecimal
-/// (contract G91).
+/// The key that represents a client in the lock `name`: the name, a slash, and the client's lease id in hexadecimal.
 pub fn lock_key(name: &Blob, lease: LeaseId) -> Blob {
     Blob::from([name.as_bytes(), format!("/{lease:x}").as_bytes()].concat())
 }

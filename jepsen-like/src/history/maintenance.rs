@@ -8,16 +8,16 @@ use super::{KeyValue, MemberId, Micros};
 /// answer, because it may take effect later.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct UpkeepLine {
+pub struct MaintenanceLine {
     pub time: Micros,
     pub called: Micros,
     pub member: MemberId,
-    pub record: UpkeepRecord,
+    pub record: MaintenanceRecord,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum UpkeepRecord {
+pub enum MaintenanceRecord {
     Hash {
         /// The newest revision covered by the hash.
         revision: i64,

@@ -31,7 +31,10 @@ pub use file::{ReadError, Writer, read, read_file};
 pub use leader::LeaderLine;
 pub use lease::{LeaseChange, LeaseId, LeaseLine, LeaseRequest, LeaseResponse};
 pub use lock::{LockRequest, LockResponse, lock_key, lock_prefix};
-pub use maintenance::{AlarmKind, UpkeepLine, UpkeepRecord};
+pub use maintenance::{
+    AlarmKind, MaintenanceLine, MaintenanceLine as UpkeepLine, MaintenanceRecord,
+    MaintenanceRecord as UpkeepRecord,
+};
 pub use operation::{Operation, Operations, Outcome};
 pub use request::{
     CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest,

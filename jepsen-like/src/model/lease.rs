@@ -1,5 +1,5 @@
 //! The effect of leases on keys. A key belongs to the lease of its last put. When the lease ends, all its keys are
-//! deleted at one revision (etcd's lease API; contract G55).
+//! deleted at one revision (etcd's lease API).
 
 use super::read::header;
 use super::{Span, State, Unanswerable};

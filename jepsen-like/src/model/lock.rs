@@ -1,5 +1,5 @@
 //! The effect of the lock service on keys: each waiting client has a key with the lock's name as its prefix, and the
-//! oldest key owns the lock (contract G91).
+//! oldest key owns the lock.
 
 use super::read::header;
 use super::{Span, State, Unanswerable};

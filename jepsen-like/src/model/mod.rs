@@ -17,5 +17,5 @@ mod valid;
 pub use difference::difference;
 pub use read::Unanswerable;
 pub use span::Span;
-pub use state::{Change, Mark, State};
+pub use state::{Change, Savepoint, Savepoint as Mark, State};
 pub use valid::{Invalid, OPERATIONS_MAX, validate};

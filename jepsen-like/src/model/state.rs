@@ -24,7 +24,7 @@ pub struct State {
 
 /// A point to which [`State::undo_to`] can return.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Mark {
+pub struct Savepoint {
     revision: i64,
     compacted: i64,
     length: usize,
@@ -97,13 +97,13 @@ impl State {
         keys.into_iter().flatten().filter_map(move |(_, changes)| self.newest(changes, revision))
     }
 
-    pub fn mark(&self) -> Mark {
-        Mark { revision: self.revision, compacted: self.compacted, length: self.log.len() }
+    pub fn mark(&self) -> Savepoint {
+        Savepoint { revision: self.revision, compacted: self.compacted, length: self.log.len() }
     }
 
-    /// Undoes all changes since a mark.
-    pub fn undo_to(&mut self, mark: Mark) {
-        while self.log.len() > mark.length {
+    /// Undoes all changes since a savepoint.
+    pub fn undo_to(&mut self, savepoint: Savepoint) {
+        while self.log.len() > savepoint.length {
             let Some(change) = self.log.pop() else { break };
             if let Some(changes) = self.keys.get_mut(&change.kv.key) {
                 changes.pop();
@@ -112,8 +112,8 @@ impl State {
                 }
             }
         }
-        self.revision = mark.revision;
-        self.compacted = mark.compacted;
+        self.revision = savepoint.revision;
+        self.compacted = savepoint.compacted;
     }
 
     /// Advances the revision without changing any key. Used for revisions whose writer is unknown.

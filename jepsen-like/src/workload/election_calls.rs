@@ -1,5 +1,5 @@
 //! Calls the election service. The history has no election requests, so each call is recorded as a request with the
-//! same effect on keys (contract G92). `Campaign` is recorded as a lock request. `Proclaim` and `Resign` are recorded
+//! same effect on keys. `Campaign` is recorded as a lock request. `Proclaim` and `Resign` are recorded
 //! as transactions that compare the leader's key.
 
 use detcd_api::etcdserverpb::{self as rpc, response_op};

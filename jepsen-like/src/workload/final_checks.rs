@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::generate::everything;
-use super::{Caretaker, Endpoints, Login, Progress, Recorder, Session, StopSign, World};
+use super::{Endpoints, Login, MaintenanceSession, Progress, Recorder, Session, StopSign, World};
 use crate::history::{Blob, LeaseRequest, LeaseResponse, PutRequest, Request, Response};
 
 /// Time limit for each check.
@@ -30,14 +30,14 @@ pub struct Missed {
     pub what: String,
 }
 
-pub(super) struct Aftermath<'a, W: World> {
+pub(super) struct FinalChecks<'a, W: World> {
     pub(super) machine: &'a W,
     pub(super) recorder: &'a Recorder,
     pub(super) members: &'a Endpoints,
     pub(super) login: Option<Login>,
 }
 
-impl<W: World> Aftermath<'_, W> {
+impl<W: World> FinalChecks<'_, W> {
     /// Runs all checks and stops at the first failure.
     pub(super) async fn run(&self, progress: &Progress, hurry: &StopSign) -> Result<(), Missed> {
         let mut session = self.session();
@@ -103,7 +103,7 @@ impl<W: World> Aftermath<'_, W> {
         for place in 0..self.members.count() {
             let member = self.members.at(place);
             let since = self.machine.elapsed();
-            let mut caretaker = Caretaker { session: self.session(), member };
+            let mut caretaker = MaintenanceSession { session: self.session(), member };
             while !caretaker.hash(revision).await {
                 if self.machine.elapsed() >= since + LIMIT {
                     let what = format!("member {member} does not hash revision {revision}");
@@ -118,7 +118,7 @@ impl<W: World> Aftermath<'_, W> {
     /// Waits until every watch has received all events.
     ///
     /// A watch without events advances only through progress notifications. The store sends none while any watch on the
-    /// same stream starts at a future revision (contract G50). So this check keeps writing, to move the store past all
+    /// same stream starts at a future revision. So this check keeps writing, to move the store past all
     /// start revisions.
     async fn watches(&self, session: &mut Session<W>, progress: &Progress) -> Result<(), Missed> {
         let since = self.machine.elapsed();

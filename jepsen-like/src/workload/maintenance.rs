@@ -13,7 +13,7 @@ use super::login::Caller;
 use super::session::member_id;
 use super::{Endpoints, Recorder, SavedSnapshot, Session, World};
 use crate::history::{
-    AlarmKind, Blob, MemberId, Micros, PutRequest, Request, UpkeepLine, UpkeepRecord,
+    AlarmKind, Blob, MaintenanceLine, MaintenanceRecord, MemberId, Micros, PutRequest, Request,
 };
 
 /// Time limit of a request.
@@ -25,12 +25,12 @@ const LARGE_BYTES: usize = 4 << 10;
 
 /// Sends maintenance requests to one member.
 #[derive(Debug)]
-pub struct Caretaker<W: World> {
+pub struct MaintenanceSession<W: World> {
     pub session: Session<W>,
     pub member: usize,
 }
 
-impl<W: World> Caretaker<W> {
+impl<W: World> MaintenanceSession<W> {
     /// Returns whether the member confirmed the request.
     pub async fn defragment(&mut self) -> bool {
         let called = self.recorder().now();
@@ -39,7 +39,7 @@ impl<W: World> Caretaker<W> {
         });
         let is_done = done.await.is_some();
         if is_done {
-            self.tell(called, UpkeepRecord::Defragmented);
+            self.tell(called, MaintenanceRecord::Defragmented);
         }
         is_done
     }
@@ -53,7 +53,7 @@ impl<W: World> Caretaker<W> {
         });
         let Some(answer) = answer.await else { return false };
         let (revision, compacted) = (answer.hash_revision, answer.compact_revision);
-        self.tell(called, UpkeepRecord::Hash { revision, compacted, hash: answer.hash });
+        self.tell(called, MaintenanceRecord::Hash { revision, compacted, hash: answer.hash });
         true
     }
 
@@ -81,7 +81,7 @@ impl<W: World> Caretaker<W> {
         let mut active: Vec<AlarmKind> = alarms.iter().filter_map(kind).collect();
         active.sort_unstable();
         active.dedup();
-        self.tell(called, UpkeepRecord::Alarms { active });
+        self.tell(called, MaintenanceRecord::Alarms { active });
         true
     }
 
@@ -92,7 +92,7 @@ impl<W: World> Caretaker<W> {
             let Some(kind) = kind(&alarm) else { continue };
             let called = self.recorder().now();
             let done = self.change(AlarmAction::Deactivate, alarm).await;
-            self.tell(called, UpkeepRecord::Disarmed { kind, done });
+            self.tell(called, MaintenanceRecord::Disarmed { kind, done });
         }
         true
     }
@@ -146,10 +146,10 @@ impl<W: World> Caretaker<W> {
         self.session.recorder()
     }
 
-    fn tell(&self, called: Micros, record: UpkeepRecord) {
+    fn tell(&self, called: Micros, record: MaintenanceRecord) {
         let member: MemberId = member_id(self.member);
         let time = self.recorder().now();
-        self.recorder().upkeep(UpkeepLine { time, called, member, record });
+        self.recorder().upkeep(MaintenanceLine { time, called, member, record });
     }
 }
 

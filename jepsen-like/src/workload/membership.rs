@@ -116,7 +116,7 @@ async fn send<C: Channel>(client: &Caller<C>, ask: &Ask) -> Result<Vec<Member>, 
 
 /// Returns the error if it proves that the request had no effect. `None` means that the outcome is unknown.
 fn refusal(status: &Status) -> Option<Error> {
-    // Identify the error by its message, because some errors have only a generic gRPC code (contract E18).
+    // Identify the error by its message, because some errors have only a generic gRPC code.
     let error = Error::from_status(status)?;
     let is_certain = matches!(
         error,

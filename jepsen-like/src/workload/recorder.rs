@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use super::Knowledge;
 use crate::history::{
-    AccessLine, AccessRecord, ClientId, Event, Info, LeaderLine, LockResponse, MemberId, Micros,
-    OpId, Refusal, RefusalKind, Request, Response, UpkeepLine, WatchId, WatchLine, WatchRecord,
+    AccessLine, AccessRecord, ClientId, Event, Info, LeaderLine, LockResponse, MaintenanceLine,
+    MemberId, Micros, OpId, Refusal, RefusalKind, Request, Response, WatchId, WatchLine,
+    WatchRecord,
 };
 
 /// Collects the events of all clients into one history. Clones write to the same history.
@@ -187,7 +188,7 @@ impl Recorder {
         self.lock().events.push(Event::Access(AccessLine { time, record }));
     }
 
-    pub fn upkeep(&self, line: UpkeepLine) {
+    pub fn upkeep(&self, line: MaintenanceLine) {
         let mut state = self.lock();
         state.tally.upkeep += 1;
         state.events.push(Event::Upkeep(line));

@@ -8,11 +8,11 @@ use std::time::Duration;
 use detcd_api::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest, StatusRequest};
 use tonic::Status;
 
-use super::final_checks::{Aftermath, Missed};
+use super::final_checks::{FinalChecks, Missed};
 use super::login::Caller;
 use super::{
-    Crew, Endpoints, Mix, Progress, Recorder, Session, StopSign, Tally, Version, Workload, World,
-    set_up,
+    ClientSetup, Endpoints, Mix, Progress, Recorder, Session, StopSign, Tally, Version, Workload,
+    World, set_up,
 };
 use crate::checker::{self, Clocks, Report};
 use crate::history::{Event, History, Micros, OpId};
@@ -144,8 +144,8 @@ impl<W: RealWorld> Rounds<W> {
         Ok((version, revision))
     }
 
-    fn crew(&self, version: Version) -> Crew<impl Fn(&str) -> W> {
-        Crew {
+    fn crew(&self, version: Version) -> ClientSetup<impl Fn(&str) -> W> {
+        ClientSetup {
             machine: |_: &str| self.world.clone(),
             recorder: self.recorder.clone(),
             members: self.members.clone(),
@@ -176,7 +176,7 @@ impl<W: RealWorld> Rounds<W> {
         for tasks in working {
             tasks.stop().await;
         }
-        let aftermath = Aftermath {
+        let aftermath = FinalChecks {
             machine: &self.world,
             recorder: &self.recorder,
             members: &self.members,

@@ -199,7 +199,7 @@ impl<W: World> Session<W> {
     }
 
     /// Gets an auth token from this member if the session has none. Use this before sending requests to a learner,
-    /// which accepts tokens but does not issue them (contract G69).
+    /// which accepts tokens but does not issue them.
     pub async fn log_in(&mut self, member: usize, patience: Duration) {
         // If the login fails, the next request reports the failure.
         let _ = self.caller(member, patience).await;

@@ -3,13 +3,13 @@
 use futures_util::future::BoxFuture;
 
 use super::{
-    Administrator, Client, Endpoints, Habit, Holder, Locker, Login, Observer, Progress, Recorder,
-    Session, StopSign, User, Version, Wanted, Watcher, Workload, World,
+    Administrator, Client, Endpoints, Holder, Locker, Login, Observer, Progress, Recorder, Session,
+    StopSign, User, Version, Wanted, Watcher, WatcherMode, Workload, World,
 };
 
 /// The settings and the recorder with which all clients are started.
 #[derive(Debug, Clone)]
-pub struct Crew<M> {
+pub struct ClientSetup<M> {
     /// Returns the machine for the client with this name.
     pub machine: M,
     pub recorder: Recorder,
@@ -40,7 +40,7 @@ impl Tasks {
     }
 }
 
-impl<W: World, M: Fn(&str) -> W> Crew<M> {
+impl<W: World, M: Fn(&str) -> W> ClientSetup<M> {
     /// The root login, or `None` if authentication is off. All clients use it except [`User`]s, which have their own.
     pub fn login(&self) -> Option<Login> {
         (self.workload.users > 0).then(Login::root)
@@ -88,9 +88,9 @@ impl<W: World, M: Fn(&str) -> W> Crew<M> {
     pub fn watchers(&self, progress: &Progress, hurry: &StopSign) -> Tasks {
         let mut tasks = Tasks::default();
         let Workload { watchers, slow_watchers, complete_watchers, keys, .. } = self.workload;
-        let habits = std::iter::repeat_n(Habit::Ordinary, watchers)
-            .chain(std::iter::repeat_n(Habit::Slow, slow_watchers))
-            .chain(std::iter::repeat_n(Habit::Complete, complete_watchers));
+        let habits = std::iter::repeat_n(WatcherMode::Ordinary, watchers)
+            .chain(std::iter::repeat_n(WatcherMode::Slow, slow_watchers))
+            .chain(std::iter::repeat_n(WatcherMode::Complete, complete_watchers));
         for (number, habit) in (1..).zip(habits) {
             let machine = (self.machine)(&format!("watcher-{number}"));
             let watcher = Watcher {

@@ -23,12 +23,12 @@ use std::time::{Duration, Instant};
 use reports::{Campaign, Floor, Run, Scenario, Shard, Verdict};
 
 pub use self::base_seed::base_seed;
-use self::ordered_results::Gathered;
+use self::ordered_results::OrderedResults;
 pub use self::pool::for_each as each;
 pub use self::scenario_lookup::{Subject, UnknownScenario, find, scripted};
 pub use self::single_run::{Details, invocation, probe, record, run_and_locate, run_one};
 pub use self::story_quota::StoryQuota;
-use self::tasks::Longest;
+use self::tasks::LongestRun;
 pub use self::tasks::{Batch, Until};
 pub use self::watchdog::Patience;
 use self::watchdog::Watchdog;
@@ -89,9 +89,9 @@ pub fn run(settings: &Settings, listener: &mut impl Listener) -> Campaign {
     let enough = AtomicBool::new(false);
     let failed: Vec<AtomicU64> = settings.batches.iter().map(|_| AtomicU64::new(0)).collect();
     let no_histories = Details { is_folder_full: true, ..settings.details.clone() };
-    let mut gathered = Gathered::new(settings);
+    let mut gathered = OrderedResults::new(settings);
     let watchdog = settings.patience.map(Watchdog::new);
-    let longest = Longest::default();
+    let longest = LongestRun::default();
     pool::for_each(
         settings.jobs,
         tasks::tasks(&settings.batches, settings.shard, &longest).enumerate().take_while(|_| {

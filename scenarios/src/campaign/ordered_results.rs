@@ -8,7 +8,7 @@ use reports::{Run, Scenario, Verdict};
 use super::tasks::{Task, count, end};
 use super::{Listener, Progress, Settings, StoryQuota};
 
-pub(super) struct Gathered {
+pub(super) struct OrderedResults {
     scenarios: Vec<Scenario>,
     /// Runs that finished out of order, by task number. They wait here until all earlier runs have finished.
     early: BTreeMap<usize, (Task, Run)>,
@@ -21,7 +21,7 @@ pub(super) struct Gathered {
     progress: Progress,
 }
 
-impl Gathered {
+impl OrderedResults {
     pub(super) fn new(settings: &Settings) -> Self {
         let scenario = |batch: &super::Batch| Scenario {
             name: batch.subject.name().to_owned(),
@@ -135,7 +135,7 @@ mod tests {
             stop: Default::default(),
             details: Details::default(),
         };
-        let (mut gathered, mut listening) = (Gathered::new(&settings), Listening::default());
+        let (mut gathered, mut listening) = (OrderedResults::new(&settings), Listening::default());
         for seed in [3, 1, 0, 2, 7, 6, 5, 4] {
             let number = usize::try_from(seed).unwrap();
             gathered.add(number, Task { batch: 0, seed }, failed(seed), &mut listening);

@@ -26,9 +26,9 @@ pub struct Until {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Longest(AtomicU64);
+pub(super) struct LongestRun(AtomicU64);
 
-impl Longest {
+impl LongestRun {
     pub(super) fn add(&self, time: Duration) {
         self.0.fetch_max(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
@@ -56,7 +56,7 @@ impl Batch {
     }
 
     /// Whether the seed at offset `place` should run: it is within the minimum, or can finish before the deadline.
-    fn is_due(&self, place: u64, longest: &Longest) -> bool {
+    fn is_due(&self, place: u64, longest: &LongestRun) -> bool {
         let end = self.until.and_then(|until| until.end);
         place < self.least() || end.is_none_or(|end| Instant::now() + longest.get() < end)
     }
@@ -73,7 +73,7 @@ pub(super) struct Task {
 pub(super) fn tasks(
     batches: &[Batch],
     shard: Shard,
-    longest: &Longest,
+    longest: &LongestRun,
 ) -> impl Iterator<Item = Task> {
     batches.iter().enumerate().flat_map(move |(number, batch)| {
         // Seeds are sharded by their offset within the batch, so the assignment does not depend on earlier batches.
@@ -112,7 +112,7 @@ mod tests {
     }
 
     fn due(batches: &[Batch], shard: Shard) -> Vec<Task> {
-        tasks(batches, shard, &Longest::default()).collect()
+        tasks(batches, shard, &LongestRun::default()).collect()
     }
 
     #[test]
@@ -158,7 +158,7 @@ mod tests {
         let hour = Duration::from_secs(3_600);
         let until = Some(Until { end: Some(Instant::now() + hour), at_least: 0 });
         let batches = [Batch { until, ..batch(0..9) }];
-        let longest = Longest::default();
+        let longest = LongestRun::default();
         let mut tasks = tasks(&batches, Shard::WHOLE, &longest);
         assert!(tasks.next().is_some());
         longest.add(2 * hour);

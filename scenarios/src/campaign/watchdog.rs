@@ -39,7 +39,7 @@ pub(super) struct Watchdog {
 
 /// A guard for one run. The watchdog monitors the run until the guard is dropped.
 #[derive(Debug)]
-pub(super) struct Leash {
+pub(super) struct RunGuard {
     shared: Arc<Shared>,
     number: u64,
 }
@@ -58,13 +58,13 @@ impl Watchdog {
         Self { shared }
     }
 
-    pub(super) fn begin(&self, name: String) -> Leash {
+    pub(super) fn begin(&self, name: String) -> RunGuard {
         let mut watched = self.shared.lock();
         watched.count += 1;
         let number = watched.count;
         watched.running.insert(number, (Instant::now(), name));
         self.shared.changed.notify_one();
-        Leash { shared: Arc::clone(&self.shared), number }
+        RunGuard { shared: Arc::clone(&self.shared), number }
     }
 }
 
@@ -75,7 +75,7 @@ impl Drop for Watchdog {
     }
 }
 
-impl Drop for Leash {
+impl Drop for RunGuard {
     fn drop(&mut self) {
         self.shared.lock().running.remove(&self.number);
     }

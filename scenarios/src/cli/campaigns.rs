@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use reports::{Campaign, Origin, ResultsWriter, Run, Scenario, Shard, Verdict};
 
-use super::Trouble;
+use super::CommandError;
 use super::arguments::Common;
 use super::fingerprint::fingerprint;
 use super::screen::{Screen, Times, complain, failures, say, summary};
@@ -31,7 +31,7 @@ pub(super) fn scripted(
     seeds: Option<Range<u64>>,
     stops_at_first: bool,
     names: &[String],
-) -> Result<Verdict, Trouble> {
+) -> Result<Verdict, CommandError> {
     let seeds = seeds.unwrap_or(SEEDS);
     let mut settings = if names.is_empty() {
         settings(common, SCRIPTED, campaign::scripted()?, seeds)
@@ -43,7 +43,7 @@ pub(super) fn scripted(
 }
 
 /// A batch for each name, with `seeds` or with the seed in the name.
-pub(super) fn named(names: &[String], seeds: &Range<u64>) -> Result<Vec<Batch>, Trouble> {
+pub(super) fn named(names: &[String], seeds: &Range<u64>) -> Result<Vec<Batch>, CommandError> {
     let batch = |text: &String| {
         let (name, seeds) = name_and_seeds(text, seeds);
         Ok(Batch::all(find(&name)?, seeds))
@@ -55,7 +55,7 @@ pub(super) fn swarm(
     common: &Common,
     seeds: Range<u64>,
     stops_at_first: bool,
-) -> Result<Verdict, Trouble> {
+) -> Result<Verdict, CommandError> {
     let mut settings = settings(common, "swarm", vec![Subject::Swarm], seeds);
     settings.stops_at_first = stops_at_first;
     report(common, settings, Screen::new())
@@ -65,12 +65,16 @@ pub(super) fn swarm(
 pub(super) const RUNS: &str = "runs";
 
 /// Runs one seed and writes its page, even if the run passes.
-pub(super) fn single(common: &Common, run: &RunName, verbose: u8) -> Result<Verdict, Trouble> {
+pub(super) fn single(common: &Common, run: &RunName, verbose: u8) -> Result<Verdict, CommandError> {
     let mut campaign = run_single(common, run, verbose)?;
     conclude(&common.report_dir.join(RUNS), &mut campaign, Times::Campaign)
 }
 
-pub(super) fn run_single(common: &Common, run: &RunName, verbose: u8) -> Result<Campaign, Trouble> {
+pub(super) fn run_single(
+    common: &Common,
+    run: &RunName,
+    verbose: u8,
+) -> Result<Campaign, CommandError> {
     let (subject, seed) = (find(&run.scenario)?, run.seed);
     let title = format!("{} seed {seed}", subject.name());
     let mut settings = settings(common, &title, vec![subject], seed..seed + 1);
@@ -127,23 +131,25 @@ pub(super) fn report(
     common: &Common,
     mut settings: Settings,
     screen: Screen,
-) -> Result<Verdict, Trouble> {
-    settings.stop = signals::flag()
-        .map_err(|source| Trouble::File { what: "cannot listen for signals".to_owned(), source })?;
+) -> Result<Verdict, CommandError> {
+    settings.stop = signals::flag().map_err(|source| CommandError::File {
+        what: "cannot listen for signals".to_owned(),
+        source,
+    })?;
     let path = common.report_dir.join(match common.shard {
         Shard::WHOLE => "results.jsonl".to_owned(),
         Shard { index, of } => format!("results-{index}-of-{of}.jsonl"),
     });
     let unwritten =
-        |source| Trouble::File { what: format!("cannot write {}", path.display()), source };
+        |source| CommandError::File { what: format!("cannot write {}", path.display()), source };
     let origin = origin(&settings);
     let results = ResultsWriter::create(&path, &origin).map_err(unwritten)?;
     if let Some(aside) = results.set_aside() {
         tell_of(aside);
     }
-    let mut watching = Watching { screen, results, trouble: None };
+    let mut watching = SavingListener { screen, results, trouble: None };
     let mut campaign = campaign::run(&settings, &mut watching);
-    let Watching { screen, mut results, trouble } = watching;
+    let SavingListener { screen, mut results, trouble } = watching;
     drop(screen);
     trouble.map_or(Ok(()), Err).map_err(unwritten)?;
     // Writes the end record only if the campaign is complete. The next campaign renames a results file without that
@@ -181,27 +187,27 @@ pub(super) fn conclude(
     folder: &Path,
     campaign: &mut Campaign,
     times: Times,
-) -> Result<Verdict, Trouble> {
+) -> Result<Verdict, CommandError> {
     keep_few_stories(campaign);
     failures(campaign);
     summary(campaign, times);
     let written = reports::write(folder, campaign).map_err(|source| {
         let what = format!("cannot write the report to {}", folder.display());
-        Trouble::File { what, source }
+        CommandError::File { what, source }
     })?;
     say(&format!("{}: report in {}", campaign.verdict, written.index.display()));
     Ok(campaign.verdict)
 }
 
 /// A listener that saves each result at once and forwards all events to the screen.
-struct Watching {
+struct SavingListener {
     screen: Screen,
     results: ResultsWriter,
     /// Why the results could not be written. `None` if no write failed.
     trouble: Option<std::io::Error>,
 }
 
-impl Listener for Watching {
+impl Listener for SavingListener {
     fn run_done(&mut self, scenario: &str, run: &Run, progress: Progress) {
         if self.trouble.is_none() {
             self.trouble = self.results.run(scenario, run).err();

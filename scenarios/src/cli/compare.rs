@@ -5,7 +5,7 @@ use std::panic::{self, AssertUnwindSafe};
 
 use reports::Verdict;
 
-use super::Trouble;
+use super::CommandError;
 use super::arguments::Common;
 use super::campaigns::{jobs, named};
 use super::screen::say;
@@ -15,7 +15,7 @@ use crate::panics::Slot;
 use crate::run::{Options, Ran, simulate};
 use sim::trace::Digest;
 
-pub(super) fn hash(name: &str, seed: u64) -> Result<Verdict, Trouble> {
+pub(super) fn hash(name: &str, seed: u64) -> Result<Verdict, CommandError> {
     let subject = find(name)?;
     let ran = quietly(&subject, seed, false)?;
     say(&format!("{} seed {seed}: {}", subject.name(), ran.digest));
@@ -28,7 +28,7 @@ pub(super) fn determinism(
     seeds: Range<u64>,
     times: u32,
     names: &[String],
-) -> Result<Verdict, Trouble> {
+) -> Result<Verdict, CommandError> {
     let batches = if names.is_empty() {
         vec![Batch::all(Subject::Swarm, seeds)]
     } else {
@@ -65,9 +65,10 @@ fn digests(
     common: &Common,
     runs: &[(&Subject, u64)],
     times: u32,
-) -> Vec<Result<Vec<Digest>, Trouble>> {
+) -> Vec<Result<Vec<Digest>, CommandError>> {
     let tasks = (0..runs.len()).flat_map(|run| (0..times).map(move |_| run));
-    let mut all: Vec<Result<Vec<Digest>, Trouble>> = runs.iter().map(|_| Ok(Vec::new())).collect();
+    let mut all: Vec<Result<Vec<Digest>, CommandError>> =
+        runs.iter().map(|_| Ok(Vec::new())).collect();
     each(
         jobs(common),
         tasks,
@@ -86,7 +87,7 @@ const AROUND: usize = 6;
 
 /// Prints the first difference between two runs. A difference counts as a violation, so the exit code is 1, as with the
 /// Unix command `diff`.
-pub(super) fn diff(left: &RunName, right: &RunName) -> Result<Verdict, Trouble> {
+pub(super) fn diff(left: &RunName, right: &RunName) -> Result<Verdict, CommandError> {
     let record = |run: &RunName| quietly(&find(&run.scenario)?, run.seed, true);
     let (one, other) = (record(left)?.recording, record(right)?.recording);
     let Some(difference) = one.first_difference(&other) else {
@@ -110,7 +111,7 @@ pub(super) fn diff(left: &RunName, right: &RunName) -> Result<Verdict, Trouble> 
 
 /// Repeats a run whose hashes differed, and describes the first event that differs. Only these repetitions keep their
 /// events, because a run may have millions of them.
-fn place(subject: &Subject, seed: u64, times: u32) -> Result<String, Trouble> {
+fn place(subject: &Subject, seed: u64, times: u32) -> Result<String, CommandError> {
     let first = quietly(subject, seed, true)?.recording;
     for _ in 1..times {
         let other = quietly(subject, seed, true)?.recording;
@@ -121,12 +122,12 @@ fn place(subject: &Subject, seed: u64, times: u32) -> Result<String, Trouble> {
     Ok(format!("and {times} further runs that were recorded did not differ"))
 }
 
-fn quietly(subject: &Subject, seed: u64, is_recorded: bool) -> Result<Ran, Trouble> {
+fn quietly(subject: &Subject, seed: u64, is_recorded: bool) -> Result<Ran, CommandError> {
     let slot = Slot::default();
     slot.enter();
     let options = Options { is_recorded, panics: Some(slot.clone()), ..Options::default() };
     let plan = subject.plan(seed);
     let attempt = panic::catch_unwind(AssertUnwindSafe(|| simulate(&plan, seed, &options)));
     Slot::leave();
-    attempt.map_err(|_| Trouble::Panic(slot.first().unwrap_or_default()))
+    attempt.map_err(|_| CommandError::Panic(slot.first().unwrap_or_default()))
 }

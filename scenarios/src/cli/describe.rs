@@ -2,20 +2,20 @@
 
 use reports::Verdict;
 
-use super::Trouble;
+use super::CommandError;
 use super::screen::say;
 use super::values::RunName;
 use crate::campaign::{Subject, find, scripted};
 use crate::script::with_seed;
 
-pub(super) fn list() -> Result<Verdict, Trouble> {
+pub(super) fn list() -> Result<Verdict, CommandError> {
     for subject in scripted()?.into_iter().chain([Subject::Swarm]) {
         say(&format!("{:<24} {}", subject.name(), subject.about()));
     }
     Ok(Verdict::Pass)
 }
 
-pub(super) fn show(RunName { scenario, seed }: &RunName) -> Result<Verdict, Trouble> {
+pub(super) fn show(RunName { scenario, seed }: &RunName) -> Result<Verdict, CommandError> {
     say(with_seed(&find(scenario)?.plan(*seed), *seed).trim_end());
     Ok(Verdict::Pass)
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use reports::{Verdict, grouped};
 use sim::cluster::Content;
 
-use super::Trouble;
+use super::CommandError;
 use super::member_state;
 use super::screen::say;
 use super::values::RunName;
@@ -18,16 +18,16 @@ pub(super) fn inspect(
     name: &RunName,
     at: Duration,
     member: Option<usize>,
-) -> Result<Verdict, Trouble> {
+) -> Result<Verdict, CommandError> {
     let plan = find(&name.scenario)?.plan(name.seed);
     let slot = Slot::default();
     slot.enter();
     let attempt =
         panic::catch_unwind(AssertUnwindSafe(|| run::inspect(&plan, name.seed, at, member, &slot)));
     Slot::leave();
-    let found = attempt.map_err(|_| Trouble::Panic(slot.first().unwrap_or_default()))?;
+    let found = attempt.map_err(|_| CommandError::Panic(slot.first().unwrap_or_default()))?;
     if found.members.is_empty() {
-        return Err(Trouble::NoMember(member.unwrap_or_default()));
+        return Err(CommandError::NoMember(member.unwrap_or_default()));
     }
     print(name, at, &found);
     Ok(Verdict::Pass)

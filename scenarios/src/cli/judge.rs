@@ -7,7 +7,7 @@ use jepsen_like::checker::{self, Options, Verdict as Opinion, Violation};
 use jepsen_like::history::{History, ReadError, read_file};
 use reports::{Verdict, grouped, seconds};
 
-use super::Trouble;
+use super::CommandError;
 use super::screen::{complain, say};
 use super::values::RunName;
 use crate::campaign::find;
@@ -22,7 +22,7 @@ pub(super) fn judge(
     path: &Path,
     of: Option<&RunName>,
     is_beginning: bool,
-) -> Result<Verdict, Trouble> {
+) -> Result<Verdict, CommandError> {
     let history = read_file(path).map_err(|error| unread(path, error))?;
     let options = options(path, of)?;
     let slot = Slot::default();
@@ -31,7 +31,7 @@ pub(super) fn judge(
         if is_beginning { of_beginning(&history, &options) } else { of_all(&history, &options) }
     }));
     Slot::leave();
-    let opinions = attempt.map_err(|_| Trouble::Panic(slot.first().unwrap_or_default()))?;
+    let opinions = attempt.map_err(|_| CommandError::Panic(slot.first().unwrap_or_default()))?;
     Ok(tell(path, &history, &opinions))
 }
 
@@ -47,9 +47,9 @@ fn of_beginning(history: &History, options: &Options) -> Opinions {
     vec![("beginning", found.map_or(Opinion::Pass, Opinion::Violation))]
 }
 
-fn unread(path: &Path, error: ReadError) -> Trouble {
+fn unread(path: &Path, error: ReadError) -> CommandError {
     match error {
-        ReadError::Io(source) => Trouble::Unreadable { path: path.to_owned(), source },
+        ReadError::Io(source) => CommandError::Unreadable { path: path.to_owned(), source },
         ReadError::Malformed { line, reason } => {
             let text = reason.to_string();
             // Strips the position from the parser's message. Each line is parsed alone, so the parser always reports
@@ -57,13 +57,13 @@ fn unread(path: &Path, error: ReadError) -> Trouble {
             let place = format!(" at line {} column {}", reason.line(), reason.column());
             let column = reason.column();
             let reason = text.strip_suffix(&place).unwrap_or(&text).to_owned();
-            Trouble::History { path: path.to_owned(), line, column, reason }
+            CommandError::History { path: path.to_owned(), line, column, reason }
         }
     }
 }
 
 /// The options for the checkers, such as the clock errors of the run.
-fn options(path: &Path, of: Option<&RunName>) -> Result<Options, Trouble> {
+fn options(path: &Path, of: Option<&RunName>) -> Result<Options, CommandError> {
     let named = match of {
         Some(run) => Some((find(&run.scenario)?, run.seed)),
         None => by_file_name(path).and_then(|run| Some((find(&run.scenario).ok()?, run.seed))),

@@ -4,14 +4,14 @@ use std::path::PathBuf;
 
 use reports::{Floor, Results, Verdict};
 
-use super::Trouble;
+use super::CommandError;
 use super::arguments::Common;
 use super::campaigns::conclude;
 use super::screen::{Times, complain};
 use crate::campaign::{self, Subject, find};
 
 /// Merges the results of several processes into one campaign, and writes its report.
-pub(super) fn merge(common: &Common, files: &[PathBuf]) -> Result<Verdict, Trouble> {
+pub(super) fn merge(common: &Common, files: &[PathBuf]) -> Result<Verdict, CommandError> {
     let mut all = Vec::new();
     for path in files {
         let results = Results::read(path)?;

@@ -32,7 +32,7 @@ use crate::campaign;
 use crate::mutants::{MutantError, Scoreboard, Trial};
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Trouble {
+pub(crate) enum CommandError {
     #[error(transparent)]
     Scenario(#[from] campaign::UnknownScenario),
     #[error("{what}: {source}")]
@@ -67,7 +67,7 @@ pub(crate) enum Trouble {
 /// The exit code for wrong arguments, scripts and histories. Verdicts have the lower codes.
 const INVALID_INPUT: u8 = 4;
 
-impl Trouble {
+impl CommandError {
     fn exit_code(&self) -> u8 {
         match self {
             Self::Scenario(_)
@@ -114,7 +114,7 @@ fn usage(error: &clap::Error) -> ExitCode {
     ExitCode::from(INVALID_INPUT)
 }
 
-fn perform(arguments: Arguments) -> Result<Verdict, Trouble> {
+fn perform(arguments: Arguments) -> Result<Verdict, CommandError> {
     let Arguments { command, common } = arguments;
     match command {
         // Without a command, `cargo sim` runs for a minute. With `--shard`, it runs a fixed set of seeds instead,
@@ -124,7 +124,9 @@ fn perform(arguments: Arguments) -> Result<Verdict, Trouble> {
         Some(Command::List) => describe::list(),
         Some(Command::Show { run }) => describe::show(&run.into()),
         Some(Command::Run { run, verbose }) => campaigns::single(&common, &run.into(), verbose),
-        Some(Command::Shrink { .. }) if common.shard != Shard::WHOLE => Err(Trouble::ShardOfShrink),
+        Some(Command::Shrink { .. }) if common.shard != Shard::WHOLE => {
+            Err(CommandError::ShardOfShrink)
+        }
         Some(Command::Shrink { run, budget }) => shrink::shrink(&common, &run.into(), budget.0),
         Some(Command::Scripted { seeds, stop_at_first, names }) => {
             campaigns::scripted(&common, seeds.map(Into::into), stop_at_first, &names)

@@ -2,7 +2,7 @@
 
 use reports::{Verdict, seconds};
 
-use super::Trouble;
+use super::CommandError;
 use super::campaigns::commit;
 use super::screen::{complain, say};
 use crate::campaign::base_seed;
@@ -12,7 +12,7 @@ use crate::mutants::{
 
 /// Checks that the patches with these names apply, compile, and name an existing scenario. Without names, checks all
 /// patches.
-pub(super) fn check(names: &[String]) -> Result<Verdict, Trouble> {
+pub(super) fn check(names: &[String]) -> Result<Verdict, CommandError> {
     let workshop = Workshop::open()?;
     let chosen = workshop.mutants(names)?;
     let mut fitting = Vec::new();
@@ -39,7 +39,7 @@ pub(super) fn mutants(
     names: &[String],
     trial: &Trial,
     board: Scoreboard,
-) -> Result<Verdict, Trouble> {
+) -> Result<Verdict, CommandError> {
     let workshop = Workshop::open()?;
     let chosen = workshop.mutants(names)?;
     try_out(&workshop, &chosen, trial, board)
@@ -52,7 +52,7 @@ pub(super) fn rotate(
     base: Option<String>,
     trial: &Trial,
     board: Scoreboard,
-) -> Result<Verdict, Trouble> {
+) -> Result<Verdict, CommandError> {
     let applied = check(&[])?;
     if applied != Verdict::Pass {
         return Ok(applied);
@@ -74,7 +74,7 @@ fn try_out(
     chosen: &[Mutant],
     trial: &Trial,
     mut board: Scoreboard,
-) -> Result<Verdict, Trouble> {
+) -> Result<Verdict, CommandError> {
     let commit = commit();
     let mut passed = Passed::default();
     let mut killed = 0;

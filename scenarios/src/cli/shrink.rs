@@ -10,7 +10,7 @@ use super::arguments::Common;
 use super::campaigns::RUNS;
 use super::screen::{Times, complain, say};
 use super::values::RunName;
-use super::{Trouble, campaigns, shrink_pages, signals};
+use super::{CommandError, campaigns, shrink_pages, signals};
 use crate::campaign::{Details, find, probe, run_and_locate};
 use crate::plan::Plan;
 use crate::script::with_seed;
@@ -18,16 +18,22 @@ use crate::shrink::{Case, Search};
 
 /// Searches for the smallest plan that fails in the same way as `run`. Saves that plan as a script, and runs the script
 /// to write its report page. The pages of both runs link to the script.
-pub(super) fn shrink(common: &Common, run: &RunName, budget: Duration) -> Result<Verdict, Trouble> {
+pub(super) fn shrink(
+    common: &Common,
+    run: &RunName,
+    budget: Duration,
+) -> Result<Verdict, CommandError> {
     let start = Instant::now();
     let subject = find(&run.scenario)?;
     let folder = common.report_dir.join(RUNS);
     let details = Details { histories: Some(folder.clone()), ..Details::default() };
     let (failed, failure) = run_and_locate(&subject, run.seed, &details);
-    let wanted = symptom(&failed).ok_or(Trouble::NothingToShrink(failed.verdict))?;
+    let wanted = symptom(&failed).ok_or(CommandError::NothingToShrink(failed.verdict))?;
     let original = Case { plan: subject.plan(run.seed), seed: run.seed, failure };
-    let stop = signals::flag()
-        .map_err(|source| Trouble::File { what: "cannot listen for signals".to_owned(), source })?;
+    let stop = signals::flag().map_err(|source| CommandError::File {
+        what: "cannot listen for signals".to_owned(),
+        source,
+    })?;
     let is_past = |limit: Duration| start.elapsed() >= limit || stop.load(Ordering::Relaxed);
     let search = Search {
         jobs: campaigns::jobs(common),
@@ -67,7 +73,7 @@ pub(super) fn shrink(common: &Common, run: &RunName, budget: Duration) -> Result
     };
     let path = common.report_dir.join(&shrunk.script);
     fs::create_dir_all(&common.report_dir).and_then(|()| fs::write(&path, &script)).map_err(
-        |source| Trouble::File { what: format!("cannot write {}", path.display()), source },
+        |source| CommandError::File { what: format!("cannot write {}", path.display()), source },
     )?;
     let saved = RunName { scenario: path.display().to_string(), seed };
     shrink_pages::update_campaign(&common.report_dir, &failed, &shrunk)?;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use reports::{Campaign, Run, Shrunk};
 
-use super::Trouble;
+use super::CommandError;
 
 /// Adds `shrunk` to a campaign whose pages are in the subfolder for single runs.
 pub(super) fn attach(campaign: &mut Campaign, shrunk: &Shrunk) {
@@ -19,7 +19,7 @@ pub(super) fn update_campaign(
     folder: &Path,
     original: &Run,
     shrunk: &Shrunk,
-) -> Result<(), Trouble> {
+) -> Result<(), CommandError> {
     let saved = fs::read(folder.join("campaign.json")).unwrap_or_default();
     let Ok(mut campaign) = serde_json::from_slice::<Campaign>(&saved) else { return Ok(()) };
     let same = runs(&mut campaign)
@@ -33,7 +33,7 @@ fn runs(campaign: &mut Campaign) -> impl Iterator<Item = &mut Run> {
     campaign.scenarios.iter_mut().flat_map(|scenario| &mut scenario.runs)
 }
 
-fn write(folder: &Path, campaign: &Campaign) -> Result<(), Trouble> {
+fn write(folder: &Path, campaign: &Campaign) -> Result<(), CommandError> {
     let what = format!("cannot write the report to {}", folder.display());
-    reports::write(folder, campaign).map(drop).map_err(|source| Trouble::File { what, source })
+    reports::write(folder, campaign).map(drop).map_err(|source| CommandError::File { what, source })
 }

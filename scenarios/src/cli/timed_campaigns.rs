@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use reports::Verdict;
 
-use super::Trouble;
+use super::CommandError;
 use super::arguments::{Check, Common};
 use super::campaigns::{batches, commit, named, report};
 use super::screen::{Screen, say};
@@ -17,7 +17,7 @@ const ENDLESS: u64 = 1 << 40;
 const QUICK: Duration = Duration::from_secs(55);
 
 /// Runs each scripted scenario with one seed, then random scenarios, for a minute in total.
-pub(super) fn quick(common: &Common) -> Result<Verdict, Trouble> {
+pub(super) fn quick(common: &Common) -> Result<Verdict, CommandError> {
     let until = Until { end: Some(Instant::now() + QUICK), at_least: 0 };
     let once = |subject| Batch { subject, seeds: 0..1, until: Some(until) };
     let mut all: Vec<Batch> = campaign::scripted()?.into_iter().map(once).collect();
@@ -36,7 +36,7 @@ pub(super) fn quick(common: &Common) -> Result<Verdict, Trouble> {
 
 /// Runs each script with one seed, using up to three quarters of the time budget. Runs random scenarios for the
 /// remaining time.
-pub(super) fn check(common: &Common, check: &Check) -> Result<Verdict, Trouble> {
+pub(super) fn check(common: &Common, check: &Check) -> Result<Verdict, CommandError> {
     let (start, budget) = (Instant::now(), check.budget.0);
     let first = first_seed(check.base_seed.as_deref());
     let mut all = named(&check.scripts, &(first..first + 1))?;
@@ -61,7 +61,7 @@ pub(super) fn soak(
     common: &Common,
     time: Option<Duration>,
     base: Option<&str>,
-) -> Result<Verdict, Trouble> {
+) -> Result<Verdict, CommandError> {
     let end = time.map(|time| Instant::now() + time);
     let batch = swarm(first_seed(base), Until { end, at_least: 0 });
     report(common, batches(common, "soak", vec![batch]), Screen::telling())

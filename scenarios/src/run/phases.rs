@@ -7,29 +7,31 @@ use std::time::Duration;
 use detcd_node::observer::Observation;
 use futures_util::future::{self, Either};
 use jepsen_like::checker::Violation;
-use jepsen_like::history::{AlarmKind, Event, History, LeaseChange, UpkeepLine, UpkeepRecord};
+use jepsen_like::history::{
+    AlarmKind, Event, History, LeaseChange, MaintenanceLine, MaintenanceRecord,
+};
 use openraft_rt::AsyncRuntime;
 use reports::{Counts, Finding};
 use sim::network::NetworkOptions;
 use sim::trace::{Digest, Origin, Recording};
 use sim::{SimRuntime, Trace, World};
 
-use super::allowed_stops::is_full_disk;
-use super::discovery;
-use super::fault_log::FaultRecord;
-use super::fault_sites::{self, Calls};
-use super::findings::{Findings, seconds};
-use super::healing;
-use super::judge;
-use super::liveness::Liveness;
-use super::maintenance::Desk;
-use super::member_events;
-use super::members::Members;
-use super::membership_changes::Changes;
-use super::misdirected_writes;
-use super::monitor::Monitor;
-use super::panic_verdict;
-use super::quorum_recovery;
+use super::checks::allowed_stops::is_full_disk;
+use super::checks::findings::{Findings, seconds};
+use super::checks::judge;
+use super::checks::liveness::Liveness;
+use super::checks::monitor::Monitor;
+use super::checks::panic_verdict;
+use super::checks::quorum_recovery;
+use super::cluster::member_events;
+use super::cluster::members::Members;
+use super::faults::discovery;
+use super::faults::fault_log::FaultRecord;
+use super::faults::fault_sites::{self, Calls};
+use super::faults::healing;
+use super::faults::misdirected_writes;
+use super::operator::maintenance::MaintenanceClient;
+use super::operator::membership_changes::Changes;
 use super::rare_states::{self, Reached};
 use super::script_time::{self, moment};
 use super::selection::Selector;
@@ -40,8 +42,8 @@ use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
 use crate::plan::Plan;
 use crate::step::{Action, StepKind};
 use crate::workload::{
-    Crew, Machine, Operator, Progress, Recorder, Session, StopSign, Tasks, Version, restore_saved,
-    set_up,
+    ClientSetup, Machine, Operator, Progress, Recorder, Session, StopSign, Tasks, Version,
+    restore_saved, set_up,
 };
 use sim::cluster::{Cluster, Record, Status};
 
@@ -152,8 +154,8 @@ impl Run {
         if plan.cluster.auto_disarm {
             // With auto-disarm, members may clear the alarm at any time. To make the alarm checker accept this, the
             // history begins with an unanswered disarm request.
-            let record = UpkeepRecord::Disarmed { kind: AlarmKind::NoSpace, done: false };
-            recorder.upkeep(UpkeepLine { time: 0, called: 0, member: 1, record });
+            let record = MaintenanceRecord::Disarmed { kind: AlarmKind::NoSpace, done: false };
+            recorder.upkeep(MaintenanceLine { time: 0, called: 0, member: 1, record });
         }
         let findings = Findings::new(world.clone());
         let changes = Changes::new(world.clone(), members.clone(), findings.clone());
@@ -277,8 +279,8 @@ impl Run {
         Machine::new(self.members.client(name), &self.world)
     }
 
-    fn crew(&self) -> Crew<impl Fn(&str) -> Machine> {
-        Crew {
+    fn crew(&self) -> ClientSetup<impl Fn(&str) -> Machine> {
+        ClientSetup {
             machine: |name: &str| self.machine(name),
             recorder: self.recorder.clone(),
             members: self.members.endpoints.clone(),
@@ -326,7 +328,7 @@ impl Run {
         let needed = actions().map(|action| action.sessions(members)).sum();
         let session = |_| crew.session(&machine);
         let has_upkeep = self.plan.steps.iter().any(|step| step.action.is_upkeep());
-        let desk = has_upkeep.then(|| Desk {
+        let maintenance_client = has_upkeep.then(|| MaintenanceClient {
             machine: self.machine("caretaker"),
             recorder: self.recorder.clone(),
             login: crew.login(),
@@ -339,7 +341,7 @@ impl Run {
             sessions: (0..needed).map(session).collect(),
             keys: self.plan.workload.keys,
             findings: self.findings.clone(),
-            desk,
+            maintenance_client,
             over: StopSign::default(),
         }
     }

@@ -11,7 +11,7 @@ use detcd_node::observer::Observation;
 use jepsen_like::history::{Event, LeaseChange, MemberId, RefusalKind, WatchId, WatchRecord};
 use sim::cluster::Record;
 
-use super::fault_log::{FaultRecord, Place};
+use super::faults::fault_log::{FaultRecord, Place};
 
 /// How often each rare state was reached, and how often each disk call had a fault. The keys are descriptions.
 pub type Reached = BTreeMap<String, u64>;
@@ -70,7 +70,7 @@ const AFTER_ELECTION: Duration = Duration::from_secs(2);
 
 /// Counts the rare states that a run reached.
 pub(super) fn look(records: &[Record], faults: &[FaultRecord], events: &[Event]) -> Reached {
-    let mut looking = Looking { downs: downs(faults), ..Looking::default() };
+    let mut looking = RareStateScan { downs: downs(faults), ..RareStateScan::default() };
     for record in records {
         looking.told(record);
     }
@@ -115,7 +115,7 @@ fn downs(faults: &[FaultRecord]) -> Vec<Down> {
 }
 
 #[derive(Debug, Default)]
-struct Looking {
+struct RareStateScan {
     reached: Reached,
     downs: Vec<Down>,
     terms: BTreeMap<u64, Term>,
@@ -132,7 +132,7 @@ struct Looking {
     places: BTreeMap<WatchId, MemberId>,
 }
 
-impl Looking {
+impl RareStateScan {
     fn add(&mut self, probe: &'static str, times: u64) {
         if times > 0 {
             *self.reached.entry(probe.to_owned()).or_default() += times;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use sim::World;
 use sim::trace::Origin;
 
-use super::findings::seconds;
-use super::judge::micros;
+use super::checks::findings::seconds;
+use super::checks::judge::micros;
 use super::phases::Ran;
 
 /// Formats a true time for the message of a finding.

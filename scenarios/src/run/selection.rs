@@ -6,8 +6,8 @@ use std::time::Duration;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
-use super::links::Link;
-use super::members::Members;
+use super::cluster::links::Link;
+use super::cluster::members::Members;
 use super::shared::Shared;
 use crate::dice::Dice;
 use crate::step::{LinkEnd, Pool, Who};

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A value behind a mutex. Clones share the value.
 #[derive(Debug, Default)]
-pub(super) struct Shared<T>(Arc<Mutex<T>>);
+pub(crate) struct Shared<T>(Arc<Mutex<T>>);
 
 impl<T> Shared<T> {
     /// Locks the value. Locking it again before the guard is dropped deadlocks, because a run has only one thread.

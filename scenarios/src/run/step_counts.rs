@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::fault_log::{FaultLog, Slot};
+use super::faults::fault_log::{FaultLog, Slot};
 use super::shared::Shared;
 use crate::step::{Action, StepKind, Who};
 
@@ -13,7 +13,7 @@ pub type Spared = BTreeMap<StepKind, BTreeMap<String, u64>>;
 
 /// Counts executed (`struck`) and skipped (`spared`) steps. Clones share the counts.
 #[derive(Debug, Clone)]
-pub(super) struct StepCounts {
+pub(crate) struct StepCounts {
     log: FaultLog,
     counts: Shared<Counts>,
 }

@@ -6,12 +6,12 @@ use jepsen_like::history::{CompactRequest, Request};
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
 
-use super::findings::Findings;
-use super::healing;
-use super::healthy_cluster::{self, may_depose, settling_time};
-use super::maintenance::Desk;
-use super::members::Members;
-use super::membership_changes::Changes;
+use super::checks::findings::Findings;
+use super::checks::healthy_cluster::{self, may_depose, settling_time};
+use super::cluster::members::Members;
+use super::faults::healing;
+use super::operator::maintenance::MaintenanceClient;
+use super::operator::membership_changes::Changes;
 use super::schedule::{Moment, moments};
 use super::selection::Selector;
 use super::step_counts::no_match;
@@ -30,7 +30,7 @@ pub struct Steps {
     pub(super) keys: usize,
     pub(super) findings: Findings,
     /// The machine that sends maintenance requests, if the plan has any.
-    pub(super) desk: Option<Desk>,
+    pub(super) maintenance_client: Option<MaintenanceClient>,
     /// The stop signal for repeating faults, such as flapping links. Once it is set, they no longer change any link.
     pub(super) over: StopSign,
 }

@@ -6,7 +6,7 @@ use std::fmt::{self, Display, Formatter};
 
 use super::link_fault::LinkFaultKind;
 use super::machine_fault::MachineFaultKind;
-use super::maintenance::Upkeep;
+use super::maintenance::Maintenance;
 use super::membership_change::MembershipChangeKind;
 use super::named::named;
 
@@ -17,7 +17,7 @@ pub enum StepKind {
     Machine(MachineFaultKind),
     Link(LinkFaultKind),
     Membership(MembershipChangeKind),
-    Upkeep(Upkeep),
+    Upkeep(Maintenance),
     Other(OtherKind),
 }
 
@@ -70,7 +70,7 @@ impl StepKind {
         (MachineFaultKind::ALL.iter().copied().map(Self::Machine))
             .chain(LinkFaultKind::ALL.iter().copied().map(Self::Link))
             .chain(MembershipChangeKind::ALL.iter().copied().map(Self::Membership))
-            .chain(Upkeep::ALL.iter().copied().map(Self::Upkeep))
+            .chain(Maintenance::ALL.iter().copied().map(Self::Upkeep))
             .chain(OtherKind::ALL.iter().copied().map(Self::Other))
     }
 
@@ -124,8 +124,8 @@ impl From<MembershipChangeKind> for StepKind {
     }
 }
 
-impl From<Upkeep> for StepKind {
-    fn from(kind: Upkeep) -> Self {
+impl From<Maintenance> for StepKind {
+    fn from(kind: Maintenance) -> Self {
         Self::Upkeep(kind)
     }
 }
@@ -150,7 +150,7 @@ mod tests {
             .map(StepKind::Machine)
             .chain(LinkFaultKind::ALL.iter().copied().map(StepKind::Link))
             .chain(MembershipChangeKind::ALL.iter().copied().map(StepKind::Membership))
-            .chain(Upkeep::ALL.iter().copied().map(StepKind::Upkeep))
+            .chain(Maintenance::ALL.iter().copied().map(StepKind::Upkeep))
             .chain(OtherKind::ALL.iter().copied().map(StepKind::Other))
             .collect();
         assert!(all.iter().all(|kind| StepKind::of(kind.name()) == Some(*kind)), "{all:?}");

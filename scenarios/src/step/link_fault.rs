@@ -1,6 +1,6 @@
 //! Defines the faults of links between members, and between members and clients.
 //!
-//! `run/link_faults.rs` contains their effects.
+//! `run/faults/link_faults.rs` contains their effects.
 
 use std::fmt::{self, Display, Formatter};
 use std::ops::RangeInclusive;

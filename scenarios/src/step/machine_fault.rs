@@ -1,6 +1,6 @@
 //! Defines the faults of machines: of their processes, disks and clocks.
 //!
-//! `run/machine_faults.rs` contains their effects.
+//! `run/faults/machine_faults.rs` contains their effects.
 
 use std::fmt::{self, Formatter};
 use std::time::Duration;

@@ -3,7 +3,7 @@
 use super::named::named;
 
 named! {
-    pub enum Upkeep {
+    pub enum Maintenance {
         Defragment = "defragment",
         /// Downloads a snapshot, which is restored at the end of the run.
         SaveSnapshot = "save-snapshot",

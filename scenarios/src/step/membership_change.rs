@@ -1,6 +1,6 @@
 //! Defines the membership changes that a plan can contain.
 //!
-//! `run/membership_steps.rs` queues them for the simulated operator.
+//! `run/operator/membership_steps.rs` queues them for the simulated operator.
 
 use std::fmt::{self, Display, Formatter};
 

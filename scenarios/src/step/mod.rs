@@ -19,7 +19,7 @@ use std::time::Duration;
 pub use self::kind::{Harm, OtherKind, StepKind};
 pub use self::link_fault::{Degradation, LinkFault, LinkFaultKind};
 pub use self::machine_fault::{Damage, MachineFault, MachineFaultKind};
-pub use self::maintenance::Upkeep;
+pub use self::maintenance::{Maintenance, Maintenance as Upkeep};
 pub use self::membership_change::{MembershipChange, MembershipChangeKind};
 pub use self::reload::Reload;
 pub use self::selection::{Amount, LinkEnd, Pool, Split, Who};
@@ -47,7 +47,7 @@ pub enum Action {
     /// Changes the membership after all earlier changes are complete.
     Membership(MembershipChange),
     /// Sends a maintenance request to the selected members.
-    Upkeep(Who, Upkeep),
+    Upkeep(Who, Maintenance),
     /// Restarts the selected members that are down.
     Restart(Who),
     /// Changes settings of the selected members while they run.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::dice::Dice;
 use crate::disk_calls::{IN_THE_MAKING, places};
-use crate::step::{Action, MachineFault, Step, Upkeep, Who};
+use crate::step::{Action, MachineFault, Maintenance, Step, Who};
 
 /// The name that steps use for the affected member.
 const NAME: &str = "caller";
@@ -43,7 +43,7 @@ fn strike(dice: &mut Dice, at: Duration) -> impl Iterator<Item = Step> + use<> {
         vec![(at, Action::Remember(who, NAME.to_owned())), (at, Action::Machine(hit(), fault))];
     if files == IN_THE_MAKING && dice.percent(70) {
         let then = at + dice.millis(1..=300);
-        steps.push((then, Action::Upkeep(hit(), Upkeep::Defragment)));
+        steps.push((then, Action::Upkeep(hit(), Maintenance::Defragment)));
     }
     if dice.percent(60) {
         // Half of the possible calls happen only when a member starts, so the member is restarted.

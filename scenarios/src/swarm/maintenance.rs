@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use crate::dice::Dice;
-use crate::step::{Action, Step, Upkeep, Who};
+use crate::step::{Action, Maintenance, Step, Who};
 
 /// Draws the maintenance requests, from their own random stream. One run in three has such requests.
 pub(super) fn draw(mut dice: Dice, members: usize, duration: Duration) -> Vec<Step> {
     if dice.below(3) != 0 {
         return Vec::new();
     }
-    let kinds = [Upkeep::Defragment, Upkeep::SaveSnapshot, Upkeep::Hash];
+    let kinds = [Maintenance::Defragment, Maintenance::SaveSnapshot, Maintenance::Hash];
     let pause = dice.between(300..=2_500);
     let mut now = dice.millis(1_000..=2_000);
     let mut steps = Vec::new();

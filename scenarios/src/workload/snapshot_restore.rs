@@ -8,7 +8,7 @@ use detcd_node::etcd_format::SnapshotContent;
 use detcd_node::restore;
 use detcd_node::runtime::Disk;
 use detcd_node::storage::{Identity, Options, Storage};
-use jepsen_like::history::{KeyValue, UpkeepLine, UpkeepRecord};
+use jepsen_like::history::{KeyValue, MaintenanceLine, MaintenanceRecord};
 use jepsen_like::workload::SavedSnapshot;
 use openraft_rt::{AsyncRuntime, Watch};
 use sha2::{Digest, Sha256};
@@ -23,12 +23,12 @@ const HASH_BYTES: usize = 32;
 /// # Panics
 ///
 /// If the file is damaged or not a snapshot. The stream was read to its end, so the file must be complete.
-pub async fn restore_saved(world: &World, saved: &SavedSnapshot) -> UpkeepLine {
+pub async fn restore_saved(world: &World, saved: &SavedSnapshot) -> MaintenanceLine {
     let SavedSnapshot { called, time, member, file } = saved;
     let name = format!("snapshot of {member} at {called}");
     let (revision, kvs) = restore(world, &name, file).await;
-    let record = UpkeepRecord::Snapshot { revision, kvs };
-    UpkeepLine { time: *time, called: *called, member: *member, record }
+    let record = MaintenanceRecord::Snapshot { revision, kvs };
+    MaintenanceLine { time: *time, called: *called, member: *member, record }
 }
 
 /// Restores a snapshot file, and returns its revision and its current keys in order.

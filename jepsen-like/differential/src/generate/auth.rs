@@ -18,7 +18,7 @@ pub(super) fn program(draw: &mut Draw, length: usize) -> Vec<Request> {
     // Avoid ranges that end before they start, because etcd's permission check for them depends on the shape of an
     // internal tree.
     draw.forward = true;
-    // Generates no nested transactions, because etcd checks their permissions only since 3.6.11 (contract G84).
+    // Generates no nested transactions, because etcd checks their permissions only since 3.6.11.
     draw.depth_max = 0;
     let leases = [1, 2, 3].map(|id| Request::LeaseGrant(LeaseGrantRequest { ttl: 1000, id }));
     let setup = setup(draw).into_iter().map(Request::Auth);

@@ -41,7 +41,7 @@ pub(super) fn range_end(draw: &mut Draw, key: &Bytes) -> Bytes {
     }
 }
 
-/// The first key after all keys with this prefix (contract G9).
+/// The first key after all keys with this prefix.
 fn prefix_end(prefix: &[u8]) -> Bytes {
     let mut end = prefix.to_vec();
     while let Some(last) = end.pop() {

@@ -7,7 +7,7 @@ use crate::symbol::Symbol;
 
 /// Generates a range request with a valid sort order and target. Invalid values cannot be compared: older etcd versions
 /// accept any order, and an unknown target crashes etcd 3.5.1. detcd's own tests check that it refuses them like newer
-/// versions (contract G7).
+/// versions.
 pub(super) fn range(draw: &mut Draw) -> RangeRequest {
     let (key, range_end) = keys(draw);
     let mut request = RangeRequest { key, range_end, ..Default::default() };

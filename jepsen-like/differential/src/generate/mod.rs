@@ -44,8 +44,7 @@ pub fn program(seed: u64, number: u64, area: Area) -> Vec<Request> {
         return requests;
     }
     if area == Area::Maintenance {
-        // Generates no nested transactions, because etcd refuses their puts under a NOSPACE alarm only since 3.6.14
-        // (contract G72).
+        // Generates no nested transactions, because etcd refuses their puts under a NOSPACE alarm only since 3.6.14.
         draw.depth_max = 0;
     }
     if area == Area::Auth {

@@ -1,5 +1,5 @@
 //! A granted or renewed lease lives at least for the promised time, measured by the fastest clock of the run (etcd's
-//! lease API: the TTL is a minimum; contracts G56, G60). The checker measures the TTL from the client's call, because
+//! lease API: the TTL is a minimum). The checker measures the TTL from the client's call, because
 //! the store cannot have started its timer earlier. A new leader must keep the promises of the former one.
 
 use super::life::Lives;

@@ -1,5 +1,5 @@
 //! When a lease ends, all its keys are deleted at one revision, and no key is ever attached to a missing lease (etcd's
-//! lease API; contracts G22, G55).
+//! lease API).
 //!
 //! The replay in `strict_serializability` checks that the end of a lease deletes no other keys.
 

@@ -1,5 +1,5 @@
 //! A lease that is not renewed expires soon after its TTL, once faults have ended and the cluster has a leader (etcd's
-//! lease API; contracts G60, G61). A new leader may reset every lease to its full TTL, plus an extension.
+//! lease API). A new leader may reset every lease to its full TTL, plus an extension.
 //!
 //! The checker ignores the time before all faults have ended, because faults can delay an expiry
 //! without limit.

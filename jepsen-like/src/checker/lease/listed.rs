@@ -1,4 +1,4 @@
-//! Every lease in a member's list was granted and appears once (etcd's lease API; contract G58). A member lists the
+//! Every lease in a member's list was granted and appears once (etcd's lease API). A member lists the
 //! leases of its own state, which may lag behind. So the list may lack new leases and still contain ended ones.
 
 use std::collections::BTreeSet;

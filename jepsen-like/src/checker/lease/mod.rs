@@ -1,4 +1,4 @@
-//! Checks leases against real time, not against the members' clocks (etcd's lease API; contracts G54 to G61).
+//! Checks leases against real time, not against the members' clocks (etcd's lease API).
 //!
 //! | guarantee | file | sentence |
 //! |---|---|---|

@@ -1,5 +1,5 @@
 //! `LeaseNotFound` is legal only if the lease was missing at some moment during the request, and `LeaseExists` only if
-//! the lease had been granted (etcd's errors; contracts E12, E13).
+//! the lease had been granted (etcd's errors).
 
 use super::life::Lives;
 use super::violation;

@@ -1,4 +1,4 @@
-//! Checks `TimeToLive` responses (etcd's lease API; contracts G57, G61). The remaining time may exceed the granted TTL
+//! Checks `TimeToLive` responses (etcd's lease API). The remaining time may exceed the granted TTL
 //! only by a new leader's extension. It may grow only through a renewal or a leader change. The listed keys must be the
 //! lease's keys at some revision between the call and the response.
 

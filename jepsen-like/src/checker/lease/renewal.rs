@@ -1,5 +1,5 @@
-//! Renewing an existing lease returns its granted TTL; renewing a missing lease returns 0 (etcd's lease API; contract
-//! G56). An ended lease never lives again.
+//! Renewing an existing lease returns its granted TTL; renewing a missing lease returns 0 (etcd's lease API).
+//! An ended lease never lives again.
 
 use super::life::{Life, Lives, Promise};
 use super::violation;

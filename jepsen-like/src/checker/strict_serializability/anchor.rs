@@ -3,7 +3,7 @@
 //! model), above the revision at which the history begins. Also checks that there are no more revisions than writes
 //! that can have created them.
 
-use super::super::running_maximum::{Staircase, Step};
+use super::super::running_maximum::{RunningMaximum, Step};
 use super::super::txn::{operations, responses};
 use super::{Findings, Violation, violation};
 use crate::history::{
@@ -22,7 +22,7 @@ pub(in crate::checker) enum Witness {
 }
 
 /// For each point in time, the highest revision that any client had seen in a response or a watch.
-pub(in crate::checker) type Sightings = Staircase<Witness>;
+pub(in crate::checker) type Sightings = RunningMaximum<Witness>;
 
 /// The operations of a history, grouped by what their responses reveal about their revisions.
 #[derive(Debug)]
@@ -57,7 +57,7 @@ impl<'h> Anchors<'h> {
             readers: Vec::new(),
             unknown: Vec::new(),
             leased_puts: 0,
-            sightings: Staircase::new(Vec::new()),
+            sightings: RunningMaximum::new(Vec::new()),
         };
         let mut sightings = Vec::with_capacity(operations.len());
         for (index, operation) in operations.iter().enumerate() {
@@ -79,7 +79,7 @@ impl<'h> Anchors<'h> {
             }
         }
         sightings.extend(history.events.iter().filter_map(watched));
-        anchors.sightings = Staircase::new(sightings);
+        anchors.sightings = RunningMaximum::new(sightings);
         anchors.writes.sort_unstable();
         anchors.readers.sort_unstable();
         anchors.keep_one_owner_each(findings);
@@ -103,7 +103,7 @@ impl<'h> Anchors<'h> {
             return None;
         }
         let wrote = match effect(request, response) {
-            Some(Effect::Wrote) => true,
+            Some(Effect::WriterCount) => true,
             Some(Effect::Saw) => false,
             Some(Effect::Local | Effect::Aside) => {
                 return Some(Step { time, value: revision, source: Witness::Operation(index) });
@@ -216,7 +216,7 @@ impl<'h> Anchors<'h> {
 /// What the response to an operation proves about its effect.
 pub(in crate::checker) enum Effect {
     /// The operation changed something and created the revision in the response.
-    Wrote,
+    WriterCount,
     /// The operation changed nothing and saw the newest state.
     Saw,
     /// The operation was a serializable read, so its result may be stale.
@@ -232,13 +232,13 @@ pub(in crate::checker) fn effect(request: &Request, response: &Response) -> Opti
     Some(match (request, response) {
         (Request::Range(range), Response::Range(_)) if range.serializable => Effect::Local,
         (Request::Range(_), Response::Range(_)) => Effect::Saw,
-        (Request::Put(_), Response::Put(_)) => Effect::Wrote,
+        (Request::Put(_), Response::Put(_)) => Effect::WriterCount,
         (Request::DeleteRange(_), Response::DeleteRange(delete)) if delete.deleted > 0 => {
-            Effect::Wrote
+            Effect::WriterCount
         }
         (Request::DeleteRange(_), Response::DeleteRange(_)) => Effect::Saw,
         (Request::Txn(txn), Response::Txn(_)) if is_local(txn) => Effect::Local,
-        (Request::Txn(_), Response::Txn(txn)) if wrote(txn) => Effect::Wrote,
+        (Request::Txn(_), Response::Txn(txn)) if wrote(txn) => Effect::WriterCount,
         (Request::Txn(_), Response::Txn(_)) => Effect::Saw,
         (Request::Compact(_), Response::Compact(_)) => Effect::Compacted,
         (Request::Lease(request), Response::Lease(response)) => lease_effect(request, response)?,

@@ -3,14 +3,14 @@
 //! A compaction creates no revision, so its exact place in the order of operations is unknown. It
 //! takes effect at some moment between its call and its response.
 
-use crate::checker::running_maximum::{Staircase, Step};
+use crate::checker::running_maximum::{RunningMaximum, Step};
 use crate::history::{Event, History, Micros, Operation, Outcome, Request};
 
 /// An upper and a lower bound for the compacted revision at each time.
 #[derive(Debug)]
 pub struct Compactions {
-    possible: Staircase<()>,
-    certain: Staircase<()>,
+    possible: RunningMaximum<()>,
+    certain: RunningMaximum<()>,
 }
 
 impl Compactions {
@@ -37,7 +37,7 @@ impl Compactions {
                 certain.push(step);
             }
         }
-        Self { possible: Staircase::new(possible), certain: Staircase::new(certain) }
+        Self { possible: RunningMaximum::new(possible), certain: RunningMaximum::new(certain) }
     }
 
     /// The highest revision that may have been compacted by this time; -1 if there is none.

@@ -230,9 +230,9 @@ impl<'h> Evidence<'h> {
         findings: &mut Findings,
         statistics: &mut Statistics,
     ) {
-        let mut wanted: HashMap<(&Blob, &Blob), Wrote> = HashMap::new();
+        let mut wanted: HashMap<(&Blob, &Blob), WriterCount> = HashMap::new();
         for seen in self.seen.values().flatten().filter(|seen| seen.is_telling()) {
-            wanted.insert((&seen.kv.key, &seen.kv.value), Wrote::Nobody);
+            wanted.insert((&seen.kv.key, &seen.kv.value), WriterCount::Nobody);
         }
         let mut repeated: HashSet<&Blob> = HashSet::new();
         for (index, operation) in anchors.operations.iter().enumerate() {
@@ -252,17 +252,17 @@ impl<'h> Evidence<'h> {
         for (revision, seen) in revisions {
             for seen in seen.iter().filter(|seen| seen.is_telling()) {
                 match wanted.get(&(&seen.kv.key, &seen.kv.value)) {
-                    Some(Wrote::Nobody) => {
+                    Some(WriterCount::Nobody) => {
                         let text =
                             format!("{} was seen, but no operation wrote that value", seen.kv);
                         findings.add(violation("PHANTOM", text));
                     }
-                    Some(Wrote::One(index)) if self.writer(revision) != Some(*index) => {
+                    Some(WriterCount::One(index)) if self.writer(revision) != Some(*index) => {
                         if self.assign(revision, *index, anchors, findings) {
                             statistics.filled_by_value += 1;
                         }
                     }
-                    Some(Wrote::One(_) | Wrote::Several) | None => {}
+                    Some(WriterCount::One(_) | WriterCount::Several) | None => {}
                 }
             }
         }
@@ -321,13 +321,13 @@ impl<'h> Evidence<'h> {
 }
 
 /// How many operations write a certain value to a certain key.
-enum Wrote {
+enum WriterCount {
     Nobody,
     One(usize),
     Several,
 }
 
-impl Wrote {
+impl WriterCount {
     fn add(&mut self, index: usize) {
         *self = match self {
             Self::Nobody => Self::One(index),

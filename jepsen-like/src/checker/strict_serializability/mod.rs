@@ -114,7 +114,7 @@ fn count(operations: &Operations<'_>) -> Statistics {
 
 /// Whether a response shows that its operation changed something and created the revision in the header.
 pub fn made_its_revision(request: &Request, response: &Response) -> bool {
-    matches!(anchor::effect(request, response), Some(anchor::Effect::Wrote))
+    matches!(anchor::effect(request, response), Some(anchor::Effect::WriterCount))
 }
 
 /// Whether this is a serializable read, which is not part of the global order.
@@ -124,7 +124,10 @@ pub(super) fn is_local_answer(request: &Request, response: &Response) -> bool {
 
 /// Whether the revision in a response is the operation's place in the global order.
 pub(super) fn is_anchored_answer(request: &Request, response: &Response) -> bool {
-    matches!(anchor::effect(request, response), Some(anchor::Effect::Wrote | anchor::Effect::Saw))
+    matches!(
+        anchor::effect(request, response),
+        Some(anchor::Effect::WriterCount | anchor::Effect::Saw)
+    )
 }
 
 /// Whether the request is a linearizable read of the newest revision.

@@ -103,14 +103,14 @@ pub struct RealTime {
     /// The latest increases of the highest revision that clients have seen. An operation is compared only with
     /// revisions seen strictly before its call. So the list keeps the increases with the newest timestamp, and also the
     /// last increase before that timestamp.
-    shown: Vec<Step<Shower>>,
+    shown: Vec<Step<RevisionSource>>,
     open: HashMap<OpId, Called>,
     violation: Option<Violation>,
 }
 
 /// The operation or watch through which a client saw a revision.
 #[derive(Debug, Clone, Copy)]
-enum Shower {
+enum RevisionSource {
     Operation(OpId),
     Watch(WatchId),
 }
@@ -122,7 +122,7 @@ struct Called {
     member: MemberId,
     call: Micros,
     request: Request,
-    known: Option<Step<Shower>>,
+    known: Option<Step<RevisionSource>>,
 }
 
 impl RealTime {
@@ -144,7 +144,7 @@ impl RealTime {
             }
             Event::Watch(_) => {
                 if let Some(Step { time, value, source: Witness::Watch(watch) }) = watched(event) {
-                    self.show(Step { time, value, source: Shower::Watch(watch) });
+                    self.show(Step { time, value, source: RevisionSource::Watch(watch) });
                 }
             }
             _ => {}
@@ -161,7 +161,7 @@ impl RealTime {
             return;
         }
         let rule = match effect(request, response) {
-            Some(Effect::Wrote) => Some(Rule::Write),
+            Some(Effect::WriterCount) => Some(Rule::Write),
             Some(Effect::Saw) => Some(Rule::Read),
             Some(Effect::Local | Effect::Aside) => None,
             Some(Effect::Compacted) | None => return,
@@ -175,8 +175,8 @@ impl RealTime {
             && !rule.allows(revision, known.value)
         {
             let source = match known.source {
-                Shower::Operation(other) => (format!("operation {other}"), Some(other)),
-                Shower::Watch(watch) => (format!("watch {watch}"), None),
+                RevisionSource::Operation(other) => (format!("operation {other}"), Some(other)),
+                RevisionSource::Watch(watch) => (format!("watch {watch}"), None),
             };
             let known = Step { source, time: known.time, value: known.value };
             let (end, outcome) = (Some(time), Outcome::Ok(response));
@@ -184,10 +184,10 @@ impl RealTime {
             let operation = Operation { op, client, member, call, end, request, outcome };
             self.violation = Some(describe(&operation, revision, &known, rule));
         }
-        self.show(Step { time, value: revision, source: Shower::Operation(op) });
+        self.show(Step { time, value: revision, source: RevisionSource::Operation(op) });
     }
 
-    fn show(&mut self, step: Step<Shower>) {
+    fn show(&mut self, step: Step<RevisionSource>) {
         let Some(last) = self.shown.last().copied() else {
             self.shown.push(step);
             return;

@@ -32,7 +32,7 @@ pub(super) fn check(committed: &Committed<'_>, options: &Options, findings: &mut
                 problem.map(|why| ("REFUSAL", why))
             }
             (Outcome::Ok(response), Some(end)) => match effect(operation.request, response) {
-                Some(Effect::Saw | Effect::Wrote) => {
+                Some(Effect::Saw | Effect::WriterCount) => {
                     let revisions = read_revisions(operation.request, response);
                     compacted_read(committed, operation, &revisions)
                         .map(|why| ("COMPACTED_READ", why))

@@ -13,9 +13,9 @@ use super::anchor::Anchors;
 use super::committed::Owner;
 use super::evidence::Evidence;
 use super::replay::{Conflict, Progress};
-use super::unchanged_keys::Quiet;
+use super::unchanged_keys::UnchangedKeys;
 use crate::history::{KvEventKind, LockRequest, Micros, Outcome, Request, RequestOp, TxnRequest};
-use crate::model::{Mark, Span};
+use crate::model::{Savepoint, Span};
 
 /// A possible cause of a revision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,7 +39,7 @@ enum Order {
 struct Decision<'h> {
     revision: i64,
     choice: Choice,
-    mark: Mark,
+    mark: Savepoint,
     next_reader: usize,
     /// The keys involved in the conflicts that ruled out other candidates for this revision. If no
     /// candidate is left, the search backtracks to an earlier decision that affects one of these
@@ -50,7 +50,7 @@ struct Decision<'h> {
 pub(super) struct Search<'a, 'h> {
     anchors: &'a Anchors<'h>,
     evidence: &'a Evidence<'h>,
-    quiet: Quiet<'h>,
+    quiet: UnchangedKeys<'h>,
     /// The writes that are not assigned to a revision yet, as `(call time, operation index)`.
     pool: BTreeSet<(Micros, usize)>,
     decisions: Vec<Decision<'h>>,
@@ -75,7 +75,7 @@ impl<'a, 'h> Search<'a, 'h> {
         for (_, index) in evidence.writers() {
             pool.remove(&(call(index).unwrap_or_default(), index));
         }
-        let quiet = if needed { Quiet::new(anchors) } else { Quiet::default() };
+        let quiet = if needed { UnchangedKeys::new(anchors) } else { UnchangedKeys::default() };
         Self {
             anchors,
             evidence,

@@ -9,16 +9,17 @@ use crate::model::Change;
 
 /// For each key, sorted pairs `(until, modified)`: the key did not change in revisions `modified + 1..=until`.
 #[derive(Debug, Default)]
-pub(super) struct Quiet<'h> {
+pub(super) struct UnchangedKeys<'h> {
     keys: HashMap<&'h Blob, Vec<(i64, i64)>>,
 }
 
-impl<'h> Quiet<'h> {
+impl<'h> UnchangedKeys<'h> {
     pub(super) fn new(anchors: &Anchors<'h>) -> Self {
         let mut quiet = Self::default();
         for operation in anchors.operations {
             let Outcome::Ok(response) = operation.outcome else { continue };
-            let Some(Effect::Saw | Effect::Wrote) = effect(operation.request, response) else {
+            let Some(Effect::Saw | Effect::WriterCount) = effect(operation.request, response)
+            else {
                 continue;
             };
             if let (Request::Range(range), Response::Range(found)) = (operation.request, response) {

@@ -1,6 +1,6 @@
 //! Cancellation: no event follows the end of a watch. A watch ends only on request, for a stated
 //! reason, or because its next revision is compacted (etcd's API of watches, `canceled`,
-//! `cancel_reason` and `compact_revision` of `WatchResponse`; contracts G42 and G51).
+//! `cancel_reason` and `compact_revision` of `WatchResponse`).
 
 use super::Checked;
 use super::received::{Phase, Received};

@@ -1,7 +1,7 @@
 //! Events that compaction may have removed. If a transaction changes a key several times, a
 //! compaction at the transaction's revision keeps only the last change. So a watch that starts at
 //! this revision does not receive the earlier changes (etcd's `keyIndex` keeps the last change of
-//! each key at or before the compacted revision; contract G51).
+//! each key at or before the compacted revision).
 
 use super::Due;
 use super::recorded::Recorded;

@@ -1,5 +1,5 @@
 //! The first response of a watch confirms its creation, and no later response does so again (etcd's
-//! API of watches, `created` of `WatchResponse`; contract G40).
+//! API of watches, `created` of `WatchResponse`).
 
 use super::Checked;
 use super::received::{Phase, Received};

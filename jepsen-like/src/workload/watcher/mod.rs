@@ -71,7 +71,7 @@ impl Progress {
 
 /// How a watcher uses its stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Habit {
+pub enum WatcherMode {
     /// The watcher has a few random watches.
     Ordinary,
     /// The watcher has many watches and a small flow-control window. It stops reading for long
@@ -96,7 +96,7 @@ pub struct Watcher<W: World> {
     pub hurry: StopSign,
     pub stop: StopSign,
     pub login: Option<Login>,
-    pub habit: Habit,
+    pub habit: WatcherMode,
 }
 
 struct Connection {
@@ -112,9 +112,9 @@ impl<W: World> Watcher<W> {
     pub async fn run(self) {
         let client = self.recorder.new_client();
         let mut watches: Vec<Watch> = Vec::new();
-        let mut is_narrow = self.habit == Habit::Slow;
+        let mut is_narrow = self.habit == WatcherMode::Slow;
         let mut silent_ticks_max = SILENT_TICKS;
-        if self.habit == Habit::Complete {
+        if self.habit == WatcherMode::Complete {
             self.recorder.knowledge(|known| known.watched = Some(known.compacted));
         }
         for count in 0_u64.. {
@@ -150,16 +150,18 @@ impl<W: World> Watcher<W> {
     /// Adds new watches until there are as many as this kind of watcher needs.
     fn plan_watches(&self, watches: &mut Vec<Watch>, client: ClientId, dice: &mut Dice) {
         let wanted = match self.habit {
-            Habit::Ordinary => 1 + dice.index(3),
-            Habit::Slow => 4 + dice.index(9),
-            Habit::Complete => 1,
+            WatcherMode::Ordinary => 1 + dice.index(3),
+            WatcherMode::Slow => 4 + dice.index(9),
+            WatcherMode::Complete => 1,
         };
         while watches.len() < wanted {
             watches.push(match self.habit {
-                Habit::Ordinary | Habit::Slow => {
+                WatcherMode::Ordinary | WatcherMode::Slow => {
                     Watch::draw(&self.recorder, client, self.keys, &self.progress, dice)
                 }
-                Habit::Complete => Watch::of_everything(&self.recorder, client, &self.progress),
+                WatcherMode::Complete => {
+                    Watch::of_everything(&self.recorder, client, &self.progress)
+                }
             });
         }
     }
@@ -210,13 +212,13 @@ impl<W: World> Watcher<W> {
                     return NO_ROOM.to_owned();
                 }
             }
-            if self.habit == Habit::Slow && !self.hurry.is_raised() && dice.percent(4) {
+            if self.habit == WatcherMode::Slow && !self.hurry.is_raised() && dice.percent(4) {
                 self.pause(&connection, dice).await;
             }
             match self.machine.timeout(TICK, connection.responses.message()).await {
                 Ok(Ok(Some(response))) => {
                     silent = 0;
-                    if self.habit == Habit::Complete
+                    if self.habit == WatcherMode::Complete
                         && let Some(kv) = response.events.last().and_then(|event| event.kv.as_ref())
                     {
                         self.recorder.knowledge(|known| known.watched = Some(kv.mod_revision));
@@ -268,7 +270,7 @@ impl<W: World> Watcher<W> {
         if self.hurry.is_raised() || dice.percent(15) {
             return send(RequestUnion::ProgressRequest(WatchProgressRequest {}));
         }
-        if self.habit != Habit::Complete && dice.percent(2) {
+        if self.habit != WatcherMode::Complete && dice.percent(2) {
             let place = dice.index(watches.len());
             if let Some(watch_id) = watches[place].cancel() {
                 return send(RequestUnion::CancelRequest(WatchCancelRequest { watch_id }));

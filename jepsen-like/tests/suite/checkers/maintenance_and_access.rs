@@ -1,16 +1,16 @@
 //! Tests the checkers for hashes, snapshots, alarms and access control.
 
 use jepsen_like::history::{
-    AccessLine, AccessRecord, AlarmKind, Event, History, KeyValue, Micros, Refusal, RefusalKind,
-    UpkeepLine, UpkeepRecord,
+    AccessLine, AccessRecord, AlarmKind, Event, History, KeyValue, MaintenanceLine,
+    MaintenanceRecord, Micros, Refusal, RefusalKind,
 };
 
 use crate::checkers::support::story::{Story, delete, done, kv, put};
 
-fn asked(story: Story, record: UpkeepRecord) -> Story {
+fn asked(story: Story, record: MaintenanceRecord) -> Story {
     let mut story = story;
     let (called, time) = (story.tick(), story.tick());
-    story.event(Event::Upkeep(UpkeepLine { time, called, member: 1, record }))
+    story.event(Event::Upkeep(MaintenanceLine { time, called, member: 1, record }))
 }
 
 fn begin() -> Story {
@@ -18,7 +18,7 @@ fn begin() -> Story {
 }
 
 fn snapshot(revision: i64, kvs: Vec<KeyValue>) -> Story {
-    asked(begin(), UpkeepRecord::Snapshot { revision, kvs })
+    asked(begin(), MaintenanceRecord::Snapshot { revision, kvs })
 }
 
 #[test]
@@ -33,7 +33,7 @@ fn a_snapshot_holds_what_was_committed_at_its_revision() {
 
 /// A history with two different hashes for the same revision.
 pub(crate) fn hashes() -> Story {
-    let hash = |hash| UpkeepRecord::Hash { revision: 3, compacted: -1, hash };
+    let hash = |hash| MaintenanceRecord::Hash { revision: 3, compacted: -1, hash };
     asked(asked(begin(), hash(6)), hash(7))
 }
 
@@ -44,7 +44,7 @@ pub(crate) fn snapshots() -> Story {
 
 /// For each alarm guarantee, a history that violates it.
 pub(crate) fn alarms() -> Vec<(&'static str, Story)> {
-    let active = UpkeepRecord::Alarms { active: vec![AlarmKind::NoSpace] };
+    let active = MaintenanceRecord::Alarms { active: vec![AlarmKind::NoSpace] };
     let written = asked(begin(), active).ok(put("k", "3"), done(4));
     vec![
         ("REFUSED_WHILE_ACTIVE", written),

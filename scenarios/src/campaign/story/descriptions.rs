@@ -1,7 +1,7 @@
 //! Describes events in a few words.
 
 use jepsen_like::history::{
-    AccessRecord, Event, LeaseResponse, Response, UpkeepRecord, WatchRecord,
+    AccessRecord, Event, LeaseResponse, MaintenanceRecord, Response, WatchRecord,
 };
 use jepsen_like::observation::Fact;
 
@@ -123,17 +123,17 @@ pub(super) fn line(event: &Event) -> Option<String> {
     })
 }
 
-pub(super) fn upkeep(record: &UpkeepRecord) -> String {
+pub(super) fn upkeep(record: &MaintenanceRecord) -> String {
     match record {
-        UpkeepRecord::Hash { revision, compacted, hash } => {
+        MaintenanceRecord::Hash { revision, compacted, hash } => {
             format!("revision {revision}, compacted at {compacted}, has hash {hash:08x}")
         }
-        UpkeepRecord::Snapshot { revision, kvs } => {
+        MaintenanceRecord::Snapshot { revision, kvs } => {
             format!("snapshot at {revision} with {} keys", kvs.len())
         }
-        UpkeepRecord::Alarms { active } => format!("alarms {active:?}"),
-        UpkeepRecord::Disarmed { kind, done } => format!("{kind:?} disarmed: {done}"),
-        UpkeepRecord::Defragmented => "defragmented".to_owned(),
+        MaintenanceRecord::Alarms { active } => format!("alarms {active:?}"),
+        MaintenanceRecord::Disarmed { kind, done } => format!("{kind:?} disarmed: {done}"),
+        MaintenanceRecord::Defragmented => "defragmented".to_owned(),
     }
 }
 

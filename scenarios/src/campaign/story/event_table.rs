@@ -1,7 +1,7 @@
 //! Builds the event table of a run: the evidence (the operations and events that prove a violation), and what happened
 //! to the members meanwhile.
 //!
-//! The number of rows is limited. Events are selected by importance (`Weight`), evidence first. Among equally important
+//! The number of rows is limited. Events are selected by `Importance`, evidence first. Among equally important
 //! events, those closest in time to the evidence are selected first.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,19 +12,19 @@ use reports::{Plot, PlotRow, seconds};
 use super::descriptions::{self, clip};
 use super::micros;
 use super::roles::Roles;
-use super::table_events::{self, Actor, Moment, Weight};
+use super::table_events::{self, Actor, Importance, Moment};
 use crate::run::{FaultRecord, Judged, Ran};
 
 /// The usual maximum number of rows. A longer table would be hard to read.
 const ROWS_MAX: usize = 30;
 /// The maximum number of rows if the events that prove the violation need more than `ROWS_MAX`.
 const WITNESS_ROWS_MAX: usize = 60;
-/// The maximum number of rows for each of the two least important weights, `Weight::Beside` and `Weight::Tick`.
+/// The maximum number of rows for each of the two lowest levels, `Importance::Beside` and `Importance::Tick`.
 const TICKS_MAX: usize = 6;
 /// How long before the first evidence of the violation the table may start. The table's header shows the state at the
 /// first row.
 const LEAD: Micros = 2_000_000;
-/// After the last evidence of the violation, the time window for including events (`Weight::reach`) shrinks by this
+/// After the last evidence of the violation, the time window for including events (`Importance::reach`) shrinks by this
 /// factor.
 const AFTERWARDS: Micros = 10;
 /// The maximum length of a cell that combines simultaneous events.
@@ -80,7 +80,7 @@ fn actors(moments: &[Moment], members: usize) -> Vec<Actor> {
 /// Selects the rows near `anchors`, the sorted times of the violation's evidence. Also returns how many important
 /// events did not fit.
 fn rows(moments: &[Moment], anchors: &[Micros], actors: &[Actor]) -> (Vec<PlotRow>, u64) {
-    let mut near: Vec<(Weight, Micros, usize)> = Vec::new();
+    let mut near: Vec<(Importance, Micros, usize)> = Vec::new();
     let start = anchors.first().map_or(0, |first| first.saturating_sub(LEAD));
     for (place, moment) in moments.iter().enumerate().filter(|(_, moment)| moment.at >= start) {
         let distance = moment.distance(anchors);
@@ -94,11 +94,11 @@ fn rows(moments: &[Moment], anchors: &[Micros], actors: &[Actor]) -> (Vec<PlotRo
     }
     near.sort_unstable();
     let (mut rows, mut left_out) = (Vec::new(), 0);
-    let mut lesser: BTreeMap<Weight, usize> = BTreeMap::new();
+    let mut lesser: BTreeMap<Importance, usize> = BTreeMap::new();
     for (weight, _, place) in near {
         let moment = &moments[place];
         let room = if moment.is_witness() { WITNESS_ROWS_MAX } else { ROWS_MAX };
-        if weight >= Weight::Beside {
+        if weight >= Importance::Beside {
             let count = lesser.entry(weight).or_default();
             *count += 1;
             if *count <= TICKS_MAX {
@@ -175,7 +175,7 @@ fn faults(faults: &[FaultRecord], begin: Micros) -> String {
 mod tests {
     use super::*;
 
-    fn moment(at: Micros, actor: Actor, weight: Weight) -> Moment {
+    fn moment(at: Micros, actor: Actor, weight: Importance) -> Moment {
         Moment { at, until: at, actor, weight, text: format!("{weight:?} {at}") }
     }
 
@@ -188,8 +188,8 @@ mod tests {
     #[test]
     fn evidence_gets_rows_before_all_other_events() {
         let mut moments: Vec<Moment> =
-            (0..500).map(|at| moment(at, Actor::Faults, Weight::Turn)).collect();
-        moments.extend((1_000..1_040).map(|at| moment(at, Actor::Client(7), Weight::Witness)));
+            (0..500).map(|at| moment(at, Actor::Faults, Importance::Turn)).collect();
+        moments.extend((1_000..1_040).map(|at| moment(at, Actor::Client(7), Importance::Witness)));
         let (rows, left_out) = plot(&moments);
         assert_eq!(rows.len(), 40);
         assert!(rows.iter().all(|row| row.is_witness));
@@ -198,9 +198,9 @@ mod tests {
 
     #[test]
     fn remaining_rows_are_chosen_by_weight_and_then_by_distance() {
-        let mut moments = vec![moment(1_000_000, Actor::Client(7), Weight::Witness)];
-        moments.push(moment(900_000, Actor::Faults, Weight::Turn));
-        let ticks = (0..400).map(|at| moment(999_000 + at, Actor::Member(1), Weight::Tick));
+        let mut moments = vec![moment(1_000_000, Actor::Client(7), Importance::Witness)];
+        moments.push(moment(900_000, Actor::Faults, Importance::Turn));
+        let ticks = (0..400).map(|at| moment(999_000 + at, Actor::Member(1), Importance::Tick));
         moments.extend(ticks);
         let (rows, left_out) = plot(&moments);
         let times: Vec<Micros> = rows.iter().map(|row| row.at_us).collect();
@@ -213,9 +213,9 @@ mod tests {
     #[test]
     fn simultaneous_events_share_a_row() {
         let mut moments = vec![
-            moment(5, Actor::Client(7), Weight::Witness),
-            moment(5, Actor::Faults, Weight::Turn),
-            moment(5, Actor::Faults, Weight::Turn),
+            moment(5, Actor::Client(7), Importance::Witness),
+            moment(5, Actor::Faults, Importance::Turn),
+            moment(5, Actor::Faults, Importance::Turn),
         ];
         let (rows, _) = plot(&moments);
         assert_eq!(rows.len(), 1);
@@ -226,8 +226,9 @@ mod tests {
 
     #[test]
     fn a_long_fault_gets_a_row_if_evidence_falls_within_it() {
-        let fault = Moment { until: 90_000_000, ..moment(11_000_000, Actor::Faults, Weight::Turn) };
-        let witness = |at| moment(at, Actor::Client(7), Weight::Witness);
+        let fault =
+            Moment { until: 90_000_000, ..moment(11_000_000, Actor::Faults, Importance::Turn) };
+        let witness = |at| moment(at, Actor::Client(7), Importance::Witness);
         let count = |first| plot(&[witness(first), fault.clone(), witness(80_000_000)]).0.len();
         assert_eq!(count(1_000_000), 3);
         // A fault that began long before the first evidence has no row. The header names it instead.
@@ -253,19 +254,20 @@ mod tests {
     #[test]
     fn events_after_the_evidence_have_a_shorter_time_window() {
         let at = |at| {
-            let witness = moment(10_000_000, Actor::Client(7), Weight::Witness);
-            plot(&[witness, moment(at, Actor::Member(1), Weight::Turn)]).0.len()
+            let witness = moment(10_000_000, Actor::Client(7), Importance::Witness);
+            plot(&[witness, moment(at, Actor::Member(1), Importance::Turn)]).0.len()
         };
         assert_eq!([8_000_000, 10_200_000, 12_000_000].map(at), [2, 2, 1]);
     }
 
     #[test]
     fn many_witnesses_share_a_column() {
-        let mut few: Vec<Moment> =
-            (1..=3).map(|client| moment(client, Actor::Client(client), Weight::Witness)).collect();
+        let mut few: Vec<Moment> = (1..=3)
+            .map(|client| moment(client, Actor::Client(client), Importance::Witness))
+            .collect();
         share_column(&mut few);
         assert_eq!(actors(&few, 2).len(), 3 + 2 + 1);
-        few.push(moment(4, Actor::Watch(1), Weight::Witness));
+        few.push(moment(4, Actor::Watch(1), Importance::Witness));
         share_column(&mut few);
         assert_eq!(actors(&few, 2).len(), 1 + 2 + 1);
         assert_eq!(few[3].text, "watch 1: Witness 4");

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jepsen_like::history::{
-    Event, History, LeaseChange, LeaseId, MemberId, Micros, UpkeepRecord, WatchId, WatchRecord,
+    Event, History, LeaseChange, LeaseId, MaintenanceRecord, MemberId, Micros, WatchId, WatchRecord,
 };
 use jepsen_like::observation::{Fact, LogId, Role};
 use reports::Table;
@@ -70,13 +70,14 @@ fn update(member: MemberId, mut status: Status, event: &Event) -> Status {
 
 fn rows(history: &History, faults: &[FaultRecord], members: &[Status]) -> Table {
     let numbers = || 1..=members.len() as MemberId;
-    let heard: Vec<Heard> = numbers().map(|member| Heard::of(member, history, faults)).collect();
+    let heard: Vec<ReportedValues> =
+        numbers().map(|member| ReportedValues::of(member, history, faults)).collect();
     let watches = open_watches(history);
     let both = || members.iter().zip(&heard);
     let status = |name: &str, of: fn(&Status) -> String| {
         (name.to_owned(), members.iter().map(of).collect::<Vec<String>>())
     };
-    let told = |name: &str, of: fn(&Heard) -> Option<String>| {
+    let told = |name: &str, of: fn(&ReportedValues) -> Option<String>| {
         let column = heard.iter().map(|heard| of(heard).unwrap_or_default());
         (name.to_owned(), column.collect())
     };
@@ -110,7 +111,7 @@ fn rows(history: &History, faults: &[FaultRecord], members: &[Status]) -> Table 
 
 /// Reported values that [`Status`] does not contain.
 #[derive(Debug, Default)]
-struct Heard {
+struct ReportedValues {
     is_up: bool,
     is_paused: bool,
     is_learner: bool,
@@ -121,7 +122,7 @@ struct Heard {
     compacted: Option<i64>,
 }
 
-impl Heard {
+impl ReportedValues {
     fn of(member: MemberId, history: &History, faults: &[FaultRecord]) -> Self {
         let is_paused = |fault: &FaultRecord| {
             let is_member = fault.member.map(|member| member as MemberId) == Some(member);
@@ -135,7 +136,7 @@ impl Heard {
                     heard.compacted = Some(*revision);
                 }
                 Event::Upkeep(line) if line.member == member => {
-                    if let UpkeepRecord::Hash { compacted, .. } = line.record {
+                    if let MaintenanceRecord::Hash { compacted, .. } = line.record {
                         heard.compacted = Some(compacted);
                     }
                 }
@@ -242,10 +243,10 @@ mod tests {
 
     use super::*;
 
-    fn heard(facts: Vec<Fact>) -> Heard {
+    fn heard(facts: Vec<Fact>) -> ReportedValues {
         let event = |fact| Event::Observed(Observation { time: 1, member: 2, fact });
         let events: Vec<Event> = facts.into_iter().map(event).collect();
-        Heard::of(2, &History::from(events), &[])
+        ReportedValues::of(2, &History::from(events), &[])
     }
 
     fn started(index: u64) -> Fact {

@@ -55,7 +55,7 @@ impl Display for Actor {
 
 /// The importance of an event, from most to least.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Weight {
+pub(super) enum Importance {
     /// An event that proves the violation.
     Witness,
     /// A fault, an election or a crash.
@@ -69,7 +69,7 @@ pub(super) enum Weight {
     Tick,
 }
 
-impl Weight {
+impl Importance {
     /// How close to the violation's evidence an event of this weight must be to appear in the table, in microseconds.
     pub(super) fn reach(self) -> Micros {
         match self {
@@ -88,13 +88,13 @@ pub(super) struct Moment {
     /// When the effect of the event ends, such as the end of a fault. Equal to `at` if the event has no lasting effect.
     pub(super) until: Micros,
     pub(super) actor: Actor,
-    pub(super) weight: Weight,
+    pub(super) weight: Importance,
     pub(super) text: String,
 }
 
 impl Moment {
     pub(super) fn is_witness(&self) -> bool {
-        self.weight == Weight::Witness
+        self.weight == Importance::Witness
     }
 
     /// The time between this event (`at..=until`) and the nearest timestamp in `anchors`, which must be sorted. 0 if an
@@ -133,9 +133,9 @@ impl Witnesses {
         Self { operations, times, watches, streams }
     }
 
-    /// Returns [`Weight::Witness`] if `at` is the timestamp of a piece of evidence, otherwise `else_weight`.
-    fn weight(&self, at: Micros, else_weight: Weight) -> Weight {
-        if self.times.contains(&at) { Weight::Witness } else { else_weight }
+    /// Returns [`Importance::Witness`] if `at` is the timestamp of a piece of evidence, otherwise `else_weight`.
+    fn weight(&self, at: Micros, else_weight: Importance) -> Importance {
+        if self.times.contains(&at) { Importance::Witness } else { else_weight }
     }
 }
 
@@ -149,7 +149,7 @@ pub(super) fn of(ran: &Ran, judged: &Judged) -> Vec<Moment> {
     let of_clients = all.list.iter().filter(|operation| clients.contains(&operation.client));
     let weight = |operation: &Operation<'_>| {
         let is_witness = witnesses.operations.contains(&operation.op);
-        if is_witness { Weight::Witness } else { Weight::Beside }
+        if is_witness { Importance::Witness } else { Importance::Beside }
     };
     let roles = Roles::of(&ran.history);
     let mut moments: Vec<Moment> =
@@ -199,7 +199,7 @@ fn lead(leads: &mut BTreeMap<MemberId, usize>, event: &Event, moments: &mut [Mom
 
 fn of_operation(
     operation: &Operation<'_>,
-    weight: Weight,
+    weight: Importance,
     roles: &Roles,
 ) -> impl Iterator<Item = Moment> + use<> {
     let Operation { op, client, member, call, end, request, outcome } = operation;
@@ -227,7 +227,8 @@ fn of_lease(change: &leases::Change<'_>) -> impl Iterator<Item = Moment> + use<>
         LeaseChange::Revoked => "revoked",
         LeaseChange::Expired => "expired",
     };
-    let moment = |at, actor, text| Moment { at, until: at, actor, weight: Weight::Witness, text };
+    let moment =
+        |at, actor, text| Moment { at, until: at, actor, weight: Importance::Witness, text };
     let applied = moment(time, Actor::Log, format!("entry {index}: lease {lease} {how}"));
     let proposed = change.proposed.map(|(member, at)| {
         let text = format!("proposes entry {index}: lease {lease} {how}");
@@ -241,8 +242,13 @@ fn of_fault(fault: &FaultRecord, run_end: Micros) -> impl Iterator<Item = Moment
     let label = format!("{who}{}", clip(&descriptions::fault(fault)));
     let from = micros(fault.from);
     let to = fault.to.map(micros);
-    let moment =
-        |at, until, text| Moment { at, until, actor: Actor::Faults, weight: Weight::Turn, text };
+    let moment = |at, until, text| Moment {
+        at,
+        until,
+        actor: Actor::Faults,
+        weight: Importance::Turn,
+        text,
+    };
     // A kill or power loss gets no end event, because the member's own `Started` event already shows the restart.
     let over = to.filter(|to| fault.ended().is_none() && *to > from);
     let begins = if over.is_some() { format!("begin: {label}") } else { label.clone() };
@@ -256,7 +262,7 @@ fn of_fault(fault: &FaultRecord, run_end: Micros) -> impl Iterator<Item = Moment
 fn of_finding(finding: &Finding) -> impl Iterator<Item = Moment> {
     let moment = |at, text: String| {
         let text = clip(&text);
-        Moment { at, until: at, actor: Actor::Run, weight: Weight::Witness, text }
+        Moment { at, until: at, actor: Actor::Run, weight: Importance::Witness, text }
     };
     let checker = &finding.checker;
     let moments = finding.when.map(|When { began_us, noticed_us }| {
@@ -269,47 +275,51 @@ fn of_finding(finding: &Finding) -> impl Iterator<Item = Moment> {
 
 /// Describes a fact that a member reported. `durable` is the last log index that the member reported as durable. `None`
 /// if the fact needs no row.
-pub(super) fn of_member(fact: &Fact, durable: &mut u64) -> Option<(Weight, String)> {
+pub(super) fn of_member(fact: &Fact, durable: &mut u64) -> Option<(Importance, String)> {
     Some(match fact {
-        Fact::Role { role, term } => (Weight::Turn, format!("{} of term {term}", word(*role))),
+        Fact::Role { role, term } => (Importance::Turn, format!("{} of term {term}", word(*role))),
         Fact::Started { term, last_log, applied, .. } => {
             *durable = last_log.index;
             let text =
                 format!("starts in term {term}: log to {}, applied {applied}", last_log.index);
-            (Weight::Turn, text)
+            (Importance::Turn, text)
         }
-        Fact::Stopped => (Weight::Turn, "stops".to_owned()),
+        Fact::Stopped => (Importance::Turn, "stops".to_owned()),
         Fact::Snapshot { last, installed: true } => {
-            (Weight::Detail, format!("installs a snapshot up to {}", last.index))
+            (Importance::Detail, format!("installs a snapshot up to {}", last.index))
         }
         Fact::Snapshot { last, installed: false } => {
-            (Weight::Detail, format!("has a snapshot up to {}", last.index))
+            (Importance::Detail, format!("has a snapshot up to {}", last.index))
         }
         Fact::Voted { term, candidate } => {
-            (Weight::Detail, format!("votes for {candidate} in term {term}"))
+            (Importance::Detail, format!("votes for {candidate} in term {term}"))
         }
-        Fact::Truncated { last } => (Weight::Detail, format!("cuts its log after {}", last.index)),
+        Fact::Truncated { last } => {
+            (Importance::Detail, format!("cuts its log after {}", last.index))
+        }
         Fact::Membership { index, voters, .. } => {
-            (Weight::Detail, format!("voters are {voters:?} from {index} on"))
+            (Importance::Detail, format!("voters are {voters:?} from {index} on"))
         }
         Fact::Durable { last } if last.index > *durable => {
             *durable = last.index;
-            (Weight::Tick, format!("durable to {}", last.index))
+            (Importance::Tick, format!("durable to {}", last.index))
         }
-        Fact::Damaged => (Weight::Turn, "has a damaged or replaced disk".to_owned()),
+        Fact::Damaged => (Importance::Turn, "has a damaged or replaced disk".to_owned()),
         Fact::AtRisk { last, file, from } => {
             let text = format!(
                 "reports its log durable to {}, but {file} is not durable from byte {from} on",
                 last.index
             );
-            (Weight::Turn, text)
+            (Importance::Turn, text)
         }
         Fact::Acknowledged { term, leader } => {
-            (Weight::Detail, format!("stores {leader} as the leader of term {term}"))
+            (Importance::Detail, format!("stores {leader} as the leader of term {term}"))
         }
-        Fact::ReadGranted { last } => (Weight::Tick, format!("grants read index {}", last.index)),
+        Fact::ReadGranted { last } => {
+            (Importance::Tick, format!("grants read index {}", last.index))
+        }
         Fact::ReadAnswered { last } => {
-            (Weight::Tick, format!("receives read index {}", last.index))
+            (Importance::Tick, format!("receives read index {}", last.index))
         }
         Fact::Durable { .. }
         | Fact::ReadBegun
@@ -322,19 +332,19 @@ pub(super) fn of_member(fact: &Fact, durable: &mut u64) -> Option<(Weight, Strin
 }
 
 /// Describes an event other than `Event::Observed`. `None` if the event concerns neither the evidence nor the members.
-fn of_event(event: &Event, witnesses: &Witnesses) -> Option<(Actor, Weight, String)> {
+fn of_event(event: &Event, witnesses: &Witnesses) -> Option<(Actor, Importance, String)> {
     Some(match event {
         Event::Watch(line) if witnesses.watches.contains(&line.watch) => {
             let weight = match line.record {
-                WatchRecord::Events { .. } | WatchRecord::Progress { .. } => Weight::Tick,
-                _ => Weight::Detail,
+                WatchRecord::Events { .. } | WatchRecord::Progress { .. } => Importance::Tick,
+                _ => Importance::Detail,
             };
             let text = format!("member {}: {}", line.member, descriptions::record(&line.record));
             (Actor::Watch(line.watch), weight, text)
         }
         Event::Leader(line) if witnesses.streams.contains(&line.stream) => {
             let text = format!("member {}: {} leads {}", line.member, line.key, line.election);
-            (Actor::Stream(line.stream), Weight::Detail, text)
+            (Actor::Stream(line.stream), Importance::Detail, text)
         }
         Event::Applied(applied) => {
             let (index, revision) = (applied.index, applied.revision);
@@ -342,18 +352,20 @@ fn of_event(event: &Event, witnesses: &Witnesses) -> Option<(Actor, Weight, Stri
             match applied.op.filter(|op| witnesses.operations.contains(op)) {
                 Some(op) => {
                     let text = format!("{text} (operation {op})");
-                    (Actor::Member(applied.member), Weight::Detail, text)
+                    (Actor::Member(applied.member), Importance::Detail, text)
                 }
-                None => (Actor::Member(applied.member), Weight::Tick, text),
+                None => (Actor::Member(applied.member), Importance::Tick, text),
             }
         }
         Event::CompactedAt { member, revision, .. } => {
-            (Actor::Member(*member), Weight::Detail, format!("compacts up to {revision}"))
+            (Actor::Member(*member), Importance::Detail, format!("compacts up to {revision}"))
         }
         Event::Upkeep(line) => {
-            (Actor::Member(line.member), Weight::Detail, descriptions::upkeep(&line.record))
+            (Actor::Member(line.member), Importance::Detail, descriptions::upkeep(&line.record))
         }
-        Event::Healed { .. } => (Actor::Faults, Weight::Turn, "everything is healed".to_owned()),
+        Event::Healed { .. } => {
+            (Actor::Faults, Importance::Turn, "everything is healed".to_owned())
+        }
         Event::Began { .. }
         | Event::Watch(_)
         | Event::Leader(_)
@@ -380,7 +392,7 @@ mod tests {
             at,
             until,
             actor: Actor::Faults,
-            weight: Weight::Turn,
+            weight: Importance::Turn,
             text: String::new(),
         };
         let anchors = [100, 200];
@@ -398,7 +410,7 @@ mod tests {
             let fact = Fact::Role { role, term: time };
             let event = Event::Observed(Observation { time, member: 2, fact });
             lead(&mut leads, &event, &mut moments);
-            let (actor, weight) = (Actor::Member(2), Weight::Turn);
+            let (actor, weight) = (Actor::Member(2), Importance::Turn);
             moments.push(Moment { at: time, until: time, actor, weight, text: String::new() });
         }
         assert_eq!(moments.iter().map(|moment| moment.until).collect::<Vec<_>>(), [5, 5, 9]);

@@ -1,0 +1,111 @@
+//! Records when a member is allowed to stop by itself, for example because its disk fails.
+//!
+//! The code that injects such a fault adds a permission to stop (an `AllowedStop`). A stop without permission is a
+//! violation, unless its reason is a full disk.
+
+use std::io::ErrorKind;
+use std::time::Duration;
+
+/// A time that is longer than any run.
+pub(crate) const FOREVER: Duration = Duration::from_secs(86_400);
+
+/// Whether a member stopped because of a full disk, which only an injected fault causes. Such a stop has no time limit,
+/// because pauses and slow disks delay it.
+pub(crate) fn is_full_disk(reason: &str) -> bool {
+    reason.contains(&ErrorKind::StorageFull.to_string())
+}
+
+#[derive(Debug, Clone, Copy)]
+struct AllowedStop {
+    member: usize,
+    from: Duration,
+    /// When the permission to stop expires. With `None`, it never expires, but allows only one stop.
+    until: Option<Duration>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct AllowedStops(Vec<AllowedStop>);
+
+impl AllowedStops {
+    /// Allows a member to stop between `from` and `until`. If `until` is `None`, allows one stop at any time after
+    /// `from`.
+    pub(crate) fn add(&mut self, member: usize, from: Duration, until: Option<Duration>) {
+        self.0.push(AllowedStop { member, from, until });
+    }
+
+    /// Removes the permission to stop that began at `from`, because its fault did not occur.
+    pub(crate) fn withdraw(&mut self, member: usize, from: Duration) {
+        let same = |excuse: &AllowedStop| (excuse.member, excuse.from) == (member, from);
+        if let Some(place) = self.0.iter().rposition(same) {
+            self.0.remove(place);
+        }
+    }
+
+    /// Makes the permission that began at `from` expire at `until`, unless a stop has already consumed it.
+    pub(crate) fn limit(&mut self, member: usize, from: Duration, until: Duration) {
+        let same = |excuse: &&mut AllowedStop| (excuse.member, excuse.from) == (member, from);
+        if let Some(excuse) = self.0.iter_mut().rev().find(same) {
+            excuse.until = Some(until);
+        }
+    }
+
+    /// Returns whether the member was allowed to stop at `at`. A single-use permission is consumed only if no
+    /// time-limited permission applies, because a member with a full disk and a failing read may stop twice.
+    pub(crate) fn take(&mut self, member: usize, at: Duration) -> bool {
+        let begun = |excuse: &AllowedStop| excuse.member == member && excuse.from <= at;
+        let lasts = |excuse: &AllowedStop| excuse.until.is_some_and(|until| at <= until);
+        if self.0.iter().any(|excuse| begun(excuse) && lasts(excuse)) {
+            return true;
+        }
+        let once = self.0.iter().position(|excuse| begun(excuse) && excuse.until.is_none());
+        once.map(|place| self.0.remove(place)).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(seconds: u64) -> Duration {
+        Duration::from_secs(seconds)
+    }
+
+    #[test]
+    fn a_time_limited_permission_is_used_before_a_single_use_permission() {
+        let mut excuses = AllowedStops::default();
+        excuses.add(1, at(2), None);
+        excuses.add(1, at(3), Some(at(5)));
+        assert!(!excuses.take(1, at(1)), "no permission has begun");
+        assert!(!excuses.take(2, at(4)), "member 2 has no permission");
+        assert!(excuses.take(1, at(4)));
+        assert!(excuses.take(1, at(5)), "the time-limited permission includes its end");
+        assert!(excuses.take(1, at(6)), "the single-use permission is still unused");
+        assert!(!excuses.take(1, at(6)), "the single-use permission is consumed");
+    }
+
+    #[test]
+    fn an_expired_permission_allows_no_stop() {
+        let mut excuses = AllowedStops::default();
+        excuses.add(1, at(2), None);
+        excuses.limit(2, at(2), at(3));
+        excuses.limit(1, at(2), at(9));
+        assert!(excuses.take(1, at(9)));
+        assert!(!excuses.take(1, at(10)));
+        excuses.add(1, at(11), None);
+        assert!(excuses.take(1, at(12)));
+        excuses.limit(1, at(11), at(20));
+        assert!(!excuses.take(1, at(13)), "a limit does not restore a consumed permission");
+    }
+
+    #[test]
+    fn a_withdrawn_permission_allows_no_stop() {
+        let mut excuses = AllowedStops::default();
+        excuses.add(1, at(2), Some(at(9)));
+        excuses.add(1, at(3), Some(at(9)));
+        excuses.withdraw(1, at(3));
+        excuses.withdraw(2, at(2));
+        assert!(excuses.take(1, at(4)), "the first permission remains");
+        excuses.withdraw(1, at(2));
+        assert!(!excuses.take(1, at(4)));
+    }
+}

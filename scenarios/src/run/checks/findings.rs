@@ -1,0 +1,54 @@
+//! Collects the problems that the run detects without a history checker, such as a missed deadline.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use reports::{Finding, When};
+use sim::World;
+
+use super::judge::micros;
+use super::properties::rule_of;
+
+/// Formats a time or duration as report pages do, such as `1.250 s`.
+pub(crate) fn seconds(time: Duration) -> String {
+    format!("{} s", reports::seconds(micros(time)))
+}
+
+/// The findings of a run, with their simulated times. Clones share the list.
+#[derive(Debug, Clone)]
+pub(crate) struct Findings {
+    world: World,
+    list: Arc<Mutex<Vec<Finding>>>,
+}
+
+impl Findings {
+    pub(crate) fn new(world: World) -> Self {
+        Self { world, list: Arc::default() }
+    }
+
+    /// Adds a problem that exists now.
+    pub(crate) fn add(&self, checker: &str, message: String) {
+        self.add_since(self.world.true_time(), checker, message);
+    }
+
+    /// Adds a problem that started earlier and is noticed now.
+    pub(crate) fn add_since(&self, since: Duration, checker: &str, message: String) {
+        let noticed_us = micros(self.world.true_time());
+        self.push(checker, message, When { began_us: micros(since).min(noticed_us), noticed_us });
+    }
+
+    /// Adds a problem that occurred at an earlier time.
+    pub(crate) fn add_at(&self, at: Duration, checker: &str, message: String) {
+        self.push(checker, message, When::at(micros(at)));
+    }
+
+    pub(crate) fn list(&self) -> Vec<Finding> {
+        self.list.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn push(&self, checker: &str, message: String, when: When) {
+        let rule = rule_of(checker).unwrap_or_default().to_owned();
+        let finding = Finding { rule, when: Some(when), ..Finding::new(checker, message) };
+        self.list.lock().unwrap_or_else(PoisonError::into_inner).push(finding);
+    }
+}

@@ -1,0 +1,165 @@
+//! Checks that a cluster without faults keeps its leader and serves, however slow its machines and links are.
+//!
+//! The check covers two periods: from the first election to the first fault, and the end of the run, where the cluster
+//! is first idle and then receives writes.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use detcd_node::observer::Observation;
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
+use sim::cluster::Record;
+
+use super::findings::{Findings, seconds};
+use super::liveness::Liveness;
+use super::serving_check::{SERVING_PATIENCE, serving_put};
+use crate::plan::{ClusterPlan, Plan};
+use crate::run::cluster::members::Members;
+use crate::step::Action;
+
+/// How long the cluster may take to agree on a stable leader, in election timeouts.
+const SETTLING: u32 = 5;
+/// How long `calm` leaves the cluster idle, and how long it then writes, in election timeouts.
+const CALM: u32 = 5;
+/// Log segments up to this size count as small: a few entries fill them.
+const SMALL_SEGMENT_BYTES: u64 = 8 << 10;
+/// The pause between two writes.
+const PACE: Duration = Duration::from_millis(100);
+
+/// How long elections may continue after the first election or the last fault. Competing candidates may need several
+/// rounds.
+pub(crate) fn settling_time(cluster: &ClusterPlan) -> Duration {
+    (cluster.election_timeout + cluster.speeds.slack()) * SETTLING
+}
+
+/// Whether the step may cause an election.
+pub(crate) fn may_depose(action: &Action) -> bool {
+    action.hurts() || matches!(action, Action::Membership(_))
+}
+
+/// Reports each election after `from` as a finding. The cluster must have been free of faults since then.
+pub(crate) fn check_leaders(members: &Members, from: Duration, findings: &Findings) {
+    for (at, member, term) in elected_after(&members.records(), from) {
+        let message = format!(
+            "member {member} became leader in term {term}, although the cluster had been free of faults \
+             for {}: a healthy cluster must keep its leader",
+            seconds(at.saturating_sub(from))
+        );
+        findings.add_at(at, "liveness: leader is kept", message);
+    }
+}
+
+/// Returns the time, winner and term of each election after `from`.
+fn elected_after(records: &[Record], from: Duration) -> Vec<(Duration, usize, u64)> {
+    let mut known = BTreeSet::new();
+    let mut elected = Vec::new();
+    for record in records {
+        if let Observation::Role { term, is_leader: true, .. } = record.observation
+            && known.insert(term)
+            && record.time > from
+        {
+            elected.push((record.time, record.member, term));
+        }
+    }
+    elected
+}
+
+impl Liveness {
+    /// Leaves the cluster idle for a while, and then writes through all members in turn.
+    pub(crate) async fn calm(&mut self, plan: &Plan) {
+        let slack = plan.cluster.speeds.slack();
+        let timeout = plan.cluster.election_timeout + slack;
+        let mut patience = SERVING_PATIENCE;
+        if plan.workload.users > 0 {
+            // The client may have to log in again first, which takes as long as a write.
+            patience += SERVING_PATIENCE + slack;
+        }
+        if plan.cluster.sizes.segment_bytes.is_some_and(|bytes| bytes <= SMALL_SEGMENT_BYTES) {
+            // With small segments, writes often start a new segment, which costs each member extra syncs.
+            patience += slack;
+        }
+        let settled = self.asked_from + settling_time(&plan.cluster);
+        self.world.until(settled.max(self.world.true_time())).await;
+        // A member may have stopped after healing, because a stalled disk call returns its injected error only when the
+        // stall ends. Such a member must be restarted.
+        if self.members.serving().into_iter().any(|member| !self.members.is_up(member)) {
+            self.restart();
+            SimRuntime::sleep(settling_time(&plan.cluster)).await;
+        }
+        let from = self.world.true_time();
+        SimRuntime::sleep(timeout * CALM).await;
+        let until = self.world.true_time() + timeout * CALM;
+        while self.world.true_time() < until {
+            for member in self.members.serving() {
+                if self.members.roster.is_learner(member) {
+                    continue;
+                }
+                let asked_at = self.world.true_time();
+                if !self.writes_in_time(member, patience, slack).await {
+                    let message = format!(
+                        "member {member} did not acknowledge a write in time, although the cluster had been \
+                         free of faults for {}",
+                        seconds(asked_at.saturating_sub(from))
+                    );
+                    self.findings.add_since(asked_at, "liveness: healthy cluster serves", message);
+                    return;
+                }
+                SimRuntime::sleep(PACE).await;
+            }
+        }
+        check_leaders(&self.members, from, &self.findings);
+    }
+
+    /// Whether `member` acknowledges a write within `patience + slack`.
+    ///
+    /// During a purge, the write gets a second `slack`. The log syncs a purge in a batch of its own, and that batch can
+    /// take as long as the write's batch.
+    async fn writes_in_time(&mut self, member: usize, patience: Duration, slack: Duration) -> bool {
+        let asked_at = self.world.true_time();
+        let put = serving_put(&self.session);
+        // The session adds one more `slack`.
+        let is_acknowledged = self.session.call(member, put, patience + slack).await.is_some();
+        is_acknowledged
+            && (self.world.true_time() <= asked_at + patience + slack
+                || has_purged_since(&self.members.records(), asked_at.saturating_sub(slack)))
+    }
+}
+
+fn has_purged_since(records: &[Record], since: Duration) -> bool {
+    let is_purge = |record: &Record| matches!(record.observation, Observation::Purged { .. });
+    records.iter().any(|record| is_purge(record) && record.time >= since)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn role(seconds: u64, member: usize, term: u64, is_leader: bool) -> Record {
+        let observation = Observation::Role { term, leader: None, is_leader, is_candidate: false };
+        let time = Duration::from_secs(seconds);
+        Record { time, member, incarnation: 1, observation, witness: None }
+    }
+
+    #[test]
+    fn earlier_purges_and_other_records_are_no_recent_purge() {
+        let observation = Observation::Purged { index: 9, term: 1 };
+        let records = [Record { observation, ..role(5, 1, 1, true) }, role(8, 1, 1, true)];
+        assert!(has_purged_since(&records, Duration::from_secs(5)));
+        assert!(!has_purged_since(&records, Duration::from_secs(6)));
+    }
+
+    #[test]
+    fn only_the_first_leader_report_of_a_term_counts_as_an_election() {
+        let records = [
+            role(1, 1, 1, true),
+            role(5, 1, 1, true),
+            role(6, 2, 2, false),
+            role(7, 2, 2, true),
+            role(8, 2, 2, true),
+        ];
+        let at = Duration::from_secs;
+        assert_eq!(elected_after(&records, at(4)), [(at(7), 2, 2)]);
+        assert_eq!(elected_after(&records, at(7)), []);
+    }
+}

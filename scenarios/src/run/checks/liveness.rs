@@ -1,0 +1,271 @@
+//! Checks that the healed cluster serves requests, that its members converge, and that watches receive all events.
+//!
+//! Each check has a deadline in simulated time, and reports a missed deadline under its own name.
+
+use std::time::Duration;
+
+use jepsen_like::history::{Blob, LeaseRequest, LeaseResponse, RangeRequest, Request, Response};
+use openraft_rt::AsyncRuntime;
+use sim::{SimRuntime, World};
+
+use super::findings::{Findings, seconds};
+use super::recoverable;
+use super::serving_check::serving_put;
+use crate::plan::Plan;
+use crate::run::cluster::members::Members;
+use crate::run::operator::membership_changes::Changes;
+use crate::workload::{Operator, Progress, Session, StopSign};
+
+const POLL: Duration = Duration::from_millis(50);
+/// The interval between checks for remaining leases. The store expires leases twice a second.
+const LEASE_POLL: Duration = Duration::from_millis(250);
+/// The interval between writes that advance the revision. They are needed because some watches start fifty revisions in
+/// the future.
+const WRITE_INTERVAL: Duration = Duration::from_millis(200);
+/// The timeout of one request.
+const ATTEMPT: Duration = Duration::from_secs(2);
+
+pub(crate) struct Liveness {
+    pub(crate) world: World,
+    pub(crate) members: Members,
+    /// The queue of membership changes. `operator` is set only if the plan has such changes.
+    pub(crate) changes: Changes,
+    pub(crate) operator: Option<Operator>,
+    pub(crate) session: Session,
+    pub(crate) findings: Findings,
+    /// The members that must run and serve.
+    pub(crate) healed: Vec<usize>,
+    /// When the cluster was healed.
+    pub(crate) asked_from: Duration,
+    /// The time limit of each check.
+    pub(crate) limit: Duration,
+}
+
+impl Liveness {
+    /// Executes all checks and stops at the first failure.
+    pub(crate) async fn run(&mut self, plan: &Plan, progress: &Progress, hurry: &StopSign) {
+        let deadline = self.ask();
+        self.healed = self.members.serving();
+        let everybody: Vec<usize> = self.members.all().collect();
+        let Some(()) = self.leader(&everybody, deadline).await else { return };
+        let Some(()) = self.membership(self.step_deadline()).await else { return };
+        self.healed = self.members.serving();
+        for member in self.members.serving() {
+            let Some(()) = self.serves(member, self.step_deadline()).await else { return };
+        }
+        if plan.has_leases() {
+            let Some(()) = self.leases_end(self.step_deadline()).await else { return };
+        }
+        let serving = || self.members.serving();
+        let Some(()) = self.converge(serving, self.step_deadline()).await else { return };
+        hurry.raise();
+        let deadline =
+            self.step_deadline() + plan.cluster.speeds.slack() * self.awaited_writes(progress);
+        self.watches(progress, deadline, plan.cluster.speeds.bandwidth.is_some()).await;
+        self.final_reads().await;
+        // Members with damaged disks need not serve, but they must replicate the log while they run.
+        let running = || self.members.all().filter(|member| self.members.is_up(*member)).collect();
+        if self.converge(running, self.step_deadline()).await.is_some() {
+            self.bounded(plan).await;
+            self.calm(plan).await;
+            if plan.cluster.overwrites > 0 {
+                self.stay_level(&plan.cluster).await;
+            }
+        }
+    }
+
+    /// Starts the time limit for the recovery, and returns its deadline.
+    pub(crate) fn ask(&mut self) -> Duration {
+        self.asked_from = self.world.true_time();
+        self.asked_from + self.limit
+    }
+
+    /// Each check gets the whole time limit, because the checks before it may have used most of it on slow machines.
+    pub(crate) fn step_deadline(&self) -> Duration {
+        self.world.true_time() + self.limit
+    }
+
+    /// Waits until one of these members is leader.
+    pub(crate) async fn leader(&self, among: &[usize], deadline: Duration) -> Option<()> {
+        while self.world.true_time() < deadline {
+            if self.members.leader().is_some_and(|leader| among.contains(&leader)) {
+                return Some(());
+            }
+            self.restart();
+            SimRuntime::sleep(POLL).await;
+        }
+        self.missed("liveness: leader", format!("none of the members {among:?} is leader"))
+    }
+
+    /// Starts stopped members that must run. A member with a failed disk may stop even after everything was healed.
+    /// `Run::finish` checks whether the stop was allowed.
+    pub(crate) fn restart(&self) {
+        for member in
+            self.healed.iter().filter(|member| !self.members.status(**member).is_removed())
+        {
+            self.members.processes.restart(*member);
+        }
+    }
+
+    /// Writes through a member, and then makes a linearizable read.
+    pub(crate) async fn serves(&mut self, member: usize, deadline: Duration) -> Option<()> {
+        // A learner accepts no writes, and only serializable reads.
+        let is_learner = self.members.roster.is_learner(member);
+        let mut is_written = is_learner;
+        while self.world.true_time() < deadline {
+            self.restart();
+            if let Some(leader) = self.members.leader().filter(|_| is_learner) {
+                self.session.log_in(leader, ATTEMPT).await;
+            }
+            let request =
+                if is_written { everything(is_learner, 0) } else { serving_put(&self.session) };
+            let response = self.session.call(member, request, ATTEMPT).await;
+            match response {
+                Some(Response::Range(_)) => return Some(()),
+                Some(_) => is_written = true,
+                None => SimRuntime::sleep(POLL).await,
+            }
+        }
+        let what = if is_written { "answers no read" } else { "acknowledges no write" };
+        self.missed("liveness: service", format!("member {member} {what}"))
+    }
+
+    /// Waits until all leases expire, because no client renews them.
+    async fn leases_end(&mut self, deadline: Duration) -> Option<()> {
+        let mut left = "no member answered".to_owned();
+        while self.world.true_time() < deadline {
+            let member = self.members.leader().unwrap_or(1);
+            let request = Request::Lease(LeaseRequest::List);
+            match self.session.call(member, request, ATTEMPT).await {
+                Some(Response::Lease(LeaseResponse::List { leases, .. })) => {
+                    let Some(first) = leases.first() else { return Some(()) };
+                    left = format!("{} leases have not expired, including {first}", leases.len());
+                }
+                _ => left = "the request to list the leases fails".to_owned(),
+            }
+            SimRuntime::sleep(LEASE_POLL).await;
+        }
+        self.missed("liveness: leases", left)
+    }
+
+    /// Waits until these members have the same applied index and state. The list of members is read again for each
+    /// attempt.
+    pub(crate) async fn converge(
+        &self,
+        members: impl Fn() -> Vec<usize>,
+        deadline: Duration,
+    ) -> Option<()> {
+        loop {
+            let members = members();
+            let states: Vec<(u64, u64)> = members
+                .iter()
+                .copied()
+                .map(|member| self.members.status(member))
+                .map(|status| (status.applied, status.digest))
+                .collect();
+            if states.windows(2).all(|pair| pair[0] == pair[1]) {
+                return Some(());
+            }
+            if self.world.true_time() >= deadline {
+                let words: Vec<String> = states
+                    .iter()
+                    .zip(&members)
+                    .map(|((applied, digest), member)| {
+                        format!("member {member} is at index {applied} with state {digest:016x}")
+                    })
+                    .collect();
+                return self.missed("liveness: convergence", words.join(", "));
+            }
+            SimRuntime::sleep(POLL).await;
+        }
+    }
+
+    /// The number of writes needed to reach the highest revision that a watch waits for. On slow machines, these writes
+    /// take longer than the recovery, so the caller extends the deadline.
+    fn awaited_writes(&self, progress: &Progress) -> u32 {
+        let newest = self.session.recorder().knowledge(|knowledge| knowledge.revision);
+        let furthest = progress.behind(i64::MAX).into_iter().map(|(_, next)| next).max();
+        furthest.and_then(|next| u32::try_from(next - newest).ok()).unwrap_or(0)
+    }
+
+    /// Waits until every watch has received all events.
+    ///
+    /// A watch without events learns its position only from progress notifications. The store sends no notifications on
+    /// a stream that has a watch for a future revision. Therefore, this function slowly writes keys to create new
+    /// revisions.
+    ///
+    /// Over links with little bandwidth, a large backlog takes longer than any fixed limit. With `has_thin_links`, the
+    /// limit therefore starts again whenever the backlog shrinks.
+    async fn watches(
+        &mut self,
+        progress: &Progress,
+        mut deadline: Duration,
+        has_thin_links: bool,
+    ) -> Option<()> {
+        let mut least_backlog = i64::MAX;
+        let mut next_write = self.world.true_time() + WRITE_INTERVAL;
+        let newest = self.session.recorder().knowledge(|knowledge| knowledge.revision);
+        loop {
+            let behind = progress.behind(newest);
+            let Some((watch, next)) = behind.first() else { return Some(()) };
+            let backlog = behind.iter().map(|(_, next)| newest + 1 - next).sum();
+            if has_thin_links && backlog < least_backlog {
+                (least_backlog, deadline) = (backlog, deadline.max(self.step_deadline()));
+            }
+            if self.world.true_time() >= deadline {
+                let count = behind.len();
+                let text = format!(
+                    "watch {watch} still waits for revision {next} while the store is at {newest} \
+                     ({count} watches are behind)"
+                );
+                return self.missed("liveness: watch", text);
+            }
+            if self.world.true_time() >= next_write {
+                next_write += WRITE_INTERVAL;
+                let member = self.members.leader().unwrap_or_default();
+                self.session.call(member, serving_put(&self.session), ATTEMPT).await;
+            }
+            SimRuntime::sleep(POLL).await;
+        }
+    }
+
+    /// Reads the final state from every member, at the current and at older revisions.
+    async fn final_reads(&mut self) {
+        let (newest, compacted) =
+            self.session.recorder().knowledge(|known| (known.revision, known.compacted));
+        let oldest = compacted.max(1);
+        for member in self.members.serving() {
+            for serializable in [false, true] {
+                let request = everything(serializable, 0);
+                self.session.call(member, request, ATTEMPT).await;
+            }
+            // A few older revisions, including the oldest readable one.
+            for part in 0..4 {
+                let revision = oldest + (newest - oldest) * part / 4;
+                self.session.call(member, everything(true, revision), ATTEMPT).await;
+            }
+        }
+    }
+
+    pub(crate) fn missed<T>(&self, name: &str, what: String) -> Option<T> {
+        let healed = self.healed.iter().copied().collect();
+        let shown = match recoverable::could_recover(&self.members, &healed) {
+            Ok(why) => format!("recovery was possible: {why}"),
+            Err(why) => format!("recovery may have been impossible: {why}"),
+        };
+        let waited = self.world.true_time() - self.asked_from;
+        let message = format!("{} after healing, {what}; {shown}", seconds(waited));
+        self.findings.add_since(self.asked_from, name, message);
+        None
+    }
+}
+
+fn everything(serializable: bool, revision: i64) -> Request {
+    Request::Range(RangeRequest {
+        key: Blob::from(vec![0]),
+        range_end: Blob::from(vec![0]),
+        serializable,
+        revision,
+        ..RangeRequest::default()
+    })
+}

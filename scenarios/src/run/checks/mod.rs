@@ -1,0 +1,16 @@
+//! The checks of a run that need no history checker, and its verdict.
+
+pub(super) mod allowed_stops;
+pub(super) mod final_membership;
+pub(super) mod findings;
+pub(super) mod healthy_cluster;
+pub(super) mod idle_limits;
+pub(super) mod judge;
+pub(super) mod liveness;
+pub(super) mod monitor;
+pub(super) mod panic_verdict;
+pub(super) mod properties;
+pub(super) mod quorum_recovery;
+pub(super) mod recoverable;
+pub(super) mod resource_growth;
+pub(super) mod serving_check;

@@ -1,0 +1,68 @@
+//! Derives the members' settings from the plan and the seed.
+
+use std::time::Duration;
+
+use detcd_node::config::{AuthToken, JwtOptions, Retention};
+use sim::World;
+use sim::cluster::ClusterConfig;
+use sim::random::{Key, Stream};
+
+use crate::plan::ClusterPlan;
+
+/// bcrypt's minimum cost, because password hashing slows down a run.
+const BCRYPT_COST: u32 = 4;
+
+/// Possible intervals between database commits.
+const FLUSH_INTERVALS_MS: [u64; 4] = [20, 100, 100, 1_000];
+
+/// One out of this many runs uses signed tokens (JWT). Every change of users or roles invalidates such tokens.
+const SIGNED_TOKENS_ONE_IN: u64 = 3;
+/// The lifetime of a token. It is short enough that some tokens expire during use.
+const SIGNED_TOKENS_TTL: Duration = Duration::from_secs(30);
+
+/// The settings for signed tokens. The algorithm uses no randomness, so runs stay deterministic.
+fn signed_tokens() -> AuthToken {
+    AuthToken::Jwt(JwtOptions {
+        method: "HS256".to_owned(),
+        public_key: Vec::new(),
+        private_key: b"every member has this secret".to_vec(),
+        ttl: SIGNED_TOKENS_TTL,
+    })
+}
+
+pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
+    let mut config = ClusterConfig {
+        members: plan.members,
+        uses_tls: plan.tls,
+        uses_discovery: plan.discovery,
+        ..ClusterConfig::default()
+    };
+    let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
+    config.member.snapshot_count = plan.snapshot_count;
+    // The log keeps few entries after a snapshot, so that a lagging follower often needs the leader's snapshot.
+    config.member.snapshot_catchup_entries = (plan.snapshot_count / 4).max(1);
+    config.member.election_timeout_ms = millis(plan.election_timeout);
+    config.member.heartbeat_interval_ms = millis(plan.heartbeat);
+    config.member.quota_backend_bytes = i64::try_from(plan.quota).unwrap_or(i64::MAX);
+    config.member.auto_disarm_no_space = plan.auto_disarm;
+    if plan.max_request_bytes > 0 {
+        config.member.max_request_bytes = plan.max_request_bytes;
+    }
+    if !plan.auto_compaction.is_zero() {
+        config.member.auto_compaction = Retention::Period(plan.auto_compaction);
+    }
+    plan.speeds.apply(&mut config);
+    config.member.bcrypt_cost = BCRYPT_COST;
+    plan.sizes.apply(&mut config.member);
+    // Frequent commits keep the database close to the log's end; rare commits make a restart replay entries.
+    let flush = world.streams().draw(Stream::Fault, Key::of("flush interval"));
+    let intervals = FLUSH_INTERVALS_MS.len() as u64;
+    let choice = usize::try_from(flush.below(intervals)).unwrap_or(0);
+    config.member.flush_interval = Duration::from_millis(FLUSH_INTERVALS_MS[choice]);
+    config.member.watch_progress_notify_interval = Duration::from_secs(2);
+    let tokens = world.streams().draw(Stream::Fault, Key::of("signed tokens"));
+    if tokens.below(SIGNED_TOKENS_ONE_IN) == 0 {
+        config.member.auth_token = signed_tokens();
+    }
+    config
+}

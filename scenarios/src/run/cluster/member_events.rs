@@ -1,0 +1,330 @@
+//! Converts reports of members to events of a history.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use detcd_node::observer::Observation;
+use jepsen_like::history::{Applied, Event, LeaseLine, MemberId, Micros};
+use jepsen_like::observation::{self, Fact, LogId, Role, Vote};
+
+use super::attribution;
+use crate::run::faults::fault_log::FaultRecord;
+use crate::workload::{automatic_compaction, lease_change};
+use sim::cluster::{Record, Witness};
+
+/// Returns all events sorted by time. At equal times, events of members come before events of clients.
+pub(crate) fn merge(
+    names: &dyn Fn(u64) -> Option<usize>,
+    records: &[Record],
+    faults: &[FaultRecord],
+    clients: Vec<Event>,
+) -> Vec<Event> {
+    let mut events: Vec<Event> = Vec::new();
+    for record in records {
+        tell(record, names, &mut events);
+    }
+    events.extend(faults.iter().filter_map(stop));
+    events.extend(leases(records));
+    events.extend(records.iter().filter_map(compaction));
+    events.extend(clients);
+    events.sort_by_key(Event::time);
+    attribution::attribute(records, &mut events);
+    events
+}
+
+/// Returns a `Stopped` event if the fault terminated a member's process.
+pub(crate) fn stop(fault: &FaultRecord) -> Option<Event> {
+    let member = fault.ended()? as MemberId;
+    Some(Event::Observed(observation::Observation {
+        time: micros(fault.from),
+        member,
+        fact: Fact::Stopped,
+    }))
+}
+
+/// Appends the events for a member's report, preceded by a `Damaged` or `AtRisk` fact if its disk had such a problem.
+pub(crate) fn tell(record: &Record, names: &dyn Fn(u64) -> Option<usize>, events: &mut Vec<Event>) {
+    let (time, member) = (micros(record.time), record.member as MemberId);
+    let facts = witnessed(record).into_iter().chain(facts(record, names).into_iter().flatten());
+    events
+        .extend(facts.map(|fact| Event::Observed(observation::Observation { time, member, fact })));
+    events.extend(state(record));
+}
+
+/// Returns the problem that the simulated disk had at the time of a report: damage, or unsynced data that was reported
+/// as durable.
+fn witnessed(record: &Record) -> Option<Fact> {
+    match (record.witness.as_ref()?, &record.observation) {
+        (Witness::Damaged, _) => Some(Fact::Damaged),
+        (Witness::AtRisk { file, from }, Observation::Durable { index, term, .. }) => {
+            Some(Fact::AtRisk { last: log_id(*term, *index), file: file.clone(), from: *from })
+        }
+        (Witness::AtRisk { .. }, _) => None,
+    }
+}
+
+fn facts(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> [Option<Fact>; 2] {
+    match &record.observation {
+        Observation::Started { .. } => started(record, names),
+        Observation::Role { .. } | Observation::Voted { .. } | Observation::Acknowledged { .. } => {
+            [election(record, names), None]
+        }
+        Observation::Membership { .. } => [membership(record, names), None],
+        _ => [log(record), None],
+    }
+}
+
+/// Translates a member ID to the member's number. Returns the ID itself for a member that never ran and so has no
+/// number.
+fn name(id: u64, names: &dyn Fn(u64) -> Option<usize>) -> MemberId {
+    names(id).map_or(id, |number| number as MemberId)
+}
+
+fn log_id(term: u64, index: u64) -> LogId {
+    LogId { term, index }
+}
+
+fn started(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> [Option<Fact>; 2] {
+    let Observation::Started {
+        applied, last_log, last_term, vote, committed, committed_term, ..
+    } = &record.observation
+    else {
+        return [None, None];
+    };
+    let term = vote.map_or(0, |vote| vote.term);
+    let vote = vote
+        .map(|vote| Vote { candidate: name(vote.candidate, names), is_committed: vote.committed });
+    let last_log = log_id(*last_term, *last_log);
+    // The stored commit index may lag behind the applied index, so it is reported only if it is ahead.
+    let committed = (committed > applied)
+        .then(|| Fact::Committed { last: log_id(*committed_term, *committed) });
+    [Some(Fact::Started { term, vote, last_log, applied: *applied }), committed]
+}
+
+fn election(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> Option<Fact> {
+    Some(match record.observation {
+        // Raft has not started.
+        Observation::Role { term: 0, .. } => return None,
+        Observation::Role { term, is_leader: true, .. } => Fact::Role { role: Role::Leader, term },
+        Observation::Role { term, is_candidate: true, .. } => {
+            Fact::Role { role: Role::Candidate, term }
+        }
+        Observation::Role { term, .. } => Fact::Role { role: Role::Follower, term },
+        Observation::Voted { term, candidate } => {
+            Fact::Voted { term, candidate: name(candidate, names) }
+        }
+        Observation::Acknowledged { term, leader } => {
+            Fact::Acknowledged { term, leader: name(leader, names) }
+        }
+        _ => return None,
+    })
+}
+
+fn membership(record: &Record, names: &dyn Fn(u64) -> Option<usize>) -> Option<Fact> {
+    let Observation::Membership { index, voters, learners } = &record.observation else {
+        return None;
+    };
+    let name = |id: &u64| name(*id, names);
+    let voters = voters.iter().map(|set| set.iter().map(name).collect()).collect();
+    let learners = learners.iter().map(name).collect();
+    Some(Fact::Membership { index: *index, voters, learners })
+}
+
+/// Converts a report about a member's log or state. Skips the bootstrap entry at index 0, which checkers do not count.
+fn log(record: &Record) -> Option<Fact> {
+    Some(match record.observation {
+        Observation::Committed { index: 0, .. }
+        | Observation::Applied { index: 0, .. }
+        | Observation::SnapshotBuilt { index: 0, .. }
+        | Observation::Purged { index: 0, .. } => return None,
+        Observation::Appended { from, from_term, last, last_term } => {
+            Fact::Appended { from: log_id(from_term, from), last: log_id(last_term, last) }
+        }
+        Observation::Truncated { index, term } => Fact::Truncated { last: log_id(term, index) },
+        Observation::Durable { index, term, .. } => Fact::Durable { last: log_id(term, index) },
+        Observation::Committed { index, term } => Fact::Committed { last: log_id(term, index) },
+        Observation::Applied { index, term, digest, .. } => {
+            Fact::Applied { entry: log_id(term, index), digest }
+        }
+        Observation::SnapshotBuilt { index, term } => {
+            Fact::Snapshot { last: log_id(term, index), installed: false }
+        }
+        Observation::SnapshotInstalled { index, term, .. } => {
+            Fact::Snapshot { last: log_id(term, index), installed: true }
+        }
+        Observation::Purged { index, term } => Fact::Purged { last: log_id(term, index) },
+        Observation::ReadBegun => Fact::ReadBegun,
+        Observation::ReadGranted { index, term } => Fact::ReadGranted { last: log_id(term, index) },
+        Observation::ReadAsked => Fact::ReadAsked,
+        Observation::ReadAnswered { index, term } => {
+            Fact::ReadAnswered { last: log_id(term, index) }
+        }
+        Observation::Failed { .. } => Fact::Stopped,
+        _ => return None,
+    })
+}
+
+/// Changes of leases, at the time when the first member applied them.
+fn leases(records: &[Record]) -> Vec<Event> {
+    let mut lines: BTreeMap<u64, Option<LeaseLine>> = BTreeMap::new();
+    for record in records {
+        let Observation::Applied { index, revision, command, .. } = &record.observation else {
+            continue;
+        };
+        let (time, index, revision) = (micros(record.time), *index, *revision);
+        // All members apply the same commands, so each is decoded once.
+        lines.entry(index).or_insert_with(|| {
+            let (lease, change) = lease_change(command)?;
+            Some(LeaseLine { time, index, revision, lease, change })
+        });
+    }
+    lines.into_values().flatten().map(Event::Lease).collect()
+}
+
+/// Returns an event if the record applies an automatic compaction. Compactions by clients are already in the history as
+/// operations.
+fn compaction(record: &Record) -> Option<Event> {
+    let Observation::Applied { revision: newest, command, .. } = &record.observation else {
+        return None;
+    };
+    // The command has no effect if the revision does not exist yet.
+    let revision = automatic_compaction(command).filter(|revision| revision <= newest)?;
+    let (time, member) = (micros(record.time), record.member as MemberId);
+    Some(Event::CompactedAt { time, member, revision })
+}
+
+/// Returns an `Applied` event with the member's new state. Restoring or installing a snapshot counts as applying all
+/// entries that it covers.
+fn state(record: &Record) -> Option<Event> {
+    let (Observation::Applied { index, term, revision, digest, .. }
+    | Observation::Restored { index, term, revision, digest }
+    | Observation::SnapshotInstalled { index, term, revision, digest }) = record.observation
+    else {
+        return None;
+    };
+    let (time, member) = (micros(record.time), record.member as MemberId);
+    Some(Event::Applied(Applied { time, member, index, term, revision, digest, op: None }))
+}
+
+fn micros(time: Duration) -> Micros {
+    u64::try_from(time.as_micros()).expect("the simulated time fits in 64 bits")
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use detcd_node::wal::Reach;
+
+    use super::*;
+
+    fn record(at_us: u64, observation: Observation) -> Record {
+        let (time, witness) = (Duration::from_micros(at_us), None);
+        Record { time, member: 1, incarnation: 1, observation, witness }
+    }
+
+    fn applied(index: u64, term: u64, revision: i64) -> Observation {
+        Observation::Applied { index, term, revision, digest: 9, command: Bytes::new() }
+    }
+
+    fn role(term: u64, is_leader: bool, is_candidate: bool) -> Observation {
+        Observation::Role { term, leader: None, is_leader, is_candidate }
+    }
+
+    fn facts(records: &[Record]) -> Vec<Fact> {
+        let events = merge(&|_| None, records, &[], Vec::new());
+        let fact = |event: Event| match event {
+            Event::Observed(seen) => Some(seen.fact),
+            _ => None,
+        };
+        events.into_iter().filter_map(fact).collect()
+    }
+
+    #[test]
+    fn member_reports_become_the_matching_history_facts() {
+        let appended = Observation::Appended { from: 6, from_term: 1, last: 7, last_term: 2 };
+        let told = [
+            record(900, role(0, false, false)),
+            record(980, role(1, false, false)),
+            record(990, role(2, false, true)),
+            record(1_000, role(2, true, false)),
+            record(1_100, appended),
+            record(2_000, Observation::Durable { index: 7, term: 2, reach: Reach::default() }),
+            record(2_010, Observation::Committed { index: 7, term: 2 }),
+            record(2_020, applied(7, 2, 3)),
+            record(2_030, Observation::SnapshotBuilt { index: 7, term: 2 }),
+            record(2_040, Observation::Purged { index: 5, term: 1 }),
+            record(2_050, Observation::Truncated { index: 7, term: 2 }),
+            record(2_060, Observation::ReadBegun),
+            record(2_070, Observation::ReadGranted { index: 7, term: 2 }),
+            record(2_080, Observation::ReadAsked),
+            record(2_090, Observation::ReadAnswered { index: 7, term: 2 }),
+        ];
+        let last = LogId { term: 2, index: 7 };
+        let expected = vec![
+            Fact::Role { role: Role::Follower, term: 1 },
+            Fact::Role { role: Role::Candidate, term: 2 },
+            Fact::Role { role: Role::Leader, term: 2 },
+            Fact::Appended { from: LogId { term: 1, index: 6 }, last },
+            Fact::Durable { last },
+            Fact::Committed { last },
+            Fact::Applied { entry: last, digest: 9 },
+            Fact::Snapshot { last, installed: false },
+            Fact::Purged { last: LogId { term: 1, index: 5 } },
+            Fact::Truncated { last },
+            Fact::ReadBegun,
+            Fact::ReadGranted { last },
+            Fact::ReadAsked,
+            Fact::ReadAnswered { last },
+        ];
+        assert_eq!(facts(&told), expected);
+    }
+
+    #[test]
+    fn a_disk_problem_precedes_the_report_that_it_affects() {
+        let started = Observation::Started {
+            applied: 3,
+            last_log: 7,
+            last_term: 2,
+            torn_tail_bytes: 0,
+            vote: Some(detcd_node::observer::Vote { term: 4, candidate: 9, committed: true }),
+            committed: 5,
+            committed_term: 1,
+        };
+        let mut told = [
+            record(1_000, started),
+            record(2_000, Observation::Durable { index: 8, term: 4, reach: Reach::default() }),
+        ];
+        told[0].witness = Some(Witness::Damaged);
+        told[1].witness = Some(Witness::AtRisk { file: "wal".to_owned(), from: 512 });
+        let last = LogId { term: 4, index: 8 };
+        let vote = Some(Vote { candidate: 9, is_committed: true });
+        let last_log = LogId { term: 2, index: 7 };
+        let expected = vec![
+            Fact::Damaged,
+            Fact::Started { term: 4, vote, last_log, applied: 3 },
+            Fact::Committed { last: LogId { term: 1, index: 5 } },
+            Fact::AtRisk { last, file: "wal".to_owned(), from: 512 },
+            Fact::Durable { last },
+        ];
+        assert_eq!(facts(&told), expected);
+    }
+
+    #[test]
+    fn a_restored_or_installed_state_counts_as_applied() {
+        let (index, term, revision, digest) = (7, 2, 3, 9);
+        let tap = |time| Applied { time, member: 1, index, term, revision, digest, op: None };
+        let told = [
+            record(1_000, Observation::SnapshotInstalled { index, term, revision, digest }),
+            record(2_000, Observation::Restored { index, term, revision, digest }),
+        ];
+        let events = merge(&|_| None, &told, &[], Vec::new());
+        let taps = events.into_iter().filter(|event| matches!(event, Event::Applied(_)));
+        let expected = [tap(1_000), tap(2_000)].map(Event::Applied);
+        assert_eq!(taps.collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn the_bootstrap_entry_produces_no_fact() {
+        assert_eq!(facts(&[record(5, applied(0, 0, 1))]), vec![]);
+    }
+}
