@@ -26,7 +26,7 @@ mod trim;
 mod write;
 
 pub use self::chart::{Chart, ChartLine};
-pub use self::html::{failure_page, index_page};
+pub use self::html::{failure_page, html_document, index_page};
 pub use self::junit::junit;
 pub use self::ledger::Ledger;
 pub use self::merge::{MergeError, merge};

@@ -1,9 +1,17 @@
 //! The text version of a failure page, for terminals.
 
-use crate::html::put;
 use crate::record::{Campaign, Finding, Run, Scenario, Verdict, When};
 use crate::story::{Plot, Story};
 use crate::text_table;
+
+/// Appends formatted text to a string.
+macro_rules! put {
+    ($out:expr, $($format:tt)*) => {
+        std::fmt::Write::write_fmt($out, format_args!($($format)*))
+            .expect("writing to a String does not fail")
+    };
+}
+pub(crate) use put;
 
 /// Column width of the event table in characters. Three clients, three members and the faults then fit on a wide
 /// terminal.

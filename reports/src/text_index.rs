@@ -1,11 +1,10 @@
 //! The index page of a campaign as text, for terminals.
 
 use crate::failed_runs::{Failed, failed};
-use crate::html::put;
 use crate::record::{Campaign, Coverage, Scenario};
 use crate::skipped_steps::{SparedSteps, spared_steps};
 use crate::story::Table;
-use crate::text::{grouped, times};
+use crate::text::{grouped, put, times};
 use crate::text_table;
 
 pub fn index_text(campaign: &Campaign) -> String {

@@ -1,7 +1,7 @@
 //! Prints tables for terminals.
 
-use crate::html::put;
 use crate::story::Table;
+use crate::text::put;
 
 /// Prints a table with columns as wide as their widest cell.
 pub(crate) fn aligned(out: &mut String, table: &Table) {

@@ -1,6 +1,8 @@
 //! Draws charts as inline SVG.
 
-use super::{Escaped, put};
+use maud::{Markup, html};
+
+use super::{px, svg};
 use crate::chart::{Chart, ChartLine};
 use crate::text::grouped;
 
@@ -15,22 +17,21 @@ const COLOURS: usize = 5;
 /// Maximum number of points per line; longer lines are downsampled by `thinned`.
 const POINTS_MAX: usize = 500;
 
-pub(super) fn charts(body: &mut String, charts: &[Chart]) {
-    let last = |line: &ChartLine| line.points.last().map_or(0, |(at, _)| *at);
-    for chart in charts {
-        let end_us = chart.lines.iter().map(last).max().unwrap_or(0).max(1);
-        put!(body, "<h2>{}</h2>\n<div class=\"scroll\">\n", Escaped(&chart.title));
-        draw(body, chart, end_us);
-        body.push_str("</div>\n<div class=\"legend\">");
-        for (number, line) in chart.lines.iter().enumerate() {
-            let colour = number % COLOURS;
-            put!(body, "<span><i class=\"line-{colour}\"></i>{}</span>", Escaped(&line.name));
+pub(super) fn chart(chart: &Chart) -> Markup {
+    html! {
+        h2 { (chart.title) }
+        .scroll { (svg(WIDTH, HEIGHT, &chart.title, &draw(chart))) }
+        .legend {
+            @for (number, line) in chart.lines.iter().enumerate() {
+                span { i class={ "line-" (number % COLOURS) } {} (line.name) }
+            }
         }
-        body.push_str("</div>\n");
     }
 }
 
-fn draw(body: &mut String, chart: &Chart, end_us: u64) {
+fn draw(chart: &Chart) -> Markup {
+    let last = |line: &ChartLine| line.points.last().map_or(0, |(at, _)| *at);
+    let end_us = chart.lines.iter().map(last).max().unwrap_or(0).max(1);
     let values = chart.lines.iter().flat_map(|line| &line.points).filter_map(|(_, value)| *value);
     let highest = values.fold(0.0, f64::max);
     // Omits the limit if it is far above the data, because scaling the y-axis to it would flatten the lines.
@@ -38,54 +39,36 @@ fn draw(body: &mut String, chart: &Chart, end_us: u64) {
     let top = round_up(limit.map_or(highest, |limit| limit.max(highest)));
     let x = |at_us: u64| MARGIN + (WIDTH - MARGIN - 8.0) * at_us as f64 / end_us as f64;
     let y = |value: f64| HEAD + (HEIGHT - HEAD - FOOT) * (1.0 - value / top);
-    put!(
-        body,
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{WIDTH:.0}\" height=\"{HEIGHT:.0}\" \
-         viewBox=\"0 0 {WIDTH:.0} {HEIGHT:.0}\" role=\"img\" aria-label=\"{}\">\n",
-        Escaped(&chart.title)
-    );
-    for part in [0.0, 0.5, 1.0] {
-        let (at, left, right) = (y(top * part), MARGIN, WIDTH - 8.0);
-        put!(
-            body,
-            "<line class=\"grid\" x1=\"{left}\" x2=\"{right}\" y1=\"{at:.1}\" y2=\"{at:.1}\"/>\
-             <text class=\"axis\" text-anchor=\"end\" x=\"{:.0}\" y=\"{:.1}\">{}</text>\n",
-            left - 6.0,
-            at + 4.0,
-            number(top * part)
-        );
-    }
-    for part in 0..=4 {
-        let at_us = end_us / 4 * part;
-        let anchor = ["start", "middle", "middle", "middle", "end"][part as usize];
-        put!(
-            body,
-            "<text class=\"axis\" text-anchor=\"{anchor}\" x=\"{:.0}\" y=\"{:.0}\">{} s</text>\n",
-            x(at_us),
-            HEIGHT - 6.0,
-            grouped(at_us / 1_000_000)
-        );
-    }
-    if let Some(limit) = limit {
-        let (at, right) = (y(limit), WIDTH - 8.0);
-        put!(
-            body,
-            "<line class=\"limit\" x1=\"{MARGIN}\" x2=\"{right}\" y1=\"{at:.1}\" y2=\"{at:.1}\"/>\n"
-        );
-    }
-    for (number, line) in chart.lines.iter().enumerate() {
-        put!(body, "<path class=\"line-{}\" d=\"", number % COLOURS);
-        let mut is_open = false;
+    let level = |class: &str, value: f64| {
+        html! { line class=(class) x1=(MARGIN) x2=(WIDTH - 8.0) y1=(px(y(value))) y2=(px(y(value))) {} }
+    };
+    let path = |line: &ChartLine| {
+        let (mut path, mut is_open) = (String::new(), false);
         for (at_us, value) in thinned(&line.points) {
             if let Some(value) = value {
                 let command = if is_open { 'L' } else { 'M' };
-                put!(body, "{command}{:.1} {:.1}", x(at_us), y(value));
+                path += &format!("{command}{:.1} {:.1}", x(at_us), y(value));
             }
             is_open = value.is_some();
         }
-        body.push_str("\"/>\n");
+        path
+    };
+    html! {
+        @for value in [0.0, top / 2.0, top] {
+            (level("grid", value))
+            text.axis text-anchor="end" x=(MARGIN - 6.0) y=(px(y(value) + 4.0)) { (number(value)) }
+        }
+        @for (part, anchor) in (0..).zip(["start", "middle", "middle", "middle", "end"]) {
+            @let at_us = end_us / 4 * part;
+            text.axis text-anchor=(anchor) x=(px(x(at_us))) y=(HEIGHT - 6.0) {
+                (grouped(at_us / 1_000_000)) " s"
+            }
+        }
+        @if let Some(limit) = limit { (level("limit", limit)) }
+        @for (number, line) in chart.lines.iter().enumerate() {
+            path class={ "line-" (number % COLOURS) } d=(path(line)) {}
+        }
     }
-    body.push_str("</svg>\n");
 }
 
 /// Downsamples a line to at most `POINTS_MAX` points. Keeps the maximum of each group of points, so that peaks stay
@@ -130,8 +113,7 @@ mod tests {
         assert!(thin.len() <= POINTS_MAX && thin.iter().any(|(_, value)| *value == Some(9.0)));
         let line = ChartLine { name: "<member>".to_owned(), points };
         let chart = Chart { title: "memory".to_owned(), limit: Some(10.0), lines: vec![line] };
-        let mut body = String::new();
-        charts(&mut body, &[chart]);
+        let body = self::chart(&chart).0;
         assert_eq!(body.matches('M').count(), 2, "the gap splits the line in two");
         assert!(body.contains("&lt;member&gt;") && body.contains("class=\"limit\""));
     }

@@ -1,75 +1,15 @@
 //! The index page: the results of a whole campaign, with links to the pages of its failed runs.
 
+use maud::{Markup, html};
+
 use super::size_limits::{SENTENCE_MAX, fit};
-use super::{Escaped, page, put};
+use super::{badge, left_out, page, titled_table};
 use crate::failed_runs::{Failed, failed};
 use crate::ledger::Ledger;
-use crate::record::{Campaign, Coverage, Run, Scenario, Verdict};
+use crate::record::{Campaign, Coverage, Scenario};
 use crate::skipped_steps::spared_steps;
 use crate::text::{grouped, times};
 use crate::write::failure_name;
-
-pub fn index_page(campaign: &Campaign) -> String {
-    let mut body = String::new();
-    head(&mut body, campaign);
-    floors(&mut body, campaign);
-    table(&mut body, campaign);
-    failures(&mut body, campaign);
-    coverage(&mut body, campaign);
-    spared(&mut body, campaign);
-    ledger(&mut body, campaign);
-    page(&campaign.title, &body)
-}
-
-pub(super) fn verdict_class(verdict: Verdict) -> &'static str {
-    match verdict {
-        Verdict::Pass => "pass",
-        Verdict::Violation => "violation",
-        Verdict::Inconclusive => "inconclusive",
-        Verdict::HarnessError => "harness",
-    }
-}
-
-pub(super) fn badge(verdict: Verdict) -> String {
-    format!("<span class=\"badge {}\">{verdict}</span>", verdict_class(verdict))
-}
-
-fn head(body: &mut String, campaign: &Campaign) {
-    let runs = campaign.runs().count();
-    put!(body, "<h1>{} {}</h1>\n", Escaped(&campaign.title), badge(campaign.verdict));
-    put!(
-        body,
-        "<p class=\"faint\">{} scenarios, {} runs, {}.",
-        campaign.scenarios.len(),
-        grouped(runs as u64),
-        times(campaign)
-    );
-    if let Some(commit) = &campaign.commit {
-        put!(body, " Commit <code>{}</code>.", Escaped(commit));
-    }
-    if let Some(program) = &campaign.program {
-        put!(body, " Program <code>{}</code>.", Escaped(program));
-    }
-    put!(body, "</p>\n<pre>{}</pre>\n", Escaped(&campaign.command));
-}
-
-fn floors(body: &mut String, campaign: &Campaign) {
-    if campaign.floors.is_empty() {
-        return;
-    }
-    body.push_str("<div class=\"tiles\">\n");
-    for floor in &campaign.floors {
-        put!(
-            body,
-            "<div class=\"tile{}\"><span>{}</span><b>{}</b><span>at least {}</span></div>\n",
-            if floor.holds() { "" } else { " short" },
-            Escaped(&floor.name),
-            grouped(floor.reached),
-            grouped(floor.needed)
-        );
-    }
-    body.push_str("</div>\n");
-}
 
 const COLUMNS: [&str; 9] = [
     "seeds",
@@ -83,32 +23,56 @@ const COLUMNS: [&str; 9] = [
     "sim s",
 ];
 
-fn table(body: &mut String, campaign: &Campaign) {
-    body.push_str(
-        "<h2>Scenarios</h2>\n<div class=\"scroll\"><table>\n<thead><tr><th>scenario</th>",
-    );
-    body.push_str("<th>verdict</th>");
-    for column in COLUMNS {
-        put!(body, "<th class=\"number\">{column}</th>");
-    }
-    body.push_str("</tr></thead>\n<tbody>\n");
-    for scenario in &campaign.scenarios {
-        row(body, scenario);
-    }
-    body.push_str("</tbody>\n</table></div>\n");
+pub fn index_page(campaign: &Campaign) -> String {
+    let body = html! {
+        h1 { (campaign.title) " " (badge(campaign.verdict)) }
+        p.faint {
+            (campaign.scenarios.len()) " scenarios, " (grouped(campaign.runs().count() as u64)) " runs, "
+            (times(campaign)) "."
+            @if let Some(commit) = &campaign.commit { " Commit " code { (commit) } "." }
+            @if let Some(program) = &campaign.program { " Program " code { (program) } "." }
+        }
+        pre { (campaign.command) }
+        @if !campaign.floors.is_empty() {
+            .tiles {
+                @for floor in &campaign.floors {
+                    .tile.short[!floor.holds()] {
+                        span { (floor.name) }
+                        b { (grouped(floor.reached)) }
+                        span { "at least " (grouped(floor.needed)) }
+                    }
+                }
+            }
+        }
+        (scenarios(campaign))
+        (failures(campaign))
+        (coverage(campaign))
+        (skipped_steps(campaign))
+        (injected_faults(campaign))
+    };
+    page(&campaign.title, &body)
 }
 
-fn row(body: &mut String, scenario: &Scenario) {
+fn scenarios(campaign: &Campaign) -> Markup {
+    let head = html! { th { "scenario" } th { "verdict" } @for column in COLUMNS { th.number { (column) } } };
+    let rows = html! {
+        @for scenario in &campaign.scenarios {
+            tr {
+                td.name { b { (scenario.name) } .about { (scenario.about) } }
+                td { (badge(scenario.verdict())) }
+                (numbers(&figures(scenario)))
+            }
+            "\n"
+        }
+    };
+    titled_table("Scenarios", &head, &rows)
+}
+
+/// The values of [`COLUMNS`].
+fn figures(scenario: &Scenario) -> [u64; 9] {
     let counts = scenario.counts();
     let simulated: u64 = scenario.runs.iter().map(|run| run.simulated_us).sum();
-    put!(
-        body,
-        "<tr><td class=\"name\"><b>{}</b><div class=\"about\">{}</div></td><td>{}</td>",
-        Escaped(&scenario.name),
-        Escaped(&scenario.about),
-        badge(scenario.verdict())
-    );
-    let numbers = [
+    [
         scenario.runs.len() as u64,
         counts.operations,
         counts.acknowledged,
@@ -118,137 +82,90 @@ fn row(body: &mut String, scenario: &Scenario) {
         counts.installed_snapshots,
         scenario.speed() as u64,
         simulated / 1_000_000,
-    ];
-    for number in numbers {
-        put!(body, "<td class=\"number\">{}</td>", grouped(number));
-    }
-    body.push_str("</tr>\n");
+    ]
 }
 
-/// Writes the coverage table. Items that no run reached come first, because they may need action.
-fn coverage(body: &mut String, campaign: &Campaign) {
-    if campaign.coverage.is_empty() {
-        return;
-    }
-    body.push_str("<h2>Coverage</h2>\n<div class=\"scroll\"><table>\n<thead><tr>");
-    body.push_str("<th></th><th>what</th><th class=\"number\">runs</th>");
-    body.push_str("<th class=\"number\">times</th></tr></thead>\n<tbody>\n");
-    let mut rows: Vec<&Coverage> = campaign.coverage.iter().collect();
-    rows.sort_by_key(|row| row.runs > 0);
-    for row in rows {
-        let never = if row.runs == 0 { badge_never() } else { String::new() };
-        put!(
-            body,
-            "<tr><td>{}</td><td>{} {never}</td><td class=\"number\">{}</td><td class=\"number\">{}</td></tr>\n",
-            Escaped(&row.group),
-            Escaped(&row.name),
-            grouped(row.runs),
-            grouped(row.times)
-        );
-    }
-    body.push_str("</tbody>\n</table></div>\n");
+fn numbers(values: &[u64]) -> Markup {
+    html! { @for value in values { td.number { (grouped(*value)) } } }
 }
 
-fn badge_never() -> String {
-    "<span class=\"badge inconclusive\">never</span>".to_owned()
+/// A table whose last two columns count runs and times. A table without rows is omitted.
+fn count_table(title: &str, columns: &[&str], rows: &Markup) -> Markup {
+    let head = html! { @for column in columns { th { (column) } } th.number { "runs" } th.number { "times" } };
+    html! { @if !rows.0.is_empty() { (titled_table(title, &head, rows)) } }
 }
 
-/// Writes the table of scheduled steps that had no effect, such as killing a member that was already down.
-fn spared(body: &mut String, campaign: &Campaign) {
-    let all = spared_steps(campaign);
-    if all.is_empty() {
-        return;
-    }
-    body.push_str("<h2>Steps that did nothing</h2>\n<div class=\"scroll\"><table>\n<thead><tr>");
-    body.push_str("<th>step</th><th>why</th><th class=\"number\">runs</th>");
-    body.push_str("<th class=\"number\">times</th></tr></thead>\n<tbody>\n");
-    for steps in &all {
-        put!(
-            body,
-            "<tr><td class=\"name\">{}</td><td>{}</td><td class=\"number\">{}</td>\
-             <td class=\"number\">{}</td></tr>\n",
-            Escaped(&steps.kind),
-            Escaped(&steps.reason),
-            grouped(steps.runs),
-            grouped(steps.times)
-        );
-    }
-    body.push_str("</tbody>\n</table></div>\n");
+/// Items that no run reached come first, because they may need action.
+fn coverage(campaign: &Campaign) -> Markup {
+    let mut items: Vec<&Coverage> = campaign.coverage.iter().collect();
+    items.sort_by_key(|item| item.runs > 0);
+    let rows = html! {
+        @for item in items {
+            tr {
+                td { (item.group) }
+                td { (item.name) " " @if item.runs == 0 { span.badge.inconclusive { "never" } } }
+                (numbers(&[item.runs, item.times]))
+            }
+            "\n"
+        }
+    };
+    count_table("Coverage", &["", "what"], &rows)
 }
 
-/// Writes the table of injected faults, summed over all runs.
-fn ledger(body: &mut String, campaign: &Campaign) {
+/// The scheduled steps that had no effect, such as killing a member that was already down.
+fn skipped_steps(campaign: &Campaign) -> Markup {
+    let rows = html! {
+        @for steps in spared_steps(campaign) {
+            tr { td.name { (steps.kind) } td { (steps.reason) } (numbers(&[steps.runs, steps.times])) }
+        }
+    };
+    count_table("Steps that did nothing", &["step", "why"], &rows)
+}
+
+fn injected_faults(campaign: &Campaign) -> Markup {
     let kept: Vec<&Ledger> = campaign.runs().filter_map(|run| run.ledger.as_ref()).collect();
-    if kept.is_empty() {
-        return;
-    }
-    let sum = kept.iter().fold(Ledger::default(), |mut sum, ledger| {
-        sum += *ledger;
-        sum
-    });
-    body.push_str("<h2>Injected faults</h2>\n<div class=\"scroll\"><table>\n<thead>");
-    body.push_str("<tr><th>what</th><th class=\"number\">runs</th>");
-    body.push_str("<th class=\"number\">times</th></tr></thead>\n<tbody>\n");
-    for (kind, count) in &sum.counts {
-        let runs = kept.iter().filter(|ledger| ledger.counts.contains_key(kind)).count();
-        ledger_row(body, kind, runs, &grouped(*count));
-    }
-    for (kind, limit) in &sum.limits {
-        let runs = kept.iter().filter(|ledger| ledger.limits.contains_key(kind)).count();
-        ledger_row(body, kind, runs, &format!("at most {}", grouped(*limit)));
-    }
-    body.push_str("</tbody>\n</table></div>\n");
+    let mut sum = Ledger::default();
+    kept.iter().for_each(|ledger| sum += *ledger);
+    let rows = html! {
+        @for (kind, count) in &sum.counts {
+            @let runs = kept.iter().filter(|ledger| ledger.counts.contains_key(kind)).count();
+            tr { td { (kind) } (numbers(&[runs as u64, *count])) }
+        }
+        @for (kind, limit) in &sum.limits {
+            @let runs = kept.iter().filter(|ledger| ledger.limits.contains_key(kind)).count();
+            tr { td { (kind) } (numbers(&[runs as u64])) td.number { "at most " (grouped(*limit)) } }
+        }
+    };
     let without = campaign.runs().count() - kept.len();
-    if without > 0 {
-        put!(body, "<p class=\"faint\">{} runs kept no accounts.</p>\n", grouped(without as u64));
+    html! {
+        (count_table("Injected faults", &["what"], &rows))
+        @if !kept.is_empty() && without > 0 { p.faint { (grouped(without as u64)) " runs kept no accounts." } }
     }
 }
 
-fn ledger_row(body: &mut String, kind: &str, runs: usize, value: &str) {
-    put!(
-        body,
-        "<tr><td>{}</td><td class=\"number\">{}</td><td class=\"number\">{value}</td></tr>\n",
-        Escaped(kind),
-        grouped(runs as u64)
-    );
-}
-
-/// Writes the table of failed runs. If there are too many, runs with their own page have priority.
-fn failures(body: &mut String, campaign: &Campaign) {
-    let Failed { shown, left_out } = failed(campaign);
-    if shown.is_empty() {
-        return;
+/// If there are too many failed runs, those with their own page have priority.
+fn failures(campaign: &Campaign) -> Markup {
+    let Failed { shown, left_out: more } = failed(campaign);
+    let head = html! { th { "scenario" } th.number { "seed" } th { "verdict" } th { "finding" } th { "replay" } };
+    let rows = html! {
+        @for (scenario, run) in &shown {
+            tr {
+                td.name { (scenario.name) }
+                td.number {
+                    @match run.story {
+                        Some(_) => a href={ (failure_name(&scenario.name, run.seed)) ".html" } { (run.seed) },
+                        None => (run.seed),
+                    }
+                }
+                td { (badge(run.verdict)) }
+                td { @if let Some(first) = run.findings.first() { (fit(&first.message, SENTENCE_MAX)) } }
+                td { code { (run.replay) } }
+            }
+            "\n"
+        }
+    };
+    html! {
+        @if !shown.is_empty() { (titled_table("Runs that did not pass", &head, &rows)) }
+        (left_out(more, "further runs that did not pass"))
     }
-    body.push_str("<h2>Runs that did not pass</h2>\n<div class=\"scroll\"><table>\n<thead><tr>");
-    body.push_str("<th>scenario</th><th class=\"number\">seed</th><th>verdict</th>");
-    body.push_str("<th>finding</th><th>replay</th></tr></thead>\n<tbody>\n");
-    for (scenario, run) in shown {
-        failure(body, scenario, run);
-    }
-    body.push_str("</tbody>\n</table></div>\n");
-    if left_out > 0 {
-        let more = grouped(left_out as u64);
-        put!(body, "<p class=\"faint\">Left out: further runs that did not pass ({more}).</p>\n");
-    }
-}
-
-fn failure(body: &mut String, scenario: &Scenario, run: &Run) {
-    let message = run.findings.first().map_or("", |finding| finding.message.as_str());
-    put!(body, "<tr><td class=\"name\">{}</td>", Escaped(&scenario.name));
-    match &run.story {
-        Some(_) => put!(
-            body,
-            "<td class=\"number\"><a href=\"{}.html\">{}</a></td>",
-            Escaped(failure_name(&scenario.name, run.seed)),
-            run.seed
-        ),
-        None => put!(body, "<td class=\"number\">{}</td>", run.seed),
-    }
-    put!(
-        body,
-        "<td>{}</td><td>{}</td><td><code>{}</code></td></tr>\n",
-        badge(run.verdict),
-        Escaped(fit(message, SENTENCE_MAX)),
-        Escaped(&run.replay)
-    );
 }

@@ -1,9 +1,11 @@
 //! Draws the bars and marks of one timeline lane as SVG, within a byte budget.
 
+use maud::html;
+
+use super::px;
 use super::size_limits::{TITLE_MAX, fit};
 use super::stack::Stack;
 use super::timeline::{Place, View};
-use super::{Escaped, put};
 use crate::story::{Bar, Lane, LaneGroup, Mark, Tone};
 
 /// A shape is drawn only if it ends at least this many pixels after the previous shape of the same colour. Closer
@@ -134,40 +136,30 @@ fn extent(bar: &Bar, view: &View, end_us: u64) -> (f64, f64) {
 }
 
 fn draw_bar(bar: &Bar, (top, height): (f64, f64), view: &View, end_us: u64) -> String {
-    let mut out = String::new();
     let (left, right) = extent(bar, view, end_us);
     let (y, width, height) = (top + 2.0, right - left, height - 4.0);
-    let class = bar.tone.class();
-    // A bar with an unknown end is drawn translucent.
-    let open =
-        if bar.to_us.is_none() { " fill-opacity=\".45\" stroke-dasharray=\"3 2\"" } else { "" };
-    put!(
-        &mut out,
-        "<rect class=\"{class}\" x=\"{left:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" \
-         height=\"{height:.1}\" rx=\"2\"{open}><title>{}</title></rect>\n",
-        Escaped(fit(&bar.title, TITLE_MAX))
-    );
-    let room = bar.label.chars().count() as f64 * 6.2 + 6.0;
-    if !bar.label.is_empty() && width > room {
-        put!(
-            &mut out,
-            "<text class=\"in\" x=\"{:.1}\" y=\"{:.1}\">{}</text>\n",
-            left + 3.0,
-            y + height / 2.0 + 3.5,
-            Escaped(fit(&bar.label, TITLE_MAX))
-        );
-    }
-    out
+    let is_open = bar.to_us.is_none();
+    let label_width = bar.label.chars().count() as f64 * 6.2 + 6.0;
+    let svg = html! {
+        rect class=(bar.tone.class()) x=(px(left)) y=(px(y)) width=(px(width)) height=(px(height)) rx="2"
+            fill-opacity=[is_open.then_some(".45")] stroke-dasharray=[is_open.then_some("3 2")] {
+            title { (fit(&bar.title, TITLE_MAX)) }
+        }
+        @if !bar.label.is_empty() && width > label_width {
+            text."in" x=(px(left + 3.0)) y=(px(y + height / 2.0 + 3.5)) { (fit(&bar.label, TITLE_MAX)) }
+        }
+        "\n"
+    };
+    svg.0
 }
 
 fn draw_mark(mark: &Mark, (top, height): (f64, f64), view: &View) -> String {
-    let x = view.x(mark.at_us);
-    let middle = top + height / 2.0;
-    let radius = if mark.tone == Tone::Witness { 5.0 } else { 3.0 };
-    format!(
-        "<circle class=\"{}\" cx=\"{x:.1}\" cy=\"{middle:.1}\" r=\"{radius}\">\
-         <title>{}</title></circle>\n",
-        mark.tone.class(),
-        Escaped(fit(&mark.title, TITLE_MAX))
-    )
+    let radius = if mark.tone == Tone::Witness { 5 } else { 3 };
+    let svg = html! {
+        circle class=(mark.tone.class()) cx=(px(view.x(mark.at_us))) cy=(px(top + height / 2.0)) r=(radius) {
+            title { (fit(&mark.title, TITLE_MAX)) }
+        }
+        "\n"
+    };
+    svg.0
 }

@@ -1,7 +1,9 @@
 //! Size limits for the parts of a page, in bytes of escaped output, so that browsers can show the page and CI systems
 //! can store it.
 
-use std::borrow::Cow;
+use maud::Markup;
+
+use super::{is_forbidden, without_controls};
 
 /// The maximum size of a page. The limits below add up to less.
 pub(super) const PAGE_MAX: usize = 1_000_000;
@@ -35,30 +37,41 @@ const _: () = assert!(
 );
 
 /// Truncates text to `bytes_max` bytes after escaping, with an ellipsis.
-pub(super) fn fit(text: &str, bytes_max: usize) -> Cow<'_, str> {
+pub(super) fn fit(text: &str, bytes_max: usize) -> String {
     let mut used = 0;
     let mut end = 0;
     for (at, letter) in text.char_indices() {
         used += written(letter);
         if used > bytes_max {
-            return Cow::Owned(format!("{}\u{2026}", &text[..end]));
+            return without_controls(&text[..end]) + "\u{2026}";
         }
         // Reserves space for the ellipsis.
         if used + '\u{2026}'.len_utf8() <= bytes_max {
             end = at + letter.len_utf8();
         }
     }
-    Cow::Borrowed(text)
+    without_controls(text)
 }
 
 /// The number of bytes of a character after escaping.
 fn written(letter: char) -> usize {
     match letter {
-        '&' | '\'' => 5,
+        '&' => 5,
         '<' | '>' => 4,
         '"' => 6,
-        letter => letter.len_utf8().max('\u{FFFD}'.len_utf8() * usize::from(letter.is_control())),
+        _ if is_forbidden(letter) => '\u{FFFD}'.len_utf8(),
+        _ => letter.len_utf8(),
     }
+}
+
+/// The first `parts` that fit into `room` bytes together.
+pub(super) fn fitting(parts: impl Iterator<Item = Markup>, room: usize) -> Vec<Markup> {
+    let mut used = 0;
+    let fits = |part: &Markup| {
+        used += part.0.len();
+        used <= room
+    };
+    parts.take_while(fits).collect()
 }
 
 /// Divides `room` bytes equally among parts that need `wanted` bytes each. If a part needs less than its share, the
@@ -78,8 +91,9 @@ pub(super) fn shares(wanted: &[usize], room: usize) -> Vec<usize> {
 
 #[cfg(test)]
 mod tests {
-    use super::{fit, shares};
-    use crate::html::Escaped;
+    use maud::Render;
+
+    use super::{fit, shares, without_controls};
 
     #[test]
     fn truncated_text_fits_the_limit_after_escaping() {
@@ -87,9 +101,12 @@ mod tests {
             ["plain words", "\"\"\"\"\"\"\"\"\"\"\"\"", "a\u{0}\u{1b}<&'", "\u{20AC}\u{20AC}"]
         {
             for room in 3..90 {
-                let escaped = Escaped(fit(text, room)).to_string();
+                let escaped = fit(text, room).render().0;
                 assert!(escaped.len() <= room, "{escaped:?} in {room}");
-                assert_eq!(Escaped(text).to_string().len() > room, escaped.ends_with('\u{2026}'));
+                assert_eq!(
+                    without_controls(text).render().0.len() > room,
+                    escaped.ends_with('\u{2026}')
+                );
             }
         }
     }

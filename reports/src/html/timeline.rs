@@ -2,10 +2,12 @@
 
 use std::ops::Range;
 
+use maud::{Markup, html};
+
 use super::shapes::{self, Shapes};
 use super::size_limits::{fit, shares};
 use super::stack::Stack;
-use super::{Escaped, put};
+use super::{px, svg};
 use crate::story::{Lane, LaneGroup, Timeline, Tone};
 
 const NAMES: f64 = 150.0;
@@ -64,7 +66,7 @@ impl Place {
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Drawing {
-    pub(super) svg: String,
+    pub(super) svg: Markup,
     /// The number of shapes that are not drawn, because others hide them.
     pub(super) covered: usize,
     /// The number of shapes omitted for lack of space.
@@ -74,39 +76,31 @@ pub(super) struct Drawing {
 /// Draws the part of a timeline within `view`, in about `room` bytes of SVG.
 pub(super) fn draw(timeline: &Timeline, view: &View, room: usize) -> Drawing {
     let mut drawing = Drawing::default();
-    let out = &mut drawing.svg;
     let end_us = timeline.end_us;
     let all: Vec<&Lane> =
         timeline.lanes.iter().filter(|lane| is_drawn(lane, view, end_us)).collect();
     let (lanes, more) = all.split_at(all.len().min(LANES_MAX));
     let (places, height) = layout(lanes, view, end_us);
-    let width = NAMES + view.width + 12.0;
-    put!(
-        out,
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width:.0}\" height=\"{height:.0}\" \
-         viewBox=\"0 0 {width:.0} {height:.0}\" role=\"img\" aria-label=\"timeline\">\n"
-    );
-    if let Some((from, to)) = view.tint {
-        let (left, right) = (view.x(from), view.x(to));
-        let span = (right - left).max(2.0);
-        put!(
-            out,
-            "<rect class=\"focus\" x=\"{left:.1}\" y=\"0\" width=\"{span:.1}\" height=\"{height:.0}\"/>\n"
-        );
-    }
-    grid(out, view, height);
+    let mut content = html! {
+        @if let Some((from, to)) = view.tint {
+            @let span = (view.x(to) - view.x(from)).max(2.0);
+            rect.focus x=(px(view.x(from))) y="0" width=(px(span)) height=(height) {}
+        }
+        (grid(view, height))
+    };
     let placed = lanes.iter().zip(&places);
     let shapes: Vec<Shapes> =
         placed.clone().map(|(lane, place)| Shapes::of(lane, place, view, end_us)).collect();
     let wanted: Vec<usize> = shapes.iter().map(Shapes::bytes).collect();
     // Divides the bytes that remain after the grid and the lane names among the lanes.
-    let rooms = shares(&wanted, room.saturating_sub(out.len() + lanes.len() * NAME_BYTES_MAX));
+    let rooms =
+        shares(&wanted, room.saturating_sub(content.0.len() + lanes.len() * NAME_BYTES_MAX));
     for (((lane, place), shapes), room) in placed.zip(&shapes).zip(rooms) {
-        name(out, lane, place);
+        content.0 += &name(lane, place).0;
         drawing.covered += shapes.covered;
-        drawing.dropped += shapes.write(out, room);
+        drawing.dropped += shapes.write(&mut content.0, room);
     }
-    out.push_str("</svg>\n");
+    drawing.svg = svg(NAMES + view.width + 12.0, height, "timeline", &content);
     drawing.dropped += more.iter().map(|lane| lane.bars.len() + lane.marks.len()).sum::<usize>();
     drawing
 }
@@ -136,40 +130,31 @@ fn layout(lanes: &[&Lane], view: &View, end_us: u64) -> (Vec<Place>, f64) {
     (places, y + 6.0)
 }
 
-/// Writes the name of a lane, and the number of its bars that found no free row.
-fn name(out: &mut String, lane: &Lane, place: &Place) {
-    let (top, height) = place.row(0);
-    let more = match place.stack.without() {
-        0 => String::new(),
-        more => format!(", {more} more"),
-    };
-    let name = fit(&lane.name, NAME_BYTES_MAX / 2);
-    let y = top + height / 2.0 + 4.0;
-    put!(out, "<text x=\"4\" y=\"{y:.1}\">{}{more}</text>\n", Escaped(name));
+/// The name of a lane, and the number of its bars that found no free row.
+fn name(lane: &Lane, place: &Place) -> Markup {
+    let ((top, height), more) = (place.row(0), place.stack.without());
+    html! {
+        text x="4" y=(px(top + height / 2.0 + 4.0)) {
+            (fit(&lane.name, NAME_BYTES_MAX / 2))
+            @if more > 0 { ", " (more) " more" }
+        }
+    }
 }
 
-fn grid(out: &mut String, view: &View, height: f64) {
+fn grid(view: &View, height: f64) -> Markup {
     let step = tick(view.window.end - view.window.start, view.width);
     let first = view.window.start.div_ceil(step) * step;
-    for at in (first..=view.window.end).step_by(usize::try_from(step).unwrap_or(usize::MAX)) {
-        let x = view.x(at);
-        let label = if step >= 1_000_000 {
-            format!("{} s", at / 1_000_000)
-        } else {
-            format!("{:.3} s", at as f64 / 1e6)
-        };
-        put!(
-            out,
-            "<line class=\"grid\" x1=\"{x:.1}\" y1=\"{}\" x2=\"{x:.1}\" y2=\"{height:.0}\"/>",
-            HEAD - 6.0
-        );
-        // At the right edge, the label goes on the left of its line.
-        let (anchor, beside) =
-            if x + LABEL > NAMES + view.width { ("end", x - 3.0) } else { ("start", x + 3.0) };
-        put!(
-            out,
-            "<text class=\"axis\" text-anchor=\"{anchor}\" x=\"{beside:.1}\" y=\"14\">{label}</text>\n"
-        );
+    let decimals = if step >= 1_000_000 { 0 } else { 3 };
+    html! {
+        @for at in (first..=view.window.end).step_by(usize::try_from(step).unwrap_or(usize::MAX)) {
+            @let x = view.x(at);
+            line.grid x1=(px(x)) y1=(HEAD - 6.0) x2=(px(x)) y2=(height) {}
+            // At the right edge, the label goes on the left of its line.
+            @let (anchor, shift) = if x + LABEL > NAMES + view.width { ("end", -3.0) } else { ("start", 3.0) };
+            text.axis text-anchor=(anchor) x=(px(x + shift)) y="14" {
+                (format!("{:.decimals$} s", at as f64 / 1e6))
+            }
+        }
     }
 }
 
@@ -187,13 +172,8 @@ fn tick(span_us: u64, width: f64) -> u64 {
     }
 }
 
-pub(super) fn legend() -> String {
-    let mut out = String::from("<div class=\"legend\">");
-    for tone in Tone::ALL {
-        put!(&mut out, "<span><i class=\"{}\"></i>{}</span>", tone.class(), tone.meaning());
-    }
-    out.push_str("</div>\n");
-    out
+pub(super) fn legend() -> Markup {
+    html! { .legend { @for tone in Tone::ALL { span { i class=(tone.class()) {} (tone.meaning()) } } } }
 }
 
 #[cfg(test)]
