@@ -17,7 +17,6 @@ pub mod run;
 pub mod script;
 pub mod shrink;
 pub mod sizes;
-mod span;
 pub mod speeds;
 pub mod step;
 pub mod swarm;

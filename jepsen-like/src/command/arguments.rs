@@ -1,10 +1,10 @@
 //! Parses and checks the command line.
 
 use std::path::PathBuf;
-use std::str::FromStr;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
+use scenario_language::Span;
 
 use super::resource_limits::Limits;
 use crate::cluster::{Server, which};
@@ -84,6 +84,8 @@ pub(super) struct Settings {
     pub(super) seed: u64,
     pub(super) rate: u32,
     pub(super) schedule: Schedule,
+    /// The schedule as text.
+    pub(super) script: String,
     /// The file of the schedule; `None` if the schedule was drawn from the seed.
     pub(super) faults: Option<PathBuf>,
     pub(super) veteran: Option<usize>,
@@ -115,9 +117,13 @@ impl Options {
         }
         let can_step_clocks = clock_library.is_ok();
         let abilities = Abilities { members: self.members, has_tracer, can_step_clocks, veteran };
-        let schedule = match &self.faults {
+        let (schedule, script) = match &self.faults {
             Some(file) => read_schedule(file, self.members)?,
-            None => rounds(self.seed, &abilities, self.length, self.round),
+            None => {
+                let schedule = rounds(self.seed, &abilities, self.length, self.round);
+                let script = schedule.to_string();
+                (schedule, script)
+            }
         };
         let clock_library = schedule.steps_clocks().then_some(clock_library).transpose();
         let clock_library = clock_library
@@ -132,6 +138,7 @@ impl Options {
             seed: self.seed,
             rate: self.rate,
             schedule,
+            script,
             veteran,
             clock_library,
             report_dir: self.report_dir,
@@ -158,15 +165,11 @@ fn rounds(seed: u64, abilities: &Abilities, length: Duration, round: Duration) -
     schedule
 }
 
-fn read_schedule(file: &PathBuf, members: usize) -> Result<Schedule, String> {
+fn read_schedule(file: &PathBuf, members: usize) -> Result<(Schedule, String), String> {
     let named = |reason: String| format!("--faults {}: {reason}", file.display());
     let text = std::fs::read_to_string(file).map_err(|error| named(error.to_string()))?;
-    let schedule = Schedule::from_str(&text).map_err(|error| named(error.to_string()))?;
-    let highest = schedule.highest_member();
-    if highest > members {
-        return Err(named(format!("member {highest} is not among the {members} of this run")));
-    }
-    Ok(schedule)
+    let schedule = Schedule::parse(&text, members).map_err(|error| named(error.to_string()))?;
+    Ok((schedule, text))
 }
 
 fn members(text: &str) -> Result<usize, String> {
@@ -178,14 +181,8 @@ fn members(text: &str) -> Result<usize, String> {
 
 /// Parses a time such as 90s, 10m or 2h.
 fn span(text: &str) -> Result<Duration, String> {
-    let units = [("s", 1), ("m", 60), ("h", 3_600)];
-    let seconds = units.into_iter().find_map(|(unit, seconds)| {
-        text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(seconds)
-    });
-    match seconds {
-        Some(seconds @ 1..) => Ok(Duration::from_secs(seconds)),
-        _ => Err("write a positive duration, such as 90s, 10m or 2h".to_owned()),
-    }
+    let time = Span::parse(text, &["s", "m", "h"]).filter(|time| !time.is_zero());
+    time.ok_or_else(|| "write a positive duration, such as 90s, 10m or 2h".to_owned())
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ const SCRIPT: &str = "faults.txt";
 pub(super) fn write(settings: &Settings, ran: &Ran) -> io::Result<Verdict> {
     let campaign = record(settings, ran);
     let written = reports::write(&settings.report_dir, &campaign)?;
-    std::fs::write(settings.report_dir.join(SCRIPT), settings.schedule.to_string())?;
+    std::fs::write(settings.report_dir.join(SCRIPT), &settings.script)?;
     for run in campaign.runs() {
         print_findings(run);
     }
@@ -49,7 +49,7 @@ fn print_findings(run: &reports::Run) {
 
 fn record(settings: &Settings, ran: &Ran) -> Campaign {
     let mut findings = ran.findings.clone();
-    let kills = ran.faults.iter().filter(|it| matches!(it.fault, Fault::Kill(_) | Fault::KillAll));
+    let kills = ran.faults.iter().filter(|it| matches!(it.fault, Fault::Kill(_)));
     let conditions = known_etcd_bugs::Conditions {
         release: settings.server.etcd_release(),
         members: settings.members,
@@ -162,17 +162,17 @@ fn story(settings: &Settings, ran: &Ran) -> Story {
         bars: Vec::new(),
         marks: ran.findings.iter().filter_map(mark).collect(),
     }];
-    let links = ran.faults.iter().filter(|it| member(&it.fault).is_none());
+    let links = ran.faults.iter().filter(|it| it.fault.member().is_none());
     lanes.push(lane(LaneGroup::Fault, "cluster".to_owned(), links));
     for number in 1..=settings.members {
-        let own = ran.faults.iter().filter(|it| member(&it.fault) == Some(number));
+        let own = ran.faults.iter().filter(|it| it.fault.member() == Some(number));
         lanes.push(lane(LaneGroup::Member, format!("member {number}"), own));
     }
     Story {
         timeline: Timeline { end_us, lanes },
         statistics: ran.faults.iter().fold(BTreeMap::new(), count).into_iter().map(text).collect(),
         charts: ran.samples.charts(&settings.limits),
-        script: settings.schedule.to_string(),
+        script: settings.script.clone(),
         ..Story::default()
     }
 }
@@ -199,32 +199,13 @@ fn lane<'a>(group: LaneGroup, name: String, faults: impl Iterator<Item = &'a Inj
         from_us: micros(injected.from),
         to_us: injected.to.map(micros),
         tone: match injected.fault {
-            Fault::Kill(_) | Fault::KillAll | Fault::Terminate(_) | Fault::Pause(_) => Tone::Down,
+            Fault::Kill(_) | Fault::Terminate(_) | Fault::Pause(_) => Tone::Down,
             _ => Tone::Fault,
         },
         label: injected.fault.kind().to_owned(),
         title: injected.fault.to_string(),
     };
     Lane { group, name, bars: faults.map(bar).collect(), marks: Vec::new() }
-}
-
-/// The member that a fault affects. `None` if the fault affects several members.
-fn member(fault: &Fault) -> Option<usize> {
-    match fault {
-        Fault::Kill(member)
-        | Fault::Terminate(member)
-        | Fault::Pause(member)
-        | Fault::Isolate(member)
-        | Fault::SlowDisk(member, _)
-        | Fault::FailingDisk(member, _)
-        | Fault::FullDisk(member, _)
-        | Fault::StepClock(member, _) => Some(*member),
-        Fault::KillAll
-        | Fault::Cut(..)
-        | Fault::OneWay(..)
-        | Fault::Delay { .. }
-        | Fault::Lose(_) => None,
-    }
 }
 
 fn micros(time: Duration) -> u64 {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use scenario_language::{Degradation, LinkEnd, LinkFault, Who};
 
 use super::{Fault, Schedule, Step};
 
@@ -29,9 +30,8 @@ pub(crate) fn draw(seed: u64, abilities: &Abilities, length: Duration) -> Schedu
     let mut at = millis(&mut random, 500..=3_000);
     while at + REST < length {
         let lasting = millis(&mut random, 500..=8_000).min(length - REST - at);
-        if let Some(fault) = fault(&mut random, abilities) {
-            steps.push(Step { at, fault, lasting });
-        }
+        let faults = faults(&mut random, abilities, lasting);
+        steps.extend(faults.into_iter().map(|fault| Step { at, fault, lasting }));
         at += if random.random_bool(0.2) {
             millis(&mut random, 0..=1_000)
         } else {
@@ -67,27 +67,34 @@ fn millis(random: &mut StdRng, range: RangeInclusive<u64>) -> Duration {
     Duration::from_millis(random.random_range(range))
 }
 
-/// Draws a fault; `None` if it is impossible in this cluster.
-fn fault(random: &mut StdRng, abilities: &Abilities) -> Option<Fault> {
+/// Draws one fault, or a kill of every member. Empty if the fault is impossible in this cluster.
+fn faults(random: &mut StdRng, abilities: &Abilities, lasting: Duration) -> Vec<Fault> {
     let members = abilities.members;
     let member = random.random_range(1..=members);
     let other = (member + random.random_range(0..members.max(2) - 1)) % members + 1;
     let is_mortal = abilities.veteran != Some(member);
     let has_links = members > 1;
     let kind = random.random_range(0..100);
-    Some(match kind {
+    let cut = |from| {
+        Fault::Link(LinkFault::Cut(Who::Member(member), LinkEnd::Members(from), Some(lasting)))
+    };
+    let all = || LinkEnd::Members(Who::All);
+    let degrade = |how| Fault::Link(LinkFault::Degrade { one: all(), other: all(), how, lasting });
+    vec![match kind {
         0..25 if is_mortal => Fault::Kill(member),
-        25..30 if abilities.veteran.is_none() => Fault::KillAll,
+        25..30 if abilities.veteran.is_none() => return (1..=members).map(Fault::Kill).collect(),
         30..40 if is_mortal => Fault::Terminate(member),
         40..50 => Fault::Pause(member),
-        50..60 if has_links => Fault::Isolate(member),
-        60..65 if has_links => Fault::Cut(member, other),
-        65..75 if has_links => Fault::OneWay(member, other),
+        50..60 if has_links => cut(Who::All),
+        60..65 if has_links => cut(Who::Member(other)),
+        65..75 if has_links => {
+            Fault::Link(LinkFault::OneWay(Who::Member(member), Who::Member(other), Some(lasting)))
+        }
         75..82 if has_links => {
             let least = millis(random, 1..=100);
-            Fault::Delay { least, most: least + millis(random, 0..=200) }
+            degrade(Degradation::Delay(least..=least + millis(random, 0..=200)))
         }
-        82..88 if has_links => Fault::Lose(random.random_range(1..=30)),
+        82..88 if has_links => degrade(Degradation::Loss(random.random_range(1..=30_u8).into())),
         88..96 if abilities.has_tracer && is_mortal => {
             Fault::SlowDisk(member, millis(random, 5..=400))
         }
@@ -97,8 +104,8 @@ fn fault(random: &mut StdRng, abilities: &Abilities) -> Option<Fault> {
         98..100 if abilities.has_tracer && is_mortal => {
             Fault::FullDisk(member, random.random_range(0..200))
         }
-        _ => return None,
-    })
+        _ => return Vec::new(),
+    }]
 }
 
 #[cfg(test)]
@@ -122,17 +129,19 @@ mod tests {
         let schedule = draw(7, &ALL, HOUR);
         assert_eq!(schedule, draw(7, &ALL, HOUR));
         assert_ne!(schedule, draw(8, &ALL, HOUR));
-        assert_eq!(schedule.to_string().parse(), Ok(schedule.clone()));
+        // A clock step and its reversal come back as two faults, which the tests of `script` cover.
+        let text = draw(7, &Abilities { can_step_clocks: false, ..ALL }, HOUR).to_string();
+        assert_eq!(Schedule::parse(&text, 3).map(|read| read.to_string()), Ok(text));
         let kinds: std::collections::BTreeSet<&str> =
             schedule.steps.iter().map(|step| step.fault.kind()).collect();
-        assert_eq!(kinds.len(), 13, "an hour has every kind: {kinds:?}");
+        assert_eq!(kinds.len(), 11, "an hour has every kind: {kinds:?}");
         assert!(schedule.steps.iter().all(|step| step.at + step.lasting + REST <= HOUR));
     }
 
     #[test]
     fn impossible_or_excluded_faults_are_not_drawn() {
         let alone = Abilities { members: 1, has_tracer: false, can_step_clocks: false, ..ALL };
-        let kinds = ["kill", "kill-all", "terminate", "pause"];
+        let kinds = ["kill", "terminate", "pause"];
         let schedule = draw(1, &alone, HOUR);
         assert!(schedule.steps.iter().all(|step| kinds.contains(&step.fault.kind())));
         let old = Abilities { veteran: Some(2), ..ALL };
@@ -140,20 +149,22 @@ mod tests {
             let restarts = matches!(
                 step.fault,
                 Fault::Kill(2)
-                    | Fault::KillAll
                     | Fault::Terminate(2)
                     | Fault::SlowDisk(2, _)
                     | Fault::FailingDisk(2, _)
                     | Fault::FullDisk(2, _)
             );
-            assert!(!restarts, "{step}");
+            assert!(!restarts, "{step:?}");
         }
     }
 
     #[test]
     fn link_faults_name_two_different_members() {
         for step in draw(3, &ALL, 4 * HOUR).steps {
-            if let Fault::Cut(one, other) | Fault::OneWay(one, other) = step.fault {
+            if let Fault::Link(
+                LinkFault::Cut(one, LinkEnd::Members(other), _) | LinkFault::OneWay(one, other, _),
+            ) = step.fault
+            {
                 assert_ne!(one, other);
             }
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::time::Duration;
 
-use super::{Fault, Schedule, Step};
+use super::{Fault, Schedule, Step, links};
 use crate::cluster::{Cluster, Disk, Link, MemberState};
 
 /// Tracks the active faults of a schedule. Faults may overlap: a member or a link recovers when
@@ -136,7 +136,6 @@ impl Injector {
 async fn strike(fault: &Fault, cluster: &mut Cluster, number: usize) {
     let member = cluster.member(number);
     match fault {
-        Fault::KillAll => member.kill().await,
         Fault::Kill(killed) if *killed == number => member.kill().await,
         Fault::Terminate(ended) if *ended == number => member.terminate(),
         _ => {}
@@ -148,7 +147,6 @@ fn condition<'a>(faults: impl Iterator<Item = &'a Fault>, number: usize) -> Opti
     let mut condition = Condition::default();
     for fault in faults {
         match fault {
-            Fault::KillAll => return None,
             Fault::Kill(member) | Fault::Terminate(member) if *member == number => return None,
             Fault::Pause(member) => condition.is_paused |= *member == number,
             Fault::SlowDisk(member, by) if *member == number => condition.disk = Disk::Slow(*by),
@@ -177,19 +175,12 @@ fn clock_offset<'a>(faults: impl Iterator<Item = &'a Fault>, number: usize) -> i
 fn link<'a>(faults: impl Iterator<Item = &'a Fault>, from: usize, to: usize) -> Link {
     let mut link = Link::default();
     for fault in faults {
-        match fault {
-            Fault::Isolate(member) => link.is_cut |= [from, to].contains(member),
-            Fault::Cut(one, other) => {
-                link.is_cut |= [(from, to), (to, from)].contains(&(*one, *other));
-            }
-            Fault::OneWay(mute, deaf) => link.is_cut |= (from, to) == (*mute, *deaf),
-            Fault::Delay { least, most } => {
-                link.delay = link.delay.max(*least);
-                link.jitter = link.jitter.max(most.saturating_sub(*least));
-            }
-            Fault::Lose(percent) => link.loss_percent = link.loss_percent.max(*percent),
-            _ => {}
-        }
+        let Fault::Link(fault) = fault else { continue };
+        let more = links::effect(fault, from, to).unwrap_or_default();
+        link.is_cut |= more.is_cut;
+        link.delay = link.delay.max(more.delay);
+        link.jitter = link.jitter.max(more.jitter);
+        link.loss_percent = link.loss_percent.max(more.loss_percent);
     }
     link
 }
@@ -214,10 +205,23 @@ mod tests {
         assert_eq!([1, 2, 3].map(|member| clock_offset(faults.iter(), member)), [-30, 5, 0]);
     }
 
+    fn link_of(script: &str, from: usize, to: usize) -> Link {
+        let schedule = Schedule::parse(script, 3).expect("the script is valid");
+        link(schedule.steps.iter().map(|step| &step.fault), from, to)
+    }
+
+    #[test]
+    fn partitions_and_delays_affect_only_the_selected_links() {
+        let script = "at 0s partition {1} {2 3}\nat 0s delay 3 - 2 by 5ms..7ms for 1s";
+        let [delay, jitter] = [5, 2].map(Duration::from_millis);
+        assert_eq!(link_of(script, 2, 3), Link { delay, jitter, ..Link::default() });
+        assert_eq!(link_of(script, 2, 1), Link { is_cut: true, ..Link::default() });
+    }
+
     #[test]
     fn a_one_way_cut_keeps_the_reverse_direction_open() {
-        let faults = [Fault::OneWay(1, 2), Fault::Isolate(3)];
-        let is_cut = |from, to| link(faults.iter(), from, to).is_cut;
+        let is_cut =
+            |from, to| link_of("at 0s one-way 1 -> 2\nat 0s cut 3 from all", from, to).is_cut;
         assert!(is_cut(1, 2) && !is_cut(2, 1));
         assert!(is_cut(3, 1) && is_cut(1, 3) && is_cut(2, 3));
     }

@@ -1,20 +1,25 @@
 //! Faults of real clusters, drawn from a seed or read from a script.
 //!
-//! A [`Schedule`] can be printed as text, edited and read again:
+//! A [`Schedule`] is written in the steps of the scenario language:
 //!
 //! ```text
-//! at 12s kill 2 for 3s
-//! at 30500ms cut 1 - 3 for 8s
+//! at 12s kill 2
+//! at 15s restart 2
+//! at 30500ms cut 1 from 3 for 8s
 //! ```
 //!
 //! Faults are scheduled by time alone, independently of the clients' requests.
 
 mod draw;
 mod inject;
+mod links;
+mod old_syntax;
 mod script;
 
 use std::fmt::{self, Display, Formatter};
 use std::time::Duration;
+
+use scenario_language::{LinkFault, Span};
 
 pub(crate) use self::draw::{Abilities, draw};
 pub(crate) use self::inject::Injector;
@@ -33,22 +38,12 @@ pub(crate) struct Step {
 pub(crate) enum Fault {
     /// Sends SIGKILL to a member, which stays down until the fault ends.
     Kill(usize),
-    /// Sends SIGKILL to all members, which stay down until the fault ends.
-    KillAll,
     /// Sends SIGTERM to a member, which stays down until the fault ends.
     Terminate(usize),
     /// Stops a member with SIGSTOP, until the fault ends.
     Pause(usize),
-    /// Blocks both directions between a member and all others.
-    Isolate(usize),
-    /// Blocks both directions between two members.
-    Cut(usize, usize),
-    /// Blocks the direction from the first to the second member.
-    OneWay(usize, usize),
-    /// Delays messages between all members.
-    Delay { least: Duration, most: Duration },
-    /// Loses this percentage of the packets between all members. TCP retransmits them.
-    Lose(u8),
+    /// One of the faults for which [`links::effect`] has an answer.
+    Link(LinkFault),
     /// Restarts the member with a slow disk: each fsync takes this much longer.
     SlowDisk(usize, Duration),
     /// Restarts the member with a disk on which fsyncs fail after this many successful ones.
@@ -64,59 +59,43 @@ impl Fault {
     pub(crate) fn kind(&self) -> &'static str {
         match self {
             Self::Kill(_) => "kill",
-            Self::KillAll => "kill-all",
             Self::Terminate(_) => "terminate",
             Self::Pause(_) => "pause",
-            Self::Isolate(_) => "isolate",
-            Self::Cut(..) => "cut",
-            Self::OneWay(..) => "one-way",
-            Self::Delay { .. } => "delay",
-            Self::Lose(_) => "lose",
+            Self::Link(fault) => fault.kind().name(),
             Self::SlowDisk(..) => "slow-disk",
-            Self::FailingDisk(..) => "failing-disk",
-            Self::FullDisk(..) => "full-disk",
+            Self::FailingDisk(..) => "fail-disk",
+            Self::FullDisk(..) => "fill-disk",
             Self::StepClock(..) => "step-clock",
         }
     }
-}
 
-/// A duration in the format of scripts, in whole milliseconds.
-struct Span(Duration);
-
-impl Display for Span {
-    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
-        let millis = self.0.as_millis();
-        if millis.is_multiple_of(1_000) {
-            write!(out, "{}s", millis / 1_000)
-        } else {
-            write!(out, "{millis}ms")
+    /// The member that the fault affects. `None` for a fault of links.
+    pub(crate) fn member(&self) -> Option<usize> {
+        match *self {
+            Self::Kill(member)
+            | Self::Terminate(member)
+            | Self::Pause(member)
+            | Self::SlowDisk(member, _)
+            | Self::FailingDisk(member, _)
+            | Self::FullDisk(member, _)
+            | Self::StepClock(member, _) => Some(member),
+            Self::Link(_) => None,
         }
     }
 }
 
 impl Display for Fault {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
-        write!(out, "{}", self.kind())?;
+        let kind = self.kind();
         match self {
-            Self::KillAll => Ok(()),
-            Self::Kill(member)
-            | Self::Terminate(member)
-            | Self::Pause(member)
-            | Self::Isolate(member) => write!(out, " {member}"),
-            Self::Cut(one, other) | Self::OneWay(one, other) => write!(out, " {one} - {other}"),
-            Self::Delay { least, most } => write!(out, " by {}..{}", Span(*least), Span(*most)),
-            Self::Lose(percent) => write!(out, " {percent} percent"),
-            Self::SlowDisk(member, by) => write!(out, " {member} by {}", Span(*by)),
-            Self::FailingDisk(member, after) | Self::FullDisk(member, after) => {
-                write!(out, " {member} after {after}")
+            Self::Kill(member) | Self::Terminate(member) | Self::Pause(member) => {
+                write!(out, "{kind} {member}")
             }
-            Self::StepClock(member, seconds) => write!(out, " {member} by {seconds}s"),
+            Self::Link(fault) => write!(out, "{fault}"),
+            Self::SlowDisk(member, by) => write!(out, "{kind} {member} by {}", Span(*by)),
+            Self::FailingDisk(member, after) => write!(out, "{kind} {member} sync after {after}"),
+            Self::FullDisk(member, after) => write!(out, "{kind} {member} after {after}"),
+            Self::StepClock(member, seconds) => write!(out, "{kind} {member} {}", seconds * 1_000),
         }
-    }
-}
-
-impl Display for Step {
-    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
-        write!(out, "at {} {} for {}", Span(self.at), self.fault, Span(self.lasting))
     }
 }

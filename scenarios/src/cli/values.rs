@@ -4,6 +4,8 @@ use std::ops::Range;
 use std::str::FromStr;
 use std::time::Duration;
 
+use scenario_language::Span;
+
 use crate::swarm;
 
 /// Seed range `A..B`; `B` is excluded.
@@ -100,14 +102,12 @@ impl FromStr for Moment {
     fn from_str(text: &str) -> Result<Self, MomentError> {
         let digits = text.strip_suffix('s').ok_or(MomentError)?;
         let (whole, part) = digits.split_once('.').unwrap_or((digits, "0"));
-        let are_digits =
-            |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-        if !are_digits(whole) || !are_digits(part) || part.len() > 9 {
-            return Err(MomentError);
+        let seconds = Span::parse(&format!("{whole}s"), &["s"]);
+        let nanos = Span::parse(&format!("{part:0<9}ns"), &["ns"]);
+        match seconds.zip(nanos) {
+            Some((seconds, nanos)) if (1..=9).contains(&part.len()) => Ok(Self(seconds + nanos)),
+            _ => Err(MomentError),
         }
-        let seconds = whole.parse::<u32>().map_err(|_| MomentError)?;
-        let nanos = format!("{part:0<9}").parse::<u32>().map_err(|_| MomentError)?;
-        Ok(Self(Duration::new(seconds.into(), nanos)))
     }
 }
 
@@ -123,17 +123,10 @@ impl FromStr for Budget {
     type Err = BudgetError;
 
     fn from_str(text: &str) -> Result<Self, BudgetError> {
-        let units = [("s", 1), ("m", 60), ("h", 3_600)];
-        let (digits, seconds) = units
-            .into_iter()
-            .find_map(|(unit, seconds)| Some((text.strip_suffix(unit)?, seconds)))
-            .ok_or(BudgetError)?;
-        match digits.parse::<u32>() {
-            Ok(number) if number > 0 && digits.bytes().all(|byte| byte.is_ascii_digit()) => {
-                Ok(Self(Duration::from_secs(u64::from(number) * seconds)))
-            }
-            _ => Err(BudgetError),
-        }
+        Span::parse(text, &["s", "m", "h"])
+            .filter(|time| !time.is_zero())
+            .map(Self)
+            .ok_or(BudgetError)
     }
 }
 

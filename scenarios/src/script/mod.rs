@@ -19,25 +19,19 @@
 //!
 //! This module handles only the syntax; the `run` module executes the steps.
 
-mod cursor;
-mod error;
 mod parse;
 mod print;
-mod selection;
 mod settings;
 mod sizes;
 mod speeds;
 
-pub use self::cursor::Cursor;
-pub(crate) use self::error::suggestion;
-pub use self::error::{ParseError, ParseErrors};
-pub(crate) use self::parse::{Parsed, Parser};
+pub use scenario_language::{Cursor, ParseError, ParseErrors, selection_words};
+pub(crate) use scenario_language::{Parsed, suggestion};
+
 pub use self::parse::{RESERVED, parse};
 pub use self::print::with_seed;
-pub use self::selection::selection_words;
 pub(crate) use self::settings::AUTO_COMPACTION_MIN;
 pub use self::settings::setting_words;
-pub(crate) use self::speeds::bandwidth;
 
 #[cfg(test)]
 mod tests;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::cursor::Cursor;
-use super::error::{ParseError, ParseErrors, suggestion};
+use scenario_language::{Cursor, ParseError, ParseErrors, Parsed, Scope, suggestion};
+
 use super::settings::REQUEST_BYTES_MAX;
 use crate::plan::{ClusterPlan, Counter, Floor, Plan, Workload};
 use crate::step::{
@@ -73,18 +73,25 @@ fn about(text: &str) -> String {
     comments.map(str::trim).collect::<Vec<_>>().join(" ").trim().to_owned()
 }
 
-pub(crate) struct Parser {
+pub(super) struct Parser {
     pub(super) plan: Plan,
-    pub(super) names: BTreeSet<String>,
+    names: BTreeSet<String>,
     /// The line number of each setting.
     pub(super) settings: BTreeMap<&'static str, usize>,
     /// The line number of each step.
     pub(super) lines: Vec<usize>,
 }
 
-pub(crate) type Parsed<T> = Result<T, ParseError>;
-
 impl Parser {
+    fn scope(&self) -> Scope<'_> {
+        let founders = self.plan.cluster.members;
+        let numbers = self.plan.steps.iter().fold(founders, |numbers, step| match &step.action {
+            Action::Membership(change) => numbers + change.numbers(founders),
+            _ => numbers,
+        });
+        Scope { names: &self.names, founders, numbers }
+    }
+
     fn line(&mut self, line: &mut Cursor<'_>) -> Parsed<()> {
         let word = line.word("a setting or a step")?;
         match word {
@@ -127,22 +134,22 @@ impl Parser {
         };
         Ok(match kind {
             StepKind::Machine(kind) => {
-                let who = self.who_before(kind.leading_numbers(), line)?;
+                let who = self.scope().who_before(kind.leading_numbers(), line)?;
                 Action::Machine(who, MachineFault::parse(kind, line)?)
             }
-            StepKind::Link(kind) => Action::Link(LinkFault::parse(kind, self, line)?),
+            StepKind::Link(kind) => Action::Link(LinkFault::parse(kind, &self.scope(), line)?),
             StepKind::Membership(kind) => {
-                Action::Membership(MembershipChange::parse(kind, self, line)?)
+                Action::Membership(MembershipChange::parse(kind, &self.scope(), line)?)
             }
-            StepKind::Upkeep(upkeep) => Action::Upkeep(self.who(line)?, upkeep),
+            StepKind::Upkeep(upkeep) => Action::Upkeep(self.scope().who(line)?, upkeep),
             StepKind::Other(kind) => self.other(kind, line)?,
         })
     }
 
     fn other(&mut self, kind: OtherKind, line: &mut Cursor<'_>) -> Parsed<Action> {
         Ok(match kind {
-            OtherKind::Restart => Action::Restart(self.who(line)?),
-            OtherKind::Reload => Action::Reload(self.who(line)?, Reload::parse(line)?),
+            OtherKind::Restart => Action::Restart(self.scope().who(line)?),
+            OtherKind::Reload => Action::Reload(self.scope().who(line)?, Reload::parse(line)?),
             OtherKind::Heal => Action::Heal,
             OtherKind::Compact => {
                 let keep = if line.take("keep") { line.number()? } else { 0 };
@@ -166,7 +173,7 @@ impl Parser {
     }
 
     fn remember(&mut self, line: &mut Cursor<'_>) -> Parsed<Action> {
-        let who = self.one(line)?;
+        let who = self.scope().one(line)?;
         line.expect("as")?;
         let name = line.word("a name")?;
         let letters = name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '-');
@@ -180,7 +187,7 @@ impl Parser {
     fn serves(&self, line: &mut Cursor<'_>) -> Parsed<Action> {
         line.expect("serves")?;
         let probe = if line.take("reads") { Probe::Read } else { Probe::Write };
-        let via = if line.take("through") { Some(self.who(line)?) } else { None };
+        let via = if line.take("through") { Some(self.scope().who(line)?) } else { None };
         line.expect("within")?;
         Ok(Action::Serves { probe, via, within: line.duration()? })
     }

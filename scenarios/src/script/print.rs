@@ -2,9 +2,10 @@
 
 use std::fmt::{self, Display, Formatter};
 
+use scenario_language::Span;
+
 use super::{sizes, speeds};
 use crate::plan::{Mix, Plan};
-use crate::span::Span;
 
 /// Prints a plan with its seed in a comment.
 pub fn with_seed(plan: &Plan, seed: u64) -> String {

@@ -5,14 +5,12 @@
 
 use std::time::Duration;
 
-use super::cursor::Cursor;
-use super::error::{ParseError, suggestion};
-use super::parse::{Parsed, Parser};
+use scenario_language::{Cursor, MEMBERS_MAX, ParseError, Parsed, Span, suggestion};
+
+use super::parse::Parser;
 use crate::plan::{Mix, Plan};
-use crate::span::Span;
 use crate::step::StepKind;
 
-pub(super) const MEMBERS_MAX: u64 = 9;
 /// The shortest auto-compaction period. Members sample the revision ten times per period, and a sample takes at least a
 /// few milliseconds.
 pub(crate) const AUTO_COMPACTION_MIN: Duration = Duration::from_millis(100);

@@ -3,10 +3,10 @@
 use std::fmt::{self, Formatter};
 use std::time::Duration;
 
-use super::cursor::Cursor;
-use super::parse::{Parsed, Parser};
+use scenario_language::{Cursor, Parsed, Span};
+
+use super::parse::Parser;
 use crate::sizes::Sizes;
-use crate::span::Span;
 
 /// The largest segment size that the write-ahead log accepts.
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;

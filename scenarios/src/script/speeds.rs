@@ -5,18 +5,10 @@ use std::fmt::{self, Formatter};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::cursor::Cursor;
-use super::error::ParseError;
-use super::parse::{Parsed, Parser};
-use super::settings::MEMBERS_MAX;
-use crate::span::Span;
-use crate::speeds::Speeds;
+use scenario_language::{Cursor, MEMBERS_MAX, ParseError, Parsed, Span};
 
-/// The lowest bandwidth, in bytes per second. With less, sending the data in a connection's buffers would take longer
-/// than a run.
-const BANDWIDTH_MIN: u64 = 1_000;
-/// The highest bandwidth, in bytes per second. More would not change a run.
-const BANDWIDTH_MAX: u64 = 1_000_000_000;
+use super::parse::Parser;
+use crate::speeds::Speeds;
 
 impl Parser {
     /// Parses the value of a setting that belongs to `Speeds`. Returns an error for any other setting.
@@ -25,7 +17,7 @@ impl Parser {
         match setting {
             "round-trip" => speeds.round_trip = Some(line.fine_range()?),
             "fsync" => speeds.fsync = Some(line.fine_range()?),
-            "bandwidth" => speeds.bandwidth = Some(bandwidth(line)?),
+            "bandwidth" => speeds.bandwidth = Some(line.bandwidth()?),
             "slow-members" => speeds.slow_members = members(line)?,
             other => return line.error(super::settings::unknown(other)),
         }
@@ -59,12 +51,6 @@ impl Parser {
             None => Ok(()),
         }
     }
-}
-
-pub(crate) fn bandwidth(line: &mut Cursor<'_>) -> Parsed<u64> {
-    let bytes = line.count(BANDWIDTH_MIN..=BANDWIDTH_MAX)? as u64;
-    ["bytes", "per", "second"].into_iter().try_for_each(|word| line.expect(word))?;
-    Ok(bytes)
 }
 
 fn members(line: &mut Cursor<'_>) -> Parsed<BTreeSet<usize>> {

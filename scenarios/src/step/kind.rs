@@ -4,11 +4,11 @@ use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::fmt::{self, Display, Formatter};
 
-use super::link_fault::LinkFaultKind;
+use scenario_language::{Harm, LinkFaultKind, named};
+
 use super::machine_fault::MachineFaultKind;
 use super::maintenance::Maintenance;
 use super::membership_change::MembershipChangeKind;
-use super::named::named;
 
 /// The kind of a step, without its parameters. Kinds compare by name, so a map with kinds as keys supports lookups by
 /// name.
@@ -34,24 +34,6 @@ named! {
         Remember = "remember",
         Check = "check",
     }
-}
-
-/// The category of a fault's effect on a machine or link. Campaign reports count faults by these categories.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Harm {
-    /// The process is terminated or paused.
-    Outage,
-    SlowDisk,
-    /// The disk reports errors.
-    FailedDisk,
-    DamagedData,
-    MisdirectedWrite,
-    ClockDrift,
-    ClockStep,
-    CutLink,
-    /// The link is slow, loses messages or holds them back.
-    BadLink,
-    BrokenConnection,
 }
 
 impl StepKind {

@@ -5,14 +5,10 @@
 use std::fmt::{self, Formatter};
 use std::time::Duration;
 
+use scenario_language::{Cursor, Harm, Parsed, Span, Who, named, suggestion};
 use sim::disk::{Call, files_like};
 
-use super::kind::Harm;
-use super::named::named;
-use super::selection::Who;
 use crate::disk_calls::places;
-use crate::script::{Cursor, Parsed, suggestion};
-use crate::span::Span;
 
 /// The maximum number of milliseconds by which a wall clock jumps: a day.
 const CLOCK_STEP_MAX: u64 = 86_400_000;

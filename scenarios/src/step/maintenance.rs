@@ -1,6 +1,6 @@
 //! Defines the maintenance requests that a plan can contain.
 
-use super::named::named;
+use scenario_language::named;
 
 named! {
     pub enum Maintenance {

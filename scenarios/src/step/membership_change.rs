@@ -4,9 +4,7 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use super::named::named;
-use super::selection::Who;
-use crate::script::{Cursor, Parsed, Parser};
+use scenario_language::{Cursor, Parsed, Scope, Who, named};
 
 named! {
     pub enum MembershipChangeKind {
@@ -69,16 +67,16 @@ impl MembershipChange {
     /// Parses everything that follows the name of the step.
     pub(crate) fn parse(
         kind: MembershipChangeKind,
-        parser: &Parser,
+        scope: &Scope<'_>,
         line: &mut Cursor<'_>,
     ) -> Parsed<Self> {
         Ok(match kind {
             MembershipChangeKind::AddMember => Self::Add,
             MembershipChangeKind::AddLearner => Self::AddLearner,
-            MembershipChangeKind::Promote => Self::Promote(parser.who(line)?),
-            MembershipChangeKind::RemoveMember => Self::Remove(parser.who(line)?),
-            MembershipChangeKind::ReplaceMember => Self::Replace(parser.who(line)?),
-            MembershipChangeKind::MoveLeader => Self::MoveLeader(parser.who(line)?),
+            MembershipChangeKind::Promote => Self::Promote(scope.who(line)?),
+            MembershipChangeKind::RemoveMember => Self::Remove(scope.who(line)?),
+            MembershipChangeKind::ReplaceMember => Self::Replace(scope.who(line)?),
+            MembershipChangeKind::MoveLeader => Self::MoveLeader(scope.who(line)?),
         })
     }
 }

@@ -1,29 +1,28 @@
 //! Defines the steps of a plan: faults, membership changes, requests and checks.
 //!
-//! Each family of steps has a file with its names and parameters, and their syntax in scripts. The `run` module
-//! executes the steps.
+//! Each family of steps has a file with its names and parameters, and their syntax in scripts. Selections and
+//! the faults of links come from `scenario-language`. The `run` module executes the steps.
 
 mod kind;
-mod link_fault;
 mod machine_fault;
 mod maintenance;
 mod membership_change;
-mod named;
 mod reload;
-mod selection;
 
 use std::fmt::{self, Display, Formatter};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-pub use self::kind::{Harm, OtherKind, StepKind};
-pub use self::link_fault::{Degradation, LinkFault, LinkFaultKind};
+use scenario_language::Span;
+pub use scenario_language::{
+    Amount, Degradation, Harm, LinkEnd, LinkFault, LinkFaultKind, Pool, Split, Who,
+};
+
+pub use self::kind::{OtherKind, StepKind};
 pub use self::machine_fault::{Damage, MachineFault, MachineFaultKind};
 pub use self::maintenance::{Maintenance, Maintenance as Upkeep};
 pub use self::membership_change::{MembershipChange, MembershipChangeKind};
 pub use self::reload::Reload;
-pub use self::selection::{Amount, LinkEnd, Pool, Split, Who};
-use crate::span::Span;
 
 /// The number of parallel client sessions that a `grant` step uses to grant its leases.
 pub const GRANTERS: usize = 40;

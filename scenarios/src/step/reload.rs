@@ -3,8 +3,9 @@
 use std::fmt::{self, Display, Formatter};
 use std::time::Duration;
 
+use scenario_language::Span;
+
 use crate::script::{AUTO_COMPACTION_MIN, Cursor, Parsed};
-use crate::span::Span;
 
 /// The new settings of a `reload` step. A `None` field leaves that setting unchanged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -110,3 +110,9 @@ fn counters_mixes_and_disk_calls_are_listed() {
         assert!(page.contains(&format!("`{name}`")), "`{name}` is missing");
     }
 }
+
+#[test]
+fn the_simulator_accepts_the_steps_that_it_shares_with_real_clusters() {
+    let script = include_str!("../../../jepsen-like/schedules/every-shared-step.txt");
+    assert_eq!(parse("shared", script).map(|plan| plan.steps.len()), Ok(11));
+}

@@ -12,6 +12,8 @@ pub struct ParseError {
     pub reason: String,
 }
 
+pub type Parsed<T> = Result<T, ParseError>;
+
 /// All errors of a script, in the order of their lines.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct ParseErrors(pub Vec<ParseError>);
@@ -28,7 +30,7 @@ impl Display for ParseErrors {
 
 /// Returns a "did you mean" suffix for an error message, with the word that is most similar to `typo`. Empty if no word
 /// is similar.
-pub(crate) fn suggestion<'a>(typo: &str, words: impl IntoIterator<Item = &'a str>) -> String {
+pub fn suggestion<'a>(typo: &str, words: impl IntoIterator<Item = &'a str>) -> String {
     let typo = typo.to_lowercase();
     let distances = words.into_iter().map(|word| (strsim::osa_distance(&typo, word), word));
     let nearest = distances.filter(|(distance, word)| *distance <= word.len() / 3).min();

@@ -2,12 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::cursor::Cursor;
-use super::error::suggestion;
-use super::parse::{Parsed, Parser};
-use super::settings::MEMBERS_MAX;
-use crate::step::{Action, Amount, LinkEnd, Pool, Split, Who};
+use crate::{Amount, Cursor, LinkEnd, Parsed, Pool, Split, Who, suggestion};
 
+pub const MEMBERS_MAX: u64 = 9;
 const WORDS: [&str; 7] = ["leader", "follower", "followers", "any", "all", "learner", "another"];
 
 /// The keywords with which a selection of members can begin.
@@ -15,14 +12,25 @@ pub fn selection_words<'a>() -> impl Iterator<Item = &'a str> {
     WORDS.into_iter().chain(Amount::ALL.iter().map(|amount| amount.name()))
 }
 
-impl Parser {
-    pub(crate) fn who(&self, line: &mut Cursor<'_>) -> Parsed<Who> {
+/// The members that a step can select.
+#[derive(Debug, Clone, Copy)]
+pub struct Scope<'a> {
+    /// The names that earlier steps gave to members.
+    pub names: &'a BTreeSet<String>,
+    /// The initial size of the cluster.
+    pub founders: usize,
+    /// The highest member number that the earlier steps can create.
+    pub numbers: usize,
+}
+
+impl Scope<'_> {
+    pub fn who(&self, line: &mut Cursor<'_>) -> Parsed<Who> {
         self.who_before(0, line)
     }
 
     /// Parses a selection of members, leaving the last `arguments` numbers unread. In `drift 1 2 5000`, `arguments` is
     /// 1, so members 1 and 2 are selected.
-    pub(crate) fn who_before(&self, arguments: usize, line: &mut Cursor<'_>) -> Parsed<Who> {
+    pub fn who_before(&self, arguments: usize, line: &mut Cursor<'_>) -> Parsed<Who> {
         let who = self.plain(arguments, line)?;
         if !line.take("except") {
             return Ok(who);
@@ -54,7 +62,7 @@ impl Parser {
     fn listed(&self, first: usize, arguments: usize, line: &mut Cursor<'_>) -> Parsed<Who> {
         let mut members = BTreeSet::from([self.member(first, line)?]);
         while line.numbers_ahead() > arguments {
-            let number = line.count(1..=self.numbers() as u64)?;
+            let number = line.count(1..=self.numbers as u64)?;
             if !members.insert(number) {
                 return line.error(format!("member {number} is listed twice"));
             }
@@ -63,31 +71,22 @@ impl Parser {
     }
 
     /// Like [`Self::who_before`], but also accepts `clients`.
-    pub(crate) fn link_end(&self, arguments: usize, line: &mut Cursor<'_>) -> Parsed<LinkEnd> {
+    pub fn link_end(&self, arguments: usize, line: &mut Cursor<'_>) -> Parsed<LinkEnd> {
         if line.take("clients") {
             return Ok(LinkEnd::Clients);
         }
         self.who_before(arguments, line).map(LinkEnd::Members)
     }
 
-    /// The highest member number that the steps so far can create.
-    fn numbers(&self) -> usize {
-        let founders = self.plan.cluster.members;
-        self.plan.steps.iter().fold(founders, |numbers, step| match &step.action {
-            Action::Membership(change) => numbers + change.numbers(founders),
-            _ => numbers,
-        })
-    }
-
     fn member(&self, number: usize, line: &Cursor<'_>) -> Parsed<usize> {
-        let members = self.numbers();
+        let members = self.numbers;
         if !(1..=members).contains(&number) {
             return line.error(format!("there is no member {number} of {members}"));
         }
         Ok(number)
     }
 
-    pub(crate) fn split(&self, line: &mut Cursor<'_>) -> Parsed<Split> {
+    pub fn split(&self, line: &mut Cursor<'_>) -> Parsed<Split> {
         if line.take("minority") {
             Ok(Split::MinorityWith(self.one(line)?))
         } else if line.take("majority") {
@@ -121,15 +120,15 @@ impl Parser {
             ));
         }
         // The groups must list every member, unless an earlier step adds members.
-        let is_fixed = self.numbers() == self.plan.cluster.members;
-        if is_fixed && seen.len() != self.plan.cluster.members {
+        let is_fixed = self.numbers == self.founders;
+        if is_fixed && seen.len() != self.founders {
             return line.error("a partition names every member");
         }
         Ok(Split::Groups(groups))
     }
 
     /// Parses the selection of a step that uses only one member.
-    pub(super) fn one(&self, line: &mut Cursor<'_>) -> Parsed<Who> {
+    pub fn one(&self, line: &mut Cursor<'_>) -> Parsed<Who> {
         match self.who(line)? {
             who @ (Who::Listed(_) | Who::Several(..) | Who::Except(..)) if who.count_max(2) > 1 => {
                 line.error(format!("this step takes one member, not `{who}`"))

@@ -3,16 +3,20 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::error::{ParseError, suggestion};
+use crate::error::{ParseError, suggestion};
 use crate::span::Span;
 
-/// The maximum duration in a script. A longer run would not be useful, because its whole history is kept in memory
-/// until the end.
-pub(super) const SPAN_MAX: Duration = Duration::from_secs(3_600);
+/// The default limit of durations. A longer simulation would not be useful, because its whole history is kept in
+/// memory until the end.
+const SPAN_MAX: Duration = Duration::from_secs(3_600);
 
 /// The minimum time between two changes of a repeated fault. With an interval of 0, simulated time would not advance,
 /// and the fault would never end.
 const TURN_MIN: Duration = Duration::from_millis(1);
+
+/// In bytes per second. With less, sending the data in a connection's buffers would take longer than a run. More would
+/// not change a run.
+const BANDWIDTH: RangeInclusive<u64> = 1_000..=1_000_000_000;
 
 /// The words of a line that have not been read yet.
 #[derive(Debug)]
@@ -21,6 +25,7 @@ pub struct Cursor<'a> {
     words: std::iter::Peekable<std::vec::IntoIter<&'a str>>,
     /// The optional words that could have come next. An error suggests the most similar one.
     offered: Vec<String>,
+    span_max: Duration,
 }
 
 impl<'a> Cursor<'a> {
@@ -28,7 +33,12 @@ impl<'a> Cursor<'a> {
     pub fn new(line: usize, text: &'a str) -> Self {
         let text = text.split_once('#').map_or(text, |(before, _)| before);
         let words: Vec<&str> = text.split_whitespace().flat_map(split_braces).collect();
-        Self { line, words: words.into_iter().peekable(), offered: Vec::new() }
+        Self { line, words: words.into_iter().peekable(), offered: Vec::new(), span_max: SPAN_MAX }
+    }
+
+    #[must_use]
+    pub fn with_span_max(self, span_max: Duration) -> Self {
+        Self { span_max, ..self }
     }
 
     pub fn error<T>(&self, reason: impl Into<String>) -> Result<T, ParseError> {
@@ -40,7 +50,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// How many of the next words are integers.
-    pub(crate) fn numbers_ahead(&self) -> usize {
+    pub fn numbers_ahead(&self) -> usize {
         self.words.clone().take_while(|word| word.parse::<i64>().is_ok()).count()
     }
 
@@ -55,7 +65,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads the next word, which must be `wanted`.
-    pub(crate) fn expect(&mut self, wanted: &str) -> Result<(), ParseError> {
+    pub fn expect(&mut self, wanted: &str) -> Result<(), ParseError> {
         let meant = self.suggestion();
         match self.word(&format!("`{wanted}`"))? {
             word if word == wanted => Ok(()),
@@ -74,7 +84,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// A "did you mean" suffix, if the next word is similar to one that [`Self::take`] has just looked for.
-    pub(crate) fn suggestion(&mut self) -> String {
+    pub fn suggestion(&mut self) -> String {
         let word = self.peek().unwrap_or_default();
         suggestion(word, self.offered.iter().map(String::as_str))
     }
@@ -87,12 +97,12 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    pub(crate) fn number(&mut self) -> Result<u64, ParseError> {
+    pub fn number(&mut self) -> Result<u64, ParseError> {
         let word = self.word("a number")?;
         word.parse().or_else(|_| self.error(format!("`{word}` is not a number")))
     }
 
-    pub(crate) fn count(&mut self, allowed: RangeInclusive<u64>) -> Result<usize, ParseError> {
+    pub fn count(&mut self, allowed: RangeInclusive<u64>) -> Result<usize, ParseError> {
         let number = self.number()?;
         if !allowed.contains(&number) {
             let (least, most) = allowed.into_inner();
@@ -101,13 +111,13 @@ impl<'a> Cursor<'a> {
         usize::try_from(number).or_else(|_| self.error(format!("{number} is too large")))
     }
 
-    pub(crate) fn small(&mut self, allowed: RangeInclusive<u64>) -> Result<u32, ParseError> {
+    pub fn small(&mut self, allowed: RangeInclusive<u64>) -> Result<u32, ParseError> {
         let count = self.count(allowed)?;
         u32::try_from(count).or_else(|_| self.error(format!("{count} is too large")))
     }
 
     /// Reads a number from `-limit` to `limit`.
-    pub(crate) fn signed(&mut self, limit: u64) -> Result<i64, ParseError> {
+    pub fn signed(&mut self, limit: u64) -> Result<i64, ParseError> {
         let word = self.word("a number")?;
         match word.parse::<i64>() {
             Ok(number) if number.unsigned_abs() <= limit => Ok(number),
@@ -116,17 +126,24 @@ impl<'a> Cursor<'a> {
         }
     }
 
+    /// Reads a bandwidth, such as `5000 bytes per second`.
+    pub fn bandwidth(&mut self) -> Result<u64, ParseError> {
+        let bytes = self.count(BANDWIDTH)? as u64;
+        ["bytes", "per", "second"].into_iter().try_for_each(|word| self.expect(word))?;
+        Ok(bytes)
+    }
+
     /// The line number in the script.
-    pub(crate) fn number_in_text(&self) -> usize {
+    pub fn number_in_text(&self) -> usize {
         self.line
     }
 
-    pub(crate) fn duration(&mut self) -> Result<Duration, ParseError> {
+    pub fn duration(&mut self) -> Result<Duration, ParseError> {
         self.span(Duration::ZERO)
     }
 
     /// Reads a duration of at least `least`.
-    pub(crate) fn span(&mut self, least: Duration) -> Result<Duration, ParseError> {
+    pub fn span(&mut self, least: Duration) -> Result<Duration, ParseError> {
         let word = self.word("a duration")?;
         let duration = self.as_duration(word)?;
         if duration < least {
@@ -142,7 +159,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Reads an interval, such as `every 300ms`.
-    pub(crate) fn every(&mut self) -> Result<Duration, ParseError> {
+    pub fn every(&mut self) -> Result<Duration, ParseError> {
         self.expect("every")?;
         self.span(TURN_MIN)
     }
@@ -162,7 +179,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Like [`Self::moment`], but also accepts microseconds, such as `100us`.
-    pub(crate) fn fine_range(&mut self) -> Result<RangeInclusive<Duration>, ParseError> {
+    pub fn fine_range(&mut self) -> Result<RangeInclusive<Duration>, ParseError> {
         let word = self.word("a time")?;
         let (from, to) = word.split_once("..").unwrap_or((word, word));
         let (from, to) = (self.as_fine_duration(from)?, self.as_fine_duration(to)?);
@@ -173,22 +190,15 @@ impl<'a> Cursor<'a> {
     }
 
     fn as_fine_duration(&self, word: &str) -> Result<Duration, ParseError> {
-        match word.strip_suffix("us").map(str::parse::<u32>) {
-            Some(Ok(micros)) => Ok(Duration::from_micros(u64::from(micros))),
-            _ => self.as_duration(word),
-        }
+        Span::parse(unsigned(word), &["us"]).map_or_else(|| self.as_duration(word), Ok)
     }
 
     fn as_duration(&self, word: &str) -> Result<Duration, ParseError> {
-        for (unit, millis) in [("ms", 1), ("s", 1_000), ("m", 60_000)] {
-            let digits = word.strip_suffix(unit).map(str::parse::<u32>);
-            if let Some(Ok(number)) = digits {
-                let duration = Duration::from_millis(u64::from(number) * millis);
-                if duration > SPAN_MAX {
-                    return self.error(format!("`{word}` is more than {}", Span(SPAN_MAX)));
-                }
-                return Ok(duration);
+        if let Some(duration) = Span::parse(unsigned(word), &["ms", "s", "m"]) {
+            if duration > self.span_max {
+                return self.error(format!("`{word}` is more than {}", Span(self.span_max)));
             }
+            return Ok(duration);
         }
         match with_short_unit(word) {
             Some(meant) => {
@@ -197,6 +207,10 @@ impl<'a> Cursor<'a> {
             None => self.error(format!("`{word}` is not a duration such as 300ms, 2s or 1m")),
         }
     }
+}
+
+fn unsigned(word: &str) -> &str {
+    word.strip_prefix('+').unwrap_or(word)
 }
 
 fn with_short_unit(word: &str) -> Option<String> {

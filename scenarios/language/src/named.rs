@@ -1,5 +1,7 @@
 //! Enums whose variants have names in scripts.
 
+/// Defines an enum with `ALL` and `name`.
+#[macro_export]
 macro_rules! named {
     (
         $(#[$about:meta])*
@@ -25,5 +27,3 @@ macro_rules! named {
         }
     };
 }
-
-pub(super) use named;

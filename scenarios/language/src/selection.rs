@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
 
-use super::named::named;
+use crate::named;
 
 /// A selection of members, made when the step is executed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub enum Who {
     All,
     /// All learners.
     Learner,
-    /// The member with this name; see [`Action::Remember`](super::Action::Remember).
+    /// The member that a `remember` step gave this name.
     Named(String),
     /// The given number of distinct running members, chosen at random.
     Several(Amount, Pool),
@@ -59,7 +59,7 @@ impl Amount {
 
 impl Who {
     /// The maximum number of selected members, in a cluster of size `members`.
-    pub(crate) fn count_max(&self, members: usize) -> usize {
+    pub fn count_max(&self, members: usize) -> usize {
         match self {
             Self::All | Self::Followers => members,
             Self::Listed(listed) => listed.len(),

@@ -1,16 +1,12 @@
 //! Defines the faults of links between members, and between members and clients.
 //!
-//! `run/faults/link_faults.rs` contains their effects.
+//! `scenarios/src/run/faults/link_faults.rs` contains their effects in a simulation.
 
 use std::fmt::{self, Display, Formatter};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::kind::Harm;
-use super::named::named;
-use super::selection::{LinkEnd, Split, Who};
-use crate::script::{Cursor, Parsed, Parser, bandwidth};
-use crate::span::Span;
+use crate::{Cursor, Harm, LinkEnd, Parsed, Scope, Span, Split, Who, named};
 
 named! {
     pub enum LinkFaultKind {
@@ -122,53 +118,49 @@ impl LinkFault {
     }
 
     /// Parses everything that follows the name of the step.
-    pub(crate) fn parse(
-        kind: LinkFaultKind,
-        parser: &Parser,
-        line: &mut Cursor<'_>,
-    ) -> Parsed<Self> {
+    pub fn parse(kind: LinkFaultKind, scope: &Scope<'_>, line: &mut Cursor<'_>) -> Parsed<Self> {
         Ok(match kind {
-            LinkFaultKind::Partition => Self::Partition(parser.split(line)?, lasting(line)?),
+            LinkFaultKind::Partition => Self::Partition(scope.split(line)?, lasting(line)?),
             LinkFaultKind::Cut => {
-                let who = parser.who(line)?;
+                let who = scope.who(line)?;
                 line.expect("from")?;
-                Self::Cut(who, parser.link_end(0, line)?, lasting(line)?)
+                Self::Cut(who, scope.link_end(0, line)?, lasting(line)?)
             }
             LinkFaultKind::OneWay => {
-                let (from, to) = pair("->", parser, line)?;
+                let (from, to) = pair("->", scope, line)?;
                 Self::OneWay(from, to, lasting(line)?)
             }
             LinkFaultKind::Flap => {
-                let (one, other) = pair("-", parser, line)?;
+                let (one, other) = pair("-", scope, line)?;
                 Self::Flap { one, other, every: line.every()?, lasting: line.lasting()? }
             }
             LinkFaultKind::Swizzle => Self::Swizzle { every: line.every()? },
             LinkFaultKind::Reset => {
-                let (one, other) = link(0, parser, line)?;
+                let (one, other) = link(0, scope, line)?;
                 Self::Reset(one, other)
             }
             LinkFaultKind::HalfOpen => {
-                let one = parser.link_end(0, line)?;
+                let one = scope.link_end(0, line)?;
                 let is_one_way = line.take("->");
                 if !is_one_way {
                     line.expect("-")?;
                 }
-                let other = other_end(&one, 0, parser, line)?;
+                let other = other_end(&one, 0, scope, line)?;
                 Self::HalfOpen { one, other, is_one_way }
             }
-            LinkFaultKind::Delay => degrade(0, parser, line, |line| {
+            LinkFaultKind::Delay => degrade(0, scope, line, |line| {
                 line.expect("by")?;
                 Ok(Degradation::Delay(line.moment()?))
             })?,
-            LinkFaultKind::Lose => degrade(1, parser, line, |line| {
+            LinkFaultKind::Lose => degrade(1, scope, line, |line| {
                 let percent = line.small(1..=100)?;
                 line.expect("percent")?;
                 Ok(Degradation::Loss(percent))
             })?,
             LinkFaultKind::Bandwidth => {
-                degrade(1, parser, line, |line| Ok(Degradation::Bandwidth(bandwidth(line)?)))?
+                degrade(1, scope, line, |line| Ok(Degradation::Bandwidth(line.bandwidth()?)))?
             }
-            LinkFaultKind::Clog => degrade(0, parser, line, |_| Ok(Degradation::Clog))?,
+            LinkFaultKind::Clog => degrade(0, scope, line, |_| Ok(Degradation::Clog))?,
         })
     }
 }
@@ -181,34 +173,34 @@ fn lasting(line: &mut Cursor<'_>) -> Parsed<Lasting> {
 /// parameters start with, so that they are not read as member numbers.
 fn degrade(
     arguments: usize,
-    parser: &Parser,
+    scope: &Scope<'_>,
     line: &mut Cursor<'_>,
     how: fn(&mut Cursor<'_>) -> Parsed<Degradation>,
 ) -> Parsed<LinkFault> {
-    let (one, other) = link(arguments, parser, line)?;
+    let (one, other) = link(arguments, scope, line)?;
     Ok(LinkFault::Degrade { one, other, how: how(line)?, lasting: line.lasting()? })
 }
 
-fn pair(between: &str, parser: &Parser, line: &mut Cursor<'_>) -> Parsed<(Who, Who)> {
-    let first = parser.who(line)?;
+fn pair(between: &str, scope: &Scope<'_>, line: &mut Cursor<'_>) -> Parsed<(Who, Who)> {
+    let first = scope.who(line)?;
     line.expect(between)?;
-    Ok((first, parser.who(line)?))
+    Ok((first, scope.who(line)?))
 }
 
-fn link(arguments: usize, parser: &Parser, line: &mut Cursor<'_>) -> Parsed<(LinkEnd, LinkEnd)> {
-    let one = parser.link_end(0, line)?;
+fn link(arguments: usize, scope: &Scope<'_>, line: &mut Cursor<'_>) -> Parsed<(LinkEnd, LinkEnd)> {
+    let one = scope.link_end(0, line)?;
     line.expect("-")?;
-    let other = other_end(&one, arguments, parser, line)?;
+    let other = other_end(&one, arguments, scope, line)?;
     Ok((one, other))
 }
 
 fn other_end(
     one: &LinkEnd,
     arguments: usize,
-    parser: &Parser,
+    scope: &Scope<'_>,
     line: &mut Cursor<'_>,
 ) -> Parsed<LinkEnd> {
-    let other = parser.link_end(arguments, line)?;
+    let other = scope.link_end(arguments, line)?;
     if (one, &other) == (&LinkEnd::Clients, &LinkEnd::Clients) {
         return line.error("clients have no links to clients");
     }
