@@ -16,6 +16,7 @@ pub mod checker;
 pub mod dice;
 mod finding;
 pub mod history;
+pub mod http2;
 pub mod model;
 pub mod observation;
 pub mod workload;

@@ -1,11 +1,12 @@
 //! Server processes for a measurement, and the resources that they use.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::time::Duration;
+
+use launcher::{Folder, MemberFlags, Process, initial_cluster};
 
 /// The unit of the CPU times in `/proc/<pid>/stat`: `USER_HZ`, which is 100 on all common Linux architectures.
 const TICKS_PER_SECOND: u64 = 100;
@@ -96,11 +97,11 @@ impl Program {
 #[derive(Debug)]
 pub struct Servers {
     program: Program,
-    children: Vec<Child>,
-    client_ports: Vec<u16>,
-    peer_ports: Vec<u16>,
+    children: Vec<Process>,
+    members: Vec<MemberFlags>,
     extra_flags: Vec<&'static str>,
-    folder: PathBuf,
+    /// Dropped last, after the processes have ended.
+    folder: Folder,
 }
 
 impl Servers {
@@ -113,12 +114,18 @@ impl Servers {
 
     /// Chooses the ports and creates a folder below `folder`, but starts no process.
     pub fn new(program: &Program, members: usize, folder: &Path) -> io::Result<Self> {
-        let folder = folder.join(format!("{}-{}", program.name, std::process::id()));
-        fs::create_dir_all(&folder)?;
-        let mut client_ports = free_ports(members * 2)?;
-        let peer_ports = client_ports.split_off(members);
-        let (program, children, extra_flags) = (program.clone(), Vec::new(), Vec::new());
-        Ok(Self { program, children, client_ports, peer_ports, extra_flags, folder })
+        let folder = Folder::create(folder, program.name)?;
+        let names = (0..members).map(|member| format!("m{member}"));
+        let members =
+            names.map(|name| MemberFlags::on_free_ports(&name, folder.path().join(&name)));
+        let members = members.collect::<io::Result<_>>()?;
+        Ok(Self {
+            program: program.clone(),
+            children: Vec::new(),
+            members,
+            extra_flags: Vec::new(),
+            folder,
+        })
     }
 
     pub fn with_flag(mut self, flag: &'static str) -> Self {
@@ -128,16 +135,13 @@ impl Servers {
 
     /// Starts all members on their data directories. Kills the processes of an earlier start first.
     pub fn spawn(&mut self) -> io::Result<()> {
-        self.kill_all();
-        for member in 0..self.client_ports.len() {
-            let client_url = url(self.client_ports[member]);
+        self.children.clear();
+        for member in 0..self.members.len() {
             let mut command = Command::new(&self.program.path);
-            command.args(&self.extra_flags).args([
-                format!("--listen-client-urls={client_url}"),
-                format!("--advertise-client-urls={client_url}"),
-                format!("--listen-peer-urls={}", url(self.peer_ports[member])),
-                "--log-level=warn".to_owned(),
-            ]);
+            command
+                .args(&self.extra_flags)
+                .args(self.members[member].server())
+                .arg("--log-level=warn");
             self.spawn_for(member, &mut command)?;
         }
         Ok(())
@@ -146,22 +150,13 @@ impl Servers {
     /// Starts the process that creates the first member's data directory from a snapshot file.
     pub fn spawn_restore(&mut self, snapshot: &Path) -> io::Result<()> {
         let mut command = Command::new(self.program.utility());
-        self.spawn_for(0, command.args(["snapshot", "restore"]).arg(snapshot))
+        command.args(["snapshot", "restore"]).arg(snapshot).args(self.members[0].identity());
+        self.spawn_for(0, &mut command)
     }
 
-    /// Adds the flags that identify `member`, and starts the command with its output in the member's log.
     fn spawn_for(&mut self, member: usize, command: &mut Command) -> io::Result<()> {
-        let peers = self.peer_ports.iter().enumerate();
-        let peers: Vec<_> = peers.map(|(at, port)| format!("m{at}={}", url(*port))).collect();
-        command.args([
-            format!("--name=m{member}"),
-            format!("--data-dir={}", self.folder.join(format!("m{member}")).display()),
-            format!("--initial-advertise-peer-urls={}", url(self.peer_ports[member])),
-            format!("--initial-cluster={}", peers.join(",")),
-        ]);
-        let log = File::create(self.log_path(member))?;
-        self.children
-            .push(command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?);
+        command.arg(initial_cluster(&self.members));
+        self.children.push(Process::spawn_logged(command, &self.log_path(member))?);
         Ok(())
     }
 
@@ -169,14 +164,6 @@ impl Servers {
     pub fn kill(&mut self, member: usize) -> io::Result<()> {
         self.children[member].kill()?;
         self.children[member].wait().map(drop)
-    }
-
-    fn kill_all(&mut self) {
-        for mut child in self.children.drain(..) {
-            // Errors are ignored, because the process may have exited already.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
     }
 
     /// The index and exit status of the first member whose process has exited.
@@ -192,51 +179,33 @@ impl Servers {
     /// The last lines of each member's log, as a suffix for an error message. The folder is replaced with `PATH`,
     /// because reports are published.
     pub fn log_tails(&self) -> String {
-        let tails = (0..self.client_ports.len()).filter_map(|member| {
+        let tails = (0..self.members.len()).filter_map(|member| {
             let log = fs::read(self.log_path(member)).ok()?;
             let log = String::from_utf8_lossy(&log);
             let mut lines: Vec<_> = log.lines().rev().take(LOG_TAIL_LINES).collect();
             lines.reverse();
-            let tail = lines.join("\n").replace(&self.folder.display().to_string(), "PATH");
+            let tail = lines.join("\n").replace(&self.folder().display().to_string(), "PATH");
             (!tail.is_empty()).then(|| format!("\nthe log of m{member} ends with:\n{tail}"))
         });
         tails.collect()
     }
 
     fn log_path(&self, member: usize) -> PathBuf {
-        self.folder.join(format!("m{member}.log"))
+        self.folder().join(format!("m{member}.log"))
     }
 
     pub fn folder(&self) -> &Path {
-        &self.folder
+        self.folder.path()
     }
 
     /// The client addresses as `host:port`.
     pub fn endpoints(&self) -> Vec<String> {
-        self.client_ports.iter().map(|port| format!("127.0.0.1:{port}")).collect()
+        self.members.iter().map(MemberFlags::address).collect()
     }
 
     pub fn pids(&self) -> Vec<u32> {
-        self.children.iter().map(Child::id).collect()
+        self.children.iter().map(|child| child.id()).collect()
     }
-}
-
-impl Drop for Servers {
-    fn drop(&mut self) {
-        self.kill_all();
-        let _ = fs::remove_dir_all(&self.folder);
-    }
-}
-
-fn url(port: u16) -> String {
-    format!("http://127.0.0.1:{port}")
-}
-
-/// Finds free ports. Every listener stays open until the last port is found, so that the ports differ.
-fn free_ports(count: usize) -> io::Result<Vec<u16>> {
-    let held: Vec<TcpListener> =
-        (0..count).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<io::Result<_>>()?;
-    held.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
 }
 
 #[cfg(test)]

@@ -1,14 +1,14 @@
 //! Starts, signals and stops the process of one member.
 
 use std::fmt::{self, Display, Formatter};
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
+use launcher::{MemberFlags, Process, Signal};
 use tokio::time::{Instant, sleep};
 
 use super::resources::{LogLines, Usage};
@@ -17,28 +17,6 @@ use super::wall_clock::{self, WallClock};
 /// Grace period between SIGTERM and SIGKILL.
 const STOP_PATIENCE: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(20);
-
-/// The ports on which a member listens, both on 127.0.0.1.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Addresses {
-    pub(super) client: u16,
-    pub(super) peer: u16,
-}
-
-/// The values for a member's command-line flags.
-#[derive(Debug)]
-pub(super) struct Identity {
-    pub(super) name: String,
-    pub(super) data: PathBuf,
-    pub(super) addresses: Addresses,
-    /// The URL of the proxy through which other members reach this member.
-    pub(super) peer_url: String,
-    pub(super) initial_cluster: String,
-}
-
-pub(super) fn name(number: usize) -> String {
-    format!("m{number}")
-}
 
 /// The disk fault of a member, which lasts as long as the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -83,12 +61,11 @@ impl Display for Incident {
 pub(crate) struct Member {
     number: usize,
     command: Vec<String>,
-    addresses: Addresses,
-    data: PathBuf,
+    flags: MemberFlags,
     log: PathBuf,
     log_lines: LogLines,
     clock: Option<WallClock>,
-    child: Option<Child>,
+    child: Option<Process>,
     state: MemberState,
     disk: Disk,
     incidents: Vec<Incident>,
@@ -98,7 +75,7 @@ impl Member {
     pub(super) fn new(
         number: usize,
         command: Vec<String>,
-        addresses: Addresses,
+        flags: MemberFlags,
         clock: Option<WallClock>,
         folder: &Path,
     ) -> Self {
@@ -106,8 +83,7 @@ impl Member {
         Self {
             number,
             command,
-            addresses,
-            data: folder.join(format!("data-{number}")),
+            flags,
             log_lines: LogLines::new(&log),
             log,
             clock,
@@ -127,12 +103,12 @@ impl Member {
         self.state
     }
 
-    pub(super) fn client_port(&self) -> u16 {
-        self.addresses.client
+    pub(super) fn address(&self) -> String {
+        self.flags.address()
     }
 
     pub(super) fn process(&self) -> Option<u32> {
-        self.child.as_ref().map(Child::id)
+        self.child.as_ref().map(|child| child.id())
     }
 
     /// The disk fault that was chosen at the last start.
@@ -144,17 +120,15 @@ impl Member {
         if self.child.is_some() {
             return Ok(());
         }
-        let log = OpenOptions::new().create(true).append(true).open(&self.log)?;
         let mut words = end_with_parent();
         words.extend(disk.tracer());
         words.extend(self.clock.iter().flat_map(WallClock::prefix));
         words.extend(self.command.iter().cloned());
         let (program, arguments) = words.split_first().expect("a command has a program");
         let mut command = Command::new(program);
-        command.args(arguments).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         // Give the member its own process group, so that Ctrl-C in the terminal signals only the test program.
-        command.process_group(0);
-        self.child = Some(command.spawn()?);
+        command.args(arguments).process_group(0);
+        self.child = Some(Process::spawn_logged(&mut command, &self.log)?);
         (self.state, self.disk) = (MemberState::Running, disk);
         Ok(())
     }
@@ -211,7 +185,7 @@ impl Member {
     pub(crate) fn usage(&mut self) -> Option<Usage> {
         let process = self.process()?;
         let log_lines = self.log_lines.count();
-        Usage::of(process, &self.data, log_lines)
+        Usage::of(process, &self.flags.data_dir, log_lines)
     }
 
     /// Copies the end of the member's log to a file.
@@ -246,16 +220,17 @@ impl Member {
     }
 
     fn forget_process(&mut self) {
-        if let (Some(child), Some(_)) = (self.child.take(), &self.clock) {
-            wall_clock::clean_up_after(child.id());
+        let id = self.child.take().map(|child| child.id());
+        if let (Some(id), Some(_)) = (id, &self.clock) {
+            wall_clock::clean_up_after(id);
         }
         self.state = MemberState::Down;
     }
 
-    fn signal(&self, signal: Signal) {
-        if let Some(child) = &self.child {
+    fn signal(&mut self, signal: Signal) {
+        if let Some(child) = &mut self.child {
             // Ignore the error, because the process may have exited already.
-            let _ = kill_process(Pid::from_child(child), signal);
+            let _ = child.signal(signal);
         }
     }
 
@@ -274,11 +249,6 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
-        if let Some(child) = &mut self.child {
-            // Ignore the errors, because the process may have exited already.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
         self.forget_process();
     }
 }

@@ -7,10 +7,8 @@
 //! This module only controls processes and links. `workload` sends the requests, `faults` schedules
 //! the faults, and `checker` verifies the results.
 
-mod folder;
 mod member;
 mod network;
-mod ports;
 mod resources;
 mod server;
 mod wall_clock;
@@ -18,13 +16,13 @@ mod wall_clock;
 use std::io;
 use std::path::Path;
 
+use launcher::{Folder, MemberFlags, initial_cluster};
+
 pub(crate) use self::member::{Disk, Incident, Member, MemberState, which};
 pub(crate) use self::network::{Link, Network};
 pub(crate) use self::resources::Usage;
 pub(crate) use self::server::Server;
 
-use self::folder::Folder;
-use self::member::Addresses;
 use self::wall_clock::WallClock;
 
 /// The member processes and the network between them. Members are numbered from 1.
@@ -47,28 +45,26 @@ impl Cluster {
         count: usize,
         clock_library: Option<&Path>,
     ) -> io::Result<Self> {
-        let folder = Folder::create()?;
-        let mut addresses = Vec::new();
-        for _ in 0..count {
-            addresses.push(Addresses { client: ports::free()?, peer: ports::free()? });
+        let folder = Folder::create(&std::env::temp_dir(), "jepsen-like")?;
+        let on_free_ports = |number| {
+            MemberFlags::on_free_ports(
+                &format!("m{number}"),
+                folder.path().join(format!("data-{number}")),
+            )
+        };
+        let mut founders = (1..=count).map(on_free_ports).collect::<io::Result<Vec<_>>>()?;
+        let network = Network::open(founders.iter().map(|flags| flags.peer_port).collect()).await?;
+        for (number, flags) in (1..).zip(&mut founders) {
+            flags.advertised_peer_url = Some(network.peer_url(number));
         }
-        let network = Network::open(addresses.iter().map(|of| of.peer).collect()).await?;
-        let initial_cluster: Vec<String> = (1..=count)
-            .map(|number| format!("{}={}", member::name(number), network.peer_url(number)))
-            .collect();
+        let initial_cluster = initial_cluster(&founders);
         let mut cluster = Self { members: Vec::new(), network, folder };
-        for (number, addresses) in (1..).zip(addresses) {
-            let command = server.command(&member::Identity {
-                name: member::name(number),
-                data: cluster.folder.path().join(format!("data-{number}")),
-                addresses,
-                peer_url: cluster.network.peer_url(number),
-                initial_cluster: initial_cluster.join(","),
-            });
+        for (number, flags) in (1..).zip(founders) {
+            let command = server.command(&flags, &initial_cluster);
             let folder = cluster.folder.path();
             let clock = |library| WallClock::new(library, folder.join(format!("clock-{number}")));
             let clock = clock_library.map(clock).transpose()?;
-            let member = Member::new(number, command, addresses, clock, folder);
+            let member = Member::new(number, command, flags, clock, folder);
             cluster.members.push(member);
             cluster.start_member(number)?;
         }
@@ -102,7 +98,7 @@ impl Cluster {
 
     /// The client addresses in the order of the members.
     pub(crate) fn client_addresses(&self) -> Vec<String> {
-        self.members.iter().map(|member| format!("127.0.0.1:{}", member.client_port())).collect()
+        self.members.iter().map(Member::address).collect()
     }
 
     pub(crate) fn network(&self) -> &Network {

@@ -4,7 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use super::member::Identity;
+use launcher::MemberFlags;
+
 use super::wall_clock;
 
 /// A program with etcd's flags, and the extra flags for every member.
@@ -72,20 +73,8 @@ impl Server {
         wall_clock::library_for(&self.binary)
     }
 
-    pub(super) fn command(&self, member: &Identity) -> Vec<String> {
-        let Identity { name, data, addresses, peer_url, initial_cluster } = member;
-        let client_url = format!("http://127.0.0.1:{}", addresses.client);
-        let mut command = vec![
-            self.binary.display().to_string(),
-            format!("--name={name}"),
-            format!("--data-dir={}", data.display()),
-            format!("--listen-client-urls={client_url}"),
-            format!("--advertise-client-urls={client_url}"),
-            format!("--listen-peer-urls=http://127.0.0.1:{}", addresses.peer),
-            format!("--initial-advertise-peer-urls={peer_url}"),
-            format!("--initial-cluster={initial_cluster}"),
-        ];
-        command.extend(self.flags.iter().cloned());
-        command
+    pub(super) fn command(&self, member: &MemberFlags, initial_cluster: &str) -> Vec<String> {
+        let start = vec![self.binary.display().to_string(), initial_cluster.to_owned()];
+        [start, member.server(), self.flags.clone()].concat()
     }
 }

@@ -1,4 +1,4 @@
-//! The temporary folder of a cluster.
+//! Temporary folders.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -6,19 +6,23 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Removes the folder with its content when dropped.
 #[derive(Debug)]
-pub(super) struct Folder(PathBuf);
+pub struct Folder(PathBuf);
 
 impl Folder {
-    pub(super) fn create() -> io::Result<Self> {
+    /// Creates an empty folder below `parent`. Its name begins with `prefix`.
+    pub fn create(parent: &Path, prefix: &str) -> io::Result<Self> {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("jepsen-like-{}-{number}", std::process::id());
-        let path = std::env::temp_dir().join(name);
+        let name = format!("{prefix}-{}-{number}", std::process::id());
+        let path = parent.join(name);
+        std::fs::create_dir_all(parent)?;
+        // A killed process with the same id may have left this folder behind.
+        let _ = std::fs::remove_dir_all(&path);
         std::fs::create_dir(&path)?;
         Ok(Self(path))
     }
 
-    pub(super) fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         &self.0
     }
 }
