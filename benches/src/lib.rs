@@ -2,11 +2,8 @@
 //!
 //! | module | measures |
 //! |---|---|
-//! | [`load`] | any etcd v3 endpoint under a closed loop: throughput, latency, CPU time of the servers |
-//! | [`side_by_side`] | the same load on detcd and on a real etcd, in turns, in one run |
-//! | [`benches_compare`] | every case that has a target, on detcd and a real etcd, with reports |
+//! | [`benches_compare`] | servers through their client API; a package of its own, because it builds much faster |
 //! | [`instructions`] | instruction counts of the hot paths, against a baseline |
-//! | [`watchers`] | how long events take to reach thousands of watchers |
 //! | [`simulator`] | how fast the simulator runs a whole cluster |
 //! | [`checked_run`] | how fast complete simulated runs are, with clients, watchers and all checkers |
 //! | [`checker`] | how long the strict serializability checker takes |
@@ -19,10 +16,8 @@
 pub mod checked_run;
 pub mod checker;
 pub mod instructions;
-pub mod latency;
 pub mod load;
-pub mod side_by_side;
 pub mod simulator;
-pub mod watchers;
 
-pub use benches_compare::{failure, process};
+pub use benches_compare::endpoint::{side_by_side, watchers};
+pub use benches_compare::{failure, latency, process};

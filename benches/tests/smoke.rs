@@ -1,66 +1,9 @@
-//! Runs every measurement at a tiny size and checks its counts, not its speed.
-
-use std::sync::Arc;
+//! Runs the measurements of the simulator and the checker at a tiny size and checks their counts.
 
 use benches::checked_run::{self, Judged};
 use benches::checker::{self, Shape};
-use benches::load::{self, End, Error, Load, Work};
 use benches::simulator::{self, Simulation};
-use benches::watchers::{self, Watchers};
-use detcd_daemon as daemon;
-use detcd_node::config::Config;
-use detcd_node::node::Environment;
-use detcd_node::observer::NoObserver;
-use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork};
 use jepsen_like::checker::Verdict;
-
-fn load(work: Work) -> Load {
-    Load {
-        work,
-        clients: 3,
-        connections: 2,
-        end: End::Requests(30),
-        keys: 5,
-        key_bytes: 4,
-        value_bytes: 16,
-    }
-}
-
-#[tokio::test]
-async fn every_request_of_a_load_is_counted_once() {
-    let folder = std::env::temp_dir().join(format!("detcd-benches-{}", std::process::id()));
-    let environment = Environment {
-        network: Arc::new(TcpNetwork),
-        disk: Arc::new(DirectoryDisk::open(&folder).unwrap()),
-        observer: Arc::new(NoObserver),
-    };
-    let config = Config {
-        listen_client_urls: vec!["http://127.0.0.1:0".to_owned()],
-        listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],
-        ..Config::default()
-    };
-    let node = daemon::start(config, environment).await.unwrap();
-    node.replica().read_barrier().await.unwrap();
-    let endpoints = node.client_addresses().to_vec();
-    for work in [Work::Put, Work::Range, Work::SerializableRange] {
-        let measured = load::run(&load(work), &endpoints, &[std::process::id()]).await.unwrap();
-        assert_eq!((measured.latencies.count(), measured.failures), (30, 0), "{work}");
-    }
-    let shape = Watchers { streams: 3, watchers: 5, puts: 7 };
-    let measured = watchers::run(shape, &endpoints[0], &[std::process::id()]).await.unwrap();
-    assert_eq!((measured.events, measured.latencies.count()), (3 * 5 * 7, 3 * 7));
-    daemon::stop(node).await;
-    std::fs::remove_dir_all(&folder).unwrap();
-}
-
-#[tokio::test]
-async fn a_load_that_cannot_be_is_refused() {
-    let nobody = load::run(&load(Work::Put), &[], &[]).await;
-    assert!(matches!(nobody, Err(Error::Nothing)), "{nobody:?}");
-    let crowded = Load { keys: 100_000, ..load(Work::Put) };
-    let refused = load::run(&crowded, &["127.0.0.1:1".to_owned()], &[]).await;
-    assert!(matches!(refused, Err(Error::KeysDoNotFit { .. })), "{refused:?}");
-}
 
 #[test]
 fn a_simulated_cluster_answers_all_puts() {

@@ -5,39 +5,15 @@ use std::time::{Duration, Instant};
 
 use futures_util::TryStreamExt;
 use futures_util::stream::FuturesUnordered;
-use hdrhistogram::Histogram;
 
 use crate::failure::{Result, ensure};
+use crate::latency::Latencies;
 use crate::metric::{Metric, Sample};
 
 /// The share of the requested rate that an open loop must achieve.
 const ACHIEVED_MIN: f64 = 0.9;
 /// tokio's timers round up to whole milliseconds, so they can fire this late on an idle machine.
 const TIMER_SLACK: Duration = Duration::from_millis(2);
-
-/// A histogram in microseconds.
-pub(crate) struct Latencies(Histogram<u64>);
-
-impl Latencies {
-    pub(crate) fn new() -> Self {
-        let day = 86_400_000_000;
-        Self(Histogram::new_with_max(day, 3).expect("hdrhistogram supports up to five digits"))
-    }
-
-    pub(crate) fn record(&mut self, latency: Duration) {
-        self.0.saturating_record(latency.as_micros() as u64);
-    }
-
-    pub(crate) fn millis_at(&self, quantile: f64) -> f64 {
-        self.0.value_at_quantile(quantile) as f64 / 1e3
-    }
-
-    /// Corrects for coordinated omission. A closed-loop client sends nothing while it waits for a slow response. The
-    /// correction adds the requests that the client would have sent meanwhile, one per median latency.
-    fn corrected(&self) -> Self {
-        Self(self.0.clone_correct(self.0.value_at_quantile(0.5)))
-    }
-}
 
 /// Waits until an operation of an open loop is due, and returns the time from which its latency counts.
 ///
@@ -74,7 +50,7 @@ pub(crate) async fn generate_for<C>(
     rate: Option<u32>,
     operation: impl AsyncFn(&mut C, u64) -> Result<()>,
 ) -> Result<(Sample, u64)> {
-    let (latencies, next) = (RefCell::new(Latencies::new()), Cell::new(0));
+    let (latencies, next) = (RefCell::new(Latencies::default()), Cell::new(0));
     let start = Instant::now();
     let run_client = async |client: &mut C| -> Result<()> {
         while next.get() < operations || start.elapsed() < duration_min {
@@ -84,7 +60,7 @@ pub(crate) async fn generate_for<C>(
                 None => Instant::now(),
             };
             operation(client, number).await?;
-            latencies.borrow_mut().record(begin.elapsed());
+            latencies.borrow_mut().add(begin.elapsed());
         }
         Ok(())
     };
@@ -120,9 +96,9 @@ mod tests {
 
     #[test]
     fn one_long_stall_raises_only_the_corrected_percentile() {
-        let mut latencies = Latencies::new();
-        (0..1_000).for_each(|_| latencies.record(Duration::from_millis(1)));
-        latencies.record(Duration::from_secs(1));
+        let mut latencies = Latencies::default();
+        (0..1_000).for_each(|_| latencies.add(Duration::from_millis(1)));
+        latencies.add(Duration::from_secs(1));
         let sample = summarize(&latencies, 500.0, None).unwrap();
         assert_eq!(sample[&Metric::P99Ms], 1.0);
         assert!((970.0..990.0).contains(&sample[&Metric::CorrectedP99Ms]), "{sample:?}");
@@ -142,6 +118,6 @@ mod tests {
             Ok(())
         });
         assert!(slow.await.unwrap_err().to_string().contains("of 1000 operations per second"));
-        summarize(&Latencies::new(), 950.0, Some(1_000)).unwrap();
+        summarize(&Latencies::default(), 950.0, Some(1_000)).unwrap();
     }
 }

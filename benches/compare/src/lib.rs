@@ -1,5 +1,6 @@
-//! Measures detcd and etcd alternately, and compares the ratios with their targets.
+//! Measures servers through their client API: detcd beside etcd, or any running [`endpoint`].
 //!
+//! The comparison measures both servers alternately, and compares the ratios with their targets.
 //! A *case* is a workload on a cluster of a given size. A *round* runs a case once on each of the two servers.
 //! `docs/internals/benchmark-method.md` describes the method.
 
@@ -7,10 +8,12 @@ mod cases;
 mod command;
 mod connection;
 mod dataset;
+pub mod endpoint;
 pub mod failure;
 mod fields;
 mod flags;
 mod generator;
+pub mod latency;
 mod meter;
 mod metric;
 mod probe;

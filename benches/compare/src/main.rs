@@ -1,11 +1,11 @@
-//! The program `benches-compare`: the commands `compare`, `cases` and `report` of `benches`.
+//! The program `benches-compare`: the commands of `benches` that measure servers.
 
 #![expect(clippy::print_stdout, reason = "the program prints its measurements")]
 
 use std::process::ExitCode;
 
-use benches_compare::Command;
 use benches_compare::failure::exit_code;
+use benches_compare::{Command, endpoint};
 use clap::Parser;
 
 #[global_allocator]
@@ -14,11 +14,17 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// Measures detcd beside etcd.
 #[derive(Parser, Debug)]
 #[command(name = "benches-compare")]
-struct Cli {
-    #[command(subcommand)]
-    command: Command,
+enum Cli {
+    #[command(flatten)]
+    Comparison(Command),
+    #[command(flatten)]
+    Endpoint(endpoint::Command),
 }
 
 fn main() -> ExitCode {
-    exit_code(Cli::parse().command.run(&|text: &str| print!("{text}")))
+    let print = |text: &str| print!("{text}");
+    match Cli::parse() {
+        Cli::Comparison(command) => exit_code(command.run(&print)),
+        Cli::Endpoint(command) => command.run(&print),
+    }
 }

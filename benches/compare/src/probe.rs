@@ -7,7 +7,8 @@ use tokio::task::JoinHandle;
 
 use crate::connection::Connection;
 use crate::failure::{Result, ensure};
-use crate::generator::{Latencies, wait_until};
+use crate::generator::wait_until;
+use crate::latency::Latencies;
 use crate::metric::{Metric, Sample};
 
 /// The puts are this far apart so that they add little to the CPU time that is measured for the operation.
@@ -52,7 +53,7 @@ impl Drop for Probe {
 
 async fn send_puts(endpoint: &str, start: Instant, end: &OnceLock<Instant>) -> Result<Sample> {
     let connection = Connection::open(endpoint).await?;
-    let (mut latencies, mut puts, mut failed) = (Latencies::new(), 0, 0_u32);
+    let (mut latencies, mut puts, mut failed) = (Latencies::default(), 0, 0_u32);
     let duration = loop {
         let due = start + INTERVAL * puts;
         let begin = wait_until(due).await;
@@ -66,7 +67,7 @@ async fn send_puts(endpoint: &str, start: Instant, end: &OnceLock<Instant>) -> R
             failed += 1;
             tokio::time::sleep(INTERVAL).await;
         }
-        latencies.record(begin.elapsed());
+        latencies.add(begin.elapsed());
         puts += 1;
     };
     let longest = latencies.millis_at(1.0);

@@ -29,8 +29,20 @@ pub(crate) async fn start(program: &Program, members: usize, folder: &Path) -> R
 
 /// Waits until every member serves a linearizable read. Fails if a member exits.
 pub(crate) async fn wait_until_ready(servers: &mut Servers) -> Result<()> {
-    for endpoint in servers.endpoints() {
-        let read = async || Connection::open(&endpoint).await?.revision().await;
+    wait_until_serving(&servers.endpoints(), || match servers.exited()? {
+        Some((member, status)) => Err(format!("a member ended with {status} (m{member})").into()),
+        None => Ok(()),
+    })
+    .await
+}
+
+/// Waits until every endpoint serves a linearizable read, or until `check` fails between two attempts.
+pub(crate) async fn wait_until_serving(
+    endpoints: &[String],
+    mut check: impl FnMut() -> Result<()>,
+) -> Result<()> {
+    for endpoint in endpoints {
+        let read = async || Connection::open(endpoint).await?.revision().await;
         let mut attempts = FuturesUnordered::new();
         loop {
             attempts.push(timeout(ATTEMPT_LIMIT, read()));
@@ -39,9 +51,7 @@ pub(crate) async fn wait_until_ready(servers: &mut Servers) -> Result<()> {
             if let Ok(Some(_)) = timeout(OVERLAP_AFTER, successes.next()).await {
                 break;
             }
-            if let Some((member, status)) = servers.exited()? {
-                return Err(format!("a member ended with {status} (m{member})").into());
-            }
+            check()?;
             sleep(RETRY_INTERVAL).await;
         }
     }

@@ -1,8 +1,10 @@
-//! Checks against a real member that wrong data and failed requests end a measurement.
+//! Checks against a real member that requests are counted, and that wrong data and failures end a measurement.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use detcd_api::etcdserverpb::{RangeRequest, WatchCreateRequest};
+use detcd_daemon::Member;
 use detcd_node::config::Config;
 use detcd_node::node::Environment;
 use detcd_node::observer::NoObserver;
@@ -10,6 +12,8 @@ use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork};
 
 use crate::connection::Connection;
 use crate::dataset::Dataset;
+use crate::endpoint::load::{self, End, Error, Load, Work};
+use crate::endpoint::watchers::{self, Watchers};
 use crate::failure::Result;
 use crate::watch_stream::WatchStream;
 
@@ -19,12 +23,10 @@ fn assert_fails(result: Result<()>, expected: &str) {
     assert!(message.contains(expected), "{message}");
 }
 
-#[tokio::test]
-async fn wrong_values_missing_keys_skipped_revisions_and_errors_are_detected() {
-    let folder = tempfile::tempdir().unwrap();
+async fn start_member(folder: &Path) -> Member {
     let environment = Environment {
         network: Arc::new(TcpNetwork),
-        disk: Arc::new(DirectoryDisk::open(folder.path()).unwrap()),
+        disk: Arc::new(DirectoryDisk::open(folder).unwrap()),
         observer: Arc::new(NoObserver),
     };
     let config = Config {
@@ -34,6 +36,13 @@ async fn wrong_values_missing_keys_skipped_revisions_and_errors_are_detected() {
     };
     let node = detcd_daemon::start(config, environment).await.unwrap();
     node.replica().read_barrier().await.unwrap();
+    node
+}
+
+#[tokio::test]
+async fn wrong_values_missing_keys_skipped_revisions_and_errors_are_detected() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = start_member(folder.path()).await;
     let endpoints = node.client_addresses().to_vec();
     let client = Connection::open(&endpoints[0]).await.unwrap();
 
@@ -59,4 +68,40 @@ async fn wrong_values_missing_keys_skipped_revisions_and_errors_are_detected() {
     assert_fails(stream.receive_through(revision + 2).await, "a watcher got revision");
     drop((stream, client));
     detcd_daemon::stop(node).await;
+}
+
+fn load(work: Work) -> Load {
+    Load {
+        work,
+        clients: 3,
+        connections: 2,
+        end: End::Requests(30),
+        keys: 5,
+        key_bytes: 4,
+        value_bytes: 16,
+    }
+}
+
+#[tokio::test]
+async fn every_request_of_a_load_is_counted_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = start_member(folder.path()).await;
+    let endpoints = node.client_addresses().to_vec();
+    for work in [Work::Put, Work::Range, Work::SerializableRange] {
+        let measured = load::run(&load(work), &endpoints, &[std::process::id()]).await.unwrap();
+        assert_eq!((measured.latencies.count(), measured.failures), (30, 0), "{work}");
+    }
+    let shape = Watchers { streams: 3, watchers: 5, puts: 7 };
+    let measured = watchers::run(shape, &endpoints[0], &[std::process::id()]).await.unwrap();
+    assert_eq!((measured.events, measured.latencies.count()), (3 * 5 * 7, 3 * 7));
+    detcd_daemon::stop(node).await;
+}
+
+#[tokio::test]
+async fn a_load_that_cannot_be_is_refused() {
+    let nobody = load::run(&load(Work::Put), &[], &[]).await;
+    assert!(matches!(nobody, Err(Error::Nothing)), "{nobody:?}");
+    let crowded = Load { keys: 100_000, ..load(Work::Put) };
+    let refused = load::run(&crowded, &["127.0.0.1:1".to_owned()], &[]).await;
+    assert!(matches!(refused, Err(Error::KeysDoNotFit { .. })), "{refused:?}");
 }

@@ -7,7 +7,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::load::{self, End, Error, Load, Measured, Work};
+use super::load::{self, End, Error, Load, Measured, Work};
 use crate::process::{Program, Servers};
 
 const READY_LIMIT: Duration = Duration::from_secs(30);
