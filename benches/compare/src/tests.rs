@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use detcd_api::etcdserverpb::{RangeRequest, WatchCreateRequest};
-use detcd_daemon::Member;
+use detcd_embed::Member;
 use detcd_node::config::Config;
 use detcd_node::node::Environment;
 use detcd_node::observer::NoObserver;
@@ -34,7 +34,7 @@ async fn start_member(folder: &Path) -> Member {
         listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],
         ..Config::default()
     };
-    let node = detcd_daemon::start(config, environment).await.unwrap();
+    let node = detcd_embed::start(config, environment).await.unwrap();
     node.replica().read_barrier().await.unwrap();
     node
 }
@@ -67,7 +67,7 @@ async fn wrong_values_missing_keys_skipped_revisions_and_errors_are_detected() {
     }
     assert_fails(stream.receive_through(revision + 2).await, "a watcher got revision");
     drop((stream, client));
-    detcd_daemon::stop(node).await;
+    detcd_embed::stop(node).await;
 }
 
 fn load(work: Work) -> Load {
@@ -94,7 +94,7 @@ async fn every_request_of_a_load_is_counted_once() {
     let shape = Watchers { streams: 3, watchers: 5, puts: 7 };
     let measured = watchers::run(shape, &endpoints[0], &[std::process::id()]).await.unwrap();
     assert_eq!((measured.events, measured.latencies.count()), (3 * 5 * 7, 3 * 7));
-    detcd_daemon::stop(node).await;
+    detcd_embed::stop(node).await;
 }
 
 #[tokio::test]

@@ -1,10 +1,10 @@
 //! Finds, downloads and starts a real etcd with its tools.
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
-use super::daemon::free_port;
+use launcher::{MemberFlags, Process, initial_cluster};
+
 use super::etcdctl::Etcdctl;
 use super::fetch;
 
@@ -51,29 +51,19 @@ impl Release {
 
     /// Starts a single member.
     pub fn start(&self, data_dir: &Path) -> Server {
-        let [client, peer] = [(); 2].map(|()| format!("http://127.0.0.1:{}", free_port()));
-        let log = File::create(data_dir.with_extension("log")).expect("the file can be created");
+        let flags = MemberFlags::on_free_ports("default", data_dir.to_owned()).expect("two ports are free");
         let mut command = Command::new(&self.etcd);
-        command.arg("--data-dir").arg(data_dir).args(["--log-level", "error"]);
-        command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
-        command.args(["--listen-peer-urls", &peer]);
-        let child = command.stdout(Stdio::null()).stderr(log).spawn();
-        let endpoint = client.trim_start_matches("http://").to_owned();
-        Server { process: child.expect("etcd can be started"), endpoint }
+        command.args(flags.server()).arg("--log-level=error");
+        let endpoint = flags.address();
+        let process = Process::spawn_logged(command.arg(initial_cluster(&[flags])), &data_dir.with_extension("log"));
+        Server { _process: process.expect("etcd can be started"), endpoint }
     }
 }
 
 /// A running etcd process, which is killed when this value is dropped.
 #[derive(Debug)]
 pub struct Server {
-    process: Child,
+    _process: Process,
     /// The client address as `host:port`.
     pub endpoint: String,
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
 }

@@ -3,13 +3,13 @@
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{self, Child, Command, Stdio};
+use std::process::{self, Command, Stdio};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use detcd_client::{Channel, Client, Stream};
-use detcd_daemon::Member;
+use detcd_embed::Member;
 use detcd_node::config::{ClusterState, Config};
 use detcd_node::node::Environment;
 use detcd_node::observer::NoObserver;
@@ -17,7 +17,7 @@ use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork};
 use detcd_recipes::api::etcdserverpb::{MemberAddRequest, MemberListRequest};
 use detcd_recipes::config::Subscription;
 use detcd_recipes::lock::Lock;
-use rustix::process::{Pid, Signal, kill_process};
+use launcher::{Process, Signal};
 use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
@@ -81,7 +81,7 @@ impl Cluster {
         };
         let disk = Arc::new(DirectoryDisk::open(&self.folder.join(&config.name)).unwrap());
         let (network, observer) = (Arc::new(TcpNetwork), Arc::new(NoObserver));
-        let member = detcd_daemon::start(config, Environment { network, disk, observer });
+        let member = detcd_embed::start(config, Environment { network, disk, observer });
         self.runtime.spawn(async { member.await.unwrap() })
     }
 
@@ -118,7 +118,7 @@ impl Cluster {
 
     fn stop_first_member(&mut self) {
         let member = self.members.remove(0);
-        self.wait(detcd_daemon::stop(member));
+        self.wait(detcd_embed::stop(member));
     }
 
     /// Starts the recipes binary with members 0 and 2 as its endpoints. Until member 2 starts, the program must use
@@ -127,7 +127,8 @@ impl Cluster {
         let mut command = Command::new(env!("CARGO_BIN_EXE_detcd-recipes"));
         command.arg(format!("--endpoints={},{}", self.client_urls[0], self.client_urls[2]));
         command.arg(format!("--ttl={}", TTL.as_secs())).args(arguments.split(' '));
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+        let mut child =
+            Process::spawn(command.stdout(Stdio::piped()).stderr(Stdio::null())).unwrap();
         let output = BufReader::new(child.stdout.take().unwrap());
         let (sender, lines) = mpsc::channel();
         thread::spawn(move || {
@@ -147,7 +148,7 @@ impl Drop for Cluster {
 }
 
 struct Running {
-    child: Child,
+    child: Process,
     lines: mpsc::Receiver<String>,
 }
 
@@ -168,20 +169,13 @@ impl Running {
     }
 
     fn stop(mut self) {
-        kill_process(Pid::from_child(&self.child), Signal::TERM).unwrap();
+        self.child.signal(Signal::TERM).unwrap();
         let start = Instant::now();
         while self.child.try_wait().unwrap().is_none() {
             assert!(start.elapsed() < PATIENCE, "the program did not exit");
             thread::sleep(POLL);
         }
         assert!(self.child.wait().unwrap().success());
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        _ = self.child.kill();
-        _ = self.child.wait();
     }
 }
 

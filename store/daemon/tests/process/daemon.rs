@@ -4,15 +4,13 @@
 //! operating system.
 
 use std::fs;
-use std::net::Ipv4Addr;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use tokio::net::TcpSocket;
+use launcher::{Folder, MemberFlags, Process, is_free};
 
 /// Time limit of all waits. It is generous, because the tests do not measure speed.
 pub const PATIENCE: Duration = Duration::from_secs(60);
@@ -38,23 +36,8 @@ pub async fn pause() {
     tokio::time::sleep(PAUSE).await;
 }
 
-/// Returns a free port below the ephemeral range, so that no outgoing connection takes it while its member is down.
-/// `DETCD_TEST_FIRST_PORT` sets the lowest port to use.
 pub fn free_port() -> u16 {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    const FIRST: u32 = 11_000;
-    const END: u32 = 31_000;
-    let first = std::env::var("DETCD_TEST_FIRST_PORT")
-        .map_or(FIRST, |first| first.parse().expect("DETCD_TEST_FIRST_PORT is a port"));
-    let count = END.checked_sub(first).expect("DETCD_TEST_FIRST_PORT is below 31000");
-    let start = std::process::id().wrapping_mul(131);
-    (0..count)
-        .map(|_| {
-            let step = NEXT.fetch_add(1, Ordering::Relaxed);
-            u16::try_from(first + start.wrapping_add(step) % count).expect("below 31000")
-        })
-        .find(|port| is_free(*port))
-        .expect("there is a free port")
+    launcher::free_port().expect("there is a free port")
 }
 
 /// Waits until a member can listen on `port`.
@@ -65,45 +48,26 @@ pub async fn until_free(port: u16) {
     eventually(&format!("port {port} is free"), async || is_free(port).then_some(())).await;
 }
 
-/// Whether a member could listen on `port`. This check only binds, because a child process could inherit a listening
-/// socket and keep the port blocked.
-fn is_free(port: u16) -> bool {
-    let socket = TcpSocket::new_v4().expect("a socket can be created");
-    socket.set_reuseaddr(true).expect("SO_REUSEADDR can be set");
-    socket.bind((Ipv4Addr::LOCALHOST, port).into()).is_ok()
-}
-
 /// A temporary directory, which is removed when this value is dropped.
 #[derive(Debug)]
-pub struct Scratch {
-    path: PathBuf,
-}
+pub struct Scratch(Folder);
 
 impl Scratch {
     pub fn new() -> Self {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("detcd-process-{}-{number}", std::process::id());
-        let path = std::env::temp_dir().join(name);
-        let _ = fs::remove_dir_all(&path);
-        fs::create_dir_all(&path).expect("the temporary directory is writable");
-        Self { path }
+        Self(
+            Folder::create(&std::env::temp_dir(), "detcd-process")
+                .expect("the temporary directory is writable"),
+        )
     }
 
     pub fn path(&self) -> &Path {
-        &self.path
+        self.0.path()
     }
 }
 
 impl Default for Scratch {
     fn default() -> Self {
         Self::new()
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.path);
     }
 }
 
@@ -124,7 +88,7 @@ pub struct Member {
     pub flags: Vec<String>,
     /// Arguments for the shell's `ulimit`, such as `-n 300`.
     pub ulimit: Option<&'static str>,
-    process: Mutex<Option<Child>>,
+    process: Mutex<Option<Process>>,
 }
 
 impl Member {
@@ -170,7 +134,6 @@ impl Member {
 
     /// Like [`Member::start_as`], but leaves the command's stderr as it is.
     pub fn start_with_log(&self, mut command: Command) {
-        let (client, peer) = (self.client_url(), self.peer_url());
         // Remove inherited `ETCD_*` variables, because the member refuses to start if a flag and
         // its variable are both set.
         for (name, _) in std::env::vars_os() {
@@ -178,16 +141,17 @@ impl Member {
                 command.env_remove(name);
             }
         }
-        let child = command
-            .args(["--name", &self.name, "--data-dir"])
-            .arg(&self.data_dir)
-            .args(["--listen-client-urls", &client, "--advertise-client-urls", &client])
-            .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer])
-            .args(["--log-format", "console"])
-            .args(&self.flags)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .spawn()
+        let flags = MemberFlags {
+            name: self.name.clone(),
+            data_dir: self.data_dir.clone(),
+            scheme: self.scheme,
+            client_port: self.client_port,
+            peer_port: self.peer_port,
+            advertised_client_url: None,
+            advertised_peer_url: None,
+        };
+        command.args(flags.server()).args(["--log-format", "console"]).args(&self.flags);
+        let child = Process::spawn(command.stdin(Stdio::null()).stdout(Stdio::null()))
             .unwrap_or_else(|error| panic!("starting {}: {error}", self.binary.display()));
         let before = self.process.lock().expect("no poisoned lock").replace(child);
         assert!(before.is_none(), "{} runs already", self.name);
@@ -202,10 +166,7 @@ impl Member {
 
     /// Kills the process (SIGKILL) and waits for its end.
     pub fn kill(&self) {
-        let child = self.process.lock().expect("no poisoned lock").take();
-        let mut child = child.expect("the member runs");
-        child.kill().expect("a child can be killed");
-        child.wait().expect("a child can be waited for");
+        drop(self.process.lock().expect("no poisoned lock").take().expect("the member runs"));
     }
 
     pub fn pid(&self) -> u32 {
@@ -248,10 +209,6 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
-        if let Ok(Some(child)) = self.process.get_mut().map(Option::as_mut) {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
         if std::thread::panicking() {
             let log = self.log();
             let lines: Vec<&str> = log.lines().collect();

@@ -1,14 +1,15 @@
 //! The proxies as processes (C58, C59, S45).
 
 use std::os::unix::process::ExitStatusExt as _;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use crate::daemon::{Cluster, Scratch, eventually, free_port, send};
 use crate::{BINARY, http, name_server};
+use launcher::Process;
 
 struct Proxy {
     port: u16,
-    process: Child,
+    process: Process,
 }
 
 impl Proxy {
@@ -22,16 +23,9 @@ impl Proxy {
     async fn start(kind: &str, flags: &str, records: &[(&'static str, u16)]) -> Self {
         let (port, mut command) = (free_port(), Self::command(kind, flags, records));
         command.arg(format!("--listen-addr=127.0.0.1:{port}")).stderr(Stdio::null());
-        let proxy = Self { port, process: command.spawn().unwrap() };
+        let proxy = Self { port, process: Process::spawn(&mut command).unwrap() };
         http::until_healthy(port).await;
         proxy
-    }
-}
-
-impl Drop for Proxy {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 
@@ -68,11 +62,10 @@ async fn a_gateway_verifies_the_certificate_that_a_proxy_has_created() {
     let (cluster, folder, port) = (Cluster::start(BINARY.as_ref(), 1), Scratch::new(), free_port());
     let flags =
         format!("--auto-tls --listen-addr=127.0.0.1:{port} --endpoints={}", cluster.addresses()[0]);
-    let process = Proxy::command("grpc-proxy", &flags, &[])
-        .current_dir(folder.path())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
+    let process = Process::spawn(
+        Proxy::command("grpc-proxy", &flags, &[]).current_dir(folder.path()).stderr(Stdio::null()),
+    )
+    .unwrap();
     let _secure = Proxy { port, process };
     eventually("the proxy listens", async || {
         std::net::TcpStream::connect(("127.0.0.1", port)).ok()

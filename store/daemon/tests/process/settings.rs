@@ -3,28 +3,19 @@
 use std::fs;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use super::daemon::{PATIENCE, Scratch, free_port};
 use super::{BINARY, http};
-
-/// A process that is killed at the end of the test.
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
+use launcher::Process;
 
 /// Starts the command like systemd starts a service of type `notify`, and waits until it is ready.
-fn start_service(command: &mut Command, folder: &Path) -> Running {
+fn start_service(command: &mut Command, folder: &Path) -> Process {
     let socket = folder.join("notify");
     let notifications = UnixDatagram::bind(&socket).unwrap();
     notifications.set_read_timeout(Some(PATIENCE)).unwrap();
     let command = command.current_dir(folder).env("NOTIFY_SOCKET", &socket).stderr(Stdio::null());
-    let running = Running(command.spawn().unwrap());
+    let running = Process::spawn(command).unwrap();
     let mut message = [0; 100];
     let length = notifications.recv(&mut message).expect("the service becomes ready");
     assert_eq!(message[..length].trim_ascii(), b"READY=1");
