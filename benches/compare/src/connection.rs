@@ -36,7 +36,8 @@ pub(crate) struct Connection(SendRequest<Bytes>);
 
 impl Connection {
     pub(crate) async fn open(endpoint: &str) -> Result<Self> {
-        let socket = TcpStream::connect(endpoint).await?;
+        let socket =
+            TcpStream::connect(endpoint).await.map_err(|error| format!("{endpoint}: {error}"))?;
         socket.set_nodelay(true)?;
         let (sender, connection) = h2::client::Builder::new()
             .initial_window_size(WINDOW_BYTES)
