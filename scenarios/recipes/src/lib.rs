@@ -1,24 +1,8 @@
-//! Recipes on the etcd v3 API: a [`lock`], a leader [`election`], a service [`registry`] and a [`config`] service.
-//!
-//! [`programs`] has a short program for each recipe. The binary runs these programs against a real cluster, and the
-//! tests run them in the simulator. `docs/start/recipes.md` helps to choose a recipe.
-//!
-//! Calls wait while the cluster is unavailable. Wrap them in `tokio::time::timeout` to give up.
+//! Re-exports [`detcd_client::recipes`]. The binary runs their [`programs`] against a real cluster, and the tests run
+//! them in the simulator.
 
-pub mod config;
-pub mod election;
-mod error;
-pub mod lock;
-mod mirror;
-pub mod programs;
-pub mod registry;
-mod requests;
-mod retry;
-mod session;
-
+pub use detcd_client::recipes::*;
 pub use detcd_client::{Channel, Client, api};
-
-pub use self::error::{Error, Result};
 
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/start/recipes.md")]

@@ -3,38 +3,35 @@
 use std::convert::identity;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use std::{fmt, io};
 
-use futures_util::future::BoxFuture;
+use detcd_node::grpc::{self, KeepAlive, RequestError};
+use detcd_node::runtime::Network as _;
+use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
+use futures_util::future::{BoxFuture, poll_fn};
 use http::uri::{Authority, Scheme};
 use http::{Request, Response, Uri};
 use http_body_util::BodyExt;
-use hyper::client::conn::http2::{self, SendRequest};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-use tokio::sync::Mutex;
 use tokio::time::timeout;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::StdError;
 use tower_service::Service;
 
-use crate::Client;
 use crate::endpoint::{self, EndpointError};
+use crate::failover::Failover;
 use crate::health::Health;
+use crate::{Client, Stream};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// By default, members close connections that ping more often than every five seconds.
-const PING_INTERVAL: Duration = Duration::from_secs(6);
-const PING_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// A byte stream, such as a TCP or TLS connection.
-pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Stream for T {}
+const KEEP_ALIVE: KeepAlive = KeepAlive {
+    interval: Duration::from_secs(6),
+    timeout: Duration::from_secs(3),
+    while_idle: false,
+};
 
 type Connector = dyn Fn(String) -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync;
 
@@ -50,23 +47,26 @@ type Interceptor = dyn Fn(Request<Body>) -> (Request<Body>, OnResponse) + Send +
 /// channel never sends a request twice, because a failed write may have taken effect.
 #[derive(Clone)]
 pub struct Channel {
-    endpoints: Arc<[Authority]>,
+    failover: Arc<Failover<Authority, Connection>>,
     connector: Arc<Connector>,
     interceptor: Option<Arc<Interceptor>>,
-    state: Arc<Mutex<State>>,
-}
-
-#[derive(Default)]
-struct State {
-    connection: Option<Connection>,
-    next_endpoint: usize,
 }
 
 #[derive(Clone)]
 struct Connection {
     endpoint: Authority,
-    sender: SendRequest<Body>,
+    sender: grpc::Channel,
     health: Health,
+}
+
+impl Connection {
+    fn is_usable(&self) -> bool {
+        // Only a poll reveals that the member has sent GOAWAY.
+        let ready = self.sender.clone().poll_ready(&mut Context::from_waker(Waker::noop()));
+        !(self.health.has_failed()
+            || self.sender.is_closed()
+            || matches!(ready, Poll::Ready(Err(_))))
+    }
 }
 
 impl Channel {
@@ -74,11 +74,7 @@ impl Channel {
     pub fn tcp(endpoints: impl IntoIterator<Item: AsRef<str>>) -> Result<Self, EndpointError> {
         let (mut endpoints, random) = (Vec::from_iter(endpoints), RandomState::new());
         endpoints.sort_by_key(|endpoint| random.hash_one(endpoint.as_ref()));
-        Self::with_connector(endpoints, |address| async move {
-            let stream = TcpStream::connect(address).await?;
-            stream.set_nodelay(true)?;
-            Ok(Box::new(stream) as Box<dyn Stream>)
-        })
+        Self::with_connector(endpoints, |address| async move { TcpNetwork.connect(&address).await })
     }
 
     /// A channel over the streams that `connect` opens to `host:port`. It tries the endpoints in their order.
@@ -90,12 +86,16 @@ impl Channel {
         F: Future<Output = io::Result<Box<dyn Stream>>> + Send + 'static,
     {
         let parsed = endpoints.into_iter().map(|text| endpoint::parse(text.as_ref()));
-        let endpoints = parsed.collect::<Result<Arc<[Authority]>, _>>()?;
+        let endpoints = parsed.collect::<Result<Vec<_>, _>>()?;
         if endpoints.is_empty() {
             return Err(EndpointError::Missing);
         }
         let connector: Arc<Connector> = Arc::new(move |address| Box::pin(connect(address)));
-        Ok(Self { endpoints, connector, interceptor: None, state: Arc::default() })
+        Ok(Self {
+            failover: Arc::new(Failover::new(endpoints, None)),
+            connector,
+            interceptor: None,
+        })
     }
 
     /// Passes each request to `intercept` just before it is sent, for example to log calls. The URI of the request names
@@ -123,11 +123,12 @@ impl Channel {
         };
 
         let mut call = health.begin_call();
-        let broken = move |error: hyper::Error| {
+        let broken = move |error: RequestError| {
             health.fail();
             Status::unavailable(format!("the connection to {endpoint} broke: {error}"))
         };
-        let (head, body) = sender.send_request(request).await.map_err(&broken)?.into_parts();
+        poll_fn(|task| sender.poll_ready(task)).await.map_err(&broken)?;
+        let (head, body) = sender.call(request).await.map_err(&broken)?.into_parts();
         call.saw_headers(&head.headers);
         let body = body.map_err(broken).map_frame(move |frame| {
             match frame.trailers_ref() {
@@ -140,37 +141,21 @@ impl Channel {
     }
 
     async fn connection(&self) -> Result<Connection, Status> {
-        let mut state = self.state.lock().await;
-        state.connection.take_if(|it| it.health.has_failed() || it.sender.is_closed());
-        if let Some(connection) = &state.connection {
-            return Ok(connection.clone());
-        }
-        let mut failures = Vec::new();
-        for _ in 0..self.endpoints.len() {
-            let endpoint = &self.endpoints[state.next_endpoint];
-            // Advance the index before connecting: if this call is cancelled, the next call tries another member.
-            state.next_endpoint = (state.next_endpoint + 1) % self.endpoints.len();
-            match timeout(CONNECT_TIMEOUT, self.connect(endpoint)).await {
-                Ok(Ok(connection)) => return Ok(state.connection.insert(connection).clone()),
-                Ok(Err(error)) => failures.push(format!("{endpoint}: {error}")),
-                Err(_) => failures.push(format!("{endpoint}: timed out")),
+        let dial = |endpoint: Authority| async move {
+            match timeout(CONNECT_TIMEOUT, self.connect(&endpoint)).await {
+                Ok(Ok(sender)) => Ok(Connection { endpoint, sender, health: Health::default() }),
+                Ok(Err(error)) => Err(format!("{endpoint}: {error}")),
+                Err(_) => Err(format!("{endpoint}: timed out")),
             }
-        }
-        Err(Status::unavailable(format!("no member is reachable: {}", failures.join("; "))))
+        };
+        self.failover.connection(Connection::is_usable, dial).await.map_err(|errors| {
+            Status::unavailable(format!("no member is reachable: {}", errors.join("; ")))
+        })
     }
 
-    async fn connect(&self, endpoint: &Authority) -> io::Result<Connection> {
+    async fn connect(&self, endpoint: &Authority) -> Result<grpc::Channel, StdError> {
         let stream = (self.connector)(endpoint.to_string()).await?;
-        let (sender, connection) = http2::Builder::new(TokioExecutor::new())
-            .timer(TokioTimer::new())
-            .keep_alive_interval(PING_INTERVAL)
-            .keep_alive_timeout(PING_TIMEOUT)
-            .handshake(TokioIo::new(stream))
-            .await
-            .map_err(io::Error::other)?;
-        // The task's result can be ignored, because hyper also reports a connection error to every pending call.
-        tokio::spawn(connection);
-        Ok(Connection { endpoint: endpoint.clone(), sender, health: Health::default() })
+        Ok(grpc::connect_over::<TokioRuntime>(stream, endpoint.as_str(), KEEP_ALIVE).await?)
     }
 }
 
@@ -190,7 +175,9 @@ impl Service<Request<Body>> for Channel {
 
 impl fmt::Debug for Channel {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.debug_struct("Channel").field("endpoints", &self.endpoints).finish_non_exhaustive()
+        out.debug_struct("Channel")
+            .field("endpoints", &self.failover.endpoints())
+            .finish_non_exhaustive()
     }
 }
 
@@ -203,7 +190,8 @@ mod tests {
     /// Clients with the same list of endpoints spread their connections over all members (S11).
     #[test]
     fn channels_start_at_different_members() {
-        let first = |_| Channel::tcp(["a:1", "b:1", "c:1"]).unwrap().endpoints[0].to_string();
+        let first =
+            |_| Channel::tcp(["a:1", "b:1", "c:1"]).unwrap().failover.endpoints()[0].to_string();
         assert_eq!((0..200).map(first).collect::<BTreeSet<_>>().len(), 3);
     }
 }

@@ -1,4 +1,4 @@
-//! A client on tokio that reconnects to any member of a cluster of detcd or etcd.
+//! The client on tokio, which reconnects to any member of a cluster of detcd or etcd.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -10,6 +10,9 @@
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! [`recipes`] builds locks and elections on a [`Client`], and [`srv`] finds endpoints in DNS. The tools and the proxy
+//! need more control than a [`Channel`] gives, so they use its parts: [`failover`] and [`tls`].
 
 #![allow(
     clippy::disallowed_methods,
@@ -19,11 +22,16 @@
 
 mod channel;
 mod endpoint;
+pub mod failover;
 mod health;
+pub mod recipes;
+pub mod tls;
 
 pub use detcd_api as api;
+pub use detcd_node::runtime::ByteStream as Stream;
+pub use detcd_srv as srv;
 
-pub use self::channel::{Channel, OnResponse, Stream};
+pub use self::channel::{Channel, OnResponse};
 pub use self::endpoint::EndpointError;
 
 /// The typed client of all services. [`Channel::client`] creates it.

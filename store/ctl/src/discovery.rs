@@ -8,7 +8,8 @@ use crate::failure::Failure;
 pub async fn with_endpoints(global: &Global) -> Result<Global, Failure> {
     let mut endpoints = Vec::new();
     if !global.discovery_srv.is_empty() {
-        let found = detcd_srv::clients(&global.discovery_srv, &global.discovery_srv_name).await;
+        let found =
+            detcd_client::srv::clients(&global.discovery_srv, &global.discovery_srv_name).await;
         for target in found.map_err(Failure::error)? {
             if target.is_secure || global.insecure_discovery {
                 endpoints.push(target.url());

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use detcd_api::health::HealthCheckRequest;
 use detcd_api::{Client, Error};
+use detcd_client::failover::{Candidate, dial_round};
 use detcd_node::grpc::Channel;
 use detcd_node::runtime::tokio::TokioRuntime;
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
 use http::Uri;
 use openraft_rt::AsyncRuntime as _;
 use tonic::Request;
@@ -20,8 +19,8 @@ use crate::transport::Transport;
 const PAUSE: Duration = Duration::from_millis(100);
 /// The head start of an endpoint over the next one.
 const HEAD_START: Duration = Duration::from_millis(50);
-/// After this time, a learner or a member without a leader is better than no endpoint.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// Time limit for the health check of an endpoint.
+const CHECK_LIMIT: Duration = Duration::from_secs(1);
 
 /// The position of an endpoint, its channel, and the origin of its requests.
 type Reached = (usize, (Channel, Uri));
@@ -56,31 +55,16 @@ pub(crate) async fn reach(
 }
 
 async fn round(endpoints: &[String], transport: &Transport) -> Result<Reached, Vec<String>> {
-    if let [only] = endpoints {
-        return transport.connect(only).await.map(|it| (0, it)).map_err(|reason| vec![reason]);
-    }
-    let attempt = |(endpoint, at): (&String, u32)| {
-        let endpoint = endpoint.clone();
-        async move {
-            TokioRuntime::sleep(HEAD_START * at).await;
-            let connection = transport.connect(&endpoint).await?;
-            Ok((serves(&connection).await, (at as usize, connection)))
-        }
-    };
-    let mut attempts: FuturesUnordered<_> = endpoints.iter().zip(0..).map(attempt).collect();
-    let (mut fallback, mut reasons) = (None, Vec::new());
-    loop {
-        let next = match fallback {
-            None => attempts.next().await,
-            Some(_) => TokioRuntime::timeout(PATIENCE, attempts.next()).await.unwrap_or(None),
-        };
-        match next {
-            Some(Ok((true, reached))) => return Ok(reached),
-            Some(Ok((false, reached))) => fallback = fallback.or(Some(reached)),
-            Some(Err(reason)) => reasons.push(reason),
-            None => return fallback.ok_or(reasons),
-        }
-    }
+    let attempts = (0..endpoints.len()).map(|at| async move {
+        let connection = transport.connect(&endpoints[at]).await?;
+        let is_good = endpoints.len() == 1 || serves(&connection).await;
+        Ok(if is_good {
+            Candidate::Good((at, connection))
+        } else {
+            Candidate::Fallback((at, connection))
+        })
+    });
+    dial_round(attempts.collect(), Some(HEAD_START)).await
 }
 
 /// Asks with a health check, which needs neither a login nor a quorum.
@@ -88,7 +72,7 @@ async fn serves((channel, origin): &(Channel, Uri)) -> bool {
     let mut request = Request::new(HealthCheckRequest::default());
     request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
     let mut health = Client::new(channel.clone(), origin.clone()).health();
-    match TokioRuntime::timeout(PATIENCE, health.check(request)).await {
+    match TokioRuntime::timeout(CHECK_LIMIT, health.check(request)).await {
         Ok(Ok(_)) => true,
         Ok(Err(status)) => {
             status.code() != tonic::Code::Unavailable

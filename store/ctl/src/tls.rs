@@ -1,14 +1,12 @@
-#![expect(clippy::disallowed_methods, reason = "the tool reads the user's files")]
-//! The client's side of TLS, with the certificates that the flags name.
+//! Loads the certificates that the flags name.
 
 use std::io;
-use std::sync::Arc;
 
-use detcd_node::tls::{PairError, blind_verifier, certified_key, server_verifier, system_verifier};
-use rustls::crypto::aws_lc_rs;
+use detcd_client::tls::{self, Trust};
+use detcd_node::tls::{PairError, certified_key};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::SingleCertAndKey;
+use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, ClientConfig, Error};
 
 use crate::failure::Failure;
@@ -40,47 +38,36 @@ pub(crate) fn config(files: &Files<'_>, trust_all: bool) -> Result<ClientConfig,
             return Err(Failure::arguments(format!("empty string is passed to {flag} option")));
         }
     }
-    let provider = Arc::new(aws_lc_rs::default_provider());
-    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
-    let builder = builder.with_safe_default_protocol_versions();
-    let builder = builder.map_err(|error| Failure::error(error.to_string()))?;
-    let verifier = if trust_all {
-        blind_verifier()
-    } else if let Some(file) = files.cacert {
-        let verifier = server_verifier(provider, certificates(file)?);
-        verifier.map_err(|error| Failure::arguments(format!("{file}: {error}")))?
-    } else {
-        // A system without CA certificates is not an error here: the handshake then reports an unknown CA.
-        system_verifier(&rustls_native_certs::load_native_certs().certs)
+    let trust = match files.cacert {
+        _ if trust_all => Trust::Anyone,
+        Some(file) => Trust::Only(certificates(file)?),
+        None => Trust::SystemAnd(Vec::new()),
     };
-    let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
-    match (files.cert, files.key) {
-        (None, None) => Ok(builder.with_no_client_auth()),
-        (Some(cert), Some(key)) => {
-            let own = certified_key(certificates(cert)?, &private_key(key)?).map_err(|error| {
-                Failure::arguments(match error {
-                    PairError::Key => format!("{key}: {error}"),
-                    PairError::Certificate(_) => format!("{cert}: {error}"),
-                    PairError::Mismatch => {
-                        format!("{cert} and {key} do not belong together: {error}")
-                    }
-                })
-            })?;
-            Ok(builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))))
-        }
-        _ => Err(Failure::arguments("a client certificate needs both --cert and --key")),
-    }
+    let own = match (files.cert, files.key) {
+        (None, None) => None,
+        (Some(cert), Some(key)) => Some(key_pair(cert, key)?),
+        _ => return Err(Failure::arguments("a client certificate needs both --cert and --key")),
+    };
+    let cacert = files.cacert.as_deref().unwrap_or_default();
+    tls::config(trust, own).map_err(|error| Failure::arguments(format!("{cacert}: {error}")))
+}
+
+fn key_pair(cert: &str, key: &str) -> Result<CertifiedKey, Failure> {
+    certified_key(certificates(cert)?, &private_key(key)?).map_err(|error| {
+        Failure::arguments(match error {
+            PairError::Key => format!("{key}: {error}"),
+            PairError::Certificate(_) => format!("{cert}: {error}"),
+            PairError::Mismatch => format!("{cert} and {key} do not belong together: {error}"),
+        })
+    })
 }
 
 fn read(file: &str) -> Result<Vec<u8>, Failure> {
-    let bytes = std::fs::read(file);
-    let bytes = bytes.map_err(|error| Failure::arguments(format!("{file}: {error}")))?;
-    // Some editors begin a file with a byte-order mark.
-    Ok(bytes.strip_prefix(b"\xef\xbb\xbf").map_or_else(|| bytes.clone(), <[u8]>::to_vec))
+    tls::read_pem(file).map_err(|error| Failure::arguments(format!("{file}: {error}")))
 }
 
 pub(crate) fn certificates(file: &str) -> Result<Vec<CertificateDer<'static>>, Failure> {
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&read(file)?).collect();
+    let found = tls::certificates(&read(file)?);
     let found = found.map_err(|error| Failure::arguments(format!("{file}: {error}")))?;
     if found.is_empty() {
         return Err(Failure::arguments(format!(

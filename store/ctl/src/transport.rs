@@ -4,10 +4,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use detcd_node::grpc::{self, Channel, KeepAlive};
+use detcd_node::grpc::{self, Channel, ChannelError, KeepAlive};
 use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
-use detcd_node::runtime::{Connection, Listener, Network};
-use futures_util::future::BoxFuture;
+use detcd_node::runtime::{Connection, Network as _};
 use http::Uri;
 use openraft_rt::AsyncRuntime;
 use rustls::ClientConfig;
@@ -87,7 +86,12 @@ impl Transport {
         let scheme = if dialer.tls.is_some() { "https" } else { "http" };
         let origin = Uri::try_from(format!("{scheme}://{}", dialer.endpoint.authority()));
         let origin = origin.map_err(|error| format!("{endpoint}: {error}"))?;
-        let connecting = grpc::connect::<TokioRuntime>(&dialer, endpoint, self.keep_alive);
+        let connecting = async {
+            let stream = dialer.connect().await;
+            let stream = stream
+                .map_err(|source| ChannelError::Connect { address: endpoint.to_owned(), source })?;
+            grpc::connect_over::<TokioRuntime>(stream, endpoint, self.keep_alive).await
+        };
         match TokioRuntime::timeout(self.dial_timeout, connecting).await {
             Ok(Ok(channel)) => Ok((channel, origin)),
             Ok(Err(error)) => Err(error.to_string()),
@@ -102,7 +106,7 @@ impl Transport {
         protocol: Protocol,
     ) -> Result<Connection, String> {
         let dialer = self.dialer(endpoint, protocol)?;
-        match TokioRuntime::timeout(self.dial_timeout, dialer.connect(endpoint)).await {
+        match TokioRuntime::timeout(self.dial_timeout, dialer.connect()).await {
             Ok(connected) => connected.map_err(|error| format!("{endpoint}: {error}")),
             Err(_) => Err(format!("connecting to {endpoint} took too long")),
         }
@@ -153,13 +157,19 @@ impl Transport {
     }
 }
 
-/// A [`Network`] that dials one fixed endpoint, for use with `grpc::connect`.
 struct Dialer {
     endpoint: Endpoint,
     tls: Option<Arc<ClientConfig>>,
 }
 
 impl Dialer {
+    async fn connect(&self) -> io::Result<Connection> {
+        match &self.tls {
+            Some(tls) => Ok(Box::new(self.secured(tls).await?)),
+            None => self.plain().await,
+        }
+    }
+
     async fn plain(&self) -> io::Result<Connection> {
         let stream = match &self.endpoint.address {
             Address::Tcp(address) => TcpNetwork.connect(address).await?,
@@ -173,21 +183,5 @@ impl Dialer {
         let name = detcd_node::tls::server_name(&self.endpoint.server_name)?;
         let connecting = TlsConnector::from(Arc::clone(tls)).connect(name, stream);
         connecting.await.map_err(tls::explained)
-    }
-}
-
-impl Network for Dialer {
-    fn listen<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Box<dyn Listener>>> {
-        Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
-    }
-
-    /// Connects to this dialer's endpoint, and ignores the address argument.
-    fn connect<'a>(&'a self, _: &'a str) -> BoxFuture<'a, io::Result<Connection>> {
-        Box::pin(async {
-            match &self.tls {
-                Some(tls) => Ok(Box::new(self.secured(tls).await?) as Connection),
-                None => self.plain().await,
-            }
-        })
     }
 }

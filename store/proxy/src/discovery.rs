@@ -50,7 +50,9 @@ async fn discover(flags: &Addresses, verifier: Option<&Dialer>) -> Result<Vec<En
     if flags.discovery_srv.is_empty() {
         return Ok(endpoints);
     }
-    for target in detcd_srv::clients(&flags.discovery_srv, &flags.discovery_srv_name).await? {
+    for target in
+        detcd_client::srv::clients(&flags.discovery_srv, &flags.discovery_srv_name).await?
+    {
         let url = Url::parse(&target.url()).map_err(|error| error.to_string())?;
         if !flags.insecure_discovery
             && let Err(problem) = verify(&url, verifier).await

@@ -5,7 +5,7 @@ use detcd_api::etcdserverpb::{self as rpc, response_op};
 use detcd_api::mvccpb;
 use serde::Serialize;
 
-use super::{Answer, base64};
+use super::{Answer, encode_base64};
 use crate::duration;
 use crate::failure::Failure;
 
@@ -103,11 +103,11 @@ struct KeyValue {
 impl From<&mvccpb::KeyValue> for KeyValue {
     fn from(kv: &mvccpb::KeyValue) -> Self {
         Self {
-            key: base64::encode(&kv.key),
+            key: encode_base64(&kv.key),
             create_revision: kv.create_revision,
             mod_revision: kv.mod_revision,
             version: kv.version,
-            value: base64::encode(&kv.value),
+            value: encode_base64(&kv.value),
             lease: kv.lease,
         }
     }

@@ -1,6 +1,5 @@
 //! Turns responses into text. This module sends no requests.
 
-mod base64;
 pub(crate) mod changes;
 mod fields;
 mod json;
@@ -11,6 +10,7 @@ mod table;
 
 use std::time::Duration;
 
+use base64::Engine as _;
 use detcd_api::etcdserverpb::{
     DeleteRangeResponse, MemberListResponse, PutResponse, RangeResponse, StatusResponse,
     TxnResponse, WatchResponse,
@@ -19,7 +19,6 @@ use prost::Message as _;
 
 pub use self::report::Report;
 
-pub(crate) use self::base64::encode as encode_base64;
 pub(crate) use self::fields::{Ids, header_fields, member_fields, quoted};
 pub(crate) use self::json::{Header, Member as MemberJson, header, header_with_ids};
 pub(crate) use self::table::{render, size};
@@ -122,4 +121,8 @@ fn bytes(bytes: &[u8], hex: bool) -> Vec<u8> {
     } else {
         bytes.to_vec()
     }
+}
+
+pub(crate) fn encode_base64(bytes: &[u8]) -> String {
+    base64::engine::general_purpose::STANDARD.encode(bytes)
 }

@@ -1,22 +1,21 @@
 //! Sends all calls to one endpoint at a time, with failover to the next.
 
-use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
+use detcd_client::failover::Failover;
 use detcd_node::config::Url;
 use futures_util::{StreamExt as _, stream};
 use prost::Message;
 use tokio::sync::Semaphore;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tonic::Status;
 
 use super::caller::Caller;
 use super::codec::{Messages, decode, encode};
 use super::link::{Connector, Failure, Link};
 use super::{endpoint_health, methods};
-use crate::lock;
 
 /// etcd's client takes this exact message to mean that the request was never sent, and retries even writes.
 const NO_CONNECTION: &str = "there is no connection available";
@@ -29,75 +28,43 @@ const STREAMS_MAX: usize = 4096;
 
 pub(super) struct Upstream {
     pub(super) connector: Connector,
-    /// Never empty. The first one is tried next.
-    endpoints: Mutex<VecDeque<Url>>,
-    /// The lock is held while dialing, so that only one caller dials at a time.
-    current: tokio::sync::Mutex<Current>,
+    failover: Failover<Url, Arc<Link>>,
     streams: Arc<Semaphore>,
-}
-
-enum Current {
-    Untried,
-    Linked(Arc<Link>),
-    /// No endpoint was reachable in the dial round that ended at this time.
-    Unreachable(Instant),
 }
 
 impl Upstream {
     pub(super) fn new(endpoints: Vec<Url>, connector: Connector) -> Self {
         Self {
             connector,
-            endpoints: Mutex::new(endpoints.into()),
-            current: Current::Untried.into(),
+            failover: Failover::new(endpoints, Some(ROUND_PAUSE)),
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),
         }
     }
 
     pub(super) fn endpoints(&self) -> Vec<Url> {
-        lock(&self.endpoints).iter().cloned().collect()
+        self.failover.endpoints()
     }
 
-    /// Replaces the endpoints with `urls`, which must not be empty. Known endpoints keep their order, and the current
-    /// link stays in use.
     pub(super) fn set_endpoints(&self, urls: Vec<Url>) {
-        let mut endpoints = lock(&self.endpoints);
-        endpoints.retain(|url| urls.contains(url));
-        for url in urls {
-            if !endpoints.contains(&url) {
-                tracing::info!(%url, "added endpoint");
-                endpoints.push_front(url);
-            }
+        for url in self.failover.set_endpoints(urls) {
+            tracing::info!(%url, "added endpoint");
         }
     }
 
     pub(super) async fn link(&self) -> Result<Arc<Link>, Status> {
-        let asked = Instant::now();
-        let mut current = self.current.lock().await;
-        match &*current {
-            Current::Linked(link) if !link.abandoned.is_stopped() => return Ok(link.clone()),
-            Current::Unreachable(at) if *at > asked => {
-                return Err(Status::unavailable(NO_CONNECTION));
-            }
-            Current::Unreachable(at) => sleep(ROUND_PAUSE.saturating_sub(at.elapsed())).await,
-            Current::Linked(_) | Current::Untried => {}
+        let linked =
+            self.failover.connection(|link| !link.abandoned.is_stopped(), |url| self.dial(url));
+        linked.await.map_err(|_| Status::unavailable(NO_CONNECTION))
+    }
+
+    async fn dial(&self, url: Url) -> Result<Arc<Link>, String> {
+        let linked = self.connector.link(url).await;
+        match &linked {
+            Ok(link) => tracing::info!(url = %link.url, "using endpoint"),
+            Err(problem) if self.failover.is_unreachable() => tracing::debug!("{problem}"),
+            Err(problem) => tracing::warn!("{problem}"),
         }
-        for url in self.endpoints() {
-            // Rotate before dialing: if the dial hangs and the call is cancelled, the next call skips this endpoint.
-            lock(&self.endpoints).rotate_left(1);
-            match self.connector.link(url).await.map(Arc::new) {
-                Ok(link) => {
-                    tracing::info!(url = %link.url, "using endpoint");
-                    *current = Current::Linked(link.clone());
-                    return Ok(link);
-                }
-                Err(problem) if matches!(*current, Current::Unreachable(_)) => {
-                    tracing::debug!("{problem}")
-                }
-                Err(problem) => tracing::warn!("{problem}"),
-            }
-        }
-        *current = Current::Unreachable(Instant::now());
-        Err(Status::unavailable(NO_CONNECTION))
+        linked.map(Arc::new)
     }
 
     /// Runs `call`, failing over to the next endpoint if the link breaks. Unless `is_repeatable`, retries only after
@@ -110,7 +77,7 @@ impl Upstream {
     where
         F: Future<Output = Result<T, Failure>>,
     {
-        let mut repeats = lock(&self.endpoints).len();
+        let mut repeats = self.endpoints().len();
         loop {
             let link = self.link().await?;
             let answer = tokio::select! {

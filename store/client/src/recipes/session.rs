@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use detcd_client::api::etcdserverpb::{
+use detcd_api::etcdserverpb::{
     LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, TxnRequest,
 };
 use tokio::sync::Semaphore;
@@ -11,12 +11,13 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tonic::{Response, Status};
 
-use crate::retry::retry;
-use crate::{Client, Error, Result, requests};
+use super::retry::retry;
+use super::{Error, Result, requests};
+use crate::Client;
 
 #[derive(Debug)]
-pub(crate) struct Session {
-    pub(crate) client: Client,
+pub(super) struct Session {
+    pub(super) client: Client,
     lease: i64,
     /// Signals the end of the session. The semaphore has no permits, so `acquire` waits until `end` closes it or the
     /// lease is lost.
@@ -26,21 +27,21 @@ pub(crate) struct Session {
 
 /// The result of trying to create a key: `Won` if this session owns the key, `Taken` if not. Both hold the key's create
 /// revision.
-pub(crate) enum Claim {
+pub(super) enum Claim {
     Won(i64),
     Taken(i64),
 }
 
 /// What a session does when the cluster has confirmed no renewal for one TTL.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum OnSilence {
+pub(super) enum OnSilence {
     GiveUp,
     /// Keeps sending renewals. The lease may still exist, because a new leader restarts all TTLs.
     KeepTrying,
 }
 
 impl Session {
-    pub(crate) async fn open(
+    pub(super) async fn open(
         client: &Client,
         ttl: Duration,
         on_silence: OnSilence,
@@ -61,12 +62,12 @@ impl Session {
     }
 
     /// A key under `name/` that no other session uses. etcd's own locks and elections use the same form.
-    pub(crate) fn own_key(&self, name: &str) -> String {
+    pub(super) fn own_key(&self, name: &str) -> String {
         format!("{name}/{:x}", self.lease)
     }
 
     /// Creates the key with this lease, unless the key exists.
-    pub(crate) async fn claim(&self, key: &str, value: &str) -> Result<Claim> {
+    pub(super) async fn claim(&self, key: &str, value: &str) -> Result<Claim> {
         let create = TxnRequest {
             compare: vec![requests::created_at(key, 0)],
             success: vec![requests::put(key, value, self.lease)],
@@ -87,7 +88,7 @@ impl Session {
     }
 
     /// Runs `work`, and cancels it when the session ends.
-    pub(crate) async fn guard<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
+    pub(super) async fn guard<T>(&self, work: impl Future<Output = Result<T>>) -> Result<T> {
         tokio::select! {
             biased;
             _ = self.alive.acquire() => Err(Error::Lost),
@@ -95,16 +96,16 @@ impl Session {
         }
     }
 
-    pub(crate) fn has_ended(&self) -> bool {
+    pub(super) fn has_ended(&self) -> bool {
         self.alive.is_closed()
     }
 
-    pub(crate) fn end(&self) {
+    pub(super) fn end(&self) {
         self.alive.close();
     }
 
     /// Ends the session, and waits at most one TTL for the revocation.
-    pub(crate) async fn close(mut self) {
+    pub(super) async fn close(mut self) {
         self.end();
         _ = (&mut self.task).await;
     }

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use crate::config::{self, Settings, Subscription};
-use crate::election::{self, Leader, Observer};
-use crate::lock::Lock;
-use crate::registry::{Discovery, Registration};
-use crate::{Client, Error, Result, requests};
+use super::config::{self, Settings, Subscription};
+use super::election::{self, Leader, Observer};
+use super::lock::Lock;
+use super::registry::{Discovery, Registration};
+use super::{Error, Result, requests};
+use crate::Client;
 
 /// The time between reading and writing the counter. It stands for real work.
 const WORK: Duration = Duration::from_millis(500);

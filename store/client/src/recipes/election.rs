@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use crate::lock::Lock;
-use crate::mirror::Mirror;
-use crate::{Client, Result, requests};
+use super::lock::Lock;
+use super::mirror::Mirror;
+use super::{Result, requests};
+use crate::Client;
 
 /// Waits as a standby until this process leads. Observers see `value`, which is often an address.
 ///

@@ -3,21 +3,21 @@
 
 use std::time::Duration;
 
-use detcd_client::api;
+use detcd_api as api;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Response, Status};
 
-use crate::{Error, Result};
+use super::{Error, Result};
 
 /// The timeout of the first attempt. It is short, so that a renewal can fail over to another member before the lease
 /// expires.
 const TIMEOUT_MIN: Duration = Duration::from_secs(1);
 const TIMEOUT_MAX: Duration = Duration::from_secs(10);
-pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(50);
+pub(super) const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// Repeats a request until the cluster responds. Each attempt may take effect, even after this function has returned.
-pub(crate) async fn retry<T, F>(mut attempt: impl FnMut() -> F) -> Result<T>
+pub(super) async fn retry<T, F>(mut attempt: impl FnMut() -> F) -> Result<T>
 where
     F: Future<Output = tonic::Result<Response<T>>>,
 {
@@ -38,7 +38,7 @@ where
 
 /// Sends a request that must take effect at most once. Retries only if a learner refused the request, because the
 /// request then certainly had no effect.
-pub(crate) async fn once<T, F>(mut attempt: impl FnMut() -> F) -> Result<T>
+pub(super) async fn once<T, F>(mut attempt: impl FnMut() -> F) -> Result<T>
 where
     F: Future<Output = tonic::Result<Response<T>>>,
 {
@@ -65,7 +65,7 @@ async fn within<T>(
     timeout(limit, call).await.unwrap_or_else(late).map(Response::into_inner).map_err(classify)
 }
 
-pub(crate) fn classify(status: Status) -> Error {
+pub(super) fn classify(status: Status) -> Error {
     use Code::{Cancelled, DeadlineExceeded, Internal, Unavailable, Unknown};
     match (api::Error::from_status(&status), status.code()) {
         (Some(api::Error::LeaseNotFound), _) => Error::Lost,
@@ -81,7 +81,7 @@ pub(crate) fn classify(status: Status) -> Error {
 mod tests {
     use std::future::ready;
 
-    use detcd_client::api::Error::{NoLeader, NotSupportedForLearner};
+    use detcd_api::Error::{NoLeader, NotSupportedForLearner};
     use tonic::Response;
 
     use super::once;

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::mirror::{Mirror, until_deleted};
-use crate::session::{Claim, OnSilence, Session};
-use crate::{Client, Error, Result, requests};
+use super::mirror::{Mirror, until_deleted};
+use super::session::{Claim, OnSilence, Session};
+use super::{Error, Result, requests};
+use crate::Client;
 
 /// The entry of one instance. Dropping it removes the entry in the background.
 #[derive(Debug)]

@@ -9,14 +9,15 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use detcd_client::api::etcdserverpb::range_request::{SortOrder, SortTarget};
-use detcd_client::api::etcdserverpb::{RangeRequest, RequestOp, TxnRequest, TxnResponse};
+use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
+use detcd_api::etcdserverpb::{RangeRequest, RequestOp, TxnRequest, TxnResponse};
 use tonic::Status;
 
-use crate::mirror::until_deleted;
-use crate::retry::once;
-use crate::session::{Claim, OnSilence, Session};
-use crate::{Client, Error, Result, requests};
+use super::mirror::until_deleted;
+use super::retry::once;
+use super::session::{Claim, OnSilence, Session};
+use super::{Error, Result, requests};
+use crate::Client;
 
 /// An acquired lock. Dropping it releases the lock in the background.
 ///

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use detcd_client::api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use detcd_client::api::etcdserverpb::{Compare, TxnRequest};
+use detcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
+use detcd_api::etcdserverpb::{Compare, TxnRequest};
 
-use crate::mirror::Mirror;
-use crate::retry::once;
-use crate::{Client, Error, Result, requests};
+use super::mirror::Mirror;
+use super::retry::once;
+use super::{Error, Result, requests};
+use crate::Client;
 
 pub type Settings = BTreeMap<String, String>;
 

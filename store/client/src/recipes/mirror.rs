@@ -3,32 +3,31 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use detcd_client::api::etcdserverpb::watch_request::RequestUnion;
-use detcd_client::api::etcdserverpb::{
-    RangeRequest, WatchCreateRequest, WatchRequest, WatchResponse,
-};
-use detcd_client::api::mvccpb::KeyValue;
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::{RangeRequest, WatchCreateRequest, WatchRequest, WatchResponse};
+use detcd_api::mvccpb::KeyValue;
 use tokio::time::sleep;
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::retry::{PAUSE_MIN, classify, retry};
-use crate::{Client, Error, Result, requests};
+use super::retry::{PAUSE_MIN, classify, retry};
+use super::{Error, Result, requests};
+use crate::Client;
 
 #[derive(Debug)]
-pub(crate) struct Mirror {
+pub(super) struct Mirror {
     client: Client,
     range: RangeRequest,
     /// The content of the range at `revision`.
-    pub(crate) keys: BTreeMap<Bytes, KeyValue>,
-    pub(crate) revision: i64,
+    pub(super) keys: BTreeMap<Bytes, KeyValue>,
+    pub(super) revision: i64,
     watch: Option<Streaming<WatchResponse>>,
     /// The changes from the last watch response that are not applied to `keys` yet. Version 0 marks a deletion.
     changes: VecDeque<KeyValue>,
 }
 
 impl Mirror {
-    pub(crate) async fn open(client: &Client, range: RangeRequest) -> Result<Self> {
+    pub(super) async fn open(client: &Client, range: RangeRequest) -> Result<Self> {
         let response = requests::read(client, &range).await?;
         let revision = response.header.unwrap_or_default().revision;
         let keys = response.kvs.into_iter().map(|it| (it.key.clone(), it)).collect();
@@ -38,7 +37,7 @@ impl Mirror {
 
     /// Applies the next revision that changes the range. If that revision was compacted, reads the whole range again at
     /// the current revision. Cancelling the call loses no change.
-    pub(crate) async fn advance(&mut self) -> Result<()> {
+    pub(super) async fn advance(&mut self) -> Result<()> {
         while self.changes.is_empty() {
             let response = self.receive().await?;
             self.watch.take_if(|_| response.canceled);
@@ -63,7 +62,7 @@ impl Mirror {
     }
 
     /// Applies revisions until the result of `view` changes.
-    pub(crate) async fn changed<T: PartialEq>(&mut self, view: impl Fn(&Self) -> T) -> Result<()> {
+    pub(super) async fn changed<T: PartialEq>(&mut self, view: impl Fn(&Self) -> T) -> Result<()> {
         let before = view(self);
         while view(self) == before {
             self.advance().await?;
@@ -103,7 +102,7 @@ async fn watch(
 }
 
 /// Waits until the key with this create revision no longer exists.
-pub(crate) async fn until_deleted(client: &Client, key: &[u8], created: i64) -> Result<()> {
+pub(super) async fn until_deleted(client: &Client, key: &[u8], created: i64) -> Result<()> {
     let mut mirror = Mirror::open(client, requests::key(key)).await?;
     while mirror.keys.get(key).is_some_and(|it| it.create_revision == created) {
         mirror.advance().await?;
