@@ -6,6 +6,8 @@ mod file;
 mod flag;
 mod gates;
 mod help;
+#[cfg(test)]
+mod reference;
 mod table;
 mod value;
 mod yaml;

@@ -22,6 +22,7 @@ mod http;
 mod listeners;
 #[expect(unreachable_pub, reason = "shared with a library of another workspace")]
 mod load;
+mod metrics_reference;
 mod monitoring;
 #[path = "../../../srv/tests/name_server/mod.rs"]
 mod name_server;

@@ -102,16 +102,15 @@ async fn a_process_reports_its_resources() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_for_a_lagging_member_is_counted_by_sender_and_receiver() {
+/// Starts a cluster whose third member has caught up through a snapshot.
+pub(super) async fn cluster_after_snapshot() -> Cluster {
     let mut cluster = Cluster::plan(BINARY.as_ref(), 3);
     for member in &mut cluster.members {
-        member
-            .flags
-            .extend(["--snapshot-count=5", "--snapshot-catchup-entries=5"].map(str::to_owned));
+        let flags = ["--snapshot-count=5", "--snapshot-catchup-entries=5", "--metrics=extensive"];
+        member.flags.extend(flags.map(str::to_owned));
         member.start();
     }
-    let [first, second, lagging] = cluster.members.as_slice() else { panic!("three members") };
+    let [first, _, lagging] = cluster.members.as_slice() else { panic!("three members") };
     connected(lagging).await;
     lagging.kill();
     let client = connected(first).await;
@@ -120,10 +119,15 @@ async fn a_snapshot_for_a_lagging_member_is_counted_by_sender_and_receiver() {
     }
     lagging.start();
     connected(lagging).await;
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_for_a_lagging_member_is_counted_by_sender_and_receiver() {
+    let cluster = cluster_after_snapshot().await;
     // The sum over all members and labels; `None` if no member has the metric.
     let sum = |name: &str| {
-        let pages =
-            [first, second, lagging].map(|member| get(member.client_port, "/metrics")).concat();
+        let pages: String = cluster.members.iter().map(|member| get(member.client_port, "/metrics")).collect();
         let series =
             pages.lines().filter(|line| line.starts_with(&format!("etcd_network_{name}{{")));
         series
