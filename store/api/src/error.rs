@@ -1,7 +1,6 @@
 //! All errors of the API, with their codes and exact texts.
 //!
-//! Clients recognise errors by code and by text, so neither may change. `reports/contracts/grpc.md` lists the errors
-//! under the ids E1 to E77.
+//! Clients recognise errors by code and by text, so neither may change.
 
 use std::fmt;
 
@@ -123,8 +122,7 @@ impl Error {
         Self::ALL.iter().copied().find(|error| error.message() == status.message())
     }
 
-    /// The code and the text in one string, for places that have no gRPC status, such as the cancel reason of a watch
-    /// (E66).
+    /// The code and the text in one string, for places that have no gRPC status, such as the cancel reason of a watch.
     pub fn with_code_in_text(self) -> String {
         let code = match self.code() {
             Code::Cancelled => "Canceled".to_owned(),

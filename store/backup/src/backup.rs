@@ -1,4 +1,4 @@
-//! A backup and its file name, such as `etcd_2026-01-31_12-00-00.bak` (S32).
+//! A backup and its file name, such as `etcd_2026-01-31_12-00-00.bak`.
 
 use std::fmt;
 use std::time::Duration;

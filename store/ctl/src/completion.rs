@@ -1,4 +1,4 @@
-//! Completion scripts for shells (C50, C57).
+//! Completion scripts for shells.
 
 use clap::Command;
 use clap_complete::{Shell, generate};

@@ -1,4 +1,4 @@
-//! Takes the endpoints from DNS SRV records (K5).
+//! Takes the endpoints from DNS SRV records.
 
 use crate::cli::Global;
 use crate::failure::Failure;

@@ -1,4 +1,4 @@
-//! Global flags from environment variables: `ETCDCTL_ENDPOINTS` is `--endpoints` (C2).
+//! Global flags from environment variables: `ETCDCTL_ENDPOINTS` is `--endpoints`.
 
 use std::cell::LazyCell;
 use std::ffi::OsString;

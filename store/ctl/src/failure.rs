@@ -1,4 +1,4 @@
-//! Errors of a command: a message for people and an exit code for scripts (C3).
+//! Errors of a command: a message for people and an exit code for scripts.
 
 use tonic::Status;
 

@@ -1,4 +1,4 @@
-//! Help in the layout of etcd's tools (C5).
+//! Help in the layout of etcd's tools.
 
 use std::any::TypeId;
 use std::time::Duration;

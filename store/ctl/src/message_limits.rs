@@ -1,4 +1,4 @@
-//! Inspects the messages of gRPC calls, for `--max-request-bytes`, `--max-recv-bytes` and `--debug` (C1).
+//! Inspects the messages of gRPC calls, for `--max-request-bytes`, `--max-recv-bytes` and `--debug`.
 
 use std::fmt::Arguments;
 use std::pin::Pin;

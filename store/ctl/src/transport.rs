@@ -52,7 +52,7 @@ impl Transport {
         let files = Files { cacert: &global.cacert, cert: &global.cert, key: &global.key };
         let is_asked = files.any() || global.insecure_skip_tls_verify || !global.insecure_transport;
         let tls = is_asked.then(|| tls::config(&files, global.insecure_skip_tls_verify));
-        // Servers disconnect clients that ping too often (G96). grpc-go enforces the same minimum interval.
+        // Servers disconnect clients that ping too often. grpc-go enforces the same minimum interval.
         let interval = global.keepalive_time.max(PING_INTERVAL_MIN);
         Ok(Self {
             tls: tls.transpose()?.map(Arc::new),

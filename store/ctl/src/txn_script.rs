@@ -1,4 +1,4 @@
-//! Parses the input of `txn` (C16). It has three parts: comparisons, success operations and failure
+//! Parses the input of `txn`. It has three parts: comparisons, success operations and failure
 //! operations. Each part ends with an empty line.
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};

@@ -1,4 +1,4 @@
-//! A log file that can be reopened and rotated (K41).
+//! A log file that can be reopened and rotated.
 
 use std::fs::{self, File};
 use std::io::{self, Write};

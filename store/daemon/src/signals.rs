@@ -1,5 +1,4 @@
-//! SIGTERM and SIGINT stop the member. Afterwards, the process terminates by re-raising the signal
-//! (K43).
+//! SIGTERM and SIGINT stop the member. Afterwards, the process terminates by re-raising the signal.
 //!
 //! A separate thread waits for the signals. It ends the process after [`END_LIMIT`], even if all threads of the runtime
 //! are blocked, for example by a disk that hangs or by a log pipe that nobody reads.

@@ -1,4 +1,4 @@
-//! Looks up the initial cluster in DNS SRV records (K5).
+//! Looks up the initial cluster in DNS SRV records.
 
 use std::sync::Arc;
 use std::time::Duration;

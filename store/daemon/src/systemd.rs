@@ -1,4 +1,4 @@
-//! Reports the state of a service of type `notify` to systemd (K42).
+//! Reports the state of a service of type `notify` to systemd.
 //!
 //! The crate `sd-notify` is not used, because it does not support abstract sockets, which service
 //! managers use in containers.

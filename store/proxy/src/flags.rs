@@ -1,4 +1,4 @@
-//! The command lines of the proxies (C58, C59).
+//! The command lines of the proxies.
 
 use std::ffi::OsString;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The TCP gateway (K29) and the gRPC proxy (K28).
+//! The TCP gateway and the gRPC proxy.
 //!
 //! Both proxies are ordinary clients of a detcd or etcd cluster, and must not depend on a member's internals.
 

@@ -1,4 +1,4 @@
-//! Finds the members of a cluster in DNS SRV records, under the names that etcd uses (K5). Also finds all names of
+//! Finds the members of a cluster in DNS SRV records, under the names that etcd uses. Also finds all names of
 //! an address.
 //!
 //! This package only returns addresses and names, and must not depend on how its callers use them.

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use clap::{Args, Subcommand};
 
-/// The subcommands of `auth` (C40).
+/// The subcommands of `auth`.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Auth {
     /// Enable authentication
@@ -15,7 +15,7 @@ pub enum Auth {
     Status,
 }
 
-/// Commands about users (C41, C42).
+/// Commands about users.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum User {
     /// Add a user: add <name or name:password>
@@ -42,7 +42,6 @@ pub struct Names {
     pub arguments: Vec<String>,
 }
 
-/// `user add` (C41).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct UserAdd {
     /// Name, or name:password
@@ -60,7 +59,6 @@ pub struct UserAdd {
     pub no_password: bool,
 }
 
-/// `user get` (C42).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct UserGet {
     /// Name of the user
@@ -71,7 +69,6 @@ pub struct UserGet {
     pub detail: bool,
 }
 
-/// `user passwd` (C42).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Passwd {
     /// Name of the user
@@ -83,7 +80,7 @@ pub struct Passwd {
     pub interactive: bool,
 }
 
-/// Commands about roles (C43, C44, C45).
+/// Commands about roles.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Role {
     /// Add a role: add <name>
@@ -100,7 +97,6 @@ pub enum Role {
     RevokePermission(Permission),
 }
 
-/// `role grant-permission` (C44) and `role revoke-permission` (C45).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Permission {
     /// Role name, permission type (only when granting), key, and optional end of the range

@@ -16,7 +16,6 @@ pub enum Member {
     Promote(MemberId),
 }
 
-/// `member list` (C28).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct MemberList {
     /// Consistency of the read: l for linearizable, s for serializable
@@ -24,7 +23,6 @@ pub struct MemberList {
     pub consistency: String,
 }
 
-/// `member add` (C24).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct MemberAdd {
     /// Name of the new member
@@ -38,7 +36,6 @@ pub struct MemberAdd {
     pub learner: bool,
 }
 
-/// `member remove` (C25) and `member promote` (C27).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct MemberId {
     /// Member id, in hexadecimal
@@ -46,7 +43,6 @@ pub struct MemberId {
     pub arguments: Vec<String>,
 }
 
-/// `member update` (C26).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct MemberUpdate {
     /// Member id, in hexadecimal
@@ -67,7 +63,6 @@ pub enum Endpoint {
     Hashkv(Hashkv),
 }
 
-/// `endpoint health` (C29) and `endpoint status` (C30).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Endpoints {
     /// Use the endpoints of all members, taken from the first endpoint's member list
@@ -75,7 +70,6 @@ pub struct Endpoints {
     pub cluster: bool,
 }
 
-/// `endpoint hashkv` (C31).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Hashkv {
     /// Use the endpoints of all members, taken from the first endpoint's member list

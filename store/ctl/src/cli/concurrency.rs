@@ -4,7 +4,6 @@ use std::ffi::OsString;
 
 use clap::Args;
 
-/// `lock` (C38).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Lock {
     /// Name of the lock, and a command to run while the lock is held
@@ -16,7 +15,6 @@ pub struct Lock {
     pub ttl: i64,
 }
 
-/// `elect` (C39).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Elect {
     /// Name of the election, and the value to publish as its leader

@@ -1,4 +1,4 @@
-//! Global flags (C1).
+//! Global flags.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;

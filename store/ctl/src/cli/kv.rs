@@ -4,7 +4,6 @@ use std::ffi::OsString;
 
 use clap::{ArgAction, Args};
 
-/// `put` (C14).
 #[derive(Args, Debug, Clone, PartialEq, Default)]
 pub struct Put {
     /// Key and value
@@ -24,7 +23,6 @@ pub struct Put {
     pub ignore_lease: bool,
 }
 
-/// `get` (C13).
 #[derive(Args, Debug, Clone, PartialEq, Default)]
 pub struct Get {
     /// Key, and end of the range
@@ -80,7 +78,6 @@ pub struct Get {
     pub tree: bool,
 }
 
-/// `del` (C15).
 #[derive(Args, Debug, Clone, PartialEq, Default)]
 pub struct Del {
     /// Key, and end of the range
@@ -100,7 +97,6 @@ pub struct Del {
     pub range: bool,
 }
 
-/// `txn` (C16).
 #[derive(Args, Debug, Clone, PartialEq, Default)]
 pub struct Txn {
     /// Prompt for the comparisons, the success requests and the failure requests
@@ -109,7 +105,6 @@ pub struct Txn {
     pub interactive: bool,
 }
 
-/// `compaction` (C17).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Compaction {
     /// The oldest revision to keep
@@ -120,7 +115,6 @@ pub struct Compaction {
     pub physical: bool,
 }
 
-/// `watch` (C18).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Watch {
     /// Key, and end of the range

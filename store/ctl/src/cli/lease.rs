@@ -16,7 +16,6 @@ pub enum Lease {
     KeepAlive(KeepAlive),
 }
 
-/// `lease grant` (C19) and `lease revoke` (C20).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct LeaseArguments {
     /// The TTL in seconds for grant, or the hexadecimal lease id for revoke
@@ -24,7 +23,6 @@ pub struct LeaseArguments {
     pub arguments: Vec<String>,
 }
 
-/// `lease timetolive` (C21).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Timetolive {
     /// Lease id, in hexadecimal
@@ -35,7 +33,6 @@ pub struct Timetolive {
     pub keys: bool,
 }
 
-/// `lease keep-alive` (C23).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct KeepAlive {
     /// Lease id, in hexadecimal

@@ -19,7 +19,6 @@ pub enum Snapshot {
     Restore(Restore),
 }
 
-/// `snapshot save` (C35).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Save {
     /// Path of the snapshot file
@@ -27,7 +26,7 @@ pub struct Save {
     pub arguments: Vec<String>,
 }
 
-/// Commands about alarms (C32).
+/// Commands about alarms.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Alarm {
     /// List the active alarms
@@ -36,7 +35,6 @@ pub enum Alarm {
     Disarm,
 }
 
-/// `defrag` (C33).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Defrag {
     /// Use the endpoints of all members, taken from the first endpoint's member list
@@ -44,7 +42,6 @@ pub struct Defrag {
     pub cluster: bool,
 }
 
-/// `move-leader` (C34).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct MoveLeader {
     /// The id of the next leader, in hexadecimal
@@ -52,7 +49,7 @@ pub struct MoveLeader {
     pub arguments: Vec<String>,
 }
 
-/// Commands about downgrades (C46).
+/// Commands about downgrades.
 #[derive(Subcommand, Debug, Clone, PartialEq)]
 pub enum Downgrade {
     /// Check whether a downgrade is possible: validate <version>

@@ -4,7 +4,6 @@ use std::ffi::OsString;
 
 use clap::{ArgAction, Args, Subcommand};
 
-/// `make-mirror` (C37).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct MakeMirror {
     /// Endpoint of the destination cluster
@@ -55,7 +54,6 @@ pub enum Check {
     Datascale(CheckDatascale),
 }
 
-/// `check perf` (C47).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct CheckPerf {
     /// Compact the history afterwards
@@ -72,7 +70,6 @@ pub struct CheckPerf {
     pub prefix: String,
 }
 
-/// `check datascale` (C48).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct CheckDatascale {
     /// Compact the history afterwards
@@ -89,7 +86,6 @@ pub struct CheckDatascale {
     pub prefix: String,
 }
 
-/// `completion` (C50, C57).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Completion {
     /// bash, zsh, fish or powershell

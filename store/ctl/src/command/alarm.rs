@@ -1,4 +1,4 @@
-//! The `alarm` command (C32).
+//! The `alarm` command.
 
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::{AlarmRequest, AlarmResponse, AlarmType};

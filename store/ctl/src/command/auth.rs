@@ -1,4 +1,4 @@
-//! The `auth` command (C40), and code shared by the `user` and `role` commands.
+//! The `auth` command, and code shared by the `user` and `role` commands.
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{

@@ -1,4 +1,4 @@
-//! The `check` command: `perf` (C47) and `datascale` (C48).
+//! The `check` command: `perf` and `datascale`.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,4 +1,4 @@
-//! The `compaction` command (C17).
+//! The `compaction` command.
 
 use detcd_api::etcdserverpb::CompactionRequest;
 

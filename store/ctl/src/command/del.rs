@@ -1,4 +1,4 @@
-//! The `del` command (C15).
+//! The `del` command.
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::time::Duration;

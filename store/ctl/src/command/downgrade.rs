@@ -1,4 +1,4 @@
-//! The `downgrade` command (C46).
+//! The `downgrade` command.
 
 use detcd_api::etcdserverpb::downgrade_request::DowngradeAction;
 use detcd_api::etcdserverpb::{DowngradeRequest, DowngradeResponse};

@@ -1,4 +1,4 @@
-//! The `elect` command (C39).
+//! The `elect` command.
 
 use std::os::unix::ffi::OsStrExt as _;
 

@@ -1,4 +1,4 @@
-//! The `endpoint` commands: `health` (C29), `status` (C30) and `hashkv` (C31). Each endpoint is asked separately.
+//! The `endpoint` commands: `health`, `status` and `hashkv`. Each endpoint is asked separately.
 
 use detcd_api::etcdserverpb::{
     AlarmRequest, AlarmType, HashKvRequest, HashKvResponse, MemberListRequest, RangeRequest,

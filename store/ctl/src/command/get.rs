@@ -1,4 +1,4 @@
-//! The `get` command (C13).
+//! The `get` command.
 
 use std::os::unix::ffi::OsStrExt as _;
 

@@ -1,4 +1,4 @@
-//! The `lease` commands (C19 to C23).
+//! The `lease` commands.
 
 use detcd_api::etcdserverpb::LeaseGrantResponse;
 use detcd_api::etcdserverpb::{

@@ -1,4 +1,4 @@
-//! The `lock` command (C38).
+//! The `lock` command.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;

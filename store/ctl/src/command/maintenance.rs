@@ -1,4 +1,4 @@
-//! The `defrag` (C33) and `move-leader` (C34) commands.
+//! The `defrag` and `move-leader` commands.
 
 use std::time::Duration;
 

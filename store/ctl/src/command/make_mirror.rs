@@ -1,4 +1,4 @@
-//! The `make-mirror` command (C37).
+//! The `make-mirror` command.
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::pin::pin;

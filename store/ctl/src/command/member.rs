@@ -1,4 +1,4 @@
-//! The `member` commands (C24 to C28).
+//! The `member` commands.
 
 use detcd_api::etcdserverpb::{
     self as rpc, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberPromoteRequest,

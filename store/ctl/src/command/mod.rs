@@ -125,7 +125,7 @@ pub async fn run(cli: &Cli, say: &mut impl FnMut(&[u8])) -> Result<(), Failure> 
     Ok(())
 }
 
-/// The output of `version` (C49).
+/// The output of `version`.
 fn versions() -> String {
     let server = version::SERVER;
     let api: Vec<&str> = server.split('.').take(2).collect();

@@ -1,4 +1,4 @@
-//! The `put` command (C14).
+//! The `put` command.
 
 use std::io::Read as _;
 use std::os::unix::ffi::OsStringExt as _;

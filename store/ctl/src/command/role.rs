@@ -1,4 +1,4 @@
-//! The `role` commands (C43 to C45).
+//! The `role` commands.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;

@@ -3,7 +3,7 @@
     clippy::disallowed_methods,
     reason = "the tool writes the user's files"
 )]
-//! The `snapshot save` command (C35).
+//! The `snapshot save` command.
 
 use std::fs::{File, OpenOptions};
 use std::io::Write as _;

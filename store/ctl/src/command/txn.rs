@@ -1,4 +1,4 @@
-//! The `txn` command (C16).
+//! The `txn` command.
 
 use std::io::BufRead as _;
 

@@ -1,4 +1,4 @@
-//! The `user` commands (C41, C42).
+//! The `user` commands.
 
 use detcd_api::authpb::UserAddOptions;
 use detcd_api::etcdserverpb::{

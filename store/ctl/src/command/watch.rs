@@ -1,4 +1,4 @@
-//! The `watch` command (C18).
+//! The `watch` command.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;

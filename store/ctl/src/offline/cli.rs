@@ -58,7 +58,6 @@ pub enum Command {
     Version,
 }
 
-/// `migrate` (C56).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Migrate {
     /// The data directory
@@ -84,7 +83,6 @@ pub enum Snapshot {
     Restore(Restore),
 }
 
-/// `snapshot restore` (C52).
 #[derive(Args, Debug, Clone, PartialEq)]
 pub struct Restore {
     /// Path of the snapshot file, or the data directory of a stopped member

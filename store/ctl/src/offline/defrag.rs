@@ -1,4 +1,4 @@
-//! The `defrag` command (C55): removes unused pages from the files of a stopped member.
+//! The `defrag` command: removes unused pages from the files of a stopped member.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

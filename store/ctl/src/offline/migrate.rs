@@ -1,4 +1,4 @@
-//! The `migrate` command (C56). All versions of detcd use the same files, so only the arguments are checked.
+//! The `migrate` command. All versions of detcd use the same files, so only the arguments are checked.
 
 use super::cli::Migrate;
 use super::defrag;

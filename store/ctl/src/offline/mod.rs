@@ -72,7 +72,7 @@ fn one<'a>(arguments: &'a [String], problem: &str) -> Result<&'a str, Failure> {
     }
 }
 
-/// The `hashkv` command (C54).
+/// The `hashkv` command.
 fn hash(path: &str, revision: i64) -> Result<Hash, Failure> {
     let file = SnapshotPath::open(path)?;
     file.begin("hashing the keys");

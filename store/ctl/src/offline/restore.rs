@@ -1,4 +1,4 @@
-//! The `snapshot restore` command (C52).
+//! The `snapshot restore` command.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The `snapshot status` command (C53).
+//! The `snapshot status` command.
 
 use std::collections::BTreeSet;
 

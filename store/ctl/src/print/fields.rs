@@ -1,4 +1,4 @@
-//! The `fields` format (C8): one `"Name" : value` per line.
+//! The `fields` format: one `"Name" : value` per line.
 
 use detcd_api::etcdserverpb::{DeleteRangeResponse, PutResponse, RangeResponse, WatchResponse};
 use detcd_api::etcdserverpb::{Member, ResponseHeader, StatusResponse, TxnResponse, response_op};

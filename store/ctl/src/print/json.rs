@@ -1,4 +1,4 @@
-//! The `json` format (C6, C7), as Go's encoder writes it: one line, exact numbers, bytes as base64, no empty fields,
+//! The `json` format, as Go's encoder writes it: one line, exact numbers, bytes as base64, no empty fields,
 //! and the field names of etcd's types.
 
 use detcd_api::etcdserverpb::{self as rpc, response_op};
@@ -9,7 +9,7 @@ use super::{Answer, encode_base64};
 use crate::duration;
 use crate::failure::Failure;
 
-/// Formats a response as JSON. `hex` affects only the ids in the output of `member` commands (C6).
+/// Formats a response as JSON. `hex` affects only the ids in the output of `member` commands.
 pub(super) fn print(answer: &Answer, hex: bool) -> Result<Vec<u8>, Failure> {
     let line = match answer {
         Answer::Put(put) => serde_json::to_vec(&Put::from(put)),

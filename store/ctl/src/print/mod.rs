@@ -28,20 +28,20 @@ use crate::failure::Failure;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
     Simple,
-    /// One name and value per line (C8).
+    /// One name and value per line.
     Fields,
-    /// One line of JSON per response (C6).
+    /// One line of JSON per response.
     Json,
-    /// The response as the server sent it (C10).
+    /// The response as the server sent it.
     Protobuf,
-    /// An ASCII table (C9).
+    /// An ASCII table.
     Table,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Style {
     pub format: Format,
-    /// Whether to print keys and values as hexadecimal digits (C11).
+    /// Whether to print keys and values as hexadecimal digits.
     pub hex: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The `table` format (C9), and cells that other formats use too.
+//! The `table` format, and cells that other formats use too.
 
 use detcd_api::etcdserverpb::{Member, StatusResponse};
 

@@ -1,4 +1,4 @@
-//! The pages below `/debug/pprof/` (H10).
+//! The pages below `/debug/pprof/`.
 
 mod cpu;
 mod format;

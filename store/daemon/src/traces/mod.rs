@@ -1,4 +1,4 @@
-//! Distributed tracing: records one span for each sampled gRPC call (K40).
+//! Distributed tracing: records one span for each sampled gRPC call.
 
 mod export;
 mod otlp;

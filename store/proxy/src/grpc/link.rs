@@ -24,7 +24,7 @@ use super::{methods, nonzero};
 use crate::DIAL_LIMIT;
 use crate::flags::GrpcProxy;
 
-/// Members disconnect clients that ping too often (G96). gRPC's Go client has the same minimum.
+/// Members disconnect clients that ping too often. gRPC's Go client has the same minimum.
 const PING_INTERVAL_MIN: Duration = Duration::from_secs(10);
 
 /// The proxy's two connections to one member, shared by all clients.

@@ -1,4 +1,4 @@
-//! The proxy's own Prometheus metrics (M42 to M46).
+//! The proxy's own Prometheus metrics.
 
 use prometheus::core::Collector;
 use prometheus::{IntCounter, IntCounterVec, IntGauge, Opts, Registry, TextEncoder};

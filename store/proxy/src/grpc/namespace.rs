@@ -90,7 +90,7 @@ impl Namespace {
     }
 
     pub(super) fn watch_request(&self, create: &mut pb::WatchCreateRequest) {
-        // In a watch, the empty key means the smallest key (G39).
+        // In a watch, the empty key means the smallest key.
         if create.key.is_empty() {
             create.key = Bytes::from_static(&[0]);
         }

@@ -167,7 +167,7 @@ impl Session {
         source.feed(&self.watches, interest, (serial, subscriber), is_resumed);
     }
 
-    /// Cancels the watcher with this watch id. As in etcd, an unknown id gets no response (G51).
+    /// Cancels the watcher with this watch id. As in etcd, an unknown id gets no response.
     fn cancel(&mut self, id: i64) {
         if let Some(serial) = self.serials.remove(&id)
             && let Some(watcher) = self.watchers.remove(&serial)
