@@ -41,7 +41,7 @@ pub(crate) enum Action {
     /// Save a backup, once or on a schedule, and remove old ones
     Save(Box<Save>),
     /// List the backups, oldest first
-    List(Box<Place>),
+    List(Box<LocationFlags>),
     /// Check that the newest backup can be restored
     Verify(Box<Verify>),
     /// Create a data directory from the newest good backup
@@ -49,7 +49,7 @@ pub(crate) enum Action {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct Place {
+pub(crate) struct LocationFlags {
     /// A folder, or s3://BUCKET/PREFIX
     pub(crate) location: String,
     /// Start of the file names, which tells clusters in one location apart (default for save: etcd)
@@ -71,7 +71,7 @@ pub(crate) struct Save {
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "1h")]
     pub(crate) timeout: Duration,
     #[command(flatten)]
-    pub(crate) place: Place,
+    pub(crate) place: LocationFlags,
     #[command(flatten, next_help_heading = "Cluster (also from ETCDCTL_* variables)")]
     pub(crate) cluster: Global,
 }
@@ -85,7 +85,7 @@ pub(crate) struct Verify {
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) max_age: Option<Duration>,
     #[command(flatten)]
-    pub(crate) place: Place,
+    pub(crate) place: LocationFlags,
 }
 
 #[derive(Args, Debug)]
@@ -96,7 +96,7 @@ pub(crate) struct Restore {
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(crate) before: Option<DateTime<Utc>>,
     #[command(flatten)]
-    pub(crate) place: Place,
+    pub(crate) place: LocationFlags,
     #[command(flatten)]
     pub(crate) member: offline::cli::Restore,
 }

@@ -3,11 +3,11 @@
 use chrono::{SecondsFormat, Utc};
 use detcd_ctl::offline::verify::Verdict;
 
-use crate::flags::{Place, Verify};
+use crate::flags::{LocationFlags, Verify};
 use crate::location::Location;
 use crate::output::say;
 
-pub(crate) async fn list(place: &Place) -> Result<(), String> {
+pub(crate) async fn list(place: &LocationFlags) -> Result<(), String> {
     for (backup, bytes) in Location::new(place)?.list().await? {
         let time = backup.time.to_rfc3339_opts(SecondsFormat::Secs, true);
         say(&format!("{time} {bytes:>12} {backup}"));

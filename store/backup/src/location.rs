@@ -13,7 +13,7 @@ use detcd_ctl::offline::verify::Verdict;
 
 use crate::backup::Backup;
 use crate::bucket::Bucket;
-use crate::flags::Place;
+use crate::flags::LocationFlags;
 use crate::output::warn;
 use crate::scratch::Scratch;
 use crate::snapshot;
@@ -37,7 +37,7 @@ pub(crate) struct Fetched {
 }
 
 impl Location {
-    pub(crate) fn new(place: &Place) -> Result<Self, String> {
+    pub(crate) fn new(place: &LocationFlags) -> Result<Self, String> {
         let name = place.location.clone();
         let medium = match name.split_once(":/") {
             None if !name.is_empty() => Medium::Folder(name.clone().into()),

@@ -16,14 +16,14 @@ use crate::transport::{Protocol, Transport};
 /// The size limit for a response body. It is far above the size of any page that etcd serves.
 const BYTES_MAX: usize = 64 << 20;
 
-pub(crate) struct Site<'a> {
+pub(crate) struct HttpClient<'a> {
     pub(crate) endpoint: &'a str,
     pub(crate) transport: &'a Transport,
     pub(crate) token: Option<String>,
     pub(crate) limit: Duration,
 }
 
-impl Site<'_> {
+impl HttpClient<'_> {
     pub(crate) async fn get(&self, path: &str) -> Result<Response<Bytes>, String> {
         match TokioRuntime::timeout(self.limit, self.exchange(path)).await {
             Ok(page) => page.map_err(|error| error.to_string()),

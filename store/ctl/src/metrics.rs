@@ -1,6 +1,6 @@
 //! Reads values from a member's `/metrics` page.
 
-use crate::http_page::Site;
+use crate::http_page::HttpClient;
 
 pub(crate) const FSYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
 
@@ -9,8 +9,8 @@ pub(crate) const FSYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
 pub(crate) struct Metrics(pub(crate) String);
 
 impl Metrics {
-    pub(crate) async fn fetch(site: &Site<'_>) -> Result<Self, String> {
-        let page = site.get("/metrics").await?;
+    pub(crate) async fn fetch(http_client: &HttpClient<'_>) -> Result<Self, String> {
+        let page = http_client.get("/metrics").await?;
         if !page.status().is_success() {
             return Err(page.status().to_string());
         }

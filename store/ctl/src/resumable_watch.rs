@@ -24,7 +24,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of unsent requests of one watch.
 const REQUESTS_MAX: usize = 16;
 
-pub(crate) struct Watching {
+pub(crate) struct ResumableWatch {
     session: Session,
     /// The request for creating the watch on the next stream. Its start revision advances as
     /// responses arrive.
@@ -62,7 +62,7 @@ impl Requests {
     }
 }
 
-impl Watching {
+impl ResumableWatch {
     pub(crate) fn new(session: Session, create: WatchCreateRequest) -> Self {
         Self {
             session,

@@ -7,7 +7,7 @@ use detcd_api::mvccpb::KeyValue;
 
 use crate::failure::Failure;
 use crate::key_range::KeyRange;
-use crate::session::{Session, Unanswered};
+use crate::session::{RequestFailure, Session};
 
 /// Target size of a page.
 const PAGE_BYTES: usize = 4 << 20;
@@ -81,7 +81,7 @@ impl Scan {
         })
     }
 
-    async fn read_page(&mut self) -> Result<(), Unanswered> {
+    async fn read_page(&mut self) -> Result<(), RequestFailure> {
         let reading = self.session.attempt(|| {
             let (mut kv, request) = (self.session.client.kv(), self.request.clone());
             async move { kv.range(request).await }

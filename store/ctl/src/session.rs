@@ -17,10 +17,10 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::{Code, Request, Response, Status};
 
 use crate::cli::Global;
+use crate::endpoint_choice::connect_to_any;
 use crate::failure::{Failure, TIME_IS_UP};
 use crate::login::Login;
 use crate::message_limits::InspectedChannel;
-use crate::reach::reach;
 use crate::transport::Transport;
 
 /// Pause between two attempts to reach an endpoint.
@@ -73,7 +73,7 @@ macro_rules! sent {
 }
 pub(crate) use sent;
 
-pub(crate) struct Unanswered {
+pub(crate) struct RequestFailure {
     pub(crate) failure: Failure,
     /// Whether the connection was lost or the request timed out, so that a retry in a new session may succeed.
     pub(crate) is_lost: bool,
@@ -178,7 +178,7 @@ impl Session {
         login: Login,
         transport: Transport,
     ) -> Result<Self, Failure> {
-        let (chosen, connection) = reach(&endpoints, limit, &transport).await?;
+        let (chosen, connection) = connect_to_any(&endpoints, limit, &transport).await?;
         endpoints.rotate_left(chosen);
         Self::over(connection, endpoints, limit, login, transport).await
     }
@@ -249,7 +249,7 @@ impl Session {
     pub(crate) async fn attempt<T: Send, F>(
         &self,
         request: impl Fn() -> F + Send + Sync,
-    ) -> Result<T, Unanswered>
+    ) -> Result<T, RequestFailure>
     where
         F: Future<Output = Result<Response<T>, Status>> + Send,
     {
@@ -283,7 +283,7 @@ impl Session {
         &self,
         request: impl Fn() -> F + Send + Sync,
         is_idempotent: bool,
-    ) -> Result<T, Unanswered>
+    ) -> Result<T, RequestFailure>
     where
         F: Future<Output = Result<Response<T>, Status>> + Send,
     {
@@ -298,12 +298,12 @@ impl Session {
                         logins += 1;
                         self.log_in().await.map_err(|failure| {
                             let is_lost = !failure.is_of_connection();
-                            Unanswered { failure, is_lost }
+                            RequestFailure { failure, is_lost }
                         })?;
                     }
                     Err(status) => {
                         let is_lost = is_lost(&status);
-                        return Err(Unanswered { failure: status.into(), is_lost });
+                        return Err(RequestFailure { failure: status.into(), is_lost });
                     }
                     Ok(answer) => return Ok(answer.into_inner()),
                 }
@@ -311,7 +311,7 @@ impl Session {
         };
         let answer = TokioRuntime::timeout(self.limit, repeating).await;
         answer.unwrap_or_else(|_| {
-            Err(Unanswered { failure: Failure::error(TIME_IS_UP), is_lost: true })
+            Err(RequestFailure { failure: Failure::error(TIME_IS_UP), is_lost: true })
         })
     }
 

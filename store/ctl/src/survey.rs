@@ -14,7 +14,7 @@ use tonic::{Response, Status};
 use crate::cli::Global;
 use crate::duration::Moment;
 use crate::failure::Failure;
-use crate::http_page::Site;
+use crate::http_page::HttpClient;
 use crate::login::Login;
 use crate::metrics::Metrics;
 use crate::print::readable;
@@ -51,12 +51,12 @@ pub(crate) struct Link {
 }
 
 /// A member, and its state or the reason why it did not answer.
-pub(crate) struct Seen {
+pub(crate) struct MemberView {
     pub(crate) member: Member,
-    pub(crate) reading: Result<Reading, String>,
+    pub(crate) reading: Result<MemberState, String>,
 }
 
-pub(crate) struct Reading {
+pub(crate) struct MemberState {
     pub(crate) status: StatusResponse,
     /// The number of committed entries that the member has not applied.
     pub(crate) lag: u64,
@@ -67,13 +67,13 @@ pub(crate) struct Reading {
     pub(crate) at: Moment,
 }
 
-impl Reading {
+impl MemberState {
     pub(crate) fn is_leader(&self) -> bool {
         self.status.header.is_some_and(|header| header.member_id == self.status.leader)
     }
 }
 
-impl Seen {
+impl MemberView {
     pub(crate) fn name(&self) -> String {
         match self.member.name.as_str() {
             "" => format!("{:x}", self.member.id),
@@ -157,7 +157,7 @@ impl Survey {
     }
 
     /// Reads the state of all members.
-    pub(crate) async fn look(&mut self) -> Vec<Seen> {
+    pub(crate) async fn look(&mut self) -> Vec<MemberView> {
         // All connections are opened first, so that the members report their indexes at about the same time.
         let links = join_all(self.members.iter().map(|member| self.link(member))).await;
         let readings = join_all(links.into_iter().map(|link| async {
@@ -171,15 +171,15 @@ impl Survey {
             let reading = reading.map(|(reading, link)| {
                 self.links.insert(member.id, link);
                 let lag = committed.unwrap_or(0).saturating_sub(reading.status.raft_applied_index);
-                Reading { lag, ..reading }
+                MemberState { lag, ..reading }
             });
-            Seen { member, reading }
+            MemberView { member, reading }
         });
         all.collect()
     }
 
     /// Gets the member list again from the voter with the least lag. Keeps the old list if that fails.
-    pub(crate) async fn refresh(&mut self, all: &[Seen]) {
+    pub(crate) async fn refresh(&mut self, all: &[MemberView]) {
         if self.is_proxied {
             return;
         }
@@ -260,9 +260,9 @@ impl Link {
         self.session.token().filter(|_| !self.session.has_local_token())
     }
 
-    pub(crate) fn site(&self) -> Site<'_> {
+    pub(crate) fn http_client(&self) -> HttpClient<'_> {
         let Self { endpoint, session, .. } = self;
-        Site {
+        HttpClient {
             endpoint,
             transport: &session.transport,
             token: session.token(),
@@ -278,14 +278,14 @@ impl Link {
         Ok(members)
     }
 
-    async fn reading(&self) -> Result<Reading, String> {
+    async fn reading(&self) -> Result<MemberState, String> {
         let status = status(&self.session).await.map_err(Failure::into_text)?;
         let read = match status.leader {
             0 => Err("it knows no leader".to_owned()),
             _ => self.time_read(status.is_learner).await,
         };
-        let metrics = Metrics::fetch(&self.site()).await;
-        Ok(Reading { status, lag: 0, read, metrics, at: Moment::now() })
+        let metrics = Metrics::fetch(&self.http_client()).await;
+        Ok(MemberState { status, lag: 0, read, metrics, at: Moment::now() })
     }
 
     async fn time_read(&self, serializable: bool) -> Result<Duration, String> {

@@ -13,13 +13,13 @@ use crate::print::{Header, Report, Style, header, header_fields};
 use crate::session::{Session, repeated, sent};
 
 #[derive(Serialize)]
-struct Bare {
-    header: Option<Header>,
+pub(super) struct HeaderOnly {
+    pub(super) header: Option<Header>,
 }
 
 /// Builds the output of a command whose response contains only a header.
 pub(super) fn done(line: String, answer: &Option<ResponseHeader>) -> Report {
-    let json = Bare { header: header(answer) };
+    let json = HeaderOnly { header: header(answer) };
     Report::of_lines([line]).fields(|ids| header_fields(answer, ids)).json(&json)
 }
 

@@ -37,7 +37,7 @@ fn target(arguments: &[String]) -> Result<String, Failure> {
 }
 
 #[derive(Serialize)]
-struct Answer<'a> {
+struct DowngradeJson<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     header: Option<Header>,
     #[serde(skip_serializing_if = "str::is_empty")]
@@ -46,7 +46,7 @@ struct Answer<'a> {
 
 pub fn report(action: &str, answer: &DowngradeResponse) -> Report {
     let version = &answer.version;
-    let json = Answer { header: header(&answer.header), version };
+    let json = DowngradeJson { header: header(&answer.header), version };
     Report::of_lines([format!("Downgrade {action} success, cluster version {version}")])
         .json(&json)
         .protobuf(answer)

@@ -7,7 +7,7 @@ use detcd_api::v3electionpb::{
     CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ResignRequest,
 };
 
-use super::lease_session::{Interrupts, Tenure};
+use super::lease_session::{Interrupts, LeaseSession};
 use crate::cli::{Elect, Global};
 use crate::failure::Failure;
 use crate::print::{Answer, Style};
@@ -44,7 +44,7 @@ async fn campaign(
 ) -> Result<(), Failure> {
     let mut interrupts = Interrupts::noticed()?;
     let session = Session::open(global).await?;
-    let mut tenure = Tenure::begin(&session, TTL_SECONDS).await?;
+    let mut lease_session = LeaseSession::begin(&session, TTL_SECONDS).await?;
     let ask = |session: Session, lease| {
         let request = CampaignRequest {
             name: name.to_owned().into(),
@@ -56,20 +56,20 @@ async fn campaign(
     let done = tokio::select! {
         biased;
         () = interrupts.next() => Err(Failure::error("context canceled")),
-        elected = tenure.win(ask) => match elected {
+        elected = lease_session.win(ask) => match elected {
             Err(failure) => Err(failure),
             Ok(None) => Err(Failure::error("elect: session expired")),
             Ok(Some(CampaignResponse { leader, .. })) => {
                 let leader = leader.unwrap_or_default();
                 let holding = async {
-                    show(tenure.session().await?, &leader, style, say).await?;
-                    lead(leader, &mut tenure, &mut interrupts).await
+                    show(lease_session.session().await?, &leader, style, say).await?;
+                    lead(leader, &mut lease_session, &mut interrupts).await
                 };
                 holding.await
             }
         }
     };
-    tenure.end().await;
+    lease_session.end().await;
     done
 }
 
@@ -87,17 +87,17 @@ async fn show(
 
 async fn lead(
     leader: LeaderKey,
-    tenure: &mut Tenure,
+    lease_session: &mut LeaseSession,
     interrupts: &mut Interrupts,
 ) -> Result<(), Failure> {
     tokio::select! {
         biased;
         () = interrupts.next() => {
-            let session = tenure.session().await?;
+            let session = lease_session.session().await?;
             let request = ResignRequest { leader: Some(leader) };
             sent!(session, election.resign(request)).await.map(drop)
         }
-        () = tenure.expired() => Err(Failure::error("elect: session expired")),
+        () = lease_session.expired() => Err(Failure::error("elect: session expired")),
     }
 }
 

@@ -161,7 +161,7 @@ async fn hashkv(
 
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
-struct Hashed<'a> {
+struct EndpointHashJson<'a> {
     endpoint: &'a str,
     #[serde(rename = "HashKV")]
     hash: HashBody,
@@ -198,7 +198,7 @@ pub fn hashes(all: &[(String, HashKvResponse)]) -> Report {
         };
         all.iter().flat_map(of).collect()
     };
-    let json = all.iter().map(|(endpoint, answer)| Hashed {
+    let json = all.iter().map(|(endpoint, answer)| EndpointHashJson {
         endpoint,
         hash: HashBody {
             header: header(&answer.header),

@@ -8,6 +8,7 @@ use detcd_api::etcdserverpb::{
 };
 use serde::Serialize;
 
+use super::auth::HeaderOnly;
 use super::ids;
 use super::lease_keep_alive::Renewal;
 use crate::cli::{Global, KeepAlive, Lease};
@@ -59,7 +60,7 @@ pub async fn run(
 }
 
 #[derive(Serialize)]
-struct Granted {
+struct GrantJson {
     #[serde(flatten)]
     header: Option<Header>,
     #[serde(rename = "ID")]
@@ -74,7 +75,7 @@ pub fn granted(answer: &LeaseGrantResponse) -> Report {
     let (id, ttl) = (answer.id, answer.ttl);
     let lines = [format!("lease {} granted with TTL({ttl}s)", Ids::hex_lease(id))];
     let header = header(&answer.header);
-    let json = Granted { header, id, ttl, error: answer.error.clone() };
+    let json = GrantJson { header, id, ttl, error: answer.error.clone() };
     Report::of_lines(lines)
         .fields(|ids| id_fields(&answer.header, id, ttl, ids))
         .json(&json)
@@ -87,20 +88,15 @@ fn id_fields(header: &Option<ResponseHeader>, id: i64, ttl: i64, ids: Ids) -> Ve
     fields
 }
 
-#[derive(Serialize)]
-struct Bare {
-    header: Option<Header>,
-}
-
 pub fn revoked(id: i64, answer: &LeaseRevokeResponse) -> Report {
     Report::of_lines([format!("lease {} revoked", Ids::hex_lease(id))])
         .fields(|ids| header_fields(&answer.header, ids))
-        .json(&Bare { header: header(&answer.header) })
+        .json(&HeaderOnly { header: header(&answer.header) })
         .protobuf(answer)
 }
 
 #[derive(Serialize)]
-struct Left {
+struct TimeToLiveJson {
     #[serde(flatten)]
     header: Option<Header>,
     id: i64,
@@ -132,11 +128,11 @@ pub fn left(answer: &LeaseTimeToLiveResponse, with_keys: bool) -> Report {
     let report = Report::of_lines([line]).fields(fields).protobuf(answer);
     let (id, ttl, granted_ttl) = (*id, *ttl, *granted_ttl);
     let keys = (!keys.is_empty()).then(|| keys.iter().map(|key| encode_base64(key)).collect());
-    report.json(&Left { header: header(&answer.header), id, ttl, granted_ttl, keys })
+    report.json(&TimeToLiveJson { header: header(&answer.header), id, ttl, granted_ttl, keys })
 }
 
 #[derive(Serialize)]
-struct Listed {
+struct LeasesJson {
     #[serde(flatten)]
     header: Option<Header>,
     leases: Vec<Id>,
@@ -157,12 +153,12 @@ pub fn listed(answer: &LeaseLeasesResponse) -> Report {
         fields
     };
     let leases = ids.iter().map(|id| Id { id: *id }).collect();
-    let json = Listed { header: header(&answer.header), leases };
+    let json = LeasesJson { header: header(&answer.header), leases };
     Report::of_lines(lines).fields(fields).json(&json).protobuf(answer)
 }
 
 #[derive(Serialize)]
-struct Kept {
+struct KeepAliveJson {
     #[serde(flatten)]
     header: Option<Header>,
     #[serde(rename = "ID")]
@@ -175,7 +171,7 @@ pub fn kept(answer: &LeaseKeepAliveResponse) -> Report {
     let (id, ttl) = (answer.id, answer.ttl);
     Report::of_lines([format!("lease {} keepalived with TTL({ttl})", Ids::hex_lease(id))])
         .fields(|ids| id_fields(&answer.header, id, ttl, ids))
-        .json(&Kept { header: header(&answer.header), id, ttl })
+        .json(&KeepAliveJson { header: header(&answer.header), id, ttl })
         .protobuf(answer)
 }
 

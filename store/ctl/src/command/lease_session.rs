@@ -13,12 +13,12 @@ use crate::session::{Session, is_transient, repeated, sent};
 /// Attempts to get a new lease after a lost connection. Limited, because errors such as NOSPACE are permanent.
 const GRANT_ATTEMPTS: u32 = 10;
 
-pub(super) struct Tenure {
+pub(super) struct LeaseSession {
     renewal: Renewal,
     ttl: i64,
 }
 
-impl Tenure {
+impl LeaseSession {
     pub(super) async fn begin(session: &Session, ttl: i64) -> Result<Self, Failure> {
         let asked = Moment::now();
         let request = LeaseGrantRequest { ttl, id: 0 };
@@ -65,7 +65,7 @@ impl Tenure {
             attempts += 1;
             session.recover().await?;
             match Self::begin(session, ttl).await {
-                Ok(tenure) => return Ok(tenure),
+                Ok(lease_session) => return Ok(lease_session),
                 Err(failure) if attempts == GRANT_ATTEMPTS => return Err(failure),
                 Err(failure) => notice!("Warning: {}", failure.text.unwrap_or_default()),
             }

@@ -10,7 +10,7 @@ use detcd_api::v3lockpb::{LockRequest, LockResponse, UnlockRequest};
 use detcd_node::runtime::Runtime as _;
 use detcd_node::runtime::tokio::TokioRuntime;
 
-use super::lease_session::{Interrupts, Tenure};
+use super::lease_session::{Interrupts, LeaseSession};
 use crate::cli::{Global, Lock};
 use crate::failure::Failure;
 use crate::print::{Answer, Style};
@@ -29,42 +29,42 @@ pub async fn run(
     };
     let mut interrupts = Interrupts::noticed()?;
     let session = Session::open(global).await?;
-    let mut tenure = Tenure::begin(&session, lock.ttl).await?;
+    let mut lease_session = LeaseSession::begin(&session, lock.ttl).await?;
     let done = tokio::select! {
         biased;
         () = interrupts.next() => Err(Failure::error("context canceled")),
-        held = acquire(&mut tenure, name.as_bytes()) => match held {
+        held = acquire(&mut lease_session, name.as_bytes()) => match held {
             Err(failure) => Err(failure),
             Ok(held) if command.is_empty() => {
                 let holding = async {
-                    show(tenure.session().await?, &held, style, say).await?;
-                    keep(held, &mut tenure, &mut interrupts).await
+                    show(lease_session.session().await?, &held, style, say).await?;
+                    keep(held, &mut lease_session, &mut interrupts).await
                 };
                 holding.await
             }
             Ok(held) => {
-                let ended = under(&held, command, &mut tenure).await;
-                let unlocked = unlock(&mut tenure, held).await;
+                let ended = under(&held, command, &mut lease_session).await;
+                let unlocked = unlock(&mut lease_session, held).await;
                 // If both the command and the unlock fail, report the command's exit code.
                 ended.and(unlocked)
             }
         }
     };
-    tenure.end().await;
+    lease_session.end().await;
     done
 }
 
 /// Waits for the lock without a time limit.
-async fn acquire(tenure: &mut Tenure, name: &[u8]) -> Result<LockResponse, Failure> {
-    let winning = tenure.win(|session, lease| {
+async fn acquire(lease_session: &mut LeaseSession, name: &[u8]) -> Result<LockResponse, Failure> {
+    let winning = lease_session.win(|session, lease| {
         let request = LockRequest { name: name.to_owned().into(), lease };
         async move { session.client.lock().lock(request).await }
     });
     winning.await?.ok_or_else(|| Failure::error("session expired"))
 }
 
-async fn unlock(tenure: &mut Tenure, held: LockResponse) -> Result<(), Failure> {
-    let session = tenure.session().await?;
+async fn unlock(lease_session: &mut LeaseSession, held: LockResponse) -> Result<(), Failure> {
+    let session = lease_session.session().await?;
     let request = UnlockRequest { key: held.key };
     sent!(session, lock.unlock(request)).await.map(drop)
 }
@@ -86,13 +86,13 @@ async fn show(
 
 async fn keep(
     held: LockResponse,
-    tenure: &mut Tenure,
+    lease_session: &mut LeaseSession,
     interrupts: &mut Interrupts,
 ) -> Result<(), Failure> {
     tokio::select! {
         biased;
-        () = interrupts.next() => unlock(tenure, held).await,
-        () = tenure.expired() => Err(Failure::error("session expired")),
+        () = interrupts.next() => unlock(lease_session, held).await,
+        () = lease_session.expired() => Err(Failure::error("session expired")),
     }
 }
 
@@ -100,7 +100,7 @@ async fn keep(
 async fn under(
     held: &LockResponse,
     command: &[OsString],
-    tenure: &mut Tenure,
+    lease_session: &mut LeaseSession,
 ) -> Result<(), Failure> {
     let [program, arguments @ ..] = command else { return Ok(()) };
     let mut child = Command::new(program);
@@ -114,7 +114,7 @@ async fn under(
         biased;
         ended = &mut running => ended,
         // The command is not killed when the lock is lost. It can check the lock's key itself.
-        () = tenure.expired() => {
+        () = lease_session.expired() => {
             notice!("Warning: the lock is lost, but the command still runs");
             running.await
         }

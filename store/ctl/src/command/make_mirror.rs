@@ -20,8 +20,8 @@ use super::ids;
 use crate::cli::{Global, MakeMirror};
 use crate::failure::Failure;
 use crate::key_range::KeyRange;
-use crate::resumable_watch::Watching;
-use crate::session::{Session, Unanswered};
+use crate::resumable_watch::ResumableWatch;
+use crate::session::{RequestFailure, Session};
 
 /// Interval at which the number of mirrored keys is printed.
 const REPORT_PAUSE: Duration = Duration::from_secs(30);
@@ -41,11 +41,11 @@ pub async fn run(
 ) -> Result<(), Failure> {
     let refusal = "make-mirror takes one destination argument";
     let destination = ids::one(&mirror.arguments, refusal)?;
-    let names = Names::new(mirror)?;
+    let names = PrefixMap::new(mirror)?;
     let to = Session::open_destination(&destination_flags(mirror, destination, global)).await?;
     let from = Session::open(global).await?;
     let total = AtomicU64::new(0);
-    let target = Target { session: to, ops_max: mirror.max_txn_ops.max(1), total: &total };
+    let target = Destination { session: to, ops_max: mirror.max_txn_ops.max(1), total: &total };
     let mut mirroring = pin!(copy(mirror, from, names, target));
     loop {
         tokio::select! {
@@ -77,13 +77,13 @@ fn destination_flags(mirror: &MakeMirror, destination: &str, global: &Global) ->
 }
 
 /// Maps source keys to destination keys by replacing their prefix.
-struct Names {
+struct PrefixMap {
     prefix: Bytes,
     /// Replaces `prefix` in the destination.
     new_prefix: Bytes,
 }
 
-impl Names {
+impl PrefixMap {
     fn new(mirror: &MakeMirror) -> Result<Self, Failure> {
         let prefix = mirror.prefix.as_bytes();
         let new_prefix = match (mirror.no_dest_prefix, mirror.dest_prefix.as_bytes()) {
@@ -113,8 +113,8 @@ impl Names {
 async fn copy(
     mirror: &MakeMirror,
     mut from: Session,
-    names: Names,
-    mut target: Target<'_>,
+    names: PrefixMap,
+    mut target: Destination<'_>,
 ) -> Result<(), Failure> {
     let KeyRange { key, end } = KeyRange::prefix(mirror.prefix.as_bytes());
     let (key, range_end): (Bytes, Bytes) = (key.into(), end.into());
@@ -124,7 +124,7 @@ async fn copy(
     };
     let create =
         WatchCreateRequest { key, range_end, start_revision, ..WatchCreateRequest::default() };
-    let mut watching = Watching::new(from, create);
+    let mut watching = ResumableWatch::new(from, create);
     loop {
         let response = watching.next().await?;
         if response.compact_revision > 0 {
@@ -146,8 +146,8 @@ async fn copy_all(
     from: &mut Session,
     mut key: Bytes,
     range_end: Bytes,
-    names: &Names,
-    target: &mut Target<'_>,
+    names: &PrefixMap,
+    target: &mut Destination<'_>,
 ) -> Result<i64, Failure> {
     let (mut revision, mut limit) = (0, FIRST_PAGE_KEYS);
     loop {
@@ -185,15 +185,15 @@ async fn read(from: &mut Session, request: &RangeRequest) -> Result<RangeRespons
         });
         let reason = match reading.await {
             Ok(found) => return Ok(found),
-            Err(Unanswered { failure, is_lost: false }) => return Err(failure),
-            Err(Unanswered { failure, is_lost: true }) => failure.text.unwrap_or_default(),
+            Err(RequestFailure { failure, is_lost: false }) => return Err(failure),
+            Err(RequestFailure { failure, is_lost: true }) => failure.text.unwrap_or_default(),
         };
         notice!("Warning: the source does not answer ({reason}); reconnecting");
         from.recover().await?;
     }
 }
 
-fn change(event: &Event, names: &Names) -> Option<RequestOp> {
+fn change(event: &Event, names: &PrefixMap) -> Option<RequestOp> {
     let KeyValue { key, value, .. } = event.kv.as_ref()?;
     let key = names.of(key);
     Some(match event.r#type() {
@@ -211,13 +211,13 @@ fn put(key: Bytes, value: Bytes) -> RequestOp {
 }
 
 /// The cluster that receives the keys.
-struct Target<'a> {
+struct Destination<'a> {
     session: Session,
     ops_max: usize,
     total: &'a AtomicU64,
 }
 
-impl Target<'_> {
+impl Destination<'_> {
     /// Writes the changes in as few transactions as the limits allow.
     async fn write(&mut self, changes: impl Iterator<Item = RequestOp>) -> Result<(), Failure> {
         let (mut ops, mut bytes) = (Vec::new(), 0);
@@ -243,7 +243,7 @@ impl Target<'_> {
                 let (mut kv, txn) = (self.session.client.kv(), txn.clone());
                 async move { kv.txn(txn).await }
             });
-            let Err(Unanswered { failure, is_lost }) = writing.await else { break };
+            let Err(RequestFailure { failure, is_lost }) = writing.await else { break };
             if !is_lost {
                 return Err(failure.because("cannot write to the destination"));
             }

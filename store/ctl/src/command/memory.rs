@@ -2,7 +2,7 @@
 
 use crate::cli::Global;
 use crate::failure::Failure;
-use crate::http_page::Site;
+use crate::http_page::HttpClient;
 use crate::metrics::Metrics;
 use crate::transport::Transport;
 
@@ -12,7 +12,8 @@ const NAME: &str = "process_resident_memory_bytes";
 pub(super) async fn resident_bytes(endpoint: &str, global: &Global) -> Result<f64, Failure> {
     let transport = &Transport::new(global)?;
     let metrics =
-        Metrics::fetch(&Site { endpoint, transport, token: None, limit: global.limit() }).await;
+        Metrics::fetch(&HttpClient { endpoint, transport, token: None, limit: global.limit() })
+            .await;
     let bytes = metrics.and_then(|metrics| metrics.sum(NAME).ok_or(format!("{NAME} is missing")));
     bytes.map_err(|reason| Failure::error(format!("cannot read {endpoint}/metrics: {reason}")))
 }

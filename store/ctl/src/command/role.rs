@@ -180,7 +180,7 @@ pub fn revoked(role: &str, range: &KeyRange) -> String {
 }
 
 #[derive(Serialize)]
-struct Permits {
+struct RoleJson {
     header: Option<Header>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     perm: Vec<PermissionJson>,
@@ -217,7 +217,7 @@ pub fn permits(role: &str, answer: &AuthRoleGetResponse) -> Report {
         key: encode_base64(&perm.key),
         range_end: encode_base64(&perm.range_end),
     });
-    let json = Permits { header: header(&answer.header), perm: perm.collect() };
+    let json = RoleJson { header: header(&answer.header), perm: perm.collect() };
     let lines = role_lines(role, &answer.perm);
     Report::of_lines(lines).fields(fields).json(&json).protobuf(answer)
 }

@@ -68,12 +68,12 @@ async fn save(save: &Save, global: &Global, say: &mut impl FnMut(&[u8])) -> Resu
 }
 
 /// Removes the temporary file when the command fails.
-struct Part<'a> {
+struct PartFile<'a> {
     path: &'a str,
     is_complete: bool,
 }
 
-impl Drop for Part<'_> {
+impl Drop for PartFile<'_> {
     fn drop(&mut self) {
         if !self.is_complete {
             // Ignore a failed removal, so that the command reports its original error.
@@ -82,13 +82,13 @@ impl Drop for Part<'_> {
     }
 }
 
-async fn receive<'a>(part: &'a str, global: &Global) -> Result<(String, Part<'a>), Failure> {
+async fn receive<'a>(part: &'a str, global: &Global) -> Result<(String, PartFile<'a>), Failure> {
     let session = Session::open_for_rescue(&global.endpoints[0], global).await?;
     if session.has_local_token() {
         notice!("Warning: the member has no quorum, so its snapshot may lack the latest writes");
     }
     let mut file = create(part).map_err(|error| told(part, "open", &error))?;
-    let created = Part { path: part, is_complete: false };
+    let created = PartFile { path: part, is_complete: false };
     let mut stream = session.client.maintenance().snapshot(SnapshotRequest {}).await?.into_inner();
     let (mut version, mut bytes, mut remaining) = (String::new(), 0, 0);
     let mut progress = Progress::new("saving the snapshot");

@@ -14,7 +14,7 @@ use crate::cli::{Global, Watch};
 use crate::failure::Failure;
 use crate::key_range::KeyRange;
 use crate::print::{Answer, Style, quoted};
-use crate::resumable_watch::Watching;
+use crate::resumable_watch::ResumableWatch;
 use crate::session::Session;
 
 /// Builds the create request. The key range comes from the arguments, or from `ETCDCTL_WATCH_KEY` and
@@ -70,7 +70,7 @@ pub async fn run(
     }
     let create = request(watch, global)?;
     let session = Session::open(global).await?;
-    let mut watching = Watching::new(session, create);
+    let mut watching = ResumableWatch::new(session, create);
     loop {
         let response = watching.next().await?;
         let is_canceled = response.canceled;

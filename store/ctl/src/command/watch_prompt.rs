@@ -15,7 +15,7 @@ use crate::cli::{Cli, Command, Global, Watch};
 use crate::failure::Failure;
 use crate::go_text::words;
 use crate::print::Style;
-use crate::resumable_watch::{Requests, Watching};
+use crate::resumable_watch::{Requests, ResumableWatch};
 use crate::session::Session;
 
 /// The responses of a watch, each paired with the command to run for its events.
@@ -49,7 +49,7 @@ pub(super) async fn run(
                         failure.tell();
                         continue;
                     }
-                    let watching = Watching::new(session.clone(), create);
+                    let watching = ResumableWatch::new(session.clone(), create);
                     streams.push(watching.requests());
                     watches.push(responses(watching, watch.command));
                 }
@@ -65,7 +65,7 @@ pub(super) async fn run(
 }
 
 /// Converts a watch to a stream of responses, which ends after an error or a cancellation.
-fn responses(watching: Watching, command: Vec<OsString>) -> Responses {
+fn responses(watching: ResumableWatch, command: Vec<OsString>) -> Responses {
     let begun = stream::unfold(Some(watching), move |watching| {
         let command = command.clone();
         async move {

@@ -19,7 +19,9 @@ fn page() -> String {
         let (name, default) = (format!("`--{}`", flag.name()), flag.default());
         let default = if default.is_empty() { default } else { format!("`{default}`") };
         let (table, line) = match flag.effect() {
-            Effect::Config(_) | Effect::Process { .. } => (0, format!("| {name} | {default} | {} |\n", flag.help())),
+            Effect::Config(_) | Effect::Process { .. } => {
+                (0, format!("| {name} | {default} | {} |\n", flag.help()))
+            }
             Effect::Unsupported { advice, .. } => (1, format!("| {name} | {advice} |\n")),
             Effect::Fixed { reason, .. } => (2, format!("| {name} | {default} | {reason} |\n")),
             Effect::SameAs(current) => (3, format!("| {name} | `--{current}` |\n")),

@@ -48,7 +48,8 @@ fn page(scraped: &str) -> String {
         // The part before each `="` ends with the name of a label.
         let parts = lines[2].split("=\"").collect::<Vec<_>>();
         let labels = parts[..parts.len() - 1].iter().filter_map(|it| it.rsplit(['{', ',']).next());
-        let labels: BTreeSet<_> = labels.filter(|it| *it != "le").map(|it| format!("`{it}`")).collect();
+        let labels: BTreeSet<_> =
+            labels.filter(|it| *it != "le").map(|it| format!("`{it}`")).collect();
         let labels = Vec::from_iter(labels).join(", ");
         rows.insert(name, format!("| `{name}` | {kind} | {labels} | {help} |\n"));
     }

@@ -127,7 +127,8 @@ async fn a_snapshot_for_a_lagging_member_is_counted_by_sender_and_receiver() {
     let cluster = cluster_after_snapshot().await;
     // The sum over all members and labels; `None` if no member has the metric.
     let sum = |name: &str| {
-        let pages: String = cluster.members.iter().map(|member| get(member.client_port, "/metrics")).collect();
+        let pages: String =
+            cluster.members.iter().map(|member| get(member.client_port, "/metrics")).collect();
         let series =
             pages.lines().filter(|line| line.starts_with(&format!("etcd_network_{name}{{")));
         series

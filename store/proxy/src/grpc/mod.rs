@@ -29,7 +29,7 @@ use detcd_node::tls::Acceptor;
 
 use self::link::Connector;
 use self::router::Router;
-use self::service::Front;
+use self::service::HttpService;
 use self::upstream::Upstream;
 use crate::flags::GrpcProxy;
 use crate::{Proxy, Tasks, discovery, tls};
@@ -63,8 +63,10 @@ async fn listen(
     tasks: &Tasks,
 ) -> Result<(String, Option<String>), String> {
     let server = |serves_calls, options, acceptor: Option<Acceptor>| {
-        let plain =
-            Server::new(Handler::new(Front { router: router.clone(), serves_calls }), options);
+        let plain = Server::new(
+            Handler::new(HttpService { router: router.clone(), serves_calls }),
+            options,
+        );
         acceptor.map(|acceptor| plain.secured(acceptor)).unwrap_or(plain)
     };
     let mut metrics_address = None;

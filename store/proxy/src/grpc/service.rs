@@ -23,13 +23,13 @@ use super::router::Router;
 use super::{meter, pages};
 
 #[derive(Clone)]
-pub(super) struct Front {
+pub(super) struct HttpService {
     pub(super) router: Arc<Router>,
     /// Whether this listener serves gRPC; false for `--metrics-addr`.
     pub(super) serves_calls: bool,
 }
 
-impl Front {
+impl HttpService {
     async fn answer(self, request: http::Request<Incoming>) -> http::Response<Body> {
         let (Self { router, serves_calls }, path) = (self, request.uri().path());
         if !serves_calls || !is_call(&request) {
@@ -46,7 +46,7 @@ impl Front {
     }
 }
 
-impl Service<http::Request<Incoming>> for Front {
+impl Service<http::Request<Incoming>> for HttpService {
     type Response = http::Response<Body>;
     type Error = Infallible;
     type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;

@@ -10,7 +10,7 @@ use super::report::Check;
 use crate::cli::Global;
 use crate::failure::Failure;
 use crate::print::readable::counted;
-use crate::survey::{Seen, Survey};
+use crate::survey::{MemberView, Survey};
 use crate::tls;
 use crate::transport::Transport;
 
@@ -27,11 +27,11 @@ pub(super) struct Expiry {
 
 pub(super) async fn collect(
     survey: &Survey,
-    members: &[Seen],
+    members: &[MemberView],
     global: &Global,
 ) -> Result<Vec<Expiry>, Failure> {
     let mut urls: BTreeSet<&String> = global.endpoints.iter().collect();
-    for Seen { member, .. } in members {
+    for MemberView { member, .. } in members {
         urls.extend(&member.peer_ur_ls);
         match survey.links.get(&member.id) {
             Some(link) => urls.extend([&link.endpoint]),

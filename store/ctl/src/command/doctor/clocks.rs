@@ -21,7 +21,7 @@ pub(super) struct Offset {
 
 pub(super) async fn measure(link: &Link) -> Result<Offset, String> {
     let before = TokioRuntime::wall_clock().as_secs_f64();
-    let page = link.site().get("/version").await?;
+    let page = link.http_client().get("/version").await?;
     let after = TokioRuntime::wall_clock().as_secs_f64();
     let date = page.headers().get(http::header::DATE).and_then(|date| {
         httpdate::parse_http_date(date.to_str().ok()?).ok()?.duration_since(UNIX_EPOCH).ok()

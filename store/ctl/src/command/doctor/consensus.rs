@@ -6,7 +6,7 @@ use super::facts::Facts;
 use super::programs::{MIXED_ADVICE, is_mixed};
 use super::report::Check;
 use crate::print::readable::counted;
-use crate::survey::{HIDDEN_MEMBERS, Seen};
+use crate::survey::{HIDDEN_MEMBERS, MemberView};
 
 /// A member with more unapplied entries than this gets a warning. etcd starts to refuse writes at 5000.
 const LAG_MAX: u64 = 1000;
@@ -56,7 +56,7 @@ pub(super) fn quorum(facts: &Facts) -> Check {
     let mut check = Check::new("quorum");
     let voters = facts.members.iter().filter(|seen| !seen.member.is_learner).count();
     // One linearizable read proves a quorum, even if this machine cannot reach the other members.
-    let serves = |seen: &&Seen| match &seen.reading {
+    let serves = |seen: &&MemberView| match &seen.reading {
         Ok(reading) => !reading.status.is_learner && reading.read.is_ok(),
         Err(_) => !seen.member.is_learner && facts.is_connected_to_leader(seen.member.id),
     };

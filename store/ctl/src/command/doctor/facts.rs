@@ -10,12 +10,12 @@ use super::report::Check;
 use crate::cli::Global;
 use crate::failure::Failure;
 use crate::metrics::{Metrics, label};
-use crate::survey::{Reading, Seen, Survey};
+use crate::survey::{MemberState, MemberView, Survey};
 
 pub(super) struct Facts {
     /// Seconds since the Unix epoch.
     pub(super) now: f64,
-    pub(super) members: Vec<Seen>,
+    pub(super) members: Vec<MemberView>,
     /// Whether `members` has only those behind gRPC proxies.
     pub(super) is_proxied: bool,
     /// Each member's name and clock offset, or why the offset could not be measured.
@@ -37,7 +37,7 @@ impl Facts {
     }
 
     /// The members that answered, with their names.
-    pub(super) fn readings(&self) -> impl Iterator<Item = (String, &Reading)> {
+    pub(super) fn readings(&self) -> impl Iterator<Item = (String, &MemberState)> {
         self.members.iter().filter_map(|seen| Some((seen.name(), seen.reading.as_ref().ok()?)))
     }
 
@@ -82,6 +82,6 @@ impl Facts {
 
     pub(super) fn name(&self, id: u64) -> String {
         let seen = self.members.iter().find(|seen| seen.member.id == id);
-        seen.map_or_else(|| format!("{id:x}"), Seen::name)
+        seen.map_or_else(|| format!("{id:x}"), MemberView::name)
     }
 }

@@ -2,7 +2,7 @@
 
 use super::facts::Facts;
 use super::report::Check;
-use crate::survey::Reading;
+use crate::survey::MemberState;
 
 pub(super) const MIXED_ADVICE: &str = "etcd and detcd cannot work together. To finish the move, stop \
     all remaining etcd members, and start detcd on their data directories. See \"Move from etcd\" in \
@@ -16,7 +16,7 @@ pub(super) enum Program {
 
 impl Program {
     /// Both report etcd's version numbers, but only etcd has a version of Go.
-    pub(super) fn of(reading: &Reading) -> Option<Self> {
+    pub(super) fn of(reading: &MemberState) -> Option<Self> {
         let metrics = reading.metrics.as_ref().ok()?;
         metrics.sum("etcd_server_version")?;
         Some(if metrics.sum("etcd_server_go_version").is_some() { Self::Etcd } else { Self::Detcd })

@@ -10,7 +10,7 @@ use super::clocks::Offset;
 use super::{CHECKS, Facts, Level};
 use crate::duration::Moment;
 use crate::metrics::Metrics;
-use crate::survey::{Reading, Seen};
+use crate::survey::{MemberState, MemberView};
 
 const DAY: f64 = 86_400.0;
 const METRICS: &str = r#"
@@ -25,7 +25,7 @@ process_open_fds 10
 process_max_fds 1000
 "#;
 
-fn member(id: u64) -> Seen {
+fn member(id: u64) -> MemberView {
     let status = StatusResponse {
         header: Some(ResponseHeader { member_id: id, ..Default::default() }),
         leader: 1,
@@ -34,11 +34,11 @@ fn member(id: u64) -> Seen {
         ..Default::default()
     };
     let (read, metrics) = (Ok(Duration::ZERO), Ok(Metrics(METRICS.to_owned())));
-    let reading = Ok(Reading { status, lag: 0, read, metrics, at: Moment::now() });
-    Seen { member: Member { id, name: format!("m{id}"), ..Member::default() }, reading }
+    let reading = Ok(MemberState { status, lag: 0, read, metrics, at: Moment::now() });
+    MemberView { member: Member { id, name: format!("m{id}"), ..Member::default() }, reading }
 }
 
-fn first(facts: &mut Facts) -> &mut Reading {
+fn first(facts: &mut Facts) -> &mut MemberState {
     facts.members[0].reading.as_mut().unwrap()
 }
 

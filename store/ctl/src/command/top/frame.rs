@@ -11,7 +11,7 @@ use super::usage::{Group, Usage};
 use crate::failure::Failure;
 use crate::metrics::FSYNC;
 use crate::print::readable;
-use crate::survey::{Reading, Seen};
+use crate::survey::{MemberState, MemberView};
 
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Frame {
@@ -80,7 +80,7 @@ impl Order {
 }
 
 impl Frame {
-    pub(super) fn of_members(all: &[Seen], earlier: &[Seen]) -> Self {
+    pub(super) fn of_members(all: &[MemberView], earlier: &[MemberView]) -> Self {
         let mut frame = Self::default();
         for seen in all {
             let name = seen.name();
@@ -150,7 +150,7 @@ impl Frame {
     }
 }
 
-fn problems(seen: &Seen) -> Vec<String> {
+fn problems(seen: &MemberView) -> Vec<String> {
     let reading = match &seen.reading {
         Ok(reading) => reading,
         Err(reason) => return vec![reason.clone()],
@@ -160,7 +160,7 @@ fn problems(seen: &Seen) -> Vec<String> {
     reading.status.errors.iter().cloned().chain(read).chain(metrics).collect()
 }
 
-fn member_row(seen: &Seen, now: &Reading, then: Option<&Reading>) -> MemberRow {
+fn member_row(seen: &MemberView, now: &MemberState, then: Option<&MemberState>) -> MemberRow {
     let metrics = now.metrics.as_ref().ok();
     let both = metrics.zip(then.and_then(|then| then.metrics.as_ref().ok()));
     let rate = |methods: &[&str]| {

@@ -49,7 +49,7 @@ pub(super) async fn run(
     })?;
     let (sender, frames) = mpsc::channel(1);
     let tracker = (!top.members_only).then(|| Tracker::new(grouping));
-    let source = Source { survey, interval, is_live, sender };
+    let source = Sampler { survey, interval, is_live, sender };
     let showing = async {
         match is_live {
             true => show(frames, order).await,
@@ -82,14 +82,14 @@ fn grouping(top: &Top) -> Result<Grouping, Failure> {
 }
 
 /// Measures the cluster and produces frames.
-struct Source {
+struct Sampler {
     survey: Survey,
     interval: Duration,
     is_live: bool,
     sender: mpsc::Sender<Frame>,
 }
 
-impl Source {
+impl Sampler {
     async fn run(mut self, tracker: Option<&Tracker>, global: &Global) {
         let Some(tracker) = tracker else { return self.produce(None).await };
         // Connect to all members first, so that the tracker's watch can fail over to any voter's endpoint.

@@ -56,9 +56,9 @@ pub(super) async fn all(
 }
 
 async fn one(link: &Link, path: &str) -> Result<Sample, String> {
-    let mut site = link.site();
-    site.limit = site.limit.saturating_add(TIME_MAX);
-    let page = site.get(path).await?;
+    let mut http_client = link.http_client();
+    http_client.limit = http_client.limit.saturating_add(TIME_MAX);
+    let page = http_client.get(path).await?;
     match page.status() {
         StatusCode::OK => serde_json::from_slice(page.body()).map_err(|error| error.to_string()),
         StatusCode::NOT_FOUND => Err("this server does not report them".to_owned()),

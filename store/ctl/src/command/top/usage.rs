@@ -17,7 +17,7 @@ use crate::cli::Global;
 use crate::duration::Moment;
 use crate::failure::Failure;
 use crate::key_range::KeyRange;
-use crate::resumable_watch::Watching;
+use crate::resumable_watch::ResumableWatch;
 use crate::scan::Scan;
 use crate::session::Session;
 
@@ -134,7 +134,7 @@ impl Tracker {
             prev_kv: true,
             ..WatchCreateRequest::default()
         };
-        let mut watching = Watching::new(session, create);
+        let mut watching = ResumableWatch::new(session, create);
         let compacted = || Failure::error("a compaction overtook the watch; counting again soon");
         loop {
             let response = watching.next().await?;

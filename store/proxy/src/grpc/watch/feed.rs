@@ -15,8 +15,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
 use super::group::{Feed, Subscriber};
-use super::inbox::Note;
-use super::{Interest, Watches};
+use super::inbox::Notification;
+use super::{WatchSpec, Watches};
 use crate::grpc::codec::{decode, encode};
 use crate::grpc::link::{Failure, Link, next_message};
 use crate::grpc::methods;
@@ -24,7 +24,7 @@ use crate::grpc::methods;
 /// Delay before the watchers of a failed feed resume. Prevents a busy loop if a member ends each watch at once.
 const RESUME_PAUSE: Duration = Duration::from_millis(50);
 
-pub(super) struct Source {
+pub(super) struct UpstreamWatch {
     link: Arc<Link>,
     requests: mpsc::Sender<Bytes>,
     responses: Streaming<Bytes>,
@@ -37,13 +37,13 @@ fn request(request: RequestUnion) -> Bytes {
     encode(&WatchRequest { request_union: Some(request) })
 }
 
-impl Source {
+impl UpstreamWatch {
     pub(super) async fn open(
         watches: &Watches,
-        interest: &Interest,
+        spec: &WatchSpec,
         start_revision: i64,
     ) -> Result<Self, Status> {
-        let Interest { key, range_end, filters, prev_kv, .. } = interest.clone();
+        let WatchSpec { key, range_end, filters, prev_kv, .. } = spec.clone();
         let create = &request(RequestUnion::CreateRequest(WatchCreateRequest {
             key,
             range_end,
@@ -58,7 +58,7 @@ impl Source {
         let open = |link: Arc<Link>| async move {
             let (requests, later) = mpsc::channel(1);
             let all = stream::iter([create.clone()]).chain(ReceiverStream::new(later)).boxed();
-            let mut responses = link.watches.call(methods::WATCH, &interest.caller, all).await?;
+            let mut responses = link.watches.call(methods::WATCH, &spec.caller, all).await?;
             let created = decode(next_message(&mut responses).await?)?;
             Ok(Self { link, requests, responses, start_revision, created })
         };
@@ -74,7 +74,7 @@ impl Source {
     pub(super) fn feed(
         self,
         watches: &Arc<Watches>,
-        interest: &Interest,
+        spec: &WatchSpec,
         (watcher, subscriber): (u64, Subscriber),
         is_resumed: bool,
     ) {
@@ -82,7 +82,7 @@ impl Source {
         let (is_current, awaits_progress) = (next > self.revision(), subscriber.awaits_progress);
         let reports_progress = self.start_revision <= self.revision();
         let watchers = [(watcher, subscriber)].into();
-        watches.in_group(interest, |group| {
+        watches.in_group(spec, |group| {
             group.add(id, Feed { next, is_current, reports_progress, progress, watchers });
             // A new watcher that starts in the past keeps its own upstream watch for now. Only that watch can report
             // that the start revision is compacted.
@@ -93,13 +93,13 @@ impl Source {
                 group.request_progress(watcher);
             }
         });
-        tokio::spawn(self.run(watches.clone(), interest.clone(), id, asked));
+        tokio::spawn(self.run(watches.clone(), spec.clone(), id, asked));
     }
 
     async fn run(
         mut self,
         watches: Arc<Watches>,
-        interest: Interest,
+        spec: WatchSpec,
         id: u64,
         mut asked: mpsc::Receiver<()>,
     ) {
@@ -110,7 +110,7 @@ impl Source {
                 Ok(Some(mut response)) => {
                     watches.namespace.watch_response(&mut response);
                     let saved =
-                        watches.in_group(&interest, |group| group.deliver(id, &Arc::new(response)));
+                        watches.in_group(&spec, |group| group.deliver(id, &Arc::new(response)));
                     watches.coalesced_events.inc_by(saved as u64);
                 }
                 Err(failure) => {
@@ -119,14 +119,16 @@ impl Source {
                 }
             }
         };
-        let note = |next| match &end {
+        let notification = |next| match &end {
             // A compaction canceled the upstream watch, but spared this watcher's next revision, so it can resume.
-            Ok(canceled) if (1..=next).contains(&canceled.compact_revision) => Note::Detached(next),
-            Ok(canceled) => Note::Canceled(canceled.clone()),
-            Err(Failure::Refused(status)) => Note::Failed(status.clone()),
-            Err(Failure::Lost(_) | Failure::Unsent(_)) => Note::Detached(next),
+            Ok(canceled) if (1..=next).contains(&canceled.compact_revision) => {
+                Notification::Detached(next)
+            }
+            Ok(canceled) => Notification::Canceled(canceled.clone()),
+            Err(Failure::Refused(status)) => Notification::Failed(status.clone()),
+            Err(Failure::Lost(_) | Failure::Unsent(_)) => Notification::Detached(next),
         };
-        watches.in_group(&interest, |group| group.end(id, note));
+        watches.in_group(&spec, |group| group.end(id, notification));
     }
 
     /// Waits for the member's next response, forwarding progress requests from `asked` meanwhile. Returns `None` once

@@ -9,7 +9,7 @@ use detcd_node::watch::NO_WATCHER;
 use prost::Message as _;
 use tokio::sync::mpsc;
 
-use super::inbox::{Inbox, Note};
+use super::inbox::{Inbox, Notification};
 
 /// Maximum number of feeds that `merge` examines, oldest first. `merge` runs for every response, so it must be cheap.
 const CANDIDATES_MAX: usize = 16;
@@ -70,7 +70,7 @@ impl Subscriber {
             self.progress_notify
         };
         if is_wanted
-            && !self.inbox.offer(serial, Note::Response(response.clone(), self.next), bytes)
+            && !self.inbox.offer(serial, Notification::Response(response.clone(), self.next), bytes)
         {
             return false;
         }
@@ -127,7 +127,7 @@ impl Group {
         let (bytes, mut slow) = (response.encoded_len(), Vec::new());
         for (watcher, subscriber) in &mut feed.watchers {
             if !subscriber.take(*watcher, response, through, bytes) {
-                subscriber.inbox.part(*watcher, Note::Detached(subscriber.next));
+                subscriber.inbox.send_last(*watcher, Notification::Detached(subscriber.next));
                 slow.push(*watcher);
             }
         }
@@ -162,13 +162,13 @@ impl Group {
         }
     }
 
-    /// Removes feed `id`, and sends each of its watchers `note(subscriber.next)`.
-    pub(super) fn end(&mut self, id: u64, note: impl Fn(i64) -> Note) {
+    /// Removes feed `id`, and sends each of its watchers `notification(subscriber.next)`.
+    pub(super) fn end(&mut self, id: u64, notification: impl Fn(i64) -> Notification) {
         for (watcher, subscriber) in
             self.feeds.remove(&id).into_iter().flat_map(|feed| feed.watchers)
         {
             self.places.remove(&watcher);
-            subscriber.inbox.part(watcher, note(subscriber.next));
+            subscriber.inbox.send_last(watcher, notification(subscriber.next));
         }
     }
 }

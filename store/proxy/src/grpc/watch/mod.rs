@@ -30,7 +30,7 @@ use crate::lock;
 
 /// What watchers must have in common to share an upstream watch.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Interest {
+struct WatchSpec {
     key: Bytes,
     range_end: Bytes,
     filters: Vec<i32>,
@@ -43,7 +43,7 @@ pub(super) struct Watches {
     namespace: Namespace,
     coalesced_events: IntCounter,
     fragment_bytes: usize,
-    groups: Mutex<BTreeMap<Interest, Group>>,
+    groups: Mutex<BTreeMap<WatchSpec, Group>>,
     serials: AtomicU64,
 }
 
@@ -82,12 +82,12 @@ impl Watches {
         self.serials.fetch_add(1, Ordering::Relaxed)
     }
 
-    fn in_group<T>(&self, interest: &Interest, change: impl FnOnce(&mut Group) -> T) -> T {
+    fn in_group<T>(&self, spec: &WatchSpec, change: impl FnOnce(&mut Group) -> T) -> T {
         let mut groups = lock(&self.groups);
-        let group = groups.entry(interest.clone()).or_default();
+        let group = groups.entry(spec.clone()).or_default();
         let result = change(group);
         if group.is_empty() {
-            groups.remove(interest);
+            groups.remove(spec);
         }
         result
     }

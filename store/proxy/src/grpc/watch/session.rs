@@ -12,10 +12,10 @@ use futures_util::{StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use super::feed::Source;
+use super::feed::UpstreamWatch;
 use super::group::Subscriber;
-use super::inbox::{Inbox, Letter, Note};
-use super::{Interest, Watches};
+use super::inbox::{Delivery, Inbox, Notification};
+use super::{WatchSpec, Watches};
 use crate::grpc::caller::Caller;
 use crate::grpc::codec::{Messages, decode};
 
@@ -23,7 +23,7 @@ const WATCHERS_MAX: usize = 1 << 16;
 
 struct Watcher {
     id: i64,
-    interest: Interest,
+    spec: WatchSpec,
     fragment: bool,
     progress_notify: bool,
     awaits_progress: bool,
@@ -34,7 +34,7 @@ pub(super) struct Session {
     caller: Caller,
     requests: Messages,
     inbox: Inbox,
-    letters: mpsc::UnboundedReceiver<Letter>,
+    deliveries: mpsc::UnboundedReceiver<Delivery>,
     /// The watchers by proxy-wide id ("serial"). As on a member, a watcher that a compaction has canceled keeps its
     /// watch id until the client cancels it too.
     watchers: BTreeMap<u64, Watcher>,
@@ -50,14 +50,14 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) fn new(watches: Arc<Watches>, caller: Caller, requests: Messages) -> Self {
-        let (inbox, letters) = Inbox::new();
+        let (inbox, deliveries) = Inbox::new();
         Self {
             watches,
             caller,
             // A client may half-close the stream and still receive events.
             requests: requests.chain(stream::pending()).boxed(),
             inbox,
-            letters,
+            deliveries,
             watchers: BTreeMap::new(),
             serials: BTreeMap::new(),
             next_id: 0,
@@ -75,7 +75,7 @@ impl Session {
             let resumes = !self.detached.is_empty() && self.inbox.has_room();
             // Deliberately not `biased`, so that no branch starves the others.
             tokio::select! {
-                Some(letter) = self.letters.recv() => self.read(letter)?,
+                Some(delivery) = self.deliveries.recv() => self.read(delivery)?,
                 Some(request) = self.requests.next() => self.accept(decode(request?)?).await?,
                 () = ready(()), if resumes => self.resume().await?,
             }
@@ -92,8 +92,7 @@ impl Session {
             Some(RequestUnion::ProgressRequest(_)) => {
                 for (serial, watcher) in &mut self.watchers {
                     watcher.awaits_progress = true;
-                    self.watches
-                        .in_group(&watcher.interest, |group| group.request_progress(*serial));
+                    self.watches.in_group(&watcher.spec, |group| group.request_progress(*serial));
                 }
             }
             None => {}
@@ -119,8 +118,8 @@ impl Session {
             start_revision,
             watch_id,
         } = create;
-        let interest = Interest { key, range_end, filters, prev_kv, caller: self.caller.clone() };
-        let source = Source::open(&self.watches, &interest, start_revision).await?;
+        let spec = WatchSpec { key, range_end, filters, prev_kv, caller: self.caller.clone() };
+        let source = UpstreamWatch::open(&self.watches, &spec, start_revision).await?;
         if source.created.canceled {
             return Ok(source.created);
         }
@@ -131,7 +130,7 @@ impl Session {
         self.serials.insert(id, serial);
         self.watchers.insert(
             serial,
-            Watcher { id, interest, fragment, progress_notify, awaits_progress: false },
+            Watcher { id, spec, fragment, progress_notify, awaits_progress: false },
         );
         self.attach(serial, next, source, false);
         Ok(WatchResponse { created: true, ..self.about(id) })
@@ -148,7 +147,7 @@ impl Session {
     async fn resume(&mut self) -> Result<(), Status> {
         let Some((serial, next)) = self.detached.pop_front() else { return Ok(()) };
         let Some(watcher) = self.watchers.get(&serial) else { return Ok(()) };
-        let source = Source::open(&self.watches, &watcher.interest, next).await?;
+        let source = UpstreamWatch::open(&self.watches, &watcher.spec, next).await?;
         if source.created.canceled {
             // Usually the token has expired. After `Unavailable`, clients log in again and resume their watches.
             return Err(Status::unavailable(format!(
@@ -160,11 +159,11 @@ impl Session {
         Ok(())
     }
 
-    fn attach(&self, serial: u64, next: i64, source: Source, is_resumed: bool) {
-        let Watcher { ref interest, progress_notify, awaits_progress, .. } = self.watchers[&serial];
+    fn attach(&self, serial: u64, next: i64, source: UpstreamWatch, is_resumed: bool) {
+        let Watcher { ref spec, progress_notify, awaits_progress, .. } = self.watchers[&serial];
         let subscriber =
             Subscriber { inbox: self.inbox.clone(), next, progress_notify, awaits_progress };
-        source.feed(&self.watches, interest, (serial, subscriber), is_resumed);
+        source.feed(&self.watches, spec, (serial, subscriber), is_resumed);
     }
 
     /// Cancels the watcher with this watch id. As in etcd, an unknown id gets no response.
@@ -172,27 +171,27 @@ impl Session {
         if let Some(serial) = self.serials.remove(&id)
             && let Some(watcher) = self.watchers.remove(&serial)
         {
-            self.watches.in_group(&watcher.interest, |group| group.leave(serial));
+            self.watches.in_group(&watcher.spec, |group| group.leave(serial));
             self.ready.push_back(WatchResponse { canceled: true, ..self.about(id) });
         }
     }
 
-    fn read(&mut self, letter: Letter) -> Result<(), Status> {
+    fn read(&mut self, delivery: Delivery) -> Result<(), Status> {
         let is_alone = self.watchers.len() == 1;
-        let Some(watcher) = self.watchers.get_mut(&letter.watcher) else { return Ok(()) };
-        match letter.note {
-            Note::Failed(status) => return Err(status),
-            Note::Detached(next) => self.detached.push_back((letter.watcher, next)),
-            Note::Canceled(response) => {
+        let Some(watcher) = self.watchers.get_mut(&delivery.watcher) else { return Ok(()) };
+        match delivery.notification {
+            Notification::Failed(status) => return Err(status),
+            Notification::Detached(next) => self.detached.push_back((delivery.watcher, next)),
+            Notification::Canceled(response) => {
                 let watch_id = watcher.id;
                 // The watcher has lost its permission. Clients do not cancel such a watcher themselves.
                 if response.compact_revision == 0 {
                     self.serials.remove(&watch_id);
-                    self.watchers.remove(&letter.watcher);
+                    self.watchers.remove(&delivery.watcher);
                 }
                 self.ready.push_back(WatchResponse { watch_id, ..Arc::unwrap_or_clone(response) });
             }
-            Note::Response(response, from) => {
+            Notification::Response(response, from) => {
                 let mut response = Arc::unwrap_or_clone(response);
                 response
                     .events
@@ -231,7 +230,7 @@ impl Session {
 impl Drop for Session {
     fn drop(&mut self) {
         for (serial, watcher) in &self.watchers {
-            self.watches.in_group(&watcher.interest, |group| group.leave(*serial));
+            self.watches.in_group(&watcher.spec, |group| group.leave(*serial));
         }
     }
 }

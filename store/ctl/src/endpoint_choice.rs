@@ -26,7 +26,7 @@ const CHECK_LIMIT: Duration = Duration::from_secs(1);
 type Reached = (usize, (Channel, Uri));
 
 /// Connects to one of the endpoints. Prefers earlier ones, and voters that know a leader.
-pub(crate) async fn reach(
+pub(crate) async fn connect_to_any(
     endpoints: &[String],
     limit: Duration,
     transport: &Transport,
