@@ -3,6 +3,7 @@
 
 #![allow(
     missing_docs,
+    unused_imports,
     unreachable_pub,
     unused_qualifications,
     elided_lifetimes_in_paths,

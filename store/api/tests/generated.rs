@@ -57,6 +57,21 @@ fn generate(directory: &Path) {
         .out_dir(directory)
         .compile_fds(descriptors::compile(PROTOS))
         .unwrap();
+    for (name, code) in files(directory).into_iter().filter(|(name, _)| name.ends_with(".rs")) {
+        let code = with_optional_servers(str::from_utf8(&code).unwrap());
+        fs::write(directory.join(name), code).unwrap();
+    }
+}
+
+/// Puts each server and its `impl` blocks behind a feature. tonic can only leave them out together with the traits.
+fn with_optional_servers(code: &str) -> String {
+    let gated = code.lines().map(|line| {
+        let is_item = line.starts_with("    pub struct ") || line.starts_with("    impl<");
+        let is_server = is_item && line.contains("Server<T>");
+        let gate = if is_server { "    #[cfg(feature = \"servers\")]\n" } else { "" };
+        format!("{gate}{line}\n")
+    });
+    gated.collect()
 }
 
 fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {

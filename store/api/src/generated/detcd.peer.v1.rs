@@ -1425,6 +1425,7 @@ pub mod peer_server {
     }
     /// Raft between members, and what followers ask of the leader.
     #[derive(Debug)]
+    #[cfg(feature = "servers")]
     pub struct PeerServer<T> {
         inner: Arc<T>,
         accept_compression_encodings: EnabledCompressionEncodings,
@@ -1432,6 +1433,7 @@ pub mod peer_server {
         max_decoding_message_size: Option<usize>,
         max_encoding_message_size: Option<usize>,
     }
+    #[cfg(feature = "servers")]
     impl<T> PeerServer<T> {
         pub fn new(inner: T) -> Self {
             Self::from_arc(Arc::new(inner))
@@ -1483,6 +1485,7 @@ pub mod peer_server {
             self
         }
     }
+    #[cfg(feature = "servers")]
     impl<T, B> tonic::codegen::Service<http::Request<B>> for PeerServer<T>
     where
         T: Peer,
@@ -2138,6 +2141,7 @@ pub mod peer_server {
             }
         }
     }
+    #[cfg(feature = "servers")]
     impl<T> Clone for PeerServer<T> {
         fn clone(&self) -> Self {
             let inner = self.inner.clone();
@@ -2152,6 +2156,7 @@ pub mod peer_server {
     }
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "detcd.peer.v1.Peer";
+    #[cfg(feature = "servers")]
     impl<T> tonic::server::NamedService for PeerServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }

@@ -678,6 +678,7 @@ pub mod kv_server {
     }
     /// Keys and values.
     #[derive(Debug)]
+    #[cfg(feature = "servers")]
     pub struct KvServer<T> {
         inner: Arc<T>,
         accept_compression_encodings: EnabledCompressionEncodings,
@@ -685,6 +686,7 @@ pub mod kv_server {
         max_decoding_message_size: Option<usize>,
         max_encoding_message_size: Option<usize>,
     }
+    #[cfg(feature = "servers")]
     impl<T> KvServer<T> {
         pub fn new(inner: T) -> Self {
             Self::from_arc(Arc::new(inner))
@@ -736,6 +738,7 @@ pub mod kv_server {
             self
         }
     }
+    #[cfg(feature = "servers")]
     impl<T, B> tonic::codegen::Service<http::Request<B>> for KvServer<T>
     where
         T: Kv,
@@ -1036,6 +1039,7 @@ pub mod kv_server {
             }
         }
     }
+    #[cfg(feature = "servers")]
     impl<T> Clone for KvServer<T> {
         fn clone(&self) -> Self {
             let inner = self.inner.clone();
@@ -1050,6 +1054,7 @@ pub mod kv_server {
     }
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "etcdserverpb.KV";
+    #[cfg(feature = "servers")]
     impl<T> tonic::server::NamedService for KvServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
@@ -1904,6 +1909,7 @@ pub mod auth_server {
     }
     /// Access control.
     #[derive(Debug)]
+    #[cfg(feature = "servers")]
     pub struct AuthServer<T> {
         inner: Arc<T>,
         accept_compression_encodings: EnabledCompressionEncodings,
@@ -1911,6 +1917,7 @@ pub mod auth_server {
         max_decoding_message_size: Option<usize>,
         max_encoding_message_size: Option<usize>,
     }
+    #[cfg(feature = "servers")]
     impl<T> AuthServer<T> {
         pub fn new(inner: T) -> Self {
             Self::from_arc(Arc::new(inner))
@@ -1962,6 +1969,7 @@ pub mod auth_server {
             self
         }
     }
+    #[cfg(feature = "servers")]
     impl<T, B> tonic::codegen::Service<http::Request<B>> for AuthServer<T>
     where
         T: Auth,
@@ -2750,6 +2758,7 @@ pub mod auth_server {
             }
         }
     }
+    #[cfg(feature = "servers")]
     impl<T> Clone for AuthServer<T> {
         fn clone(&self) -> Self {
             let inner = self.inner.clone();
@@ -2764,6 +2773,7 @@ pub mod auth_server {
     }
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "etcdserverpb.Auth";
+    #[cfg(feature = "servers")]
     impl<T> tonic::server::NamedService for AuthServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
@@ -3369,6 +3379,7 @@ pub mod maintenance_server {
     }
     /// Upkeep.
     #[derive(Debug)]
+    #[cfg(feature = "servers")]
     pub struct MaintenanceServer<T> {
         inner: Arc<T>,
         accept_compression_encodings: EnabledCompressionEncodings,
@@ -3376,6 +3387,7 @@ pub mod maintenance_server {
         max_decoding_message_size: Option<usize>,
         max_encoding_message_size: Option<usize>,
     }
+    #[cfg(feature = "servers")]
     impl<T> MaintenanceServer<T> {
         pub fn new(inner: T) -> Self {
             Self::from_arc(Arc::new(inner))
@@ -3427,6 +3439,7 @@ pub mod maintenance_server {
             self
         }
     }
+    #[cfg(feature = "servers")]
     impl<T, B> tonic::codegen::Service<http::Request<B>> for MaintenanceServer<T>
     where
         T: Maintenance,
@@ -3823,6 +3836,7 @@ pub mod maintenance_server {
             }
         }
     }
+    #[cfg(feature = "servers")]
     impl<T> Clone for MaintenanceServer<T> {
         fn clone(&self) -> Self {
             let inner = self.inner.clone();
@@ -3837,6 +3851,7 @@ pub mod maintenance_server {
     }
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "etcdserverpb.Maintenance";
+    #[cfg(feature = "servers")]
     impl<T> tonic::server::NamedService for MaintenanceServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
@@ -4188,6 +4203,7 @@ pub mod cluster_server {
     }
     /// Membership.
     #[derive(Debug)]
+    #[cfg(feature = "servers")]
     pub struct ClusterServer<T> {
         inner: Arc<T>,
         accept_compression_encodings: EnabledCompressionEncodings,
@@ -4195,6 +4211,7 @@ pub mod cluster_server {
         max_decoding_message_size: Option<usize>,
         max_encoding_message_size: Option<usize>,
     }
+    #[cfg(feature = "servers")]
     impl<T> ClusterServer<T> {
         pub fn new(inner: T) -> Self {
             Self::from_arc(Arc::new(inner))
@@ -4246,6 +4263,7 @@ pub mod cluster_server {
             self
         }
     }
+    #[cfg(feature = "servers")]
     impl<T, B> tonic::codegen::Service<http::Request<B>> for ClusterServer<T>
     where
         T: Cluster,
@@ -4508,6 +4526,7 @@ pub mod cluster_server {
             }
         }
     }
+    #[cfg(feature = "servers")]
     impl<T> Clone for ClusterServer<T> {
         fn clone(&self) -> Self {
             let inner = self.inner.clone();
@@ -4522,6 +4541,7 @@ pub mod cluster_server {
     }
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "etcdserverpb.Cluster";
+    #[cfg(feature = "servers")]
     impl<T> tonic::server::NamedService for ClusterServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
@@ -4898,6 +4918,7 @@ pub mod lease_server {
     }
     /// Leases.
     #[derive(Debug)]
+    #[cfg(feature = "servers")]
     pub struct LeaseServer<T> {
         inner: Arc<T>,
         accept_compression_encodings: EnabledCompressionEncodings,
@@ -4905,6 +4926,7 @@ pub mod lease_server {
         max_decoding_message_size: Option<usize>,
         max_encoding_message_size: Option<usize>,
     }
+    #[cfg(feature = "servers")]
     impl<T> LeaseServer<T> {
         pub fn new(inner: T) -> Self {
             Self::from_arc(Arc::new(inner))
@@ -4956,6 +4978,7 @@ pub mod lease_server {
             self
         }
     }
+    #[cfg(feature = "servers")]
     impl<T, B> tonic::codegen::Service<http::Request<B>> for LeaseServer<T>
     where
         T: Lease,
@@ -5217,6 +5240,7 @@ pub mod lease_server {
             }
         }
     }
+    #[cfg(feature = "servers")]
     impl<T> Clone for LeaseServer<T> {
         fn clone(&self) -> Self {
             let inner = self.inner.clone();
@@ -5231,6 +5255,7 @@ pub mod lease_server {
     }
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "etcdserverpb.Lease";
+    #[cfg(feature = "servers")]
     impl<T> tonic::server::NamedService for LeaseServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
@@ -5582,6 +5607,7 @@ pub mod watch_server {
     }
     /// Changes of keys as they happen.
     #[derive(Debug)]
+    #[cfg(feature = "servers")]
     pub struct WatchServer<T> {
         inner: Arc<T>,
         accept_compression_encodings: EnabledCompressionEncodings,
@@ -5589,6 +5615,7 @@ pub mod watch_server {
         max_decoding_message_size: Option<usize>,
         max_encoding_message_size: Option<usize>,
     }
+    #[cfg(feature = "servers")]
     impl<T> WatchServer<T> {
         pub fn new(inner: T) -> Self {
             Self::from_arc(Arc::new(inner))
@@ -5640,6 +5667,7 @@ pub mod watch_server {
             self
         }
     }
+    #[cfg(feature = "servers")]
     impl<T, B> tonic::codegen::Service<http::Request<B>> for WatchServer<T>
     where
         T: Watch,
@@ -5725,6 +5753,7 @@ pub mod watch_server {
             }
         }
     }
+    #[cfg(feature = "servers")]
     impl<T> Clone for WatchServer<T> {
         fn clone(&self) -> Self {
             let inner = self.inner.clone();
@@ -5739,6 +5768,7 @@ pub mod watch_server {
     }
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "etcdserverpb.Watch";
+    #[cfg(feature = "servers")]
     impl<T> tonic::server::NamedService for WatchServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }

@@ -268,6 +268,7 @@ pub mod health_server {
     }
     /// Whether a service can be used.
     #[derive(Debug)]
+    #[cfg(feature = "servers")]
     pub struct HealthServer<T> {
         inner: Arc<T>,
         accept_compression_encodings: EnabledCompressionEncodings,
@@ -275,6 +276,7 @@ pub mod health_server {
         max_decoding_message_size: Option<usize>,
         max_encoding_message_size: Option<usize>,
     }
+    #[cfg(feature = "servers")]
     impl<T> HealthServer<T> {
         pub fn new(inner: T) -> Self {
             Self::from_arc(Arc::new(inner))
@@ -326,6 +328,7 @@ pub mod health_server {
             self
         }
     }
+    #[cfg(feature = "servers")]
     impl<T, B> tonic::codegen::Service<http::Request<B>> for HealthServer<T>
     where
         T: Health,
@@ -499,6 +502,7 @@ pub mod health_server {
             }
         }
     }
+    #[cfg(feature = "servers")]
     impl<T> Clone for HealthServer<T> {
         fn clone(&self) -> Self {
             let inner = self.inner.clone();
@@ -513,6 +517,7 @@ pub mod health_server {
     }
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "grpc.health.v1.Health";
+    #[cfg(feature = "servers")]
     impl<T> tonic::server::NamedService for HealthServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }

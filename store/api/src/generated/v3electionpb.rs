@@ -316,6 +316,7 @@ pub mod election_server {
     }
     /// Leadership among clients.
     #[derive(Debug)]
+    #[cfg(feature = "servers")]
     pub struct ElectionServer<T> {
         inner: Arc<T>,
         accept_compression_encodings: EnabledCompressionEncodings,
@@ -323,6 +324,7 @@ pub mod election_server {
         max_decoding_message_size: Option<usize>,
         max_encoding_message_size: Option<usize>,
     }
+    #[cfg(feature = "servers")]
     impl<T> ElectionServer<T> {
         pub fn new(inner: T) -> Self {
             Self::from_arc(Arc::new(inner))
@@ -374,6 +376,7 @@ pub mod election_server {
             self
         }
     }
+    #[cfg(feature = "servers")]
     impl<T, B> tonic::codegen::Service<http::Request<B>> for ElectionServer<T>
     where
         T: Election,
@@ -631,6 +634,7 @@ pub mod election_server {
             }
         }
     }
+    #[cfg(feature = "servers")]
     impl<T> Clone for ElectionServer<T> {
         fn clone(&self) -> Self {
             let inner = self.inner.clone();
@@ -645,6 +649,7 @@ pub mod election_server {
     }
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "v3electionpb.Election";
+    #[cfg(feature = "servers")]
     impl<T> tonic::server::NamedService for ElectionServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }

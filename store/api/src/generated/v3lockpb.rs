@@ -172,6 +172,7 @@ pub mod lock_server {
     }
     /// Mutual exclusion.
     #[derive(Debug)]
+    #[cfg(feature = "servers")]
     pub struct LockServer<T> {
         inner: Arc<T>,
         accept_compression_encodings: EnabledCompressionEncodings,
@@ -179,6 +180,7 @@ pub mod lock_server {
         max_decoding_message_size: Option<usize>,
         max_encoding_message_size: Option<usize>,
     }
+    #[cfg(feature = "servers")]
     impl<T> LockServer<T> {
         pub fn new(inner: T) -> Self {
             Self::from_arc(Arc::new(inner))
@@ -230,6 +232,7 @@ pub mod lock_server {
             self
         }
     }
+    #[cfg(feature = "servers")]
     impl<T, B> tonic::codegen::Service<http::Request<B>> for LockServer<T>
     where
         T: Lock,
@@ -355,6 +358,7 @@ pub mod lock_server {
             }
         }
     }
+    #[cfg(feature = "servers")]
     impl<T> Clone for LockServer<T> {
         fn clone(&self) -> Self {
             let inner = self.inner.clone();
@@ -369,6 +373,7 @@ pub mod lock_server {
     }
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "v3lockpb.Lock";
+    #[cfg(feature = "servers")]
     impl<T> tonic::server::NamedService for LockServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
