@@ -10,6 +10,7 @@ mod client;
 pub mod codec;
 mod error;
 mod generated;
+mod grouping;
 
 /// The encoded `FileDescriptorSet` of all `.proto` files, without comments.
 pub const DESCRIPTORS: &[u8] = include_bytes!("generated/descriptors.bin");
@@ -22,3 +23,4 @@ pub use self::generated::{
     authpb, etcdserverpb, leasepb, membershippb, mvccpb, raftpb, snappb, v3electionpb, v3lockpb,
     walpb,
 };
+pub use self::grouping::Grouping;

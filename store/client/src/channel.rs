@@ -7,9 +7,9 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use std::{fmt, io};
 
-use detcd_node::grpc::{self, KeepAlive, RequestError};
-use detcd_node::runtime::Network as _;
-use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
+use detcd_runtime::Network as _;
+use detcd_runtime::tokio::{TcpNetwork, TokioRuntime};
+use detcd_transport::{self as grpc, KeepAlive, RequestError};
 use futures_util::future::{BoxFuture, poll_fn};
 use http::uri::{Authority, Scheme};
 use http::{Request, Response, Uri};

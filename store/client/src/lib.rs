@@ -28,7 +28,7 @@ pub mod recipes;
 pub mod tls;
 
 pub use detcd_api as api;
-pub use detcd_node::runtime::ByteStream as Stream;
+pub use detcd_runtime::ByteStream as Stream;
 pub use detcd_srv as srv;
 
 pub use self::channel::{Channel, OnResponse};

@@ -4,12 +4,12 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use detcd_node::tls::{blind_verifier, server_verifier, system_verifier};
+use detcd_tls::{blind_verifier, client_config, server_verifier, system_verifier};
 use rustls::ClientConfig;
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::{self, PemObject as _};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::sign::CertifiedKey;
 
 /// The servers that a client accepts.
 #[derive(Debug, Clone)]
@@ -33,14 +33,9 @@ pub fn config(trust: Trust, own: Option<CertifiedKey>) -> Result<ClientConfig, r
             system_verifier(&[rustls_native_certs::load_native_certs().certs, authorities].concat())
         }
     };
-    let builder = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?
-        .dangerous()
-        .with_custom_certificate_verifier(verifier);
-    Ok(match own {
-        None => builder.with_no_client_auth(),
-        Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
-    })
+    let builder =
+        ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
+    Ok(client_config(builder, verifier, own.map(Arc::new)))
 }
 
 /// Reads a PEM file without the byte-order mark that some editors write.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use detcd_node::config::parse_duration;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_config::parse_duration;
+use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
 
 /// A time on the monotonic clock.

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use bytes::Bytes;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::tokio::TokioRuntime;
 use http::{Request, Response, header};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper_util::rt::TokioIo;

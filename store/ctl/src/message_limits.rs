@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
-use detcd_node::grpc::{Channel, RequestError};
+use detcd_transport::{Channel, RequestError};
 use futures_util::future::BoxFuture;
 use http::{HeaderMap, Request, Response, Uri};
 use http_body::Frame;

@@ -7,7 +7,7 @@ use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{
     WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
 };
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime as _;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

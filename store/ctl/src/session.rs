@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use detcd_api::etcdserverpb::AuthenticateRequest;
 use detcd_api::{Client, Error};
-use detcd_node::auth::{ACCEPTS_LOCAL_TOKEN, LOCAL_TOKEN_PREFIX};
-use detcd_node::grpc::Channel;
-use detcd_node::runtime::Runtime as _;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_auth::{ACCEPTS_LOCAL_TOKEN, LOCAL_TOKEN_PREFIX};
+use detcd_runtime::Runtime as _;
+use detcd_runtime::tokio::TokioRuntime;
+use detcd_transport::Channel;
 use http::Uri;
 use openraft_rt::AsyncRuntime;
 use tonic::metadata::{Ascii, MetadataValue};

@@ -3,7 +3,7 @@
 use std::io;
 
 use detcd_client::tls::{self, Trust};
-use detcd_node::tls::{PairError, certified_key};
+use detcd_tls::{PairError, certified_key};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;

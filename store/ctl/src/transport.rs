@@ -4,9 +4,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use detcd_node::grpc::{self, Channel, ChannelError, KeepAlive};
-use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
-use detcd_node::runtime::{Connection, Network as _};
+use detcd_runtime::tokio::{TcpNetwork, TokioRuntime};
+use detcd_runtime::{Connection, Network as _};
+use detcd_transport::{self as grpc, Channel, ChannelError, KeepAlive};
 use http::Uri;
 use openraft_rt::AsyncRuntime;
 use rustls::ClientConfig;
@@ -180,7 +180,7 @@ impl Dialer {
 
     async fn secured(&self, tls: &Arc<ClientConfig>) -> io::Result<TlsStream<Connection>> {
         let stream = self.plain().await?;
-        let name = detcd_node::tls::server_name(&self.endpoint.server_name)?;
+        let name = detcd_tls::server_name(&self.endpoint.server_name)?;
         let connecting = TlsConnector::from(Arc::clone(tls)).connect(name, stream);
         connecting.await.map_err(tls::explained)
     }

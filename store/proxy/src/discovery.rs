@@ -2,10 +2,10 @@
 
 use std::net::{SocketAddr, UdpSocket};
 
-use detcd_node::config::Url;
-use detcd_node::runtime::UNIX_PREFIX;
-use detcd_node::runtime::tokio::TokioRuntime;
-use detcd_node::tls::Dialer;
+use detcd_config::Url;
+use detcd_runtime::UNIX_PREFIX;
+use detcd_runtime::tokio::TokioRuntime;
+use detcd_tls::Dialer;
 use tokio::net::lookup_host;
 use tokio::time::timeout;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::builder::BoolishValueParser;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Args, FromArgMatches, value_parser};
-use detcd_node::config::{TlsVersion, Url, parse_duration};
+use detcd_config::{TlsVersion, Url, parse_duration};
 
 pub(crate) const SEND_BYTES_DEFAULT: usize = 1536 << 10;
 

@@ -13,12 +13,12 @@ mod tls;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::tokio::TokioRuntime;
 use futures_util::future::BoxFuture;
 
 use self::flags::Command;
 
-type Tasks = detcd_node::tasks::Tasks<TokioRuntime>;
+type Tasks = detcd_runtime::tasks::Tasks<TokioRuntime>;
 
 /// Time limit for one attempt to connect to a member.
 const DIAL_LIMIT: Duration = Duration::from_secs(5);

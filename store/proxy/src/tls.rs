@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use detcd_node::config::{Config, TlsOptions};
-use detcd_node::runtime::tokio::{ReadOnlyDirectory, TcpNetwork, TokioRuntime};
-use detcd_node::tls::{Acceptor, Credentials, Dialer};
+use detcd_config::{Config, TlsOptions};
+use detcd_runtime::tokio::{ReadOnlyDirectory, TcpNetwork, TokioRuntime};
+use detcd_tls::{Acceptor, Credentials, Dialer};
 
 use crate::flags::GrpcProxy;
 

@@ -28,6 +28,7 @@ pub use self::file::FileError;
 pub use self::identity::{PairError, certified_key};
 pub use self::member::MemberCredentials;
 pub use self::rehearsal::rehearse;
+pub use self::rustls_configs::client_config;
 pub use self::server_name::server_name;
 pub use self::trust::expiry;
 pub use self::verifier::{blind_verifier, server_verifier, system_verifier};

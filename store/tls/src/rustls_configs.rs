@@ -13,7 +13,7 @@ use rustls::pki_types::UnixTime;
 use rustls::server::{NoClientAuth, NoServerSessionStorage};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::time_provider::TimeProvider;
-use rustls::{ClientConfig, ServerConfig};
+use rustls::{ClientConfig, ConfigBuilder, ServerConfig, WantsVerifier};
 
 use super::checks::Checks;
 use super::file::{File, FileError};
@@ -195,16 +195,22 @@ fn client<R: Runtime>(
 ) -> Result<ClientConfig, rustls::Error> {
     let clock = Arc::new(FromRuntime::<R>(PhantomData));
     let builder = ClientConfig::builder_with_details(provider.clone(), clock)
-        .with_protocol_versions(&cipher_suites::versions(config))?
-        .dangerous()
-        .with_custom_certificate_verifier(verifier);
-    let mut client = match presented {
-        None => builder.with_no_client_auth(),
-        Some(presented) => {
-            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(presented)))
-        }
-    };
+        .with_protocol_versions(&cipher_suites::versions(config))?;
+    let mut client = client_config(builder, verifier, presented);
     client.alpn_protocols = vec![b"h2".to_vec()];
     client.resumption = Resumption::disabled();
     Ok(client)
+}
+
+/// Completes the configuration of a member or a tool that dials.
+pub fn client_config(
+    builder: ConfigBuilder<ClientConfig, WantsVerifier>,
+    verifier: Arc<dyn ServerCertVerifier>,
+    presented: Option<Arc<CertifiedKey>>,
+) -> ClientConfig {
+    let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
+    match presented {
+        None => builder.with_no_client_auth(),
+        Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own))),
+    }
 }

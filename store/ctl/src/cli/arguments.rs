@@ -4,7 +4,7 @@ use std::any::TypeId;
 use std::ffi::OsString;
 
 use clap::{Arg, ArgAction, Command};
-use detcd_node::config::parse_integer;
+use detcd_config::parse_integer;
 
 /// Boolean flags; `--flag`, `--flag=true` and `--flag=false` are accepted.
 const SWITCHES: [&str; 35] = [

@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::PutRequest;
-use detcd_node::runtime::Runtime as _;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::Runtime as _;
+use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::{AsyncRuntime as _, Instant as _};
 
 use crate::cli::Global;

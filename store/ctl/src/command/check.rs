@@ -7,7 +7,7 @@ use std::time::Duration;
 use detcd_api::etcdserverpb::{
     CompactionRequest, DefragmentRequest, DeleteRangeRequest, RangeRequest,
 };
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::{AsyncRuntime as _, Instant as _};
 
 use super::benchmark::{Benchmark, Tally, Workload, sessions};

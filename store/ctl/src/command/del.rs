@@ -4,7 +4,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::DeleteRangeRequest;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
 
 use crate::cli::Del;

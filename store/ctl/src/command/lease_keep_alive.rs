@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::{AsyncRuntime as _, Instant as _};
 use tonic::{Response, Status};
 

@@ -7,8 +7,8 @@ use std::process::{Command, ExitStatus, Stdio};
 
 use detcd_api::etcdserverpb::RangeRequest;
 use detcd_api::v3lockpb::{LockRequest, LockResponse, UnlockRequest};
-use detcd_node::runtime::Runtime as _;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::Runtime as _;
+use detcd_runtime::tokio::TokioRuntime;
 
 use super::lease_session::{Interrupts, LeaseSession};
 use crate::cli::{Global, Lock};

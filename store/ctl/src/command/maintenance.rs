@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::{DefragmentRequest, MoveLeaderRequest, StatusRequest};
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::{AsyncRuntime, Instant};
 use serde::Serialize;
 

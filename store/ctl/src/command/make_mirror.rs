@@ -13,7 +13,7 @@ use detcd_api::etcdserverpb::{
 };
 use detcd_api::mvccpb::event::EventType;
 use detcd_api::mvccpb::{Event, KeyValue};
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime as _;
 
 use super::ids;

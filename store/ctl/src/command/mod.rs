@@ -35,7 +35,7 @@ pub mod watch;
 mod watch_prompt;
 
 use clap::CommandFactory as _;
-use detcd_node::version;
+use detcd_config::version;
 
 use crate::cli::{Cli, Command, Global, Snapshot};
 use crate::failure::Failure;

@@ -10,7 +10,7 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 
 use detcd_api::etcdserverpb::SnapshotRequest;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
 
 use super::ids;

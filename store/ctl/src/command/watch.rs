@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 
 use detcd_api::etcdserverpb::{WatchCreateRequest, WatchResponse};
 use detcd_api::mvccpb::Event;
-use detcd_node::runtime::Runtime as _;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::Runtime as _;
+use detcd_runtime::tokio::TokioRuntime;
 
 use super::watch_prompt;
 use crate::cli::{Global, Watch};

@@ -5,8 +5,8 @@ use std::io::{self, BufRead as _};
 use std::pin::pin;
 
 use detcd_api::etcdserverpb::WatchResponse;
-use detcd_node::runtime::Runtime as _;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::Runtime as _;
+use detcd_runtime::tokio::TokioRuntime;
 use futures_util::StreamExt as _;
 use futures_util::stream::{self, BoxStream, SelectAll};
 

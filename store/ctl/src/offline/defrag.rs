@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-use detcd_node::runtime::tokio::TokioRuntime;
-use detcd_node::runtime::{Disk, Runtime as _};
-use detcd_node::storage::{self, STATE_FILE, Storage};
-use detcd_node::wal;
+use detcd_runtime::tokio::TokioRuntime;
+use detcd_runtime::{Disk, Runtime as _};
+use detcd_storage::{self as storage, STATE_FILE, Storage};
+use detcd_wal as wal;
 use openraft_rt::{AsyncRuntime, Instant as _, Watch as _};
 
 use super::folders;

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 use detcd_bolt::ReadAt;
-use detcd_node::etcd_format::ImportError;
+use detcd_etcd_format::ImportError;
 use sha2::{Digest, Sha256};
 
 use crate::failure::Failure;

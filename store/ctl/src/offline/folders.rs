@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use detcd_node::runtime::Disk;
-use detcd_node::runtime::tokio::{DirectoryDisk, SplitDisk};
+use detcd_runtime::Disk;
+use detcd_runtime::tokio::{DirectoryDisk, SplitDisk};
 
 /// Creates and locks the folders. `wal_dir` is empty if the write-ahead log is in `member`.
 pub(super) fn open(member: &Path, wal_dir: &str) -> io::Result<Arc<dyn Disk>> {

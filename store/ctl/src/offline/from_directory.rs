@@ -8,13 +8,13 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use detcd_node::config::Config;
-use detcd_node::export::export;
-use detcd_node::runtime::tokio::{DirectoryDisk, LOCK_FILE, ReadOnlyDirectory, TokioRuntime};
-use detcd_node::runtime::{Disk, Runtime as _};
-use detcd_node::storage::STATE_FILE;
-use detcd_node::takeover::{self, Folders};
-use detcd_node::wal;
+use detcd_config::Config;
+use detcd_data_dir::export::export;
+use detcd_data_dir::takeover::{self, Folders};
+use detcd_runtime::tokio::{DirectoryDisk, LOCK_FILE, ReadOnlyDirectory, TokioRuntime};
+use detcd_runtime::{Disk, Runtime as _};
+use detcd_storage::STATE_FILE;
+use detcd_wal as wal;
 use tokio::runtime::Handle;
 
 use super::defrag::MEMBER;

@@ -14,8 +14,8 @@ pub mod verify;
 mod write_behind;
 
 use clap::CommandFactory as _;
-use detcd_node::etcd_format::{RowHasher, SnapshotContent};
-use detcd_node::version;
+use detcd_config::version;
+use detcd_etcd_format::{RowHasher, SnapshotContent};
 
 use self::cli::{Cli, Command, Snapshot};
 use self::file::SnapshotPath;

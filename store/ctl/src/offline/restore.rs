@@ -4,12 +4,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::thread::{self, ScopedJoinHandle};
 
+use detcd_config::{Config, InitialCluster};
+use detcd_data_dir::restore::{self, Draft, RestoreError};
+use detcd_etcd_format::SnapshotContent;
 use detcd_machine::Import;
-use detcd_node::config::{Config, InitialCluster};
-use detcd_node::etcd_format::SnapshotContent;
-use detcd_node::restore::{self, Draft, RestoreError};
-use detcd_node::runtime::Disk;
-use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
+use detcd_runtime::Disk;
+use detcd_runtime::tokio::{TcpNetwork, TokioRuntime};
 
 use super::cli::Restore;
 use super::defrag::MEMBER;

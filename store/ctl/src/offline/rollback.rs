@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use detcd_node::runtime::Disk;
-use detcd_node::runtime::tokio::{LOCK_FILE, remove_etcd_marks};
+use detcd_runtime::Disk;
+use detcd_runtime::tokio::{LOCK_FILE, remove_etcd_marks};
 
 pub(super) struct Rollback {
     /// The folders and their parents that did not exist, children first.

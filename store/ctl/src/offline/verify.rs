@@ -2,7 +2,7 @@
 
 use std::io;
 
-use detcd_node::etcd_format::SnapshotContent;
+use detcd_etcd_format::SnapshotContent;
 
 use super::file::SnapshotPath;
 

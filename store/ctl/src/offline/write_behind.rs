@@ -5,7 +5,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
-use detcd_node::runtime::Disk;
+use detcd_runtime::Disk;
 
 const PAUSE: Duration = Duration::from_millis(5);
 

@@ -1,7 +1,7 @@
 //! Formats keys and values for display. Control characters are escaped, so that the terminal does not interpret them.
 
-use detcd_node::printable;
-pub(crate) use detcd_node::printable::is_unprintable;
+use detcd_telemetry::printable;
+pub(crate) use detcd_telemetry::printable::is_unprintable;
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
 /// Returns ordinary text unchanged, and quotes everything else. Different inputs give different results.

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use detcd_ctl::cli::{Check, Cli, Command};
 use detcd_ctl::command::check;
-use detcd_daemon as daemon;
 
 use crate::member;
 
@@ -38,6 +37,6 @@ async fn writes_are_measured_and_removed() {
     let refused = check::perf(perf, &cli.global, Duration::ZERO, &mut |_| ()).await.unwrap_err();
     assert_eq!(refused.code, 3);
     assert!(refused.text.unwrap().contains("has keys"));
-    daemon::stop(node).await;
+    detcd_embed::stop(node).await;
     std::fs::remove_dir_all(&folder).unwrap();
 }

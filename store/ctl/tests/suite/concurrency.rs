@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use detcd_ctl::failure::Failure;
-use detcd_daemon as daemon;
 use detcd_node::node::Node;
 use detcd_node::runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
@@ -110,7 +109,7 @@ impl World {
     }
 
     async fn end(self) {
-        daemon::stop(self.node).await;
+        detcd_embed::stop(self.node).await;
         std::fs::remove_dir_all(&self.data_dir).unwrap();
     }
 }

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use detcd_ctl::offline;
-use detcd_daemon as daemon;
 use detcd_machine::{Alarm, AlarmKind, Command, Compact, Requester};
 use detcd_node::config::Config;
 use detcd_node::node::Node;
@@ -94,7 +93,7 @@ impl Members {
 
     async fn end(self) {
         for node in self.nodes {
-            daemon::stop(node).await;
+            detcd_embed::stop(node).await;
         }
         std::fs::remove_dir_all(&self.root).unwrap();
     }
@@ -113,7 +112,7 @@ async fn a_corrupt_member_fails_the_compact_hash_check_and_the_initial_check() {
     let wrong = members.nodes[2].replica().member_id();
     assert_eq!(members.alarms().await, [Alarm { kind: AlarmKind::Corrupt, member: wrong }]);
 
-    daemon::stop(members.nodes.remove(2)).await;
+    detcd_embed::stop(members.nodes.remove(2)).await;
     let config = Config {
         initial_corrupt_check: true,
         listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],

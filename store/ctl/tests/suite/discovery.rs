@@ -3,8 +3,6 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
-use detcd_daemon as daemon;
-
 use crate::{member, name_server};
 
 /// Puts a key with discovery in the domain `a.test`. Returns stdout and stderr.
@@ -28,6 +26,6 @@ async fn endpoints_come_from_srv_records() {
     assert!(put(server, &[]).starts_with("Error: dns lookup errors: "));
     let refused = put(server, &[name, "--insecure-discovery=false", "--command-timeout=1ms"]);
     assert!(refused.starts_with("ignoring discovered insecure endpoint"), "{refused}");
-    daemon::stop(node).await;
+    detcd_embed::stop(node).await;
     std::fs::remove_dir_all(folder).unwrap();
 }

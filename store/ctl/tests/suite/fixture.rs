@@ -110,7 +110,7 @@ impl Fixture {
     }
 
     pub(crate) async fn stop(self) {
-        detcd_daemon::stop(self.node).await;
+        detcd_embed::stop(self.node).await;
         std::fs::remove_dir_all(self.folder).unwrap();
     }
 }

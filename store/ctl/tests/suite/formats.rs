@@ -2,7 +2,6 @@
 //! C17, C24, C29, C42, C43).
 
 use detcd_ctl::failure::Failure;
-use detcd_daemon as daemon;
 
 use crate::member;
 
@@ -51,7 +50,7 @@ async fn formats_are_as_irregular_as_etcdctls() {
         let expected = Failure::feature("fields not supported as output format");
         assert_eq!(refused, expected, "{line:?}");
     }
-    daemon::stop(node).await;
+    detcd_embed::stop(node).await;
     std::fs::remove_dir_all(&data_dir).unwrap();
 }
 
@@ -87,7 +86,7 @@ async fn newer_commands_have_the_formats_of_etcdctl_as_well() {
     assert_eq!(cancelled, "Downgrade cancel success, cluster version 3.7\n");
     let refused = run(&["downgrade", "validate"]).await.unwrap_err();
     assert_eq!((refused.text.as_deref(), refused.code), (Some("TARGET_VERSION not provided"), 128));
-    daemon::stop(node).await;
+    detcd_embed::stop(node).await;
     std::fs::remove_dir_all(&data_dir).unwrap();
 }
 

@@ -12,8 +12,6 @@ use std::net::TcpListener;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
-use detcd_daemon as daemon;
-
 use crate::cases::{Tools, differences};
 use crate::member;
 
@@ -33,7 +31,7 @@ async fn check(name: &str, etcdctl: &Path, etcdutl: &Path) -> Vec<String> {
         folder: folder.clone(),
     };
     let found = tokio::task::spawn_blocking(move || differences(&text, &tools)).await.unwrap();
-    daemon::stop(node).await;
+    detcd_embed::stop(node).await;
     std::fs::remove_dir_all(&folder).unwrap();
     found
 }

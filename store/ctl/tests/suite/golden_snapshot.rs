@@ -4,7 +4,6 @@
 use std::path::PathBuf;
 
 use detcd_ctl::offline;
-use detcd_daemon as daemon;
 use detcd_node::node::Node;
 use detcd_node::runtime::tokio::TokioRuntime;
 use serde_json::{Value, from_str};
@@ -42,7 +41,7 @@ impl Restored {
     }
 
     async fn end(self) {
-        daemon::stop(self.member).await;
+        detcd_embed::stop(self.member).await;
         std::fs::remove_dir_all(&self.data_dir).unwrap();
     }
 }

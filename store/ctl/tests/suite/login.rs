@@ -3,7 +3,6 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use detcd_daemon as daemon;
 use detcd_node::runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
 
@@ -38,7 +37,7 @@ async fn a_watch_keeps_its_user_when_authentication_is_switched_on() {
         run(&endpoint, &["auth", "enable"]).await;
         let node = member::restart(node, &folder, &port).await;
         until("after").await;
-        daemon::stop(node).await;
+        detcd_embed::stop(node).await;
     };
     tokio::select! {
         ended = watching => panic!("the watch ended: {ended:?}"),
@@ -61,6 +60,6 @@ async fn a_given_token_replaces_user_and_password() {
     let refused = member::ctl(&endpoint, &line, &mut |_| ()).await.unwrap_err();
     assert!(refused.text.unwrap().contains("invalid character"));
     run(&endpoint, &["get", "k", ROOT]).await;
-    daemon::stop(node).await;
+    detcd_embed::stop(node).await;
     std::fs::remove_dir_all(folder).unwrap();
 }

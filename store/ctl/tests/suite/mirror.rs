@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use detcd_daemon as daemon;
 use detcd_node::runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
 
@@ -58,7 +57,7 @@ async fn keys_and_changes_are_copied_under_another_prefix() {
         to = working => to,
     };
     for (node, folder) in [from, to].into_iter().zip(folders) {
-        daemon::stop(node).await;
+        detcd_embed::stop(node).await;
         std::fs::remove_dir_all(folder).unwrap();
     }
 }
@@ -90,6 +89,6 @@ async fn the_first_copy_continues_after_the_source_was_lost() {
         () = until(&endpoint, &["get", "b/", "--prefix"], &all) => {}
     }
     assert!(source.has_lost_answer());
-    daemon::stop(node).await;
+    detcd_embed::stop(node).await;
     std::fs::remove_dir_all(folder).unwrap();
 }

@@ -5,7 +5,6 @@
 use std::path::Path;
 
 use detcd_ctl::offline::{self, cli::Cli};
-use detcd_daemon as daemon;
 
 use crate::member::{self, directory, start};
 
@@ -63,7 +62,7 @@ async fn a_member_starts_from_a_snapshot_of_etcd() {
         let keys: Vec<_> = lease.keys().collect();
         assert_eq!((lease.ttl, keys), (86_400, vec![&"/leased/a".into(), &"/leased/b".into()]));
     });
-    daemon::stop(member).await;
+    detcd_embed::stop(member).await;
     std::fs::remove_dir_all(&to).unwrap();
 }
 
@@ -78,7 +77,7 @@ async fn the_directory_of_a_crashed_member_is_restored_with_the_writes_in_its_lo
     member::output(&member.client_addresses()[0], &["put", "last", "write"]).await.unwrap();
     let refused = restore(source.to_str().unwrap(), &to, &[]).await.unwrap_err();
     assert!(refused.contains("the member is running") && !to.exists(), "{refused}");
-    daemon::stop(member).await;
+    detcd_embed::stop(member).await;
 
     // As after a crash, the database lacks the last write.
     let file = copy.join("state.redb");
@@ -98,7 +97,7 @@ async fn the_directory_of_a_crashed_member_is_restored_with_the_writes_in_its_lo
         let member = start(restored).await;
         assert_eq!(member.replica().header().revision, revision);
         assert_eq!(member.replica().hash_at(207).await.unwrap().hash.hash, 95_253_320);
-        daemon::stop(member).await;
+        detcd_embed::stop(member).await;
     }
     for folder in [source, copy, to, to_from_file] {
         std::fs::remove_dir_all(folder).unwrap();
@@ -116,7 +115,7 @@ async fn restore_bumps_the_revision_and_marks_it_compacted() {
     member.replica().state().with_machine(|machine| {
         assert_eq!((machine.revision(), machine.compact_revision()), (1207, 1207));
     });
-    daemon::stop(member).await;
+    detcd_embed::stop(member).await;
     std::fs::remove_dir_all(&to).unwrap();
 }
 
@@ -202,7 +201,7 @@ async fn a_stopped_member_is_defragmented() {
 
     let used = run(&["defrag", "--data-dir", path, "--timeout", "1ms"]).await.unwrap_err();
     assert!(used.contains("a member uses the data directory"), "{used}");
-    daemon::stop(member).await;
+    detcd_embed::stop(member).await;
     let size = || std::fs::metadata(to.join("member/state.redb")).unwrap().len();
     let before = size();
     run(&["defrag", "--data-dir", path]).await.unwrap();
@@ -218,7 +217,7 @@ async fn a_stopped_member_is_defragmented() {
     let member = start(&to).await;
     member.replica().read_barrier().await.unwrap();
     assert_eq!(member.replica().hash_at(0).await.unwrap().hash.hash, hash);
-    daemon::stop(member).await;
+    detcd_embed::stop(member).await;
     std::fs::remove_dir_all(&to).unwrap();
     let missing = run(&["defrag", "--data-dir", path]).await.unwrap_err();
     assert!(missing.contains("no such file or directory") && !to.exists(), "{missing}");

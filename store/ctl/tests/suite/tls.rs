@@ -13,7 +13,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use detcd_ctl::failure::Failure;
-use detcd_daemon as daemon;
 use detcd_node::config::Config;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::pki_types::pem::PemObject;
@@ -135,7 +134,7 @@ async fn client_and_server_verify_each_other() {
     put(&https, &["--cacert", &ca]).await.unwrap_err();
     let plain = text(put(&format!("https://{}", node.client_addresses()[0]), &all).await);
     assert!(plain.contains("the server may not use TLS"), "{plain}");
-    daemon::stop(node).await;
+    detcd_embed::stop(node).await;
     std::fs::remove_dir_all(folder).unwrap();
 }
 
@@ -181,7 +180,7 @@ async fn an_endpoint_may_be_a_socket_file() {
         forward(stream, &to).await;
     });
     put(&format!("unix://{}", path.display()), &[]).await.unwrap();
-    daemon::stop(node).await;
+    detcd_embed::stop(node).await;
     std::fs::remove_dir_all(folder).unwrap();
 }
 
@@ -194,7 +193,7 @@ fn self_signed(name: &str) -> (String, String) {
 }
 
 /// Starts a member with a self-signed certificate for `name`. Returns the member and the certificate's path.
-async fn self_signed_member(files: &Files, name: &str) -> (daemon::Member, String) {
+async fn self_signed_member(files: &Files, name: &str) -> (detcd_embed::Member, String) {
     std::fs::create_dir_all(&files.folder).unwrap();
     let (cert, key) = self_signed(name);
     let cert = files.write("cert.pem", &cert);
@@ -216,7 +215,7 @@ async fn a_self_signed_server_is_trusted_if_cacert_has_its_certificate() {
     put(address, &["--cacert", &cert, "--command-timeout=60s"]).await.unwrap();
     let other = files.write("other.pem", &self_signed("127.0.0.1").0);
     assert!(text(put(address, &["--cacert", &other]).await).contains("invalid peer certificate"));
-    daemon::stop(node).await;
+    detcd_embed::stop(node).await;
     std::fs::remove_dir_all(files.folder).unwrap();
 }
 
@@ -229,6 +228,6 @@ async fn secure_discovery_expects_the_domain_in_the_certificate() {
     let flags = ["--cacert", &cert, "--insecure-discovery=false", "--command-timeout=60s"];
     assert!(discovery::put(server, &flags).starts_with("OK\n"));
     assert!(discovery::put(server, &flags[..2]).contains("not valid for name"));
-    daemon::stop(node).await;
+    detcd_embed::stop(node).await;
     std::fs::remove_dir_all(files.folder).unwrap();
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use detcd_node::api::Grouping;
+use detcd_api::Grouping;
 use detcd_node::runtime::Network as _;
 use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
 use openraft_rt::AsyncRuntime as _;

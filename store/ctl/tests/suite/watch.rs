@@ -4,7 +4,6 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use detcd_daemon as daemon;
 use detcd_node::runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
 
@@ -40,7 +39,7 @@ async fn a_watch_resumes_after_a_restart_and_runs_a_command_for_each_event() {
         let node = member::restart(node, &directory, &port).await;
         while put("k2").await.is_err() {}
         until_written(&file, "\"PUT\" \"k2\"\n", async || ()).await;
-        daemon::stop(node).await;
+        detcd_embed::stop(node).await;
     };
     tokio::select! {
         ended = watching => panic!("the watch ended: {ended:?}"),

@@ -59,7 +59,7 @@ impl Balancer {
 
 #[cfg(test)]
 mod tests {
-    use detcd_node::config::Url;
+    use detcd_config::Url;
 
     use super::*;
 

@@ -5,9 +5,9 @@ mod balancer;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use detcd_node::config::TlsOptions;
-use detcd_node::runtime::tokio::TcpNetwork;
-use detcd_node::runtime::{Connection, Listener, Network as _};
+use detcd_config::TlsOptions;
+use detcd_runtime::tokio::TcpNetwork;
+use detcd_runtime::{Connection, Listener, Network as _};
 use tokio::io::copy_bidirectional;
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use detcd_api::etcdserverpb::request_op::Request;
 use detcd_api::etcdserverpb::{RangeRequest, TxnRequest};
-use detcd_node::watch::KeyRange;
+use detcd_watch::KeyRange;
 use tonic::Status;
 
 use super::caller::Caller;

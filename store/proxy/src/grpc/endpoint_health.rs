@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{MemberListRequest, MemberListResponse, RangeRequest};
-use detcd_node::config::Url;
+use detcd_config::Url;
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_api::{Error, MESSAGE_BYTES_MAX};
-use detcd_node::config::Url;
-use detcd_node::grpc::{self, Channel, KeepAlive, ServerOptions};
-use detcd_node::runtime::tokio::TokioRuntime;
-use detcd_node::stop::Stop;
-use detcd_node::tls::Dialer;
+use detcd_config::Url;
+use detcd_runtime::stop::Stop;
+use detcd_runtime::tokio::TokioRuntime;
+use detcd_tls::Dialer;
+use detcd_transport::{self as grpc, Channel, KeepAlive, ServerOptions};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt as _, StreamExt as _};
 use http::Uri;

@@ -21,11 +21,11 @@ mod watch;
 
 use std::sync::Arc;
 
-use detcd_node::config::Url;
-use detcd_node::grpc::{Handler, Server, ServerOptions};
-use detcd_node::runtime::Network as _;
-use detcd_node::runtime::tokio::TcpNetwork;
-use detcd_node::tls::Acceptor;
+use detcd_config::Url;
+use detcd_runtime::Network as _;
+use detcd_runtime::tokio::TcpNetwork;
+use detcd_tls::Acceptor;
+use detcd_transport::{Handler, Server, ServerOptions};
 
 use self::link::Connector;
 use self::router::Router;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::tokio::TokioRuntime;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Limited};
 use hyper_util::rt::TokioIo;

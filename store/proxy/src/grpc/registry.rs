@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_api::etcdserverpb as pb;
-use detcd_node::stop::Stop;
+use detcd_runtime::stop::Stop;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 use tonic::Status;

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use detcd_api::etcdserverpb::RangeRequest;
-use detcd_node::stop::Stop;
+use detcd_runtime::stop::Stop;
 use futures_util::{StreamExt as _, stream};
 use tonic::Status;
 

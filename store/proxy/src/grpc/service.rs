@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use detcd_api::Error;
-use detcd_node::grpc::is_call;
+use detcd_transport::is_call;
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use hyper::body::Incoming;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_client::failover::Failover;
-use detcd_node::config::Url;
+use detcd_config::Url;
 use futures_util::{StreamExt as _, stream};
 use prost::Message;
 use tokio::sync::Semaphore;

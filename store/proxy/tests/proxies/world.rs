@@ -16,7 +16,7 @@ use crate::user::User;
 
 pub(crate) struct Member {
     pub(crate) address: String,
-    _node: detcd_daemon::Member,
+    _node: detcd_embed::Member,
     _folder: Scratch,
 }
 
@@ -39,7 +39,7 @@ impl Member {
             Environment { network: Arc::new(TcpNetwork), disk, observer: Arc::new(NoObserver) };
         Self {
             address,
-            _node: detcd_daemon::start(config, environment).await.unwrap(),
+            _node: detcd_embed::start(config, environment).await.unwrap(),
             _folder: folder,
         }
     }

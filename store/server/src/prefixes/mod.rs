@@ -3,7 +3,6 @@
 //! Like a profiler, the endpoint counts reads for the duration given in the `millis` parameter, and then responds.
 //! Nothing is counted or kept between requests.
 
-mod grouping;
 mod reads;
 mod tally;
 
@@ -30,7 +29,8 @@ use self::reads::SAMPLES_MAX;
 use self::tally::Tally;
 use super::{http, identity};
 
-pub use self::grouping::Grouping;
+pub use detcd_api::Grouping;
+
 pub(super) use self::reads::Reads;
 
 /// Maximum sampling time in milliseconds. It is short because shutdown waits for open requests.

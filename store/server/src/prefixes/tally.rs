@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 
-use super::grouping::Grouping;
+use super::Grouping;
 
 const PREFIXES_MAX: usize = 1000;
 

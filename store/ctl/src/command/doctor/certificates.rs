@@ -58,7 +58,7 @@ pub(super) async fn collect(
 }
 
 fn end(certificates: &[CertificateDer<'_>], pick: fn(f64, f64) -> f64) -> Result<f64, String> {
-    let ends = certificates.iter().filter_map(|der| detcd_node::tls::expiry(der));
+    let ends = certificates.iter().filter_map(|der| detcd_tls::expiry(der));
     ends.map(|end| end.as_secs_f64()).reduce(pick).ok_or_else(|| "it is malformed".to_owned())
 }
 

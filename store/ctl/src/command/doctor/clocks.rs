@@ -2,8 +2,8 @@
 
 use std::time::UNIX_EPOCH;
 
-use detcd_node::runtime::Runtime as _;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::Runtime as _;
+use detcd_runtime::tokio::TokioRuntime;
 
 use super::facts::Facts;
 use super::report::Check;

@@ -1,7 +1,7 @@
 //! What `doctor` knows about a cluster.
 
-use detcd_node::runtime::Runtime as _;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::Runtime as _;
+use detcd_runtime::tokio::TokioRuntime;
 use futures_util::future::join_all;
 
 use super::certificates::{self, Expiry};

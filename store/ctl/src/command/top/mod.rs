@@ -8,8 +8,8 @@ mod usage;
 
 use std::time::Duration;
 
-use detcd_node::api::Grouping;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_api::Grouping;
+use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime as _;
 use tokio::sync::mpsc;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
-use detcd_node::api::Grouping;
+use detcd_api::Grouping;
 use futures_util::future::join_all;
 use http::StatusCode;
 use serde::Deserialize;

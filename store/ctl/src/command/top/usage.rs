@@ -5,11 +5,11 @@ use std::convert::Infallible;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use detcd_api::Grouping;
 use detcd_api::etcdserverpb::WatchCreateRequest;
 use detcd_api::mvccpb::event::EventType;
 use detcd_api::mvccpb::{Event, KeyValue};
-use detcd_node::api::Grouping;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::{AsyncRuntime as _, Instant as _};
 use tokio::sync::Notify;
 

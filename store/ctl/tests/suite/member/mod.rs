@@ -9,7 +9,6 @@ use std::time::Duration;
 use detcd_ctl::cli::Cli;
 use detcd_ctl::command;
 use detcd_ctl::failure::Failure;
-use detcd_daemon as daemon;
 use detcd_node::config::Config;
 use detcd_node::node::{Environment, Node, StartError};
 use detcd_node::observer::NoObserver;
@@ -37,7 +36,7 @@ pub(crate) async fn restart(
     data_dir: &Path,
     port: &Port,
 ) -> Node<TokioRuntime> {
-    daemon::stop(node).await;
+    detcd_embed::stop(node).await;
     // `stop` does not join openraft's state machine task, which holds the disk. The listener can also outlive the
     // member: a child process of another test holds a copy of it between `fork` and `exec`.
     for _ in 0..6_000 {
@@ -68,7 +67,7 @@ pub(crate) async fn start_with(
         disk: Arc::new(DirectoryDisk::open(&data_dir.join("member")).unwrap()),
         observer: Arc::new(NoObserver),
     };
-    daemon::start(config, environment).await
+    detcd_embed::start(config, environment).await
 }
 
 /// Runs detcdctl against an endpoint and passes its output to `say`.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use detcd_api::etcdserverpb::WatchResponse;
-use detcd_node::watch::NO_WATCHER;
+use detcd_watch::NO_WATCHER;
 use prost::Message as _;
 use tokio::sync::mpsc;
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse};
-use detcd_node::watch::{NO_WATCHER, fragments};
+use detcd_watch::{NO_WATCHER, fragments};
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tonic::Status;
