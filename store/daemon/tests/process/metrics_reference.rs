@@ -30,6 +30,7 @@ async fn scrape_everything(cluster: &Cluster) -> String {
         "etcd_network_snapshot_send_total_duration_seconds_count{",
         "etcd_network_snapshot_receive_total_duration_seconds_count{",
         "etcd_server_learner_promote_failures{",
+        "promhttp_metric_handler_requests_total{",
     ];
     eventually(&awaited.join(" "), async || {
         client.cluster().member_promote(MemberPromoteRequest { id: 1 }).await.unwrap_err();
