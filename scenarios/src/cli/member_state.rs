@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use detcd_node::raft::raft_status::Standing;
-use detcd_node::watch::{End, KeyRange, Watching};
-use detcd_node::window::View;
+use detcd_node::inspect::View;
+use detcd_node::raft::raft_status::RaftStatus;
+use detcd_node::watch::{End, KeyRange, WatcherStatus};
 use reports::grouped;
 
 use super::screen::say;
@@ -48,7 +48,7 @@ fn rest(what: &str, count: usize, shown: usize) {
     }
 }
 
-fn print_raft(raft: &Standing, durable: Option<u64>) {
+fn print_raft(raft: &RaftStatus, durable: Option<u64>) {
     let index = |index: Option<u64>| index.map_or("-".to_owned(), |index| index.to_string());
     let leader = raft.leader.map_or("nobody".to_owned(), |leader| format!("{leader:x}"));
     let quorum = if raft.is_vote_committed { " (committed)" } else { "" };
@@ -79,7 +79,7 @@ fn ids(ids: &BTreeSet<u64>) -> String {
     format!("{{{}}}", words.join(" "))
 }
 
-fn print_watcher(watching: &Watching) {
+fn print_watcher(watching: &WatcherStatus) {
     let watcher = &watching.watcher;
     let range = match &watcher.interest.range {
         KeyRange::Key(key) => key.escape_ascii().to_string(),

@@ -1,6 +1,6 @@
 //! Authenticates users by their passwords and tokens.
 //!
-//! Permissions are not checked here: they are part of the replicated state machine. This module is independent of the
+//! Permissions are not checked here: they are part of the replicated state machine. This package is independent of the
 //! gRPC services and of Raft.
 
 mod jwt;

@@ -58,8 +58,9 @@ fn level(level: Level) -> &'static str {
     }
 }
 
-/// Formats a source location as `folder/file.rs:line`.
+/// Formats a source location as `folder/file.rs:line`. A file directly in `src` gets the folder of its package.
 fn caller(file: &str, line: u32) -> String {
+    let file = file.replacen("/src/", "/", 1);
     let folder = file.rmatch_indices('/').nth(1).map_or(0, |(slash, _)| slash + 1);
     format!("{}:{line}", &file[folder..])
 }
@@ -180,7 +181,7 @@ mod tests {
             (&found["level"], &found["msg"], &found["listen-urls"], &found["name"]),
             (&json!("warn"), &json!("it is \"late\""), &json!(["http://a:1"]), &json!("a\"b"))
         );
-        assert!(found["caller"].as_str().unwrap().starts_with("src/log_format.rs:"), "{line}");
+        assert!(found["caller"].as_str().unwrap().starts_with("daemon/log_format.rs:"), "{line}");
         let time = found["ts"].as_str().unwrap();
         assert!(time.len() == 27 && time.ends_with('Z'), "{time}");
         let places = ["level", "ts", "caller", "msg", "listen-urls"];

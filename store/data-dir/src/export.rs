@@ -30,8 +30,8 @@ pub enum ExportError {
     Write(#[from] io::Error),
 }
 
-/// Applies the log on `disk`, if there is one, and writes the resulting state to `target`. This changes the files on `disk`, which
-/// must therefore be a copy.
+/// Applies the log on `disk`, if there is one, and writes the resulting state to `target`. This changes the files on
+/// `disk`, which must therefore be a copy.
 ///
 /// Like `--force-new-cluster`, this includes entries that may not be committed, because clients may have seen them.
 pub async fn export<R: Runtime>(

@@ -1,7 +1,7 @@
 //! Encodes and decodes the state in the format of etcd's database files. The maintenance API uses this format for
 //! hashes and snapshots. A row is an `mvccpb.KeyValue`, so the responses to ranges use [`encode_row`] too.
 //!
-//! This module does no I/O; its callers read and write the bytes.
+//! This package does no I/O; its callers read and write the bytes.
 
 mod hash;
 mod import;

@@ -1,11 +1,11 @@
 //! Connects a member to openraft, which handles elections, commitment and replication.
 //!
-//! This folder provides openraft's log ([`log_store`], on [`wal`](detcd_wal)), its state machine ([`applier`], on
+//! This package provides openraft's log ([`log_store`], on [`wal`](detcd_wal)), its state machine ([`applier`], on
 //! [`detcd_machine`] and [`storage`](detcd_storage)) and its network ([`network`] as client and [`inbound`] as server,
 //! with gRPC on the peer address). [`codec`] defines all messages and stored formats. openraft's own types are never
 //! serialised, because they change between its releases.
 //!
-//! The client API is built on top of this module and is never used here.
+//! The client API is built on top of this package and is never used here.
 
 pub mod applier;
 pub mod caller;

@@ -151,8 +151,8 @@ impl<R: Runtime> LogStore<R> {
     }
 
     async fn begin(&mut self, vote: &RaftVote, entries: &[Entry<R>]) -> io::Result<()> {
-        // The vote is saved before the entries. In the opposite order, a crash in between would leave an initialized log
-        // without the vote, and the restarted member could vote a second time in the vote's term.
+        // The vote is saved before the entries. In the opposite order, a crash in between would leave an initialized
+        // log without the vote, and the restarted member could vote a second time in the vote's term.
         self.save_vote(vote).await?;
         let (flushed, is_flushed) = oneshot::channel();
         self.log.append(entries.iter().map(codec::entry_to_wal::<R>).collect(), move |result| {

@@ -13,14 +13,14 @@ use detcd_runtime::Runtime;
 use openraft::raft::TransferLeaderRequest;
 use openraft_rt::WatchReceiver;
 
-use crate::leadership::Leadership;
+use crate::leader_tracker::LeaderTracker;
 
 /// A dying process closes its sockets one by one, so its port may still be open at the first probe.
 const PROBES: usize = 4;
 const PROBE_PAUSE: Duration = Duration::from_millis(5);
 
 pub(crate) struct Failover<R: Runtime> {
-    pub(crate) leadership: Arc<Leadership<R>>,
+    pub(crate) leadership: Arc<LeaderTracker<R>>,
     pub(crate) peers: Peers<R>,
 }
 

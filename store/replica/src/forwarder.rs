@@ -23,7 +23,7 @@ use openraft_rt::Select2;
 use tonic::{Response, Status};
 
 use crate::forward_stream::{ForwardStream, suits_stream};
-use crate::leadership::Leadership;
+use crate::leader_tracker::LeaderTracker;
 
 /// The pause before a stream to the same leader is opened again.
 const REOPEN_PAUSE: Duration = Duration::from_secs(1);
@@ -36,13 +36,13 @@ pub(crate) struct ReadIndex {
 }
 
 pub(crate) struct Forwarder<R: Runtime> {
-    leadership: Arc<Leadership<R>>,
+    leadership: Arc<LeaderTracker<R>>,
     peers: Peers<R>,
     stream: ForwardStream,
 }
 
 impl<R: Runtime> Forwarder<R> {
-    pub(crate) fn new(leadership: Arc<Leadership<R>>, peers: Peers<R>) -> Self {
+    pub(crate) fn new(leadership: Arc<LeaderTracker<R>>, peers: Peers<R>) -> Self {
         Self { leadership, peers, stream: ForwardStream::default() }
     }
 

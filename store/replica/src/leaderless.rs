@@ -8,7 +8,7 @@ use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use openraft_rt::{AsyncRuntime, Instant};
 
-use crate::leadership::Leadership;
+use crate::leader_tracker::LeaderTracker;
 
 /// Streams that require a leader are closed after this many election timeouts without one.
 const PATIENCE: u32 = 3;
@@ -39,7 +39,7 @@ impl Leaderless {
 
     /// Checks periodically whether there is a leader. Wakes the callers of `wait` after `PATIENCE`
     /// election timeouts without one.
-    pub(crate) async fn run<R: Runtime>(&self, leadership: &Leadership<R>) {
+    pub(crate) async fn run<R: Runtime>(&self, leadership: &LeaderTracker<R>) {
         let timeout = leadership.config().election_timeout();
         let mut led_at = <R as AsyncRuntime>::Instant::now();
         loop {

@@ -3,7 +3,7 @@
 use detcd_lease::TimeToLive;
 use detcd_runtime::Runtime;
 
-use crate::leadership::{Idempotent, Leader};
+use crate::leader_tracker::{Idempotent, Leader};
 use crate::{Replica, Unavailable};
 
 impl<R: Runtime> Replica<R> {

@@ -1,8 +1,8 @@
 //! Executes client requests on any member, and serves the calls of other members.
 //!
 //! [`Replica`] is the entry point. It hands each request to the part that owns it: `proposals`, `reads`, or the
-//! `forwarder` for other leader-only requests. `leadership` tells these parts where the leader is. The gRPC messages
-//! and error texts for clients belong to `detcd-server`.
+//! `forwarder` for other leader-only requests. `leader_tracker` tells these parts where the leader is. The gRPC
+//! messages and error texts for clients belong to `detcd-server`.
 
 mod applied_membership;
 mod authorization;
@@ -12,17 +12,17 @@ mod failover;
 mod forward_stream;
 mod forwarder;
 mod kv;
+mod leader_tracker;
 mod leaderless;
-mod leadership;
 mod lease;
 mod lineage;
 mod maintenance;
+mod member_progress;
 mod membership;
 mod meter;
 mod move_leader;
 pub mod peer;
 mod probes;
-mod progress;
 mod proposals;
 mod quota;
 mod reads;
@@ -51,8 +51,8 @@ use tokio::sync::Semaphore;
 use self::applied_membership::AppliedMembership;
 use self::failover::Failover;
 use self::forwarder::Forwarder;
+use self::leader_tracker::LeaderTracker;
 use self::leaderless::Leaderless;
-use self::leadership::Leadership;
 use self::meter::ReplicaMeter;
 use self::probes::Prober;
 use self::proposals::Proposals;
@@ -64,9 +64,9 @@ pub use detcd_state::{Answer, RangeAnswer};
 
 pub use self::authorization::InvalidToken;
 pub use self::kv::RangeError;
+pub use self::member_progress::{MemberProgress, cluster_progress};
 pub use self::membership::{Member, MembershipError};
 pub use self::move_leader::MoveError;
-pub use self::progress::{MemberProgress, cluster_progress};
 pub use self::settings::Settings;
 
 /// A handle to this member for the client API. All clones refer to the same member.
@@ -75,7 +75,7 @@ pub struct Replica<R: Runtime> {
 }
 
 struct Inner<R: Runtime> {
-    leadership: Arc<Leadership<R>>,
+    leadership: Arc<LeaderTracker<R>>,
     proposals: Proposals<R>,
     reads: Arc<Reads<R>>,
     forwarder: Arc<Forwarder<R>>,
@@ -147,7 +147,7 @@ impl<R: Runtime> Replica<R> {
             Reconfigurer::new(raft.clone(), local.clone(), peers.clone(), state.clone(), &config);
         let (settings, contact) = (Settings::new(config), LeaderContact::default());
         let changes = AtomicU64::default();
-        let leadership = Arc::new(Leadership { raft, member_id, settings, contact, changes });
+        let leadership = Arc::new(LeaderTracker { raft, member_id, settings, contact, changes });
         let forwarder = Arc::new(Forwarder::new(leadership.clone(), peers.clone()));
         let inner = Inner {
             proposals: Proposals {

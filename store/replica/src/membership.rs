@@ -9,7 +9,7 @@ use detcd_runtime::Runtime;
 use futures_util::FutureExt;
 use openraft_rt::WatchReceiver;
 
-use crate::leadership::{Idempotent, Leader};
+use crate::leader_tracker::{Idempotent, Leader};
 use crate::{Replica, Unavailable};
 
 /// A member as clients see it.

@@ -1,8 +1,8 @@
 //! Calls the other members while the cluster is incomplete: a leader calls its silent members, and a member that hears
 //! from no leader calls all others.
 //!
-//! A founder that has lost its disk relies on such a call to learn that its cluster exists; see
-//! [`listening_time`](detcd_membership::bootstrap::listening_time). Elections are too rare for that, and learners start none.
+//! A founder that has lost its disk relies on such a call to learn that its cluster exists.
+//! Elections are too rare for that, and learners start none.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use futures_util::future::join_all;
 use openraft_rt::{Instant, Select2, WatchReceiver};
 use tonic::{Response, Status};
 
-use crate::leadership::Leadership;
+use crate::leader_tracker::LeaderTracker;
 
 pub(crate) struct Prober<R: Runtime> {
-    pub(crate) leadership: Arc<Leadership<R>>,
+    pub(crate) leadership: Arc<LeaderTracker<R>>,
     pub(crate) peers: Peers<R>,
 }
 
@@ -41,15 +41,29 @@ impl<R: Runtime> Prober<R> {
 
     async fn probe(&self, id: u64) {
         let (heartbeat, since) = (self.leadership.heartbeat(), R::Instant::now());
+        let mut returned: Option<R::Instant> = None;
         loop {
             let wait = (2 * heartbeat).saturating_sub(self.silence_of(id, since));
-            if wait.is_zero() {
-                let next = R::Instant::now() + heartbeat;
-                self.call(id, heartbeat).await;
-                R::sleep_until(next).await;
-            } else {
+            if !wait.is_zero() {
                 R::sleep(wait).await;
+                continue;
             }
+            let next = R::Instant::now() + heartbeat;
+            let shared = async {
+                // A call on a connection to the member's previous process fails, and only closes that connection.
+                if let Some(Err(_)) = self.ask(id).await {
+                    self.ask(id).await;
+                }
+            };
+            // While calls return, the link is at worst slow, and new connections would only add load.
+            let recent = returned.map(|at| (2 * heartbeat).saturating_sub(at.elapsed()));
+            let anew = async {
+                R::sleep(recent.unwrap_or_default().max(heartbeat / 4)).await;
+                self.call_on_new_connections(id, heartbeat).await;
+            };
+            R::select2(Box::pin(shared), Box::pin(anew)).await;
+            returned = Some(R::Instant::now());
+            R::sleep_until(next).await;
         }
     }
 
@@ -63,19 +77,18 @@ impl<R: Runtime> Prober<R> {
         answered.map_or(since, |at| *at).elapsed()
     }
 
-    async fn call(&self, id: u64, heartbeat: Duration) {
-        if let Ok(Some(Ok(_))) = R::timeout(heartbeat / 4, self.ask(id)).await {
-            return;
+    /// Returns when the member has answered. The shared connection may wait seconds for TCP's next retry.
+    async fn call_on_new_connections(&self, id: u64, heartbeat: Duration) {
+        let request = peer::ProgressRequest { cluster_id: self.peers.cluster_id(), recipient: id };
+        while let Some(node) = self.leadership.node(id) {
+            let next = R::Instant::now() + heartbeat;
+            if let Ok(mut client) = self.peers.new_client(id, &node, heartbeat).await
+                && client.progress(request).await.is_ok()
+            {
+                return;
+            }
+            R::sleep_until(next).await;
         }
-        // The shared connection may lead to the member's previous process, or wait seconds for TCP's next retry.
-        let Some(node) = self.leadership.node(id) else { return };
-        let calling = async {
-            let mut client = self.peers.new_client(id, &node, heartbeat).await.ok()?;
-            let request =
-                peer::ProgressRequest { cluster_id: self.peers.cluster_id(), recipient: id };
-            client.progress(request).await.ok()
-        };
-        _ = R::timeout(self.leadership.config().election_timeout(), calling).await;
     }
 
     /// `None` if there is no connection to the member.

@@ -9,11 +9,11 @@ use detcd_runtime::Runtime;
 use detcd_state::{Answer, State};
 
 use crate::forwarder::Forwarder;
-use crate::leadership::{Idempotent, Leader, Leadership};
+use crate::leader_tracker::{Idempotent, Leader, LeaderTracker};
 use crate::meter::{Pending, ReplicaMeter};
 
 pub(crate) struct Proposals<R: Runtime> {
-    pub(crate) leadership: Arc<Leadership<R>>,
+    pub(crate) leadership: Arc<LeaderTracker<R>>,
     pub(crate) local: LeaderOps<R>,
     pub(crate) forwarder: Arc<Forwarder<R>>,
     pub(crate) state: Arc<State<R>>,

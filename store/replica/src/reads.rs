@@ -11,11 +11,11 @@ use detcd_state::State;
 use openraft_rt::Instant;
 
 use crate::forwarder::{Forwarder, ReadIndex};
-use crate::leadership::{Idempotent, Leader, Leadership};
+use crate::leader_tracker::{Idempotent, Leader, LeaderTracker};
 use crate::meter::{ReplicaMeter, SLOW_READ_INDEX};
 
 pub(crate) struct Reads<R: Runtime> {
-    pub(crate) leadership: Arc<Leadership<R>>,
+    pub(crate) leadership: Arc<LeaderTracker<R>>,
     pub(crate) local: LeaderOps<R>,
     pub(crate) forwarder: Arc<Forwarder<R>>,
     pub(crate) state: Arc<State<R>>,

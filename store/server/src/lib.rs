@@ -1,8 +1,8 @@
 //! The client API: etcd's gRPC services and plain HTTP.
 //!
 //! Pure functions validate each request and convert it to a command. The [`Replica`] executes the command, and the
-//! outcome is converted to a response. Raft and the storage are reached only through the replica, and `grpc` provides
-//! the transport.
+//! outcome is converted to a response. Raft and the storage are reached only through the replica, and `detcd-transport`
+//! provides the transport.
 
 mod auth;
 mod call;

@@ -43,7 +43,7 @@ pub(super) struct Frontend {
     pub(super) access: CorsPolicy,
     /// `None` if `--enable-grpc-gateway` is false.
     pub(super) gateway: Option<Gateway>,
-    /// The built-in HTTP endpoints merged with those from `Router::add_pages`. Unset until that method is called.
+    /// The built-in HTTP endpoints merged with those from `ApiRouter::add_pages`. Unset until that method is called.
     pub(super) extended: OnceLock<Router>,
 }
 

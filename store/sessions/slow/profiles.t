@@ -4,7 +4,7 @@ itself.
   $ export PPROF_TMPDIR=$PWD HOME=$PWD
   $ pprof() { "$CLIENTS/target/go/pprof" "$@" 2>&1; }
   $ pages=http://127.0.0.1:2379/debug/pprof
-  $ shows_the_store() { pprof -top -nodefraction=0 "$pages/profile?seconds=2" >top && grep -q detcd_node:: top; }
+  $ shows_the_store() { pprof -top -nodefraction=0 "$pages/profile?seconds=2" >top && grep -qE 'detcd_(replica|raft|wal|server)::' top; }
   $ profile() {
   >   SERVER=$1 cluster --enable-pprof && ready m1 && start_writer
   >   eventually shows_the_store && grep -E '^(File|Type):|pprof::backtrace|backtrace::backtrace' top

@@ -5,7 +5,7 @@
 //! rows are handed to the storage before the lock on the key index is released. So a reader that finds a revision in
 //! the key index also finds its row.
 //!
-//! Log entries arrive here already decoded, so this module is independent of Raft and gRPC.
+//! Log entries arrive here already decoded, so this package is independent of Raft and gRPC.
 
 mod apply;
 mod compaction;

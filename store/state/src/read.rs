@@ -13,8 +13,8 @@ use super::apply::Fetched;
 use super::key_values::{KeyValues, Protobuf};
 use super::{Answer, State};
 
-/// Maximum number of attempts. An attempt fails if a snapshot replaces the state during the read. The next attempt waits
-/// for the end of that installation, so only a member that never catches up reaches the limit.
+/// Maximum number of attempts. An attempt fails if a snapshot replaces the state during the read. The next attempt
+/// waits for the end of that installation, so only a member that never catches up reaches the limit.
 pub(super) const ATTEMPTS_MAX: usize = 100;
 
 #[derive(Debug, Clone)]

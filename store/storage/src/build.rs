@@ -57,7 +57,7 @@ impl<'a> StateBuilder<'a> {
         Ok(())
     }
 
-    /// Stores `last_applied` as the last applied entry, makes the database durable, and gives the file its final name.
+    /// Stores `last_applied`, makes the database durable, and gives the file its final name.
     pub fn finish(self, last_applied: &LastApplied) -> Result<(), Error> {
         self.database.note_received(last_applied.position.index)?;
         self.database.commit(&self.delta, last_applied)?;

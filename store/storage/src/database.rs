@@ -4,12 +4,12 @@
 //! - `meta`: the machine's metadata.
 //! - `about`: the header, with format, owner, last applied entry, size and checksum.
 //!
-//! Each commit contains rows, metadata, removals and the last applied entry together. A commit has two phases: redb syncs the pages
-//! before it writes the header that refers to them. Commits do not store the list of used pages, because this would
-//! make small commits several times as expensive, especially in large files. redb stores the list only when it closes
-//! the file. After a crash, it therefore reads the whole file and verifies all checksums, as bbolt does without a
-//! synced freelist. If a page does not match the last commit, the file cannot be used, because two-phase commits leave
-//! no older state to return to.
+//! Each commit contains rows, metadata, removals and the last applied entry together. A commit has two phases: redb
+//! syncs the pages before it writes the header that refers to them. Commits do not store the list of used pages,
+//! because this would make small commits several times as expensive, especially in large files. redb stores the list
+//! only when it closes the file. After a crash, it therefore reads the whole file and verifies all checksums, as bbolt
+//! does without a synced freelist. If a page does not match the last commit, the file cannot be used, because two-phase
+//! commits leave no older state to return to.
 
 use std::io::ErrorKind;
 use std::sync::Arc;

@@ -81,12 +81,12 @@ impl<R: Runtime> Storage<R> {
         &self.shared.meter
     }
 
-    /// Buffers the changes of applied log entries in memory until the next database commit. `last_applied` names the last of
-    /// those entries.
+    /// Buffers the changes of applied log entries in memory until the next database commit. `last_applied` names the
+    /// last of those entries.
     ///
     /// The changes are readable at once. They become durable later, all in the same commit. Call this in log order,
     /// even for entries without changes, because the stored applied index must advance. For changes that belong to no
-    /// entry, such as those of a compaction step, pass the `last_applied` of the last applied entry again.
+    /// entry, such as those of a compaction step, repeat the previous `last_applied`.
     pub fn stage(&self, last_applied: LastApplied, changes: Vec<Change>) {
         let options = &self.shared.options;
         let mut state = self.shared.state();

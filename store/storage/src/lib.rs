@@ -4,8 +4,8 @@
 //!
 //! The applier [stages](Storage::stage) the changes of each applied entry. Staged changes are readable at once from
 //! memory, and the flusher task writes them in batches. One durable commit contains the rows, the metadata, the
-//! removals and the [`LastApplied`] of the last entry, so the durable state is always exactly the state after some applied
-//! entry (compare etcd #13766 and #14685).
+//! removals and the [`LastApplied`] of the last entry, so the durable state is always exactly the state after some
+//! applied entry (compare etcd #13766 and #14685).
 //!
 //! # Why a commit waits for the log
 //!

@@ -1,7 +1,7 @@
 //! Detects pages that the disk has lost or changed while the database is open.
 //!
-//! After a lost write, a page holds valid rows of an earlier commit. redb does not notice this, so a scan would silently
-//! skip rows. The checksums are kept only in memory, and take 1 MiB for each GiB of the file.
+//! After a lost write, a page holds valid rows of an earlier commit. redb does not notice this, so a scan would
+//! silently skip rows. The checksums are kept only in memory, and take 1 MiB for each GiB of the file.
 
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,10 +1,10 @@
 //! The format in which members send snapshots to each other.
 //!
 //! A snapshot is a sequence of frames. Each frame consists of a kind (1 byte), the lengths of the key and the value (4
-//! bytes each, little-endian), the key and the value. There is one `HEADER`, one `LAST_APPLIED`, any number of `META`, any
-//! number of `ROW` in revision order, and one `END`. The header contains the format version and the cluster id. The end
-//! frame contains the number of rows and of metadata values, and a CRC32C of all bytes before it. Chunks may split the
-//! stream anywhere.
+//! bytes each, little-endian), the key and the value. There is one `HEADER`, one `LAST_APPLIED`, any number of `META`,
+//! any number of `ROW` in revision order, and one `END`. The header contains the format version and the cluster id. The
+//! end frame contains the number of rows and of metadata values, and a CRC32C of all bytes before it. Chunks may split
+//! the stream anywhere.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 

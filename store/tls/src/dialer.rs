@@ -10,7 +10,9 @@ use std::time::Duration;
 use detcd_config::Url;
 use detcd_runtime::{Connection, Network, Runtime, UNIX_PREFIX, forward_writes};
 use detcd_telemetry::throttle_by_cause::CauseThrottle;
-use futures_util::FutureExt;
+use futures_util::future::ready;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio_rustls::TlsConnector;
 
@@ -38,7 +40,7 @@ impl Dialer {
         self.connect_within::<R>(url, None).await
     }
 
-    /// Like [`connect`](Self::connect). `accept_timeout` limits the wait for each address to accept.
+    /// Like [`connect`](Self::connect). `accept_timeout` limits the wait until an address accepts.
     pub async fn connect_within<R: Runtime>(
         &self,
         url: &Url,
@@ -77,15 +79,11 @@ impl Dialer {
                 Err(error) => return Err(error),
             },
         };
-        let mut last = io::ErrorKind::TimedOut.into();
-        for address in &addresses {
-            match R::timeout(limit, self.network.connect(address)).await {
-                Ok(Ok(connection)) => return Ok(connection),
-                Ok(Err(error)) => last = error,
-                Err(_elapsed) => {}
-            }
-        }
-        Err(last)
+        let attempts = addresses.iter().map(|address| self.network.connect(address));
+        let attempts: FuturesUnordered<_> = attempts.collect();
+        let mut opened = attempts.filter_map(|attempt| ready(attempt.ok()));
+        let first = R::timeout(limit, opened.next()).await.ok().flatten();
+        first.ok_or_else(|| io::Error::other("no address accepted the connection in time"))
     }
 
     /// Returns a function that logs an error if it comes from TLS and not from the network.

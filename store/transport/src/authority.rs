@@ -4,8 +4,8 @@
 //! resets the stream, and has no setting to allow it. h2 does accept a request without `:authority`.
 //!
 //! HPACK (RFC 7541) lets a header refer to an earlier one by its position in a table. A removed header is missing in
-//! h2's table, so later positions are adjusted. h2's table has at least the room of the client's, and so never evicts an
-//! entry too early. Other headers are not decoded.
+//! h2's table, so later positions are adjusted. h2's table has at least the room of the client's, and so never evicts
+//! an entry too early. Other headers are not decoded.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;

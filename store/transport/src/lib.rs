@@ -1,7 +1,7 @@
 //! gRPC clients and servers for any [`Network`](detcd_runtime::Network). Clients use h2, and servers use hyper.
 //!
-//! `tonic::transport` requires tokio's runtime and sockets, which do not exist in simulations. This module is a generic
-//! transport for any service.
+//! `tonic::transport` requires tokio's runtime and sockets, which do not exist in simulations. This package is a
+//! generic transport for any service.
 
 mod authority;
 mod call;

@@ -1,4 +1,4 @@
-//! Encodes and decodes frames in memory. The parent module describes the format.
+//! Encodes and decodes frames in memory. The crate root describes the format.
 
 use bytes::{Buf, BufMut};
 

@@ -1,6 +1,6 @@
 //! Watches: every client gets each change that it requested exactly once and in order.
 //!
-//! This module is independent of Raft and of the storage. The applier passes each applied revision to this module.
+//! This package is independent of Raft and of the storage. The applier passes each applied revision to this package.
 //! Older revisions are read through [`History`].
 //!
 //! # Design

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use detcd_node::window::View;
+use detcd_node::inspect::View;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
@@ -83,12 +83,12 @@ fn excesses(view: &View, plan: &ClusterPlan, leases_are_over: bool) -> Vec<Strin
 mod tests {
     use std::collections::BTreeSet;
 
-    use detcd_node::raft::raft_status::{Role, Standing};
+    use detcd_node::raft::raft_status::{RaftStatus, Role};
 
     use super::*;
 
     fn view(last: u64, purged: u64) -> View {
-        let raft = Standing {
+        let raft = RaftStatus {
             role: Role::Follower,
             term: 3,
             voted_for: 1,

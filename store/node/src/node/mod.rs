@@ -1,8 +1,8 @@
 //! A running member and its shutdown.
 
 mod former_peers;
-mod hand_over;
 mod start;
+mod transfer_on_stop;
 
 use std::io;
 use std::sync::Arc;

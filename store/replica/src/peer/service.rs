@@ -25,7 +25,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::admission::{Admission, Envelope, starting};
 use super::callers::Callers;
 use crate::Replica;
-use crate::progress::own_progress;
+use crate::member_progress::own_progress;
 
 /// Maximum number of unanswered commands of one stream. It exceeds the leader's limit on proposals, so an overloaded
 /// leader refuses commands instead of delaying them.

@@ -192,8 +192,8 @@ pub(crate) fn stage(storage: &Storage<TokioRuntime>, steps: &[Step]) {
     }
 }
 
-/// Returns the number of steps of `history` after which the state is `found` and the applied position is `last_applied`. Panics
-/// if there is no such step.
+/// Returns the number of steps of `history` after which the state is `found` and the applied position is
+/// `last_applied`. Panics if there is no such step.
 pub(crate) fn steps_to(
     history: &[Step],
     last_applied: Option<&LastApplied>,

@@ -1,8 +1,8 @@
 //! Keys and certificates, judged by the rules of Go's `crypto/x509`.
 //!
-//! `x509-parser` decodes them and `aws-lc-rs` does the cryptography. This module only decides. It replaces webpki, which
-//! enforces the rules of web browsers. Those refuse many certificates that etcd accepts, such as X.509 version 1, and
-//! accept some that etcd refuses, such as those of a CA that may not sign.
+//! `x509-parser` decodes them and `aws-lc-rs` does the cryptography. This module only decides. It replaces webpki,
+//! which enforces the rules of web browsers. Those refuse many certificates that etcd accepts, such as X.509 version 1,
+//! and accept some that etcd refuses, such as those of a CA that may not sign.
 
 mod certificate;
 mod chain;
@@ -16,5 +16,6 @@ mod scheme;
 pub use self::certificate::{Certificate, Usage};
 pub(crate) use self::chain::{ChainError, verify};
 pub use self::private_key::PrivateKey;
-pub use self::public_key::{Curve, PublicKey, RSA_BITS};
+pub(crate) use self::public_key::RSA_BITS;
+pub use self::public_key::{Curve, PublicKey};
 pub use self::scheme::{Hash, Scheme};

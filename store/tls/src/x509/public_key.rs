@@ -14,7 +14,7 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 use super::{Hash, Scheme};
 
 /// The sizes of RSA keys that Go accepts in a handshake. The key of a trusted CA may be larger.
-pub const RSA_BITS: RangeInclusive<usize> = 1024..=8192;
+pub(crate) const RSA_BITS: RangeInclusive<usize> = 1024..=8192;
 /// The sizes of RSA keys that aws-lc-rs supports.
 pub(super) const USUAL_RSA_BITS: RangeInclusive<usize> = 2048..=8192;
 const P224: Oid<'static> = x509_parser::der_parser::oid!(1.3.132.0.33);

@@ -36,7 +36,7 @@ pub(crate) enum Idempotent {
     No,
 }
 
-pub(crate) struct Leadership<R: Runtime> {
+pub(crate) struct LeaderTracker<R: Runtime> {
     pub(crate) raft: Raft<R>,
     pub(crate) member_id: u64,
     pub(crate) settings: Settings,
@@ -45,7 +45,7 @@ pub(crate) struct Leadership<R: Runtime> {
     pub(crate) changes: AtomicU64,
 }
 
-impl<R: Runtime> Leadership<R> {
+impl<R: Runtime> LeaderTracker<R> {
     pub(crate) fn config(&self) -> Arc<Config> {
         self.settings.current()
     }
