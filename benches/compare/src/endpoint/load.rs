@@ -7,6 +7,7 @@ use std::{fmt, io};
 
 use bytes::Bytes;
 use detcd_api::etcdserverpb::RangeRequest;
+use detcd_transport::ChannelError;
 use tokio::time::timeout;
 
 use crate::connection::Connection;
@@ -85,8 +86,8 @@ pub enum Error {
     #[error("{keys} keys do not fit into {key_bytes} bytes")]
     KeysDoNotFit { keys: u64, key_bytes: usize },
     #[error(transparent)]
-    Channel(#[from] Failure),
-    #[error("writing the keys that will be read: {0}")]
+    Channel(#[from] ChannelError),
+    #[error("a request failed: {0}")]
     Prepare(Box<tonic::Status>),
     #[error("starting a server or reading its CPU time: {0}")]
     Cpu(#[from] io::Error),
@@ -147,6 +148,34 @@ pub async fn ready(endpoints: &[String], limit: Duration) -> Result<(), Error> {
 
 /// Runs the load and measures the CPU time of the processes `pids`.
 pub async fn run(load: &Load, endpoints: &[String], pids: &[u32]) -> Result<Measured, Error> {
+    let (load, endpoints, pids) = (load.clone(), endpoints.to_vec(), pids.to_vec());
+    on_own_thread(async move || measure(&load, &endpoints, &pids).await).await
+}
+
+/// The generator is single-threaded, so its futures cannot run in a task of the caller's runtime.
+pub(super) async fn on_own_thread<T: Send + 'static>(
+    work: impl AsyncFnOnce() -> Result<T, Error> + Send + 'static,
+) -> Result<T, Error> {
+    let running = tokio::task::spawn_blocking(|| {
+        tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work())
+    });
+    running.await.map_err(io::Error::other)?
+}
+
+pub(super) async fn connect(endpoint: &str) -> Result<Connection, ChannelError> {
+    Connection::open(endpoint).await.map_err(|error| ChannelError::Connect {
+        address: endpoint.to_owned(),
+        source: io::Error::other(error),
+    })
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        Self::Prepare(Box::new(tonic::Status::from_error(failure)))
+    }
+}
+
+async fn measure(load: &Load, endpoints: &[String], pids: &[u32]) -> Result<Measured, Error> {
     if endpoints.is_empty() || load.clients == 0 || load.connections == 0 || load.keys == 0 {
         return Err(Error::Nothing);
     }
@@ -155,14 +184,13 @@ pub async fn run(load: &Load, endpoints: &[String], pids: &[u32]) -> Result<Meas
     }
     let mut connections = Vec::new();
     for endpoint in endpoints.iter().cycle().take(load.connections) {
-        connections.push(Connection::open(endpoint).await?);
+        connections.push(connect(endpoint).await?);
     }
     let key = |number: u64| Bytes::from(format!("{number:0width$}", width = load.key_bytes));
     let value = Bytes::from(vec![b'v'; load.value_bytes]);
     if load.work != Work::Put {
         for number in 0..load.keys {
-            let written = connections[0].put(key(number), value.clone()).await;
-            written.map_err(|error| Error::Prepare(Box::new(tonic::Status::from_error(error))))?;
+            connections[0].put(key(number), value.clone()).await?;
         }
     }
     let mut clients: Vec<_> = connections.into_iter().cycle().take(load.clients).collect();

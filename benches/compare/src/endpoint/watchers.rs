@@ -68,20 +68,25 @@ impl fmt::Display for Measured {
 
 /// Opens the streams, writes, and waits for all events.
 pub async fn run(shape: Watchers, endpoint: &str, pids: &[u32]) -> Result<Measured, load::Error> {
+    let (endpoint, pids) = (endpoint.to_owned(), pids.to_vec());
+    load::on_own_thread(async move || measure(shape, &endpoint, &pids).await).await
+}
+
+async fn measure(shape: Watchers, endpoint: &str, pids: &[u32]) -> Result<Measured, load::Error> {
     if shape.streams == 0 || shape.watchers == 0 || shape.puts == 0 {
         return Err(load::Error::Nothing);
     }
     let begin = Instant::now();
     let mut opening = Vec::new();
     for first in (0..shape.streams).step_by(STREAMS_PER_CONNECTION) {
-        let connection = Connection::open(endpoint).await?;
+        let connection = load::connect(endpoint).await?;
         let streams = first..shape.streams.min(first + STREAMS_PER_CONNECTION);
         opening.extend(streams.map(|_| open(connection.clone(), shape.watchers)));
     }
     let streams = try_join_all(opening).await?;
     let created_in = begin.elapsed();
 
-    let writer = Connection::open(endpoint).await?;
+    let writer = load::connect(endpoint).await?;
     let (sent, latencies) = (RefCell::new(Vec::new()), RefCell::new(Latencies::default()));
     let writing = async {
         for number in 0..shape.puts {
