@@ -51,11 +51,15 @@ impl Release {
 
     /// Starts a single member.
     pub fn start(&self, data_dir: &Path) -> Server {
-        let flags = MemberFlags::on_free_ports("default", data_dir.to_owned()).expect("two ports are free");
+        let flags =
+            MemberFlags::on_free_ports("default", data_dir.to_owned()).expect("two ports are free");
         let mut command = Command::new(&self.etcd);
         command.args(flags.server()).arg("--log-level=error");
         let endpoint = flags.address();
-        let process = Process::spawn_logged(command.arg(initial_cluster(&[flags])), &data_dir.with_extension("log"));
+        let process = Process::spawn_logged(
+            command.arg(initial_cluster(&[flags])),
+            &data_dir.with_extension("log"),
+        );
         Server { _process: process.expect("etcd can be started"), endpoint }
     }
 }
