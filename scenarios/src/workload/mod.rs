@@ -5,9 +5,9 @@ mod machine;
 mod snapshot_restore;
 
 pub use jepsen_like::workload::{
-    Administrator, Ask, Asked, Client, ClientSetup, Endpoints, Holder, Knowledge, Locker, Login,
-    MaintenanceSession, Observer, Progress, Recorder, SavedSnapshot, StopSign, Tally, Tasks, User,
-    Version, Wanted, Watcher, burst, fill, grant_many, set_up,
+    Administrator, Ask, Asked, Caretaker, Client, ClientSetup, Crew, Endpoints, Holder, Knowledge,
+    Locker, Login, MaintenanceSession, Observer, Progress, Recorder, SavedSnapshot, StopSign,
+    Tally, Tasks, User, Version, Wanted, Watcher, burst, fill, grant_many, set_up,
 };
 
 pub(crate) use self::commands::{automatic_compaction, commands, lease_change, proposed};

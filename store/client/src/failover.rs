@@ -78,6 +78,10 @@ impl<E: Clone, C: Clone> Failover<E, C> {
         lock(&self.endpoints).iter().cloned().collect()
     }
 
+    pub fn endpoint_count(&self) -> usize {
+        lock(&self.endpoints).len()
+    }
+
     /// Replaces the endpoints, and returns the new ones among them, which are tried first. The current connection stays
     /// in use.
     pub fn set_endpoints(&self, mut wanted: Vec<E>) -> Vec<E>

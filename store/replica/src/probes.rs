@@ -41,7 +41,7 @@ impl<R: Runtime> Prober<R> {
 
     async fn probe(&self, id: u64) {
         let (heartbeat, since) = (self.leadership.heartbeat(), R::Instant::now());
-        let mut returned: Option<R::Instant> = None;
+        let mut answered: Option<R::Instant> = None;
         loop {
             let wait = (2 * heartbeat).saturating_sub(self.silence_of(id, since));
             if !wait.is_zero() {
@@ -51,18 +51,21 @@ impl<R: Runtime> Prober<R> {
             let next = R::Instant::now() + heartbeat;
             let shared = async {
                 // A call on a connection to the member's previous process fails, and only closes that connection.
-                if let Some(Err(_)) = self.ask(id).await {
-                    self.ask(id).await;
+                match self.ask(id).await {
+                    Some(Err(_)) => matches!(self.ask(id).await, Some(Ok(_))),
+                    answer => answer.is_some(),
                 }
             };
-            // While calls return, the link is at worst slow, and new connections would only add load.
-            let recent = returned.map(|at| (2 * heartbeat).saturating_sub(at.elapsed()));
+            // While the member answers, the link is at worst slow, and new connections would only add load.
+            let recent = answered.map(|at| (2 * heartbeat).saturating_sub(at.elapsed()));
             let anew = async {
                 R::sleep(recent.unwrap_or_default().max(heartbeat / 4)).await;
                 self.call_on_new_connections(id, heartbeat).await;
             };
-            R::select2(Box::pin(shared), Box::pin(anew)).await;
-            returned = Some(R::Instant::now());
+            if !matches!(R::select2(Box::pin(shared), Box::pin(anew)).await, Select2::First(false))
+            {
+                answered = Some(R::Instant::now());
+            }
             R::sleep_until(next).await;
         }
     }
@@ -80,10 +83,11 @@ impl<R: Runtime> Prober<R> {
     /// Returns when the member has answered. The shared connection may wait seconds for TCP's next retry.
     async fn call_on_new_connections(&self, id: u64, heartbeat: Duration) {
         let request = peer::ProgressRequest { cluster_id: self.peers.cluster_id(), recipient: id };
+        let limit = self.leadership.config().election_timeout();
         while let Some(node) = self.leadership.node(id) {
             let next = R::Instant::now() + heartbeat;
             if let Ok(mut client) = self.peers.new_client(id, &node, heartbeat).await
-                && client.progress(request).await.is_ok()
+                && let Ok(Ok(_)) = R::timeout(limit, client.progress(request)).await
             {
                 return;
             }

@@ -22,6 +22,7 @@ mod preface_timeout;
 mod reply;
 mod server;
 mod unary;
+mod verbatim;
 mod write_buffer;
 mod write_timeout;
 
@@ -38,3 +39,4 @@ pub use self::handler::Handler;
 pub use self::methods::{MessageLimits, Methods};
 pub use self::reply::Reply;
 pub use self::server::{Server, ServerOptions};
+pub use self::verbatim::Verbatim;

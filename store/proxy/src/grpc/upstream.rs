@@ -77,7 +77,7 @@ impl Upstream {
     where
         F: Future<Output = Result<T, Failure>>,
     {
-        let mut repeats = self.endpoints().len();
+        let mut repeats = self.failover.endpoint_count();
         loop {
             let link = self.link().await?;
             let answer = tokio::select! {
