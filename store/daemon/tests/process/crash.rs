@@ -32,6 +32,8 @@ async fn a_leader_logs_once_that_a_member_has_died_and_once_that_it_is_back() {
     // not answer".
     eventually("the other member serves", async || Typed::connect(&other.address()).await.ok())
         .await;
+    let last_of_start = "serving client traffic insecurely";
+    eventually(last_of_start, async || leader.log().contains(last_of_start).then_some(())).await;
     let before = leader.log().lines().count();
     let logs = async |text: &str| {
         let logged = || leader.log().lines().skip(before).any(|line| line.contains(text));

@@ -97,7 +97,7 @@ async fn a_process_reports_its_resources() {
         assert!(value(&member, limit) > value(&member, used), "{limit}");
     }
     let vars = get(member.client_port, "/debug/vars");
-    for text in [r#""--data-dir""#, r#""file_descriptor_limit":"#, r#""raftState":"StateLeader""#] {
+    for text in [r#""--data-dir="#, r#""file_descriptor_limit":"#, r#""raftState":"StateLeader""#] {
         assert!(vars.contains(text), "{text}: {vars}");
     }
 }
