@@ -71,7 +71,7 @@ fn buckets(name: &str, help: &str, (first, count): (f64, usize)) -> HistogramOpt
     HistogramOpts::new(name, help).buckets(exponential_buckets(first, 2.0, count).expect(VALID))
 }
 
-/// A histogram with `count` buckets; see [`buckets`].
+/// A histogram with `count` exponential buckets, whose upper bounds start at `first` and double.
 pub fn histogram(name: &str, help: &str, first: f64, count: usize) -> Histogram {
     Histogram::with_opts(buckets(name, help, (first, count))).expect(VALID)
 }
