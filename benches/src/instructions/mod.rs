@@ -59,7 +59,8 @@ pub fn run(file: &Path, renew: bool, print: &dyn Fn(&str)) -> Result<()> {
     ensure!(
         problems.is_empty(),
         "{}.\n{}\nTo accept the new counts, run:\n  \
-         cargo test --workspace --no-run && target/debug/benches instructions --renew",
+         CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_CODEGEN_UNITS=1 cargo test --workspace --no-run && \
+         target/debug/benches instructions --renew",
         problems.join("; "),
         compiler_note(rustc.as_deref(), rustc_version().as_deref())
     );

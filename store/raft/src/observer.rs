@@ -118,6 +118,8 @@ pub trait Observer: Send + Sync + 'static {
     fn command_applied(&self, _by: &Requester, _command: &Command, _applied: &Applied) {}
 
     /// Called when the member `peer` has broken one of Raft's rules. This member goes on.
+    /// A panic of the observer counts as a panic of the calling member.
+    #[track_caller]
     fn peer_violated_raft(&self, _peer: u64, _reason: &str) {}
 
     /// Called when a client's gRPC call begins. The returned callback, if any, runs when the call ends.

@@ -60,7 +60,7 @@ impl<R: Runtime> Prober<R> {
             let recent = answered.map(|at| (2 * heartbeat).saturating_sub(at.elapsed()));
             let anew = async {
                 R::sleep(recent.unwrap_or_default().max(heartbeat / 4)).await;
-                self.call_on_new_connections(id, heartbeat).await;
+                self.call_on_new_connection(id, heartbeat).await;
             };
             if !matches!(R::select2(Box::pin(shared), Box::pin(anew)).await, Select2::First(false))
             {
@@ -81,18 +81,20 @@ impl<R: Runtime> Prober<R> {
     }
 
     /// Returns when the member has answered. The shared connection may wait seconds for TCP's next retry.
-    async fn call_on_new_connections(&self, id: u64, heartbeat: Duration) {
+    async fn call_on_new_connection(&self, id: u64, heartbeat: Duration) {
         let request = peer::ProgressRequest { cluster_id: self.peers.cluster_id(), recipient: id };
-        let limit = self.leadership.config().election_timeout();
         while let Some(node) = self.leadership.node(id) {
             let next = R::Instant::now() + heartbeat;
-            if let Ok(mut client) = self.peers.new_client(id, &node, heartbeat).await
-                && let Ok(Ok(_)) = R::timeout(limit, client.progress(request)).await
-            {
-                return;
+            if let Ok(mut client) = self.peers.new_client(id, &node, heartbeat).await {
+                if client.progress(request).await.is_ok() {
+                    return;
+                }
+                // The member is reachable but may be overloaded, which further connections would make worse.
+                break;
             }
             R::sleep_until(next).await;
         }
+        std::future::pending().await
     }
 
     /// `None` if there is no connection to the member.

@@ -38,7 +38,7 @@ pub(super) async fn serve(
     processes: Processes,
 ) {
     let Ok(own_port) = listener.local_addr().map(|address| address.port()) else { return };
-    let mut connections = JoinSet::new();
+    let (mut connections, mut sockets) = (JoinSet::new(), source::Sockets::default());
     loop {
         while connections.try_join_next().is_some() {}
         if connections.len() >= CONNECTIONS_MAX {
@@ -50,7 +50,7 @@ pub(super) async fn serve(
             continue;
         };
         // If no member process owns the socket, the connecting member has already closed it.
-        let Some(opener) = source::member(&processes, from.port(), own_port) else { continue };
+        let Some(opener) = sockets.member(&processes, from.port(), own_port) else { continue };
         let link = |direction| links.get(&direction).map(watch::Sender::subscribe);
         let (Some(there), Some(back)) = (link((opener, member)), link((member, opener))) else {
             continue;

@@ -5,12 +5,26 @@ use std::path::Path;
 
 use super::Processes;
 
-/// The member whose process owns the connection between two local ports. `None` if the connection is closed.
-pub(super) fn member(processes: &Processes, from_port: u16, to_port: u16) -> Option<usize> {
-    let table = fs::read_to_string("/proc/net/tcp").ok()?;
-    let socket = format!("socket:[{}]", inode(&table, from_port, to_port)?);
-    let processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clone();
-    processes.into_iter().find(|(_, process)| holds(*process, &socket)).map(|(member, _)| member)
+/// The last content of `/proc/net/tcp`. Reading it takes many milliseconds, so one read serves all waiting connections.
+#[derive(Default)]
+pub(super) struct Sockets(String);
+
+impl Sockets {
+    /// The member whose process owns the connection between two local ports. `None` if the connection is closed.
+    pub(super) fn member(&mut self, processes: &Processes, from: u16, to: u16) -> Option<usize> {
+        let processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clone();
+        let owner = |table: &str| {
+            let socket = format!("socket:[{}]", inode(table, from, to)?);
+            processes
+                .iter()
+                .find(|(_, process)| holds(**process, &socket))
+                .map(|(member, _)| *member)
+        };
+        owner(&self.0).or_else(|| {
+            self.0 = fs::read_to_string("/proc/net/tcp").ok()?;
+            owner(&self.0)
+        })
+    }
 }
 
 /// The inode of a socket in `/proc/net/tcp`. Its columns are: number, local address, remote address, state, queues,
@@ -42,8 +56,9 @@ mod tests {
         let client = TcpStream::connect(to).expect("the listener accepts connections");
         let from = client.local_addr().expect("the socket is bound").port();
         let processes = Processes::default();
-        assert_eq!(member(&processes, from, to.port()), None);
+        let mut sockets = Sockets::default();
+        assert_eq!(sockets.member(&processes, from, to.port()), None);
         processes.lock().expect("the mutex is not poisoned").insert(3, std::process::id());
-        assert_eq!(member(&processes, from, to.port()), Some(3));
+        assert_eq!(sockets.member(&processes, from, to.port()), Some(3));
     }
 }
