@@ -17,8 +17,8 @@ pub(super) fn selects(who: &Who, member: usize) -> Option<bool> {
     }
 }
 
-/// The effect of `fault` on messages from member `from` to member `to`. `None`, for any two members, if real clusters
-/// do not support the fault.
+/// The effect of `fault` on messages from member `from` to member `to`.
+/// Returns `None` if real clusters do not support the fault, whichever members are given.
 pub(super) fn effect(fault: &LinkFault, from: usize, to: usize) -> Option<Link> {
     let joins = |one, other| Some(selects(one, from)? & selects(other, to)?);
     let joins_either_way = |one, other| Some(joins(one, other)? | joins(other, one)?);

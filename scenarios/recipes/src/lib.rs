@@ -1,5 +1,6 @@
-//! Re-exports [`detcd_client::recipes`]. The binary runs their [`programs`] against a real cluster, and the tests run
-//! them in the simulator.
+//! Re-exports [`detcd_client::recipes`].
+//!
+//! The binary runs the example [`programs`] against a real cluster. The tests run the same programs in the simulator.
 
 pub use detcd_client::recipes::*;
 pub use detcd_client::{Channel, Client, api};

@@ -21,7 +21,7 @@ pub(crate) struct Proposals<R: Runtime> {
 }
 
 impl<R: Runtime> Proposals<R> {
-    /// Returns the log index of the command and its result, after this member has applied it.
+    /// Waits until this member has applied the command. Returns its log index and its result.
     pub(crate) async fn propose(
         &self,
         by: Requester,
