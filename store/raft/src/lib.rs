@@ -10,6 +10,7 @@
 pub mod applier;
 pub mod caller;
 pub mod codec;
+mod during_term;
 mod effective_membership;
 mod election_timing;
 mod heartbeats;

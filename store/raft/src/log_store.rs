@@ -84,6 +84,10 @@ impl<R: Runtime> LogStore<R> {
         Some(Vote { term: vote.term, candidate: vote.node_id, committed: vote.committed })
     }
 
+    pub(crate) fn term(&self) -> u64 {
+        self.shared().vote.map_or(0, |vote| vote.leader_id.term)
+    }
+
     /// Sets the last committed membership and the effective membership at startup.
     pub fn begin_with(&self, committed: StoredMembership, effective: StoredMembership) {
         let observation = self.shared().effective.begin(committed, effective);
@@ -135,7 +139,7 @@ impl<R: Runtime> LogStore<R> {
         payloads: Vec<<TypeConfig<R> as RaftTypeConfig>::Payload>,
     ) -> io::Result<()> {
         let last = self.log.last().map_or(0, |last| last.index);
-        let term = 1 + self.shared().vote.map_or(0, |vote| vote.leader_id.term);
+        let term = 1 + self.term();
         let vote =
             RaftVote { leader_id: LeaderId { term, voted_for: member_id }, committed: false };
         let entry = |(index, payload)| {

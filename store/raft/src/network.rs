@@ -25,7 +25,9 @@ use openraft_rt::{AsyncRuntime, Select2};
 use tonic::{Response, Status, Streaming};
 
 use super::applier::SnapshotData;
+use super::during_term::{DuringTerm, Term};
 use super::heartbeats::Heartbeats;
+use super::log_store::LogStore;
 use super::outage_log::OutageLog;
 use super::peers::{Peers, Purpose};
 use super::pending_votes::PendingVotes;
@@ -46,6 +48,7 @@ const APPEND_PAUSE: Duration = Duration::from_millis(100);
 pub struct Links<R: Runtime> {
     peers: Peers<R>,
     log: wal::Log<R>,
+    log_store: Option<LogStore<R>>,
     acknowledged: Acknowledged,
     pending_votes: PendingVotes,
     outages: OutageLog<<R as AsyncRuntime>::Instant>,
@@ -69,7 +72,13 @@ impl<R: Runtime> Links<R> {
         let limits = Limits { election_timeout, answer };
         let outages = OutageLog::new(election_timeout);
         let (acknowledged, pending_votes) = Default::default();
-        Self { peers, log, acknowledged, pending_votes, outages, limits }
+        Self { peers, log, log_store: None, acknowledged, pending_votes, outages, limits }
+    }
+
+    /// Lets the links stop replicating as soon as `log_store` has a later term.
+    #[must_use]
+    pub fn ending_with_term_of(self, log_store: LogStore<R>) -> Self {
+        Self { log_store: Some(log_store), ..self }
     }
 
     /// A link for short requests, such as heartbeats.
@@ -89,6 +98,7 @@ impl<R: Runtime> Links<R> {
             purpose,
             limits: self.limits,
             heartbeats: None,
+            term: None,
         }
     }
 }
@@ -97,7 +107,8 @@ impl<R: Runtime> RaftNetworkFactory<C<R>> for Links<R> {
     type Network = Link<R>;
 
     async fn new_client(&mut self, target: u64, node: &MemberNode) -> Link<R> {
-        self.link(target, node, Purpose::Append)
+        let term = self.log_store.clone().map(Term::current);
+        Link { term, ..self.link(target, node, Purpose::Append) }
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &MemberNode) -> Link<R> {
@@ -123,6 +134,8 @@ pub struct Link<R: Runtime> {
     limits: Limits,
     /// The heartbeat stream; `None` unless openraft uses this link for heartbeats.
     heartbeats: Option<Heartbeats<R>>,
+    /// The term whose entries this link replicates.
+    term: Option<Term<R>>,
 }
 
 fn unreachable<R: Runtime>(error: impl ToString) -> Unreachable<C<R>> {
@@ -406,7 +419,7 @@ impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
     /// Log entries are pipelined, and their responses arrive in order. Heartbeats are sent one by one.
     fn stream_append<'s, S>(
         &'s mut self,
-        mut input: S,
+        input: S,
         option: RPCOption,
     ) -> BoxFuture<
         's,
@@ -415,6 +428,7 @@ impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
     where
         S: Stream<Item = AppendEntriesRequest<C<R>>> + Send + Unpin + 'static,
     {
+        let mut input = DuringTerm { term: self.term.clone(), requests: input };
         Box::pin(async move {
             // Wait for the first request before connecting. openraft implements its retry backoff by delaying that
             // request, so connecting first would redial an unreachable member without any delay.
