@@ -102,6 +102,32 @@ async fn a_process_reports_its_resources() {
     }
 }
 
+/// Stops `lagging`, writes through `other`, and starts `lagging` again. Returns the length of its log before that start.
+///
+/// The leader keeps the entries that it is trying to send, so a short outage may need no snapshot. The outage is
+/// repeated until it does.
+pub(super) async fn catch_up_by_snapshot(
+    other: &Member,
+    lagging: &Member,
+    stop: impl AsyncFn(),
+) -> usize {
+    let mut writes = 100;
+    eventually("a snapshot", async || {
+        stop().await;
+        let client = connected(other).await;
+        writes *= 2;
+        for _ in 0..writes {
+            eventually("a write", async || put(&client, "k", "v").await.ok()).await;
+        }
+        let logged = lagging.log().len();
+        lagging.start();
+        connected(lagging).await;
+        let metrics = get(lagging.client_port, "/metrics");
+        metrics.contains("etcd_network_snapshot_receive_inflights_total{").then_some(logged)
+    })
+    .await
+}
+
 /// Starts a cluster whose third member has caught up through a snapshot.
 pub(super) async fn cluster_after_snapshot() -> Cluster {
     let mut cluster = Cluster::plan(BINARY.as_ref(), 3);
@@ -112,13 +138,7 @@ pub(super) async fn cluster_after_snapshot() -> Cluster {
     }
     let [first, _, lagging] = cluster.members.as_slice() else { panic!("three members") };
     connected(lagging).await;
-    lagging.kill();
-    let client = connected(first).await;
-    for _ in 0..200 {
-        eventually("a write", async || put(&client, "k", "v").await.ok()).await;
-    }
-    lagging.start();
-    connected(lagging).await;
+    catch_up_by_snapshot(first, lagging, async || lagging.kill()).await;
     cluster
 }
 

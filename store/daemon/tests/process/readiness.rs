@@ -3,10 +3,10 @@
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
+use super::BINARY;
 use super::daemon::{Cluster, Member, eventually, free_port};
 use super::data_dir::{connected, terminate};
-use super::load::Client as _;
-use super::{BINARY, typed::Typed};
+use super::monitoring::catch_up_by_snapshot;
 
 /// Sends a GET request and returns the status code.
 async fn status(port: u16, path: &str, headers: &str) -> Option<String> {
@@ -49,13 +49,8 @@ async fn a_restarted_member_is_ready_after_it_has_caught_up_and_logs_no_error() 
     }
     let [first, _, restarted] = cluster.members.as_slice() else { panic!("three were asked for") };
     connected(restarted).await;
-    terminate(restarted).await;
-    let mut client: Typed = connected(first).await;
-    for _ in 0..200 {
-        eventually("a write", async || client.put("k", "v").await.ok()).await;
-    }
-    let skip = restarted.log().len();
-    restarted.start();
+    let stop = async || terminate(restarted).await;
+    let skip = catch_up_by_snapshot(first, restarted, stop).await;
     let before_ready = logged(restarted, skip, "ready to serve client requests").await;
     for line in ["established TCP streaming connection with remote peer", "applied snapshot"] {
         assert!(before_ready.contains(line), "{before_ready}");
