@@ -11,6 +11,7 @@ pub mod codec;
 mod error;
 mod generated;
 mod grouping;
+mod requests;
 
 /// The encoded `FileDescriptorSet` of all `.proto` files, without comments.
 pub const DESCRIPTORS: &[u8] = include_bytes!("generated/descriptors.bin");
