@@ -42,7 +42,7 @@ pub mod trace;
 pub mod watch;
 
 pub use clock::SimInstant;
-pub use cluster::{ClientHost, Cluster, ClusterConfig};
+pub use cluster::{ClientHost, Cluster, ClusterConfig, run_client};
 pub use madsim::task::spawn_local;
 pub use process::{Hardware, Host, Surroundings, World};
 pub use runtime::{Panic, SimRuntime, run};

@@ -50,6 +50,12 @@ pub struct World {
     trace: Trace,
 }
 
+impl Default for World {
+    fn default() -> Self {
+        Self::new(Trace::default(), NetworkOptions::default())
+    }
+}
+
 impl World {
     /// An empty world. Call it inside [`crate::run`], which provides the seed.
     pub fn new(trace: Trace, options: NetworkOptions) -> Self {

@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use detcd_api::Client;
 use detcd_node::grpc::{self, Channel, ChannelError, KeepAlive};
 use detcd_node::runtime::Network;
 use openraft_rt::AsyncRuntime;
 
-use super::CLIENT_PORT;
 use super::roster::Roster;
 use super::tls::SecureNetwork;
-use crate::process::Host;
-use crate::runtime::SimRuntime;
+use super::{CLIENT_PORT, Cluster, ClusterConfig};
+use crate::process::{Host, World};
+use crate::runtime::{SimRuntime, run};
 
 /// The minimum interval between pings that members accept by default.
 pub(super) const PING_DISTANCE: Duration = Duration::from_secs(1);
@@ -21,6 +22,23 @@ pub(super) const KEEP_ALIVE: KeepAlive = KeepAlive {
 };
 /// The default flow-control window of a stream.
 const WINDOW_BYTES: u32 = 1 << 20;
+
+/// Boots a cluster in the default world, and runs `client` on a client machine at once.
+pub fn run_client<F>(
+    seed: u64,
+    config: ClusterConfig,
+    client: impl FnOnce(Cluster, ClientHost) -> F + Send + 'static,
+) -> F::Output
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    run(seed, move || async move {
+        let cluster = Cluster::boot(&World::default(), &config);
+        let host = cluster.client("client", 1);
+        let task = host.host.spawn(client(cluster.clone(), host.clone()));
+        task.await.expect("the client's task completes")
+    })
+}
 
 /// A handle to a client machine. Clones refer to the same machine.
 #[derive(Debug, Clone)]
@@ -44,6 +62,15 @@ impl ClientHost {
     /// Connects to a member within `limit` plus [`Self::slack`]. Must be called from a task of this machine.
     pub async fn connect(&self, member: usize, limit: Duration) -> Result<Channel, ConnectError> {
         self.connect_with_window(member, limit, WINDOW_BYTES).await
+    }
+
+    /// Like [`Self::connect`], and returns the typed client.
+    pub async fn api(
+        &self,
+        member: usize,
+        limit: Duration,
+    ) -> Result<Client<Channel>, ConnectError> {
+        Ok(Client::new(self.connect(member, limit).await?, http::Uri::from_static("http://member")))
     }
 
     /// Connects with a flow-control window of `window_bytes` per stream.

@@ -30,7 +30,7 @@ use running_members::{Access, Live};
 use membership::{SUPERVISION_PAUSE, Settings, Whereabouts, founder};
 use roster::Roster;
 
-pub use client::{ClientHost, ConnectError};
+pub use client::{ClientHost, ConnectError, run_client};
 pub use discovery::DiscoveryService;
 pub use disk_content::{Content, DiskCopy, FileSize, LogEntry, View};
 pub use membership::Newcomer;
@@ -54,6 +54,10 @@ pub struct ClusterConfig {
 }
 
 impl ClusterConfig {
+    pub fn with_members(members: usize) -> Self {
+        Self { members, ..Self::default() }
+    }
+
     fn url(&self, ip: &str, port: u16) -> String {
         let scheme = if self.uses_tls { "https" } else { "http" };
         format!("{scheme}://{ip}:{port}")
@@ -172,6 +176,10 @@ impl Cluster {
 
     pub fn member(&self, id: u64) -> Option<usize> {
         self.roster.member(id)
+    }
+
+    pub fn world(&self) -> &World {
+        &self.world
     }
 
     pub fn observed(&self) -> &Observed {

@@ -3,23 +3,22 @@
 
 use std::time::Duration;
 
-use detcd_api::Client;
 use detcd_api::etcdserverpb::{PutRequest, RangeRequest};
 use openraft_rt::AsyncRuntime;
 use sim::cluster::Witness;
 use sim::disk::Aim;
 use sim::network::NetworkOptions;
 use sim::trace::Recording;
-use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, Trace, World};
+use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, Trace, World, run_client};
 
 const LIMIT: Duration = Duration::from_secs(2);
 
 /// Writes through one member until a put succeeds, and returns its revision.
 async fn put(client: &ClientHost, member: usize, key: String) -> i64 {
     loop {
-        if let Ok(channel) = client.connect(member, LIMIT).await {
-            let mut kv = Client::new(channel, http::Uri::from_static("http://member")).kv();
-            let request = PutRequest { key: key.clone().into(), ..PutRequest::default() };
+        if let Ok(api) = client.api(member, LIMIT).await {
+            let mut kv = api.kv();
+            let request = PutRequest::new(key.clone(), "");
             if let Ok(Ok(response)) = SimRuntime::timeout(LIMIT, kv.put(request)).await {
                 return response.into_inner().header.expect("a response has a header").revision;
             }
@@ -30,14 +29,8 @@ async fn put(client: &ClientHost, member: usize, key: String) -> i64 {
 
 /// The number of keys according to a linearizable read through one member.
 async fn count(client: &ClientHost, member: usize) -> i64 {
-    let channel = client.connect(member, LIMIT).await.expect("the member is up");
-    let mut kv = Client::new(channel, http::Uri::from_static("http://member")).kv();
-    let request = RangeRequest {
-        key: "k".into(),
-        range_end: "l".into(),
-        count_only: true,
-        ..RangeRequest::default()
-    };
+    let mut kv = client.api(member, LIMIT).await.expect("the member is up").kv();
+    let request = RangeRequest { count_only: true, ..RangeRequest::between("k", "l") };
     kv.range(request).await.expect("a healthy cluster reads").into_inner().count
 }
 
@@ -98,21 +91,14 @@ fn cluster_survives_the_power_loss_of_its_leader_and_replays() {
 /// member's durability reports with its disk.
 #[test]
 fn syncs_without_effect_are_detected() {
-    let (sound, lying) = sim::run(11, || async {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let cluster = Cluster::boot(&world, &ClusterConfig::default());
-        let client = cluster.client("client", 1);
-        let (inside, members) = (client.clone(), cluster.clone());
-        let work = client.host().spawn(async move {
-            put(&inside, 1, "k1".to_owned()).await;
-            let sound = witnesses(&members);
-            members.host(2).disk().set_faults(|faults| {
-                faults.sync_lies = Aim::always("wal-");
-            });
-            put(&inside, 2, "k2".to_owned()).await;
-            (sound, witnesses(&members))
+    let (sound, lying) = run_client(11, ClusterConfig::default(), async |cluster, client| {
+        put(&client, 1, "k1".to_owned()).await;
+        let sound = witnesses(&cluster);
+        cluster.host(2).disk().set_faults(|faults| {
+            faults.sync_lies = Aim::always("wal-");
         });
-        work.await.expect("the client finishes")
+        put(&client, 2, "k2".to_owned()).await;
+        (sound, witnesses(&cluster))
     });
     assert_eq!(sound, vec![]);
     assert!(!lying.is_empty(), "the ineffective syncs were not detected");

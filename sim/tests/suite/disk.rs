@@ -7,7 +7,6 @@ use std::time::Duration;
 use detcd_node::runtime::{Disk, File, Runtime};
 use openraft_rt::{AsyncRuntime, Instant};
 use sim::disk::{Aim, Call, Counters, SimDisk, Site, Stall, Strike};
-use sim::network::NetworkOptions;
 use sim::{SimInstant, SimRuntime, Streams, Trace, World, run};
 
 type R = SimRuntime;
@@ -379,8 +378,7 @@ fn counters_count() {
 fn concurrent_disk_operations_are_served_sequentially() {
     for seed in 0..20 {
         run(seed, || async {
-            let world = World::new(Trace::default(), NetworkOptions::default());
-            let host = world.host("n1", "10.0.0.1");
+            let host = World::default().host("n1", "10.0.0.1");
             host.disk().set_faults(|faults| {
                 faults.sync_stalls = Stall::new(Duration::from_millis(10), "")
             });
@@ -402,8 +400,7 @@ fn concurrent_disk_operations_are_served_sequentially() {
 #[test]
 fn an_expired_stall_is_not_counted_and_does_not_limit_the_next_stall() {
     run(0, || async {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let host = world.host("n1", "10.0.0.1");
+        let host = World::default().host("n1", "10.0.0.1");
         let second = Duration::from_secs(1);
         for stalls_again in [false, true] {
             host.disk()
@@ -424,8 +421,7 @@ fn an_expired_stall_is_not_counted_and_does_not_limit_the_next_stall() {
 fn a_stalled_file_does_not_delay_other_files() {
     for seed in 0..20 {
         run(seed, || async {
-            let world = World::new(Trace::default(), NetworkOptions::default());
-            let host = world.host("n1", "10.0.0.1");
+            let host = World::default().host("n1", "10.0.0.1");
             let mount = host.disk().mount();
             let [log, table] = ["wal-1", "db"].map(|name| mount.open(name, true).unwrap());
             host.disk().set_faults(|faults| {
@@ -446,8 +442,7 @@ fn a_stalled_file_does_not_delay_other_files() {
 fn power_lost_in_an_operation_stops_the_whole_machine() {
     for seed in 0..20 {
         run(seed, || async {
-            let world = World::new(Trace::default(), NetworkOptions::default());
-            let host = world.host("n1", "10.0.0.1");
+            let host = World::default().host("n1", "10.0.0.1");
             host.start(|around| async move {
                 loop {
                     let mount = around.disk.clone();

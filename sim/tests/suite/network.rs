@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use detcd_node::runtime::{Connection, Listener, Network};
 use openraft_rt::{AsyncRuntime, Instant};
-use sim::network::{Farewell, LinkOptions, NetworkOptions};
+use sim::network::{Farewell, LinkOptions};
 use sim::random::Source;
-use sim::{Host, SimInstant, SimRuntime, Stream, Trace, World, run};
+use sim::{Host, SimInstant, SimRuntime, Stream, World, run};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 type R = SimRuntime;
@@ -25,7 +25,7 @@ struct Pair {
 
 impl Pair {
     fn new() -> Self {
-        let world = World::new(Trace::default(), NetworkOptions::default());
+        let world = World::default();
         let client = world.host("client", "10.0.0.1");
         let server = world.host("server", "10.0.0.2");
         for host in [&client, &server] {
@@ -39,7 +39,10 @@ impl Pair {
     }
 
     async fn connect(&self) -> (Connection, Connection) {
-        let listener = self.listen().await;
+        self.connect_to(&*self.listen().await).await
+    }
+
+    async fn connect_to(&self, listener: &dyn Listener) -> (Connection, Connection) {
         let client = self.client.network().connect("server:2379").await.expect("it listens");
         let (server, _) = listener.accept().await.expect("somebody connected");
         (client, server)
@@ -380,8 +383,7 @@ fn data_arrives_intact_under_random_link_faults() {
 fn a_half_open_connection_drops_data_until_one_end_closes_it() {
     simulate(|pair| async move {
         let listener = pair.listen().await;
-        let mut client = pair.client.network().connect("server:2379").await.expect("it listens");
-        let (mut server, _) = listener.accept().await.expect("somebody connected");
+        let (mut client, mut server) = pair.connect_to(&*listener).await;
         let network = pair.world.network();
         let (one, other) = (pair.client.id(), pair.server.id());
         assert_eq!(network.silence(one, other), 1);
@@ -395,8 +397,7 @@ fn a_half_open_connection_drops_data_until_one_end_closes_it() {
         assert_eq!(network.half_open_count(other, one), 1);
         // Healing the link does not repair the half-open connection, but a new connection works.
         network.heal_all();
-        let mut again = pair.client.network().connect("server:2379").await.expect("it listens");
-        let (mut accepted, _) = listener.accept().await.expect("somebody connected");
+        let (mut again, mut accepted) = pair.connect_to(&*listener).await;
         again.write_all(b"word").await.expect("it is new");
         accepted.read_exact(&mut buffer).await.expect("it arrives");
         drop(client);
@@ -416,11 +417,9 @@ fn resetting_half_open_connections_spares_healthy_connections() {
         let listener = pair.listen().await;
         let network = pair.world.network();
         let (one, other) = (pair.client.id(), pair.server.id());
-        let mut forgotten = pair.client.network().connect("server:2379").await.expect("it listens");
-        let (mut listening, _) = listener.accept().await.expect("somebody connected");
+        let (mut forgotten, mut listening) = pair.connect_to(&*listener).await;
         assert_eq!(network.silence(one, other), 1);
-        let mut whole = pair.client.network().connect("server:2379").await.expect("it listens");
-        let (mut served, _) = listener.accept().await.expect("somebody connected");
+        let (mut whole, mut served) = pair.connect_to(&*listener).await;
         network.reset_half_open(one, other);
         let mut buffer = [0; 4];
         for told in [forgotten.read(&mut buffer).await, listening.read(&mut buffer).await] {

@@ -9,15 +9,15 @@ use detcd_node::runtime::{Disk, File, Network, Runtime};
 use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
 use sim::disk::{Faults, Stall};
-use sim::network::{Farewell, NetworkOptions};
-use sim::{Host, Panic, SimRuntime, Surroundings, Trace, World, run};
+use sim::network::Farewell;
+use sim::{Host, Panic, SimRuntime, Surroundings, World, run};
 
 type R = SimRuntime;
 
 const SECOND: Duration = Duration::from_secs(1);
 
 fn host() -> Host {
-    World::new(Trace::default(), NetworkOptions::default()).host("n1", "10.0.0.1")
+    World::default().host("n1", "10.0.0.1")
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn the_destructors_of_a_killed_process_reach_neither_disk_nor_network() {
 fn panicking(is_kept: bool) -> std::thread::Result<(Option<Panic>, usize)> {
     catch_unwind(move || {
         run(3, move || async move {
-            let world = World::new(Trace::default(), NetworkOptions::default());
+            let world = World::default();
             if is_kept {
                 world.keep_panics(|| None);
             }
@@ -114,7 +114,7 @@ fn a_panic_on_a_machine_ends_the_run_unless_panics_are_caught() {
 fn a_panic_outside_machines_always_ends_the_run() {
     let told = catch_unwind(|| {
         run(3, || async {
-            let world = World::new(Trace::default(), NetworkOptions::default());
+            let world = World::default();
             world.keep_panics(|| None);
             drop(R::spawn(async { panic!("the world is broken") }));
             R::sleep(SECOND).await;

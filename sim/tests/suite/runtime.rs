@@ -7,16 +7,11 @@ use std::time::Duration;
 
 use detcd_node::runtime::Runtime;
 use openraft_rt::{AsyncRuntime, Instant};
-use sim::network::NetworkOptions;
-use sim::{SimInstant, SimRuntime, Trace, World, run};
+use sim::{SimInstant, SimRuntime, World, run};
 
 type R = SimRuntime;
 
 const SECOND: Duration = Duration::from_secs(1);
-
-fn world() -> World {
-    World::new(Trace::default(), NetworkOptions::default())
-}
 
 #[test]
 fn openrafts_own_suite_accepts_the_runtime() {
@@ -63,7 +58,7 @@ fn a_sleep_follows_the_waker_of_its_latest_poll() {
 #[test]
 fn sleeps_and_instants_follow_the_clock_of_their_machine() {
     run(3, || async {
-        let world = world();
+        let world = World::default();
         let mut woken = Vec::new();
         for (name, ip, ppm) in
             [("slow", "10.0.0.1", -200_000), ("true", "10.0.0.2", 0), ("fast", "10.0.0.3", 250_000)]
@@ -88,7 +83,7 @@ fn sleeps_and_instants_follow_the_clock_of_their_machine() {
 #[test]
 fn a_clock_that_is_slowed_down_does_not_wake_a_sleep_early() {
     run(3, || async {
-        let world = world();
+        let world = World::default();
         let host = world.host("n1", "10.0.0.1");
         let task = host.spawn(async {
             let begin = SimInstant::now();
@@ -105,7 +100,7 @@ fn a_clock_that_is_slowed_down_does_not_wake_a_sleep_early() {
 #[test]
 fn the_wall_clock_steps_and_the_monotonic_one_does_not() {
     run(3, || async {
-        let host = world().host("n1", "10.0.0.1");
+        let host = World::default().host("n1", "10.0.0.1");
         let read = || host.spawn(async { (SimInstant::now(), R::wall_clock()) });
         let (before, wall_before) = read().await.expect("the task completes");
         host.step_wall_clock(-3_600_000_000_000);
@@ -119,7 +114,7 @@ fn the_wall_clock_steps_and_the_monotonic_one_does_not() {
 fn the_entropy_of_a_machine_depends_on_seed_and_name_alone() {
     let entropy = |seed, hosts: &'static [(&str, &str)]| {
         run(seed, move || async move {
-            let world = world();
+            let world = World::default();
             let mut last = Vec::new();
             for (name, ip) in hosts {
                 let host = world.host(name, ip);
@@ -163,7 +158,7 @@ fn all_tasks_are_dropped_at_the_end_of_a_run() {
     }
     let left = run(1, || async {
         let held = Arc::new(());
-        let host = world().host("n1", "10.0.0.1");
+        let host = World::default().host("n1", "10.0.0.1");
         drop(host.spawn(wait(Arc::clone(&held))));
         drop(R::spawn(wait(Arc::clone(&held))));
         R::sleep(SECOND).await;

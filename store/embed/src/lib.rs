@@ -1,14 +1,25 @@
-//! Starts and stops a member on tokio.
+//! Starts and stops a member on tokio, and connects to members.
 //!
 //! These wrappers are not generic, so the member's code is monomorphized once here instead of in every dependent
 //! binary.
 
+use std::sync::Arc;
+use std::time::Duration;
+
+use detcd_api::Client;
 use detcd_node::config::Config;
+use detcd_node::grpc::{self, Channel, ChannelError, KeepAlive};
 use detcd_node::node::{self, Environment, Node, StartError};
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_node::observer::NoObserver;
+use detcd_node::runtime::Disk;
+use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
 use futures_util::future::BoxFuture;
 
 pub type Member = Node<TokioRuntime>;
+
+const PING_TIME: Duration = Duration::from_secs(60);
+const KEEP_ALIVE: KeepAlive =
+    KeepAlive { interval: PING_TIME, timeout: PING_TIME, while_idle: false };
 
 /// Starts a member on the current tokio runtime.
 pub fn start(
@@ -16,6 +27,29 @@ pub fn start(
     environment: Environment,
 ) -> BoxFuture<'static, Result<Member, StartError>> {
     node::start(config, environment)
+}
+
+/// Like [`start`], with TCP and without an observer.
+pub fn start_on(
+    config: Config,
+    disk: Arc<dyn Disk>,
+) -> BoxFuture<'static, Result<Member, StartError>> {
+    start(
+        config,
+        Environment { network: Arc::new(TcpNetwork), disk, observer: Arc::new(NoObserver) },
+    )
+}
+
+/// The default settings, except that the member listens on free ports of 127.0.0.1.
+pub fn on_free_ports() -> Config {
+    let urls = vec!["http://127.0.0.1:0".to_owned()];
+    Config { listen_client_urls: urls.clone(), listen_peer_urls: urls, ..Config::default() }
+}
+
+/// Opens one connection without TLS. The client does not reconnect.
+pub async fn connect(address: &str) -> Result<Client<Channel>, ChannelError> {
+    let channel = grpc::connect::<TokioRuntime>(&TcpNetwork, address, KEEP_ALIVE).await?;
+    Ok(Client::new(channel, http::Uri::from_static("http://member")))
 }
 
 /// See [`Node::stop`].

@@ -384,3 +384,20 @@ impl File for TestFile {
         Ok(())
     }
 }
+
+/// Blocks all syncs until it is dropped. Without this guard, a failed test would hang, because the runtime's shutdown
+/// waits for the blocked sync.
+pub struct HeldSyncs(TestDisk);
+
+impl HeldSyncs {
+    pub fn of(disk: &TestDisk) -> Self {
+        disk.hold_syncs();
+        Self(disk.clone())
+    }
+}
+
+impl Drop for HeldSyncs {
+    fn drop(&mut self) {
+        self.0.release_syncs();
+    }
+}
