@@ -19,7 +19,7 @@ use std::io::Write as _;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, FromArgMatches, Parser, Subcommand};
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::go_text::invalid_number;
 use crate::help::with_help;
 
@@ -151,7 +151,7 @@ impl Cli {
     /// Parses the arguments after the program's name.
     pub fn from_arguments(
         arguments: impl IntoIterator<Item = impl Into<OsString>>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self> {
         Self::of_program("detcdctl", arguments)
     }
 
@@ -159,7 +159,7 @@ impl Cli {
     pub fn of_program(
         program: &str,
         arguments: impl IntoIterator<Item = impl Into<OsString>>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self> {
         let root = lenient(with_help(Self::command().bin_name(program), program));
         let arguments = command_first(&root, plain_switches(arguments));
         let first = arguments.first().and_then(|first| first.to_str());
@@ -178,7 +178,7 @@ pub(crate) fn parsed<T: FromArgMatches>(
     command: clap::Command,
     program: &str,
     mut arguments: Vec<OsString>,
-) -> Result<T, Failure> {
+) -> Result<T> {
     if arguments.first().is_some_and(|first| first == "help") {
         arguments.remove(0);
         arguments.push("--help".into());

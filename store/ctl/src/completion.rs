@@ -3,14 +3,10 @@
 use clap::Command;
 use clap_complete::{Shell, generate};
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 /// The script that completes the command line of `program`.
-pub(crate) fn script(
-    mut command: Command,
-    program: &str,
-    arguments: &[String],
-) -> Result<Vec<u8>, Failure> {
+pub(crate) fn script(mut command: Command, program: &str, arguments: &[String]) -> Result<Vec<u8>> {
     let shell = match arguments {
         [shell] => match shell.as_str() {
             "bash" => Shell::Bash,

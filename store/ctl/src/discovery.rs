@@ -1,11 +1,11 @@
 //! Takes the endpoints from DNS SRV records.
 
 use crate::cli::Global;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 /// Returns `global` with its endpoints replaced by the discovered ones. As in etcdctl, keeps `--endpoints` if all
 /// records are rejected as insecure.
-pub async fn with_endpoints(global: &Global) -> Result<Global, Failure> {
+pub async fn with_endpoints(global: &Global) -> Result<Global> {
     let mut endpoints = Vec::new();
     if !global.discovery_srv.is_empty() {
         let found =

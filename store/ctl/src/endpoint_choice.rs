@@ -12,7 +12,7 @@ use openraft_rt::AsyncRuntime as _;
 use tonic::Request;
 use tonic::metadata::MetadataValue;
 
-use crate::failure::{Failure, TIME_IS_UP};
+use crate::failure::{Failure, Result, TIME_IS_UP};
 use crate::transport::Transport;
 
 /// Pause between two rounds of attempts.
@@ -30,7 +30,7 @@ pub(crate) async fn connect_to_any(
     endpoints: &[String],
     limit: Duration,
     transport: &Transport,
-) -> Result<Reached, Failure> {
+) -> Result<Reached> {
     let mut problems = vec![format!("no answer from {}", endpoints.join(", "))];
     let attempts = async {
         let mut told = false;

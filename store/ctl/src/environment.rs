@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use clap::{Arg, Command, CommandFactory as _};
 
 use crate::cli::Cli;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 const PREFIX: &str = "ETCDCTL_";
 
@@ -15,7 +15,7 @@ const PREFIX: &str = "ETCDCTL_";
 pub fn merged(
     arguments: Vec<OsString>,
     variables: impl IntoIterator<Item = (String, String)>,
-) -> Result<Vec<OsString>, Failure> {
+) -> Result<Vec<OsString>> {
     let command = Cli::command();
     let mut flags: Vec<OsString> = Vec::new();
     for (name, value) in variables {
@@ -63,7 +63,7 @@ fn flag_of<'a>(command: &'a Command, variable: &str) -> Option<(String, &'a Arg)
 mod tests {
     use super::*;
 
-    fn merge(arguments: &[&str], variables: &[(&str, &str)]) -> Result<Vec<OsString>, Failure> {
+    fn merge(arguments: &[&str], variables: &[(&str, &str)]) -> Result<Vec<OsString>> {
         let owned = |text: &&str| (*text).to_owned();
         let variables = variables.iter().map(|(name, value)| (owned(name), owned(value)));
         merged(arguments.iter().map(OsString::from).collect(), variables)

@@ -17,6 +17,8 @@ const BAD_ARGUMENTS: u8 = 128;
 /// etcdctl's message for a timeout.
 pub(crate) const TIME_IS_UP: &str = "context deadline exceeded";
 
+pub type Result<T, E = Failure> = std::result::Result<T, E>;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
     /// The message after `Error: `; `None` if everything is already printed.

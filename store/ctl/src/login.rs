@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use crate::cli::Global;
-use crate::failure::Failure;
+use crate::failure::Result;
 use crate::terminal;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub(crate) enum Login {
 
 impl Login {
     /// Reads the login from the flags. Asks for the password if it is missing there.
-    pub(crate) fn of(global: &Global) -> Result<Self, Failure> {
+    pub(crate) fn of(global: &Global) -> Result<Self> {
         // Like etcdctl, ignore the user if there is a token.
         if !global.auth_jwt_token.is_empty() {
             return Ok(Self::Token(global.auth_jwt_token.clone()));
@@ -46,16 +46,12 @@ impl Login {
     }
 
     /// Like [`Self::of`], for the destination cluster of `make-mirror`.
-    pub(crate) fn with_password(user: &str, password: &str, prompt: &str) -> Result<Self, Failure> {
+    pub(crate) fn with_password(user: &str, password: &str, prompt: &str) -> Result<Self> {
         Self::with(user, password, || terminal::secret(prompt))
     }
 
     /// `user` is a name, or `name:password`.
-    fn with(
-        user: &str,
-        password: &str,
-        ask: impl FnOnce() -> Result<String, Failure>,
-    ) -> Result<Self, Failure> {
+    fn with(user: &str, password: &str, ask: impl FnOnce() -> Result<String>) -> Result<Self> {
         let (name, password) = match user.split_once(':') {
             _ if user.is_empty() => return Ok(Self::Nobody),
             _ if !password.is_empty() => (user, password.to_owned()),
@@ -66,10 +62,7 @@ impl Login {
     }
 }
 
-fn asked_once(
-    typed: &OnceLock<String>,
-    ask: impl FnOnce() -> Result<String, Failure>,
-) -> Result<String, Failure> {
+fn asked_once(typed: &OnceLock<String>, ask: impl FnOnce() -> Result<String>) -> Result<String> {
     match typed.get() {
         Some(password) => Ok(password.clone()),
         None => {

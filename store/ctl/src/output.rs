@@ -4,6 +4,11 @@ use std::io::{ErrorKind, Write};
 
 use crate::failure::Failure;
 
+/// Receives the output of a command for stdout.
+pub trait Say: FnMut(&[u8]) {}
+
+impl<F: FnMut(&[u8])> Say for F {}
+
 /// Writes and flushes `text`. A broken pipe gives exit code 0, because it only means that a reader such as `head`
 /// has seen enough.
 pub fn write(out: &mut impl Write, text: &[u8]) -> Result<(), Failure> {

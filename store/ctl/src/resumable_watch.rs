@@ -14,7 +14,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Status, Streaming};
 
-use crate::failure::Failure;
+use crate::failure::Result;
 use crate::session::Session;
 
 /// The initial backoff before the watch resumes on a new stream. It doubles after each failed
@@ -54,7 +54,7 @@ impl Requests {
     /// Opens a request stream that starts with `create`, and closes the previous stream.
     fn begin(&self, create: WatchCreateRequest) -> ReceiverStream<WatchRequest> {
         let (sender, receiver) = mpsc::channel(REQUESTS_MAX);
-        let first = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+        let first = WatchRequest::from(create);
         // This cannot fail, because the new queue is empty.
         let _ = sender.try_send(first);
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
@@ -80,7 +80,7 @@ impl ResumableWatch {
     }
 
     /// Waits for events, a progress notification, or the cancellation of the watch by the server.
-    pub(crate) async fn next(&mut self) -> Result<WatchResponse, Failure> {
+    pub(crate) async fn next(&mut self) -> Result<WatchResponse> {
         loop {
             let reason = match self.receive().await {
                 Ok(Some(response)) if self.needs_login(&response) => response.cancel_reason,
@@ -138,7 +138,7 @@ impl ResumableWatch {
         Ok(None)
     }
 
-    async fn resume(&mut self) -> Result<(), Failure> {
+    async fn resume(&mut self) -> Result<()> {
         self.responses = None;
         self.is_first = false;
         self.pause = if self.is_confirmed { PAUSE_MIN } else { PAUSE_MAX.min(2 * self.pause) };

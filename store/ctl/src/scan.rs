@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use detcd_api::etcdserverpb::RangeRequest;
 use detcd_api::mvccpb::KeyValue;
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::key_range::KeyRange;
 use crate::session::{RequestFailure, Session};
 
@@ -27,22 +27,13 @@ pub(crate) struct Scan {
 
 impl Scan {
     /// Reads the first page. Revision 0 is the current one.
-    pub(crate) async fn begin(
-        session: &Session,
-        prefix: &[u8],
-        revision: i64,
-    ) -> Result<Self, Failure> {
+    pub(crate) async fn begin(session: &Session, prefix: &[u8], revision: i64) -> Result<Self> {
         if revision < 0 {
             return Err(Failure::arguments(format!("revision {revision} is negative")));
         }
         let KeyRange { key, end } = KeyRange::prefix(prefix);
-        let request = RangeRequest {
-            key: key.into(),
-            range_end: end.into(),
-            revision,
-            limit: FIRST_PAGE_KEYS,
-            ..RangeRequest::default()
-        };
+        let request =
+            RangeRequest { revision, limit: FIRST_PAGE_KEYS, ..RangeRequest::between(key, end) };
         let (session, page) = (session.clone(), VecDeque::new());
         let mut scan = Self { session, request, page, has_more: true, done: 0, total: 0 };
         scan.fill().await?;
@@ -58,7 +49,7 @@ impl Scan {
         self.page.front()
     }
 
-    pub(crate) async fn next(&mut self) -> Result<Option<KeyValue>, Failure> {
+    pub(crate) async fn next(&mut self) -> Result<Option<KeyValue>> {
         let kv = self.page.pop_front();
         self.done += u64::from(kv.is_some());
         if self.page.is_empty() && self.has_more {
@@ -67,7 +58,7 @@ impl Scan {
         Ok(kv)
     }
 
-    async fn fill(&mut self) -> Result<(), Failure> {
+    async fn fill(&mut self) -> Result<()> {
         let mut read = self.read_page().await;
         if read.as_ref().is_err_and(|unanswered| unanswered.is_lost) {
             self.session.reconnect().await?;

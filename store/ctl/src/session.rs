@@ -18,7 +18,7 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::cli::Global;
 use crate::endpoint_choice::connect_to_any;
-use crate::failure::{Failure, TIME_IS_UP};
+use crate::failure::{Failure, Result, TIME_IS_UP};
 use crate::login::Login;
 use crate::message_limits::InspectedChannel;
 use crate::transport::Transport;
@@ -33,7 +33,7 @@ const LOGINS_MAX: usize = 100;
 pub struct Token(Arc<Mutex<Option<MetadataValue<Ascii>>>>);
 
 impl Token {
-    fn set(&self, token: Option<&str>) -> Result<(), Failure> {
+    fn set(&self, token: Option<&str>) -> Result<()> {
         let token = token.map(str::parse).transpose().map_err(|_| {
             Failure::connection("the token for authentication contains an invalid character")
         })?;
@@ -93,23 +93,23 @@ pub struct Session {
 }
 
 impl Session {
-    pub async fn open(global: &Global) -> Result<Self, Failure> {
+    pub async fn open(global: &Global) -> Result<Self> {
         Self::open_any(global.endpoints.clone(), global).await
     }
 
-    pub async fn open_one(endpoint: &str, global: &Global) -> Result<Self, Failure> {
+    pub async fn open_one(endpoint: &str, global: &Global) -> Result<Self> {
         Self::open_any(vec![endpoint.to_owned()], global).await
     }
 
     /// Like [`Self::open_one`], but the login also works without a quorum. The session may then get only the status,
     /// the member list and a snapshot.
-    pub(crate) async fn open_for_rescue(endpoint: &str, global: &Global) -> Result<Self, Failure> {
+    pub(crate) async fn open_for_rescue(endpoint: &str, global: &Global) -> Result<Self> {
         let (transport, login) = (Transport::new(global)?, Login::of(global)?.for_rescue());
         Self::begin(vec![endpoint.to_owned()], global.limit(), login, transport).await
     }
 
     /// Like [`Self::open_for_rescue`], but makes one attempt to connect, and prints no warning.
-    pub(crate) async fn open_once(endpoint: &str, global: &Global) -> Result<Self, Failure> {
+    pub(crate) async fn open_once(endpoint: &str, global: &Global) -> Result<Self> {
         let (transport, login) = (Transport::new(global)?, Login::of(global)?.for_rescue());
         let connection = transport.connect(endpoint).await.map_err(Failure::error)?;
         Self::over(connection, vec![endpoint.to_owned()], global.limit(), login, transport).await
@@ -127,7 +127,7 @@ impl Session {
     }
 
     /// Starts at a random endpoint, so that many commands spread over the members.
-    async fn open_any(mut endpoints: Vec<String>, global: &Global) -> Result<Self, Failure> {
+    async fn open_any(mut endpoints: Vec<String>, global: &Global) -> Result<Self> {
         let first = TokioRuntime::random_u64().checked_rem(endpoints.len() as u64).unwrap_or(0);
         endpoints.rotate_left(first as usize);
         let transport = Transport::new(global)?;
@@ -135,19 +135,19 @@ impl Session {
     }
 
     /// Opens a session to `endpoints` with the same credentials, without prompting for the password again.
-    pub async fn reopen(&self, endpoints: Vec<String>) -> Result<Self, Failure> {
+    pub async fn reopen(&self, endpoints: Vec<String>) -> Result<Self> {
         Self::begin(endpoints, self.limit, self.login.clone(), self.transport.clone()).await
     }
 
     /// Replaces the session after a lost connection. The next endpoint is tried first.
-    pub(crate) async fn reconnect(&mut self) -> Result<(), Failure> {
+    pub(crate) async fn reconnect(&mut self) -> Result<()> {
         self.endpoints.rotate_left(1);
         *self = self.reopen(self.endpoints.clone()).await?;
         Ok(())
     }
 
     /// Keeps reconnecting until an endpoint is reachable. Fails only if the login is rejected.
-    pub(crate) async fn recover(&mut self) -> Result<(), Failure> {
+    pub(crate) async fn recover(&mut self) -> Result<()> {
         loop {
             TokioRuntime::sleep(PAUSE).await;
             match self.reconnect().await {
@@ -158,7 +158,7 @@ impl Session {
     }
 
     /// Replaces the session if the connection has ended, because a closed channel never reconnects.
-    pub(crate) async fn revive(&mut self) -> Result<(), Failure> {
+    pub(crate) async fn revive(&mut self) -> Result<()> {
         if self.channel.is_closed() {
             *self = self.reopen(self.endpoints.clone()).await?;
         }
@@ -166,7 +166,7 @@ impl Session {
     }
 
     /// Opens a session to the destination of `make-mirror`. `global` must hold the destination's endpoint and user.
-    pub(crate) async fn open_destination(global: &Global) -> Result<Self, Failure> {
+    pub(crate) async fn open_destination(global: &Global) -> Result<Self> {
         let login = Login::with_password(&global.user, &global.password, "Destination Password: ")?;
         let endpoints = global.endpoints.clone();
         Self::begin(endpoints, global.limit(), login, Transport::new(global)?).await
@@ -177,7 +177,7 @@ impl Session {
         limit: Duration,
         login: Login,
         transport: Transport,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self> {
         let (chosen, connection) = connect_to_any(&endpoints, limit, &transport).await?;
         endpoints.rotate_left(chosen);
         Self::over(connection, endpoints, limit, login, transport).await
@@ -189,7 +189,7 @@ impl Session {
         limit: Duration,
         login: Login,
         transport: Transport,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self> {
         let token = Token::default();
         let inspected = transport.inspection.wrap(channel.clone());
         let client = Client::new(InterceptedService::new(inspected, token.clone()), origin);
@@ -199,7 +199,7 @@ impl Session {
     }
 
     /// Obtains an auth token. If authentication is disabled, the session continues without a token.
-    async fn log_in(&self) -> Result<(), Failure> {
+    async fn log_in(&self) -> Result<()> {
         let (name, password, is_rescue) = match &self.login {
             Login::Nobody => return Ok(()),
             Login::Token(token) => return self.token.set(Some(token)),
@@ -235,10 +235,7 @@ impl Session {
 
     /// Sends an idempotent request, and retries it while the member is unavailable, for example
     /// during an election. Logs in again if the token has expired.
-    pub async fn repeat<T: Send, F>(
-        &self,
-        request: impl Fn() -> F + Send + Sync,
-    ) -> Result<T, Failure>
+    pub async fn repeat<T: Send, F>(&self, request: impl Fn() -> F + Send + Sync) -> Result<T>
     where
         F: Future<Output = Result<Response<T>, Status>> + Send,
     {
@@ -257,10 +254,7 @@ impl Session {
     }
 
     /// Sends a request that must not take effect twice. Only a refusal of outdated credentials leads to a retry.
-    pub(crate) async fn send<T: Send, F>(
-        &self,
-        request: impl Fn() -> F + Send + Sync,
-    ) -> Result<T, Failure>
+    pub(crate) async fn send<T: Send, F>(&self, request: impl Fn() -> F + Send + Sync) -> Result<T>
     where
         F: Future<Output = Result<Response<T>, Status>> + Send,
     {
@@ -319,7 +313,7 @@ impl Session {
     pub async fn answer<T: Send>(
         &self,
         request: impl Future<Output = Result<Response<T>, Status>> + Send,
-    ) -> Result<T, Failure> {
+    ) -> Result<T> {
         match TokioRuntime::timeout(self.limit, request).await {
             Ok(answer) => Ok(answer?.into_inner()),
             Err(_) => Err(Failure::error(TIME_IS_UP)),

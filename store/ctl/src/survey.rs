@@ -13,7 +13,7 @@ use tonic::{Response, Status};
 
 use crate::cli::Global;
 use crate::duration::Moment;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::http_page::HttpClient;
 use crate::login::Login;
 use crate::metrics::Metrics;
@@ -87,7 +87,7 @@ pub(crate) const HIDDEN_MEMBERS: &str =
 
 impl Survey {
     /// Fails for unusable flags, and asks for a missing password.
-    pub(crate) fn new(global: &Global) -> Result<Self, Failure> {
+    pub(crate) fn new(global: &Global) -> Result<Self> {
         let transport = Transport::new(global)?;
         let needs_tls = Login::of(global)? != Login::Nobody
             && global.endpoints.iter().all(|endpoint| transport.uses_tls(endpoint));
@@ -289,8 +289,7 @@ impl Link {
     }
 
     async fn time_read(&self, serializable: bool) -> Result<Duration, String> {
-        let request =
-            RangeRequest { key: "health".into(), serializable, ..RangeRequest::default() };
+        let request = RangeRequest { serializable, ..RangeRequest::key("health") };
         let (mut kv, begin) = (self.session.client.kv(), Moment::now());
         let read = async move {
             match kv.range(request).await {
@@ -309,7 +308,7 @@ fn is_refused_user(status: &Status) -> bool {
     matches!(error, Some(PermissionDenied | UserEmpty | InvalidAuthToken | AuthOldRevision))
 }
 
-async fn status(session: &Session) -> Result<StatusResponse, Failure> {
+async fn status(session: &Session) -> Result<StatusResponse> {
     repeated!(session, maintenance.status(StatusRequest {})).await
 }
 

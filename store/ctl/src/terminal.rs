@@ -2,10 +2,10 @@
 
 use std::io::{self, BufRead as _, IsTerminal as _};
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 /// Asks for a password on stderr, so that stdout has only results.
-pub(crate) fn secret(prompt: &str) -> Result<String, Failure> {
+pub(crate) fn secret(prompt: &str) -> Result<String> {
     crate::notice::write(prompt);
     secret_line().inspect(|_| crate::notice::write(end_of_prompt()))
 }
@@ -17,7 +17,7 @@ pub(crate) fn end_of_prompt() -> &'static str {
 
 /// Reads a line from stdin, with echo disabled if stdin is a terminal. EOF counts as an empty line. Like etcdctl, drops
 /// the whitespace around it.
-pub(crate) fn secret_line() -> Result<String, Failure> {
+pub(crate) fn secret_line() -> Result<String> {
     let line = if io::stdin().is_terminal() {
         rpassword::read_password()
     } else {

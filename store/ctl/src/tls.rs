@@ -9,7 +9,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use rustls::{CertificateError, ClientConfig, Error};
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 /// The files of `--cacert`, `--cert` and `--key`.
 #[derive(Debug, Clone, Copy)]
@@ -32,7 +32,7 @@ impl Files<'_> {
 }
 
 /// Builds the client's TLS configuration. `trust_all` skips verification of the server certificate.
-pub(crate) fn config(files: &Files<'_>, trust_all: bool) -> Result<ClientConfig, Failure> {
+pub(crate) fn config(files: &Files<'_>, trust_all: bool) -> Result<ClientConfig> {
     for (flag, file) in [("--cacert", files.cacert), ("--cert", files.cert), ("--key", files.key)] {
         if file.as_ref().is_some_and(String::is_empty) {
             return Err(Failure::arguments(format!("empty string is passed to {flag} option")));
@@ -52,7 +52,7 @@ pub(crate) fn config(files: &Files<'_>, trust_all: bool) -> Result<ClientConfig,
     tls::config(trust, own).map_err(|error| Failure::arguments(format!("{cacert}: {error}")))
 }
 
-fn key_pair(cert: &str, key: &str) -> Result<CertifiedKey, Failure> {
+fn key_pair(cert: &str, key: &str) -> Result<CertifiedKey> {
     certified_key(certificates(cert)?, &private_key(key)?).map_err(|error| {
         Failure::arguments(match error {
             PairError::Key => format!("{key}: {error}"),
@@ -62,11 +62,11 @@ fn key_pair(cert: &str, key: &str) -> Result<CertifiedKey, Failure> {
     })
 }
 
-fn read(file: &str) -> Result<Vec<u8>, Failure> {
+fn read(file: &str) -> Result<Vec<u8>> {
     tls::read_pem(file).map_err(|error| Failure::arguments(format!("{file}: {error}")))
 }
 
-pub(crate) fn certificates(file: &str) -> Result<Vec<CertificateDer<'static>>, Failure> {
+pub(crate) fn certificates(file: &str) -> Result<Vec<CertificateDer<'static>>> {
     let found = tls::certificates(&read(file)?);
     let found = found.map_err(|error| Failure::arguments(format!("{file}: {error}")))?;
     if found.is_empty() {
@@ -77,7 +77,7 @@ pub(crate) fn certificates(file: &str) -> Result<Vec<CertificateDer<'static>>, F
     Ok(found)
 }
 
-fn private_key(file: &str) -> Result<PrivateKeyDer<'static>, Failure> {
+fn private_key(file: &str) -> Result<PrivateKeyDer<'static>> {
     let bytes = read(file)?;
     PrivateKeyDer::from_pem_slice(&bytes).map_err(|error| {
         let is_encrypted = bytes.windows(9).any(|word| word == b"ENCRYPTED");

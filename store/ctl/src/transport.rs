@@ -18,7 +18,7 @@ use tokio_rustls::client::TlsStream;
 
 use crate::cli::Global;
 use crate::endpoint::{Address, Endpoint, Security};
-use crate::failure::Failure;
+use crate::failure::Result;
 use crate::message_limits::Inspection;
 use crate::tls::{self, Files};
 
@@ -46,7 +46,7 @@ pub(crate) enum Protocol {
 
 impl Transport {
     /// Fails if the certificate files in the flags cannot be loaded.
-    pub(crate) fn new(global: &Global) -> Result<Self, Failure> {
+    pub(crate) fn new(global: &Global) -> Result<Self> {
         let domain = global.discovery_srv.trim_end_matches('.');
         let verifies_domain = !domain.is_empty() && !global.insecure_discovery;
         let files = Files { cacert: &global.cacert, cert: &global.cert, key: &global.key };

@@ -7,7 +7,7 @@ use detcd_api::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op};
 
 use crate::cli::{Del, Get, Put, lenient, plain_switches};
 use crate::command::{del, get, put};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::go_text::{cut, quoted, words};
 
 #[derive(Parser)]
@@ -19,14 +19,14 @@ enum Operation {
 }
 
 /// Parses a transaction. If the lines end early, the remaining parts are empty.
-pub fn parse(lines: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<TxnRequest, Failure> {
+pub fn parse(lines: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<TxnRequest> {
     let lines: Vec<_> = lines.into_iter().collect();
     let mut lines = lines.iter().map(|line| line.as_ref().trim_ascii());
     let mut part = || -> Vec<_> { lines.by_ref().take_while(|line| !line.is_empty()).collect() };
     let (compare, success, failure) = (part(), part(), part());
     // All lines share one parser, because building it takes much longer than parsing a line.
     let mut parser = lenient(Operation::command());
-    let mut operations = |lines: Vec<&[u8]>| -> Result<Vec<_>, Failure> {
+    let mut operations = |lines: Vec<&[u8]>| -> Result<Vec<_>> {
         lines.into_iter().map(|line| operation(&mut parser, line)).collect()
     };
     Ok(TxnRequest {
@@ -37,7 +37,7 @@ pub fn parse(lines: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<TxnReq
 }
 
 /// Parses a comparison such as `mod("key") > "0"`.
-fn comparison(bytes: &[u8]) -> Result<Compare, Failure> {
+fn comparison(bytes: &[u8]) -> Result<Compare> {
     let line = &*String::from_utf8_lossy(bytes);
     let (target, behind) = cut(bytes, |byte| *byte == b'(')
         .ok_or_else(|| Failure::input(format!("malformed comparison: {line}")))?;
@@ -94,13 +94,13 @@ fn literal(text: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     cut(raw, |byte| *byte == b'`').map(|(inside, rest)| (inside.to_vec(), rest))
 }
 
-fn number(line: &str, text: &[u8], radix: u32) -> Result<i64, Failure> {
+fn number(line: &str, text: &[u8], radix: u32) -> Result<i64> {
     let number = str::from_utf8(text).ok().and_then(|text| i64::from_str_radix(text, radix).ok());
     number.ok_or_else(|| Failure::input(format!("invalid txn compare request: {line}")))
 }
 
 /// Parses `put key value`, `get key` or `del key`, with the flags of these commands.
-fn operation(parser: &mut clap::Command, line: &[u8]) -> Result<RequestOp, Failure> {
+fn operation(parser: &mut clap::Command, line: &[u8]) -> Result<RequestOp> {
     let invalid =
         || Failure::input(format!("invalid txn request: {}", String::from_utf8_lossy(line)));
     let words = plain_switches(words(line).ok_or_else(invalid)?);

@@ -2,7 +2,7 @@
 
 use clap::{Arg, ArgMatches, Command};
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 const ID: &str = "surplus";
 
@@ -41,7 +41,7 @@ fn changed(parent: Command, name: &str, change: impl Fn(Command) -> Command) -> 
     parent.mut_subcommands(|it| if it.get_name() == name { change(it) } else { it })
 }
 
-pub(super) fn check(mut matches: &ArgMatches) -> Result<(), Failure> {
+pub(super) fn check(mut matches: &ArgMatches) -> Result<()> {
     let mut names = Vec::new();
     while let Some((name, inner)) = matches.subcommand() {
         names.push(name);

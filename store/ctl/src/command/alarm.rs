@@ -5,16 +5,12 @@ use detcd_api::etcdserverpb::{AlarmRequest, AlarmResponse, AlarmType};
 use serde::Serialize;
 
 use crate::cli::{Alarm, Global};
-use crate::failure::Failure;
+use crate::failure::Result;
+use crate::output::Say;
 use crate::print::{Header, Ids, Report, Style, header, header_fields};
 use crate::session::{Session, repeated};
 
-pub async fn run(
-    alarm: &Alarm,
-    global: &Global,
-    style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub async fn run(alarm: &Alarm, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let session = Session::open(global).await?;
     // Alarm requests are idempotent, so they can be retried.
     let ask = async |action: AlarmAction, member_id, alarm: i32| {
@@ -53,19 +49,15 @@ struct AlarmJson {
 }
 
 pub fn report(answer: &AlarmResponse) -> Report {
-    let name = |alarm: AlarmType| match alarm {
-        AlarmType::None => "NONE",
-        AlarmType::Nospace => "NOSPACE",
-        AlarmType::Corrupt => "CORRUPT",
-    };
     let alarms = || answer.alarms.iter();
-    let lines = alarms().map(|it| format!("memberID:{} alarm:{} ", it.member_id, name(it.alarm())));
+    let lines =
+        alarms().map(|it| format!("memberID:{} alarm:{} ", it.member_id, it.alarm().as_str_name()));
     let fields = |ids: Ids| {
         let mut fields = header_fields(&answer.header, ids);
         fields.extend(alarms().flat_map(|it| {
             [
                 format!("\"MemberID\" : {}", ids.member(it.member_id)),
-                format!("\"AlarmType\" : {}", name(it.alarm())),
+                format!("\"AlarmType\" : {}", it.alarm().as_str_name()),
                 String::new(),
             ]
         }));

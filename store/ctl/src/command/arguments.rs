@@ -3,11 +3,11 @@
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt as _;
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::print::{Format, Style};
 
 /// The optional prefix. The empty prefix matches all keys.
-pub(super) fn prefix<'a>(command: &str, arguments: &'a [OsString]) -> Result<&'a [u8], Failure> {
+pub(super) fn prefix<'a>(command: &str, arguments: &'a [OsString]) -> Result<&'a [u8]> {
     match arguments {
         [] => Ok(b""),
         [prefix] => Ok(prefix.as_bytes()),
@@ -18,7 +18,7 @@ pub(super) fn prefix<'a>(command: &str, arguments: &'a [OsString]) -> Result<&'a
 }
 
 /// Fails for all formats except `simple` and `json`.
-pub(super) fn is_json(command: &str, style: &Style) -> Result<bool, Failure> {
+pub(super) fn is_json(command: &str, style: &Style) -> Result<bool> {
     match style.format {
         _ if style.hex => Err(Failure::feature(format!("{command} does not support --hex"))),
         Format::Simple => Ok(false),

@@ -8,13 +8,14 @@ use detcd_api::etcdserverpb::{
 use serde::Serialize;
 
 use crate::cli::{Auth, Global};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::{Header, Report, Style, header, header_fields};
 use crate::session::{Session, repeated, sent};
 
 #[derive(Serialize)]
-pub(super) struct HeaderOnly {
-    pub(super) header: Option<Header>,
+struct HeaderOnly {
+    header: Option<Header>,
 }
 
 /// Builds the output of a command whose response contains only a header.
@@ -23,12 +24,7 @@ pub(super) fn done(line: String, answer: &Option<ResponseHeader>) -> Report {
     Report::of_lines([line]).fields(|ids| header_fields(answer, ids)).json(&json)
 }
 
-pub async fn auth(
-    auth: &Auth,
-    global: &Global,
-    style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub async fn auth(auth: &Auth, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let session = Session::open(global).await?;
     let report = match auth {
         Auth::Enable => {
@@ -49,7 +45,7 @@ pub async fn auth(
 
 /// Enables authentication. If the user `root` lacks the role `root`, grants the role and retries,
 /// as etcdctl does.
-async fn enable(session: &Session) -> Result<(), Failure> {
+async fn enable(session: &Session) -> Result<()> {
     let says = |failure: &Failure, error: Error| failure.text.as_deref() == Some(error.message());
     match sent!(session, auth.auth_enable(AuthEnableRequest {})).await {
         Err(failure) if says(&failure, Error::RootRoleNotExist) => {}

@@ -12,7 +12,7 @@ use openraft_rt::{AsyncRuntime as _, Instant as _};
 
 use crate::cli::Global;
 use crate::duration::Moment;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::session::Session;
 
 /// The keys and values that the clients write.
@@ -78,7 +78,7 @@ pub(super) async fn sessions(
     first: &Session,
     count: usize,
     global: &Global,
-) -> Result<Vec<Session>, Failure> {
+) -> Result<Vec<Session>> {
     let mut sessions = vec![first.clone()];
     let mut endpoints = global.endpoints.clone();
     while sessions.len() < count {
@@ -104,7 +104,7 @@ impl Benchmark {
     }
 
     /// Lets each session write until all keys are written or the benchmark is stopped.
-    pub(super) async fn run(self: &Arc<Self>, sessions: &[Session]) -> Result<Tally, Failure> {
+    pub(super) async fn run(self: &Arc<Self>, sessions: &[Session]) -> Result<Tally> {
         let clients: Vec<_> = sessions
             .iter()
             .map(|session| TokioRuntime::spawn(Arc::clone(self).write(session.clone())))
@@ -120,8 +120,7 @@ impl Benchmark {
         let mut tally = Tally::default();
         let value = vec![0; self.workload.value_bytes];
         while self.turn().await {
-            let (key, value) = (self.key().into(), value.clone().into());
-            let request = PutRequest { key, value, ..PutRequest::default() };
+            let request = PutRequest::new(self.key(), value.clone());
             let begin = Moment::now();
             match session.client.kv().put(request).await {
                 Ok(_) => {}

@@ -15,8 +15,9 @@ use super::lease_session::Interrupts;
 use super::memory;
 use crate::cli::{Check, CheckDatascale, CheckPerf, Global};
 use crate::duration::Moment;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::key_range::KeyRange;
+use crate::output::Say;
 use crate::progress::Progress;
 use crate::session::{Session, repeated};
 
@@ -30,11 +31,7 @@ const DEVIATION_SECONDS: f64 = 0.1;
 /// `check perf` fails unless the throughput exceeds this fraction of the target rate.
 const RATE_SHARE: f64 = 0.9;
 
-pub async fn run(
-    check: &Check,
-    global: &Global,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub async fn run(check: &Check, global: &Global, say: &mut impl Say) -> Result<()> {
     match check {
         Check::Perf(check) => perf(check, global, PERF_TIME, say).await,
         Check::Datascale(check) => datascale(check, global, say).await,
@@ -43,7 +40,7 @@ pub async fn run(
 
 /// Converts the value of `--load` to an index into the tables of workload sizes, from 0 for small
 /// to 3 for extra large.
-fn load(name: &str) -> Result<usize, Failure> {
+fn load(name: &str) -> Result<usize> {
     match name {
         "s" | "small" => Ok(0),
         "m" | "medium" => Ok(1),
@@ -58,8 +55,8 @@ pub async fn perf(
     check: &CheckPerf,
     global: &Global,
     time: Duration,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let load = load(&check.load)?;
     let (rate, clients) = [(150, 50), (1000, 200), (8000, 500), (15_000, 1000)][load];
     let first = Session::open(global).await?;
@@ -94,7 +91,7 @@ async fn watched(
     benchmark: &Arc<Benchmark>,
     sessions: &[Session],
     mut go_on: impl FnMut(u64) -> bool,
-) -> Result<Tally, Failure> {
+) -> Result<Tally> {
     let mut interrupts = Interrupts::noticed()?;
     let mut running = std::pin::pin!(benchmark.run(sessions));
     loop {
@@ -146,11 +143,7 @@ fn errors(tally: &Tally) -> Vec<String> {
     lines
 }
 
-async fn datascale(
-    check: &CheckDatascale,
-    global: &Global,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+async fn datascale(check: &CheckDatascale, global: &Global, say: &mut impl Say) -> Result<()> {
     let load = load(&check.load)?;
     let (keys, clients) = [(10_000, 50), (100_000, 200), (1_000_000, 500), (3_000_000, 1000)][load];
     let endpoint = global.endpoints.first().map_or("", String::as_str);
@@ -191,7 +184,7 @@ async fn datascale(
 
 /// Fails if keys with this prefix already exist, because the check would delete them during its
 /// cleanup.
-async fn refuse_keys(session: &Session, prefix: &str) -> Result<(), Failure> {
+async fn refuse_keys(session: &Session, prefix: &str) -> Result<()> {
     if prefix.is_empty() {
         let text = "--prefix must not be empty: the check deletes all keys with this prefix";
         return Err(Failure::arguments(text));
@@ -213,8 +206,8 @@ async fn clean_up(
     compact: bool,
     defrag: bool,
     global: &Global,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let KeyRange { key, end } = KeyRange::prefix(prefix.as_bytes());
     let (key, range_end) = (key.into(), end.into());
     let request = DeleteRangeRequest { key, range_end, prev_kv: false };

@@ -3,15 +3,16 @@
 use detcd_api::etcdserverpb::CompactionRequest;
 
 use crate::cli::{Compaction, Global};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::go_text::invalid_number;
+use crate::output::Say;
 use crate::session::{Session, sent};
 
 pub(super) async fn run(
     compaction: &Compaction,
     global: &Global,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let request = request(compaction)?;
     let revision = request.revision;
     let session = Session::open(global).await?;
@@ -21,7 +22,7 @@ pub(super) async fn run(
     Ok(())
 }
 
-pub fn request(compaction: &Compaction) -> Result<CompactionRequest, Failure> {
+pub fn request(compaction: &Compaction) -> Result<CompactionRequest> {
     let [revision] = compaction.arguments.as_slice() else {
         return Err(Failure::arguments("compaction command needs 1 argument"));
     };

@@ -8,13 +8,13 @@ use detcd_runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
 
 use crate::cli::Del;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::key_range::KeyRange;
 
 /// Delay before a range is deleted, so that the user can press Ctrl-C.
 const DELAY: Duration = Duration::from_secs(2);
 
-pub fn request(del: &Del) -> Result<DeleteRangeRequest, Failure> {
+pub fn request(del: &Del) -> Result<DeleteRangeRequest> {
     if del.prefix && del.from_key {
         let text = "`--prefix` and `--from-key` cannot be set at the same time, choose one";
         return Err(Failure::arguments(text));

@@ -5,7 +5,8 @@ use std::os::unix::ffi::OsStrExt as _;
 
 use super::arguments;
 use crate::cli::{Diff, Global};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::Style;
 use crate::print::changes::{Changes, Kind};
 use crate::progress::Progress;
@@ -16,8 +17,8 @@ pub(super) async fn run(
     diff: &Diff,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let mut changes = Changes::new(arguments::is_json("diff", style)?);
     check_sides(diff)?;
     let prefix = arguments::prefix("diff", &diff.arguments)?;
@@ -63,7 +64,7 @@ pub(super) async fn run(
     if diff.exit_code { changes.require_none() } else { Ok(()) }
 }
 
-fn check_sides(diff: &Diff) -> Result<(), Failure> {
+fn check_sides(diff: &Diff) -> Result<()> {
     if !diff.to_endpoints.is_empty() {
         return Ok(());
     }
@@ -82,7 +83,7 @@ fn check_sides(diff: &Diff) -> Result<(), Failure> {
 
 /// Starts a scan of the cluster at `--to-endpoints`. Uses only the credentials in the `--to-*` flags, so that the first
 /// cluster's credentials are never sent to the second.
-async fn scan_other_cluster(diff: &Diff, prefix: &[u8], global: &Global) -> Result<Scan, Failure> {
+async fn scan_other_cluster(diff: &Diff, prefix: &[u8], global: &Global) -> Result<Scan> {
     let other = Global {
         endpoints: diff.to_endpoints.clone(),
         cacert: diff.to_cacert.clone(),

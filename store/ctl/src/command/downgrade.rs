@@ -5,7 +5,8 @@ use detcd_api::etcdserverpb::{DowngradeRequest, DowngradeResponse};
 use serde::Serialize;
 
 use crate::cli::{Downgrade, Global};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::{Header, Report, Style, header};
 use crate::session::{Session, sent};
 
@@ -13,8 +14,8 @@ pub async fn run(
     downgrade: &Downgrade,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let (action, name, version) = match downgrade {
         Downgrade::Validate(to) => (DowngradeAction::Validate, "validate", target(&to.arguments)?),
         Downgrade::Enable(to) => (DowngradeAction::Enable, "enable", target(&to.arguments)?),
@@ -27,7 +28,7 @@ pub async fn run(
     Ok(())
 }
 
-fn target(arguments: &[String]) -> Result<String, Failure> {
+fn target(arguments: &[String]) -> Result<String> {
     match arguments {
         [] => Err(Failure::arguments("TARGET_VERSION not provided")),
         [version] if version.is_empty() => Err(Failure::arguments("target version not provided")),

@@ -9,7 +9,8 @@ use detcd_api::v3electionpb::{
 
 use super::lease_session::{Interrupts, LeaseSession};
 use crate::cli::{Elect, Global};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::{Answer, Style};
 use crate::session::{Session, is_transient, repeated, sent};
 
@@ -18,12 +19,7 @@ const TTL_SECONDS: i64 = 60;
 
 /// Campaigns and stays leader until the program is interrupted. With `--listen`, prints the leader
 /// instead.
-pub async fn run(
-    elect: &Elect,
-    global: &Global,
-    style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub async fn run(elect: &Elect, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let refused = |text: &str| Err(Failure::arguments(text));
     let arguments: Vec<_> = elect.arguments.iter().map(|word| word.as_bytes()).collect();
     match (arguments.as_slice(), elect.listen) {
@@ -40,8 +36,8 @@ async fn campaign(
     proposal: &[u8],
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let mut interrupts = Interrupts::noticed()?;
     let session = Session::open(global).await?;
     let mut lease_session = LeaseSession::begin(&session, TTL_SECONDS).await?;
@@ -77,10 +73,9 @@ async fn show(
     session: &Session,
     leader: &LeaderKey,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
-    let request = RangeRequest { key: leader.key.clone(), ..RangeRequest::default() };
-    let found = repeated!(session, kv.range(request)).await?;
+    say: &mut impl Say,
+) -> Result<()> {
+    let found = repeated!(session, kv.range(RangeRequest::key(leader.key.clone()))).await?;
     say(&style.print(&Answer::Range(found))?);
     Ok(())
 }
@@ -89,7 +84,7 @@ async fn lead(
     leader: LeaderKey,
     lease_session: &mut LeaseSession,
     interrupts: &mut Interrupts,
-) -> Result<(), Failure> {
+) -> Result<()> {
     tokio::select! {
         biased;
         () = interrupts.next() => {
@@ -101,12 +96,7 @@ async fn lead(
     }
 }
 
-async fn observe(
-    name: &[u8],
-    global: &Global,
-    style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+async fn observe(name: &[u8], global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let mut interrupts = Interrupts::noticed()?;
     let session = Session::open(global).await?;
     tokio::select! {
@@ -120,8 +110,8 @@ async fn print_leaders(
     mut session: Session,
     name: &[u8],
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let request = LeaderRequest { name: name.to_owned().into() };
     let mut printed = None;
     loop {

@@ -1,8 +1,7 @@
 //! The `endpoint` commands: `health`, `status` and `hashkv`. Each endpoint is asked separately.
 
 use detcd_api::etcdserverpb::{
-    AlarmRequest, AlarmType, HashKvRequest, HashKvResponse, MemberListRequest, RangeRequest,
-    StatusRequest,
+    AlarmRequest, HashKvRequest, HashKvResponse, MemberListRequest, RangeRequest, StatusRequest,
 };
 use futures_util::future::join_all;
 use openraft_rt::Instant as _;
@@ -10,7 +9,8 @@ use tonic::Code;
 
 use crate::cli::{Endpoint, Endpoints, Global, Hashkv};
 use crate::duration::Moment;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::{Answer, Header, Health, Ids, Report, Style, header, header_fields};
 use crate::session::{Session, repeated};
 use serde::Serialize;
@@ -22,8 +22,8 @@ pub async fn run(
     endpoint: &Endpoint,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     match endpoint {
         Endpoint::Health(endpoints) => health(endpoints, global, style, say).await,
         Endpoint::Status(endpoints) => status(endpoints, global, style, say).await,
@@ -35,8 +35,8 @@ async fn health(
     endpoints: &Endpoints,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let checks = chosen(endpoints.cluster, global).await?.into_iter().map(async |endpoint| {
         let begin = Moment::now();
         let error = check(&endpoint, global).await.err();
@@ -51,7 +51,7 @@ async fn health(
 async fn check(endpoint: &str, global: &Global) -> Result<(), String> {
     let told = |failure: Failure| failure.text.unwrap_or_default();
     let session = Session::open_one(endpoint, global).await.map_err(told)?;
-    let request = RangeRequest { key: HEALTH_KEY.to_vec().into(), ..RangeRequest::default() };
+    let request = RangeRequest::key(HEALTH_KEY.to_vec());
     let read = || async {
         match session.client.kv().range(request.clone()).await {
             // "Permission denied" counts as healthy, because the server checks permissions only
@@ -73,14 +73,8 @@ async fn check(endpoint: &str, global: &Global) -> Result<(), String> {
         }
     };
     let raised = session.repeat(alarms).await.map_err(told)?.alarms;
-    let names: String = raised
-        .iter()
-        .map(|alarm| match alarm.alarm() {
-            AlarmType::None => "NONE ",
-            AlarmType::Nospace => "NOSPACE ",
-            AlarmType::Corrupt => "CORRUPT ",
-        })
-        .collect();
+    let names: String =
+        raised.iter().map(|alarm| format!("{} ", alarm.alarm().as_str_name())).collect();
     if names.is_empty() { Ok(()) } else { Err(format!("Active Alarm(s): {names}")) }
 }
 
@@ -88,8 +82,8 @@ async fn status(
     endpoints: &Endpoints,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let (mut all, mut missing) = (Vec::new(), false);
     for endpoint in &chosen(endpoints.cluster, global).await? {
         match ask_status(endpoint, global).await {
@@ -109,14 +103,14 @@ async fn status(
 async fn ask_status(
     endpoint: &str,
     global: &Global,
-) -> Result<detcd_api::etcdserverpb::StatusResponse, Failure> {
+) -> Result<detcd_api::etcdserverpb::StatusResponse> {
     let session = Session::open_for_rescue(endpoint, global).await?;
     repeated!(session, maintenance.status(StatusRequest {})).await
 }
 
 /// Returns the client URLs of all members if `all` is true, and otherwise the value of
 /// `--endpoints`.
-pub(super) async fn chosen(all: bool, global: &Global) -> Result<Vec<String>, Failure> {
+pub(super) async fn chosen(all: bool, global: &Global) -> Result<Vec<String>> {
     if !all {
         return Ok(global.endpoints.clone());
     }
@@ -133,12 +127,7 @@ pub(super) async fn chosen(all: bool, global: &Global) -> Result<Vec<String>, Fa
     Ok(urls)
 }
 
-async fn hashkv(
-    hashkv: &Hashkv,
-    global: &Global,
-    style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+async fn hashkv(hashkv: &Hashkv, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let (mut all, mut missing) = (Vec::new(), None);
     for endpoint in chosen(hashkv.cluster, global).await? {
         let asked = async {

@@ -2,8 +2,9 @@
 
 use super::arguments;
 use crate::cli::{Export, Global};
-use crate::failure::Failure;
+use crate::failure::Result;
 use crate::key_file::{Format, INCOMPLETE};
+use crate::output::Say;
 use crate::print::{Style, readable};
 use crate::progress::Progress;
 use crate::scan::Scan;
@@ -15,8 +16,8 @@ pub(super) async fn run(
     export: &Export,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let prefix = arguments::prefix("export", &export.arguments)?;
     let format = match (&export.format, arguments::is_json("export", style)?) {
         (Some(name), _) => Format::named(name)?,

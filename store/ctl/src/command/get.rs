@@ -6,12 +6,12 @@ use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
 
 use crate::cli::{Get, Global};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::key_range::KeyRange;
 use crate::print::{Answer, Format, Style};
 use crate::session::{Session, repeated};
 
-pub async fn run(get: &Get, global: &Global, style: &Style) -> Result<Answer, Failure> {
+pub async fn run(get: &Get, global: &Global, style: &Style) -> Result<Answer> {
     let request = request(get)?;
     check_format(get, style)?;
     let found = read(request, get.stream, global).await?;
@@ -22,7 +22,7 @@ pub(super) async fn read(
     request: RangeRequest,
     is_streamed: bool,
     global: &Global,
-) -> Result<RangeResponse, Failure> {
+) -> Result<RangeResponse> {
     let session = Session::open(global).await?;
     match is_streamed {
         true => stream(&session, request).await,
@@ -31,7 +31,7 @@ pub(super) async fn read(
 }
 
 /// Merges the chunks of a streamed range into one response. Only the last chunk has the header.
-async fn stream(session: &Session, request: RangeRequest) -> Result<RangeResponse, Failure> {
+async fn stream(session: &Session, request: RangeRequest) -> Result<RangeResponse> {
     // A refusal of the credentials may come in place of the first chunk.
     let opening = session.repeat(|| async {
         let mut pieces = session.client.kv().range_stream(request.clone()).await?.into_inner();
@@ -51,7 +51,7 @@ async fn stream(session: &Session, request: RangeRequest) -> Result<RangeRespons
 
 /// Rejects flags that the output format does not support. `--count-only` needs `fields`, because in
 /// other formats the output would look like an empty result.
-pub fn check_format(get: &Get, style: &Style) -> Result<(), Failure> {
+pub fn check_format(get: &Get, style: &Style) -> Result<()> {
     if get.print_value_only && style.format != Format::Simple {
         return Err(Failure::arguments("print-value-only is only for `--write-out=simple`"));
     }
@@ -61,7 +61,7 @@ pub fn check_format(get: &Get, style: &Style) -> Result<(), Failure> {
     Ok(())
 }
 
-pub fn request(get: &Get) -> Result<RangeRequest, Failure> {
+pub fn request(get: &Get) -> Result<RangeRequest> {
     let KeyRange { key, end } = keys(get)?;
     let (sort_order, sort_target) = sorting(get)?;
     check_bounds("Create", get.min_create_rev, get.max_create_rev)?;
@@ -83,14 +83,14 @@ pub fn request(get: &Get) -> Result<RangeRequest, Failure> {
     })
 }
 
-fn check_bounds(kind: &str, min: i64, max: i64) -> Result<(), Failure> {
+fn check_bounds(kind: &str, min: i64, max: i64) -> Result<()> {
     match max > 0 && min > max {
         true => Err(Failure::feature(format!("getMin{kind}Rev(={min}) > getMax{kind}Rev(={max})"))),
         false => Ok(()),
     }
 }
 
-fn keys(get: &Get) -> Result<KeyRange, Failure> {
+fn keys(get: &Get) -> Result<KeyRange> {
     if get.prefix && get.from_key {
         let text = "`--prefix` and `--from-key` cannot be set at the same time, choose one";
         return Err(Failure::arguments(text));
@@ -114,7 +114,7 @@ fn keys(get: &Get) -> Result<KeyRange, Failure> {
     }
 }
 
-fn is_serializable(get: &Get) -> Result<bool, Failure> {
+fn is_serializable(get: &Get) -> Result<bool> {
     match get.consistency.as_str() {
         "l" => Ok(false),
         "s" => Ok(true),
@@ -122,7 +122,7 @@ fn is_serializable(get: &Get) -> Result<bool, Failure> {
     }
 }
 
-fn sorting(get: &Get) -> Result<(SortOrder, SortTarget), Failure> {
+fn sorting(get: &Get) -> Result<(SortOrder, SortTarget)> {
     let order = match get.order.to_uppercase().as_str() {
         "" => SortOrder::None,
         "ASCEND" => SortOrder::Ascend,

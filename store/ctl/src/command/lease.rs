@@ -1,27 +1,22 @@
 //! The `lease` commands.
 
-use detcd_api::etcdserverpb::LeaseGrantResponse;
 use detcd_api::etcdserverpb::{
-    LeaseGrantRequest, LeaseKeepAliveResponse, LeaseLeasesRequest, LeaseLeasesResponse,
-    LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
-    ResponseHeader,
+    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveResponse, LeaseLeasesRequest,
+    LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseTimeToLiveRequest,
+    LeaseTimeToLiveResponse, ResponseHeader,
 };
 use serde::Serialize;
 
-use super::auth::HeaderOnly;
+use super::auth::done;
 use super::ids;
 use super::lease_keep_alive::Renewal;
 use crate::cli::{Global, KeepAlive, Lease};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::{Header, Ids, Report, Style, encode_base64, header, header_fields, quoted};
 use crate::session::{Session, repeated, sent};
 
-pub async fn run(
-    lease: &Lease,
-    global: &Global,
-    style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub async fn run(lease: &Lease, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let report = match lease {
         Lease::Grant(grant) => {
             let refusal = "lease grant command needs TTL argument";
@@ -89,10 +84,7 @@ fn id_fields(header: &Option<ResponseHeader>, id: i64, ttl: i64, ids: Ids) -> Ve
 }
 
 pub fn revoked(id: i64, answer: &LeaseRevokeResponse) -> Report {
-    Report::of_lines([format!("lease {} revoked", Ids::hex_lease(id))])
-        .fields(|ids| header_fields(&answer.header, ids))
-        .json(&HeaderOnly { header: header(&answer.header) })
-        .protobuf(answer)
+    done(format!("lease {} revoked", Ids::hex_lease(id)), &answer.header).protobuf(answer)
 }
 
 #[derive(Serialize)]
@@ -179,8 +171,8 @@ async fn keep_alive(
     keep: &KeepAlive,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let refusal = "lease keep-alive command needs lease ID as argument";
     let id = ids::lease(ids::one(&keep.arguments, refusal)?)?;
     let session = Session::open(global).await?;

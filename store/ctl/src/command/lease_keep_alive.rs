@@ -8,7 +8,7 @@ use openraft_rt::{AsyncRuntime as _, Instant as _};
 use tonic::{Response, Status};
 
 use crate::duration::Moment;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::session::Session;
 
 /// Minimum time between two requests.
@@ -52,7 +52,7 @@ impl Renewal {
 
     /// Renews the lease. Retries on a new connection until the TTL has elapsed. The TTL in the
     /// response is 0 if the lease no longer exists.
-    pub(super) async fn renew(&mut self) -> Result<LeaseKeepAliveResponse, Failure> {
+    pub(super) async fn renew(&mut self) -> Result<LeaseKeepAliveResponse> {
         loop {
             let asked = Moment::now();
             let left = self.left();
@@ -76,7 +76,7 @@ impl Renewal {
         }
     }
 
-    async fn ask(&self) -> Result<LeaseKeepAliveResponse, Failure> {
+    async fn ask(&self) -> Result<LeaseKeepAliveResponse> {
         let request = tokio_stream::once(LeaseKeepAliveRequest { id: self.lease });
         let mut lease = self.session.client.lease();
         let asking = async move {
@@ -90,7 +90,7 @@ impl Renewal {
     }
 
     /// Returns the session for use by other requests. Reconnects first if the connection is closed.
-    pub(super) async fn session(&mut self) -> Result<&Session, Failure> {
+    pub(super) async fn session(&mut self) -> Result<&Session> {
         self.session.revive().await?;
         Ok(&self.session)
     }

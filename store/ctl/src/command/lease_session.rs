@@ -7,7 +7,7 @@ use tonic::{Response, Status};
 
 use super::lease_keep_alive::Renewal;
 use crate::duration::Moment;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::session::{Session, is_transient, repeated, sent};
 
 /// Attempts to get a new lease after a lost connection. Limited, because errors such as NOSPACE are permanent.
@@ -19,7 +19,7 @@ pub(super) struct LeaseSession {
 }
 
 impl LeaseSession {
-    pub(super) async fn begin(session: &Session, ttl: i64) -> Result<Self, Failure> {
+    pub(super) async fn begin(session: &Session, ttl: i64) -> Result<Self> {
         let asked = Moment::now();
         let request = LeaseGrantRequest { ttl, id: 0 };
         // Retrying is safe: a duplicate grant only leaves an unused lease, which expires.
@@ -33,10 +33,7 @@ impl LeaseSession {
     ///
     /// After a lost connection, retries with a new lease. Reusing the old lease would reuse its lock key, which the
     /// previous member deletes when it notices the disconnect, possibly after the retry has acquired the lock.
-    pub(super) async fn win<T, F>(
-        &mut self,
-        ask: impl Fn(Session, i64) -> F,
-    ) -> Result<Option<T>, Failure>
+    pub(super) async fn win<T, F>(&mut self, ask: impl Fn(Session, i64) -> F) -> Result<Option<T>>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
@@ -59,7 +56,7 @@ impl LeaseSession {
         }
     }
 
-    async fn begin_again(session: &mut Session, ttl: i64) -> Result<Self, Failure> {
+    async fn begin_again(session: &mut Session, ttl: i64) -> Result<Self> {
         let mut attempts = 0;
         loop {
             attempts += 1;
@@ -101,7 +98,7 @@ impl LeaseSession {
     }
 
     /// Returns the session for use by other requests. Reconnects first if the connection is closed.
-    pub(super) async fn session(&mut self) -> Result<&Session, Failure> {
+    pub(super) async fn session(&mut self) -> Result<&Session> {
         self.renewal.session().await
     }
 
@@ -123,7 +120,7 @@ pub(super) struct Interrupts {
 
 impl Interrupts {
     /// Installs the signal handlers, so that the signals no longer terminate the process.
-    pub(super) fn noticed() -> Result<Self, Failure> {
+    pub(super) fn noticed() -> Result<Self> {
         let listen = |kind| signal(kind).map_err(|error| Failure::error(error.to_string()));
         let interrupt = listen(SignalKind::interrupt())?;
         Ok(Self { interrupt, terminate: listen(SignalKind::terminate())? })

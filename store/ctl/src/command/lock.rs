@@ -12,17 +12,13 @@ use detcd_runtime::tokio::TokioRuntime;
 
 use super::lease_session::{Interrupts, LeaseSession};
 use crate::cli::{Global, Lock};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::{Answer, Style};
 use crate::session::{Session, repeated, sent};
 
 /// Holds a lock while a command runs, or until the program is interrupted.
-pub async fn run(
-    lock: &Lock,
-    global: &Global,
-    style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub async fn run(lock: &Lock, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let [name, command @ ..] = lock.arguments.as_slice() else {
         let refusal = "lock takes a lock name argument and an optional command to execute";
         return Err(Failure::arguments(refusal));
@@ -55,7 +51,7 @@ pub async fn run(
 }
 
 /// Waits for the lock without a time limit.
-async fn acquire(lease_session: &mut LeaseSession, name: &[u8]) -> Result<LockResponse, Failure> {
+async fn acquire(lease_session: &mut LeaseSession, name: &[u8]) -> Result<LockResponse> {
     let winning = lease_session.win(|session, lease| {
         let request = LockRequest { name: name.to_owned().into(), lease };
         async move { session.client.lock().lock(request).await }
@@ -63,7 +59,7 @@ async fn acquire(lease_session: &mut LeaseSession, name: &[u8]) -> Result<LockRe
     winning.await?.ok_or_else(|| Failure::error("session expired"))
 }
 
-async fn unlock(lease_session: &mut LeaseSession, held: LockResponse) -> Result<(), Failure> {
+async fn unlock(lease_session: &mut LeaseSession, held: LockResponse) -> Result<()> {
     let session = lease_session.session().await?;
     let request = UnlockRequest { key: held.key };
     sent!(session, lock.unlock(request)).await.map(drop)
@@ -73,10 +69,9 @@ async fn show(
     session: &Session,
     held: &LockResponse,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
-    let request = RangeRequest { key: held.key.clone(), ..RangeRequest::default() };
-    let found = repeated!(session, kv.range(request)).await?;
+    say: &mut impl Say,
+) -> Result<()> {
+    let found = repeated!(session, kv.range(RangeRequest::key(held.key.clone()))).await?;
     if found.kvs.is_empty() {
         return Err(Failure::error("lock lost on init"));
     }
@@ -88,7 +83,7 @@ async fn keep(
     held: LockResponse,
     lease_session: &mut LeaseSession,
     interrupts: &mut Interrupts,
-) -> Result<(), Failure> {
+) -> Result<()> {
     tokio::select! {
         biased;
         () = interrupts.next() => unlock(lease_session, held).await,
@@ -101,7 +96,7 @@ async fn under(
     held: &LockResponse,
     command: &[OsString],
     lease_session: &mut LeaseSession,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let [program, arguments @ ..] = command else { return Ok(()) };
     let mut child = Command::new(program);
     child.stdin(Stdio::null());

@@ -10,16 +10,13 @@ use serde::Serialize;
 use super::{endpoint, ids};
 use crate::cli::{Defrag, Global, MoveLeader};
 use crate::duration;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::{Report, Style};
 use crate::session::{Session, sent};
 
 /// Defragments one endpoint after the other and reports each when it is done.
-pub async fn defrag(
-    defrag: &Defrag,
-    global: &Global,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub async fn defrag(defrag: &Defrag, global: &Global, say: &mut impl Say) -> Result<()> {
     let mut failed = false;
     for endpoint in endpoint::chosen(defrag.cluster, global).await? {
         let begin = <TokioRuntime as AsyncRuntime>::Instant::now();
@@ -54,8 +51,8 @@ pub async fn move_leader(
     command: &MoveLeader,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let refusal = "move-leader command needs 1 argument";
     let target_id = ids::transferee(ids::one(&command.arguments, refusal)?)?;
     for endpoint in &global.endpoints {

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use detcd_api::etcdserverpb::{
     DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, RequestOp, TxnRequest,
-    WatchCreateRequest, request_op,
+    WatchCreateRequest,
 };
 use detcd_api::mvccpb::event::EventType;
 use detcd_api::mvccpb::{Event, KeyValue};
@@ -18,8 +18,9 @@ use openraft_rt::AsyncRuntime as _;
 
 use super::ids;
 use crate::cli::{Global, MakeMirror};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::key_range::KeyRange;
+use crate::output::Say;
 use crate::resumable_watch::ResumableWatch;
 use crate::session::{RequestFailure, Session};
 
@@ -34,11 +35,7 @@ const PAGE_KEYS_MAX: usize = 1000;
 const FIRST_PAGE_KEYS: usize = 10;
 
 /// Copies keys until a request fails or the program is interrupted.
-pub async fn run(
-    mirror: &MakeMirror,
-    global: &Global,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub async fn run(mirror: &MakeMirror, global: &Global, say: &mut impl Say) -> Result<()> {
     let refusal = "make-mirror takes one destination argument";
     let destination = ids::one(&mirror.arguments, refusal)?;
     let names = PrefixMap::new(mirror)?;
@@ -84,7 +81,7 @@ struct PrefixMap {
 }
 
 impl PrefixMap {
-    fn new(mirror: &MakeMirror) -> Result<Self, Failure> {
+    fn new(mirror: &MakeMirror) -> Result<Self> {
         let prefix = mirror.prefix.as_bytes();
         let new_prefix = match (mirror.no_dest_prefix, mirror.dest_prefix.as_bytes()) {
             (true, []) => &[],
@@ -115,7 +112,7 @@ async fn copy(
     mut from: Session,
     names: PrefixMap,
     mut target: Destination<'_>,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let KeyRange { key, end } = KeyRange::prefix(mirror.prefix.as_bytes());
     let (key, range_end): (Bytes, Bytes) = (key.into(), end.into());
     let start_revision = match mirror.rev {
@@ -123,7 +120,7 @@ async fn copy(
         revision => revision,
     };
     let create =
-        WatchCreateRequest { key, range_end, start_revision, ..WatchCreateRequest::default() };
+        WatchCreateRequest { start_revision, ..WatchCreateRequest::between(key, range_end) };
     let mut watching = ResumableWatch::new(from, create);
     loop {
         let response = watching.next().await?;
@@ -148,17 +145,15 @@ async fn copy_all(
     range_end: Bytes,
     names: &PrefixMap,
     target: &mut Destination<'_>,
-) -> Result<i64, Failure> {
+) -> Result<i64> {
     let (mut revision, mut limit) = (0, FIRST_PAGE_KEYS);
     loop {
         let request = RangeRequest {
-            key,
-            range_end: range_end.clone(),
             revision,
             limit: limit as i64,
             sort_order: SortOrder::Ascend.into(),
             sort_target: SortTarget::Key.into(),
-            ..RangeRequest::default()
+            ..RangeRequest::between(key, range_end.clone())
         };
         let found = read(from, &request).await?;
         if revision == 0 {
@@ -167,7 +162,8 @@ async fn copy_all(
         let bytes: usize = found.kvs.iter().map(|kv| kv.key.len() + kv.value.len()).sum();
         let last = found.kvs.last().map(|kv| kv.key.clone());
         limit = (PAGE_BYTES * found.kvs.len() / bytes.max(1)).clamp(1, PAGE_KEYS_MAX);
-        target.write(found.kvs.into_iter().map(|kv| put(names.of(&kv.key), kv.value))).await?;
+        let puts = found.kvs.into_iter().map(|kv| PutRequest::new(names.of(&kv.key), kv.value));
+        target.write(puts.map(RequestOp::from)).await?;
         match last {
             // Appending a zero byte gives the smallest key after `last`.
             Some(last) if found.more => key = [&last[..], b"\0"].concat().into(),
@@ -177,7 +173,7 @@ async fn copy_all(
 }
 
 /// Reads one page from the source, reconnecting and retrying if the connection is lost.
-async fn read(from: &mut Session, request: &RangeRequest) -> Result<RangeResponse, Failure> {
+async fn read(from: &mut Session, request: &RangeRequest) -> Result<RangeResponse> {
     loop {
         let reading = from.attempt(|| {
             let (mut kv, request) = (from.client.kv(), request.clone());
@@ -197,17 +193,9 @@ fn change(event: &Event, names: &PrefixMap) -> Option<RequestOp> {
     let KeyValue { key, value, .. } = event.kv.as_ref()?;
     let key = names.of(key);
     Some(match event.r#type() {
-        EventType::Put => put(key, value.clone()),
-        EventType::Delete => {
-            let request = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };
-            RequestOp { request: Some(request_op::Request::RequestDeleteRange(request)) }
-        }
+        EventType::Put => PutRequest::new(key, value.clone()).into(),
+        EventType::Delete => DeleteRangeRequest::key(key).into(),
     })
-}
-
-fn put(key: Bytes, value: Bytes) -> RequestOp {
-    let request = PutRequest { key, value, ..PutRequest::default() };
-    RequestOp { request: Some(request_op::Request::RequestPut(request)) }
 }
 
 /// The cluster that receives the keys.
@@ -219,7 +207,7 @@ struct Destination<'a> {
 
 impl Destination<'_> {
     /// Writes the changes in as few transactions as the limits allow.
-    async fn write(&mut self, changes: impl Iterator<Item = RequestOp>) -> Result<(), Failure> {
+    async fn write(&mut self, changes: impl Iterator<Item = RequestOp>) -> Result<()> {
         let (mut ops, mut bytes) = (Vec::new(), 0);
         for change in changes {
             let size = prost::Message::encoded_len(&change);
@@ -235,7 +223,7 @@ impl Destination<'_> {
 
     /// Sends the transaction, and retries after a lost connection. This is safe, because repeating
     /// it results in the same keys and values.
-    async fn commit(&mut self, ops: Vec<RequestOp>) -> Result<(), Failure> {
+    async fn commit(&mut self, ops: Vec<RequestOp>) -> Result<()> {
         let changes = ops.len() as u64;
         let txn = TxnRequest { success: ops, ..TxnRequest::default() };
         loop {

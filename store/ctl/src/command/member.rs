@@ -8,7 +8,8 @@ use serde::Serialize;
 
 use super::ids;
 use crate::cli::{Global, Member, MemberAdd, MemberUpdate};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::{
     Answer, Header, Ids, MemberJson, Report, Style, header_fields, header_with_ids, member_fields,
 };
@@ -18,8 +19,8 @@ pub async fn run(
     member: &Member,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let report = match member {
         Member::List(list) => {
             let request = list_request(&list.consistency)?;
@@ -60,7 +61,7 @@ pub async fn run(
 
 /// Builds the request of `member list`. `consistency` is `l` for linearizable or `s` for
 /// serializable.
-pub fn list_request(consistency: &str) -> Result<MemberListRequest, Failure> {
+pub fn list_request(consistency: &str) -> Result<MemberListRequest> {
     match consistency {
         "l" => Ok(MemberListRequest { linearizable: true }),
         "s" => Ok(MemberListRequest { linearizable: false }),
@@ -68,11 +69,11 @@ pub fn list_request(consistency: &str) -> Result<MemberListRequest, Failure> {
     }
 }
 
-fn id(arguments: &[String]) -> Result<u64, Failure> {
+fn id(arguments: &[String]) -> Result<u64> {
     ids::member(ids::one(arguments, "member ID is not provided")?)
 }
 
-pub fn add_request(add: &MemberAdd) -> Result<(&str, MemberAddRequest), Failure> {
+pub fn add_request(add: &MemberAdd) -> Result<(&str, MemberAddRequest)> {
     let name = match add.arguments.as_slice() {
         [] => return Err(Failure::arguments("member name not provided")),
         [name] => name,
@@ -87,12 +88,12 @@ pub fn add_request(add: &MemberAdd) -> Result<(&str, MemberAddRequest), Failure>
     Ok((name, MemberAddRequest { peer_ur_ls, is_learner: add.learner }))
 }
 
-pub fn update_request(update: &MemberUpdate) -> Result<(u64, MemberUpdateRequest), Failure> {
+pub fn update_request(update: &MemberUpdate) -> Result<(u64, MemberUpdateRequest)> {
     let id = id(&update.arguments)?;
     Ok((id, MemberUpdateRequest { id, peer_ur_ls: peer_urls(&update.peer_urls)? }))
 }
 
-fn peer_urls(urls: &[String]) -> Result<Vec<String>, Failure> {
+fn peer_urls(urls: &[String]) -> Result<Vec<String>> {
     if urls.is_empty() {
         return Err(Failure::arguments("member peer urls not provided"));
     }
@@ -101,7 +102,7 @@ fn peer_urls(urls: &[String]) -> Result<Vec<String>, Failure> {
 }
 
 /// Rejects the same URLs that etcd's client rejects before it sends a request.
-fn check_url(url: &str) -> Result<(), Failure> {
+fn check_url(url: &str) -> Result<()> {
     let refused = |text: &str| Err(Failure::error(format!("{text}: {url}")));
     let (scheme, rest) = url.trim().split_once("://").unwrap_or(("", url));
     let (address, path) = rest.split_once('/').unwrap_or((rest, ""));

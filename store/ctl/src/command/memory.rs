@@ -1,7 +1,7 @@
 //! Reads a member's memory usage from its `/metrics` page.
 
 use crate::cli::Global;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::http_page::HttpClient;
 use crate::metrics::Metrics;
 use crate::transport::Transport;
@@ -9,7 +9,7 @@ use crate::transport::Transport;
 const NAME: &str = "process_resident_memory_bytes";
 
 /// Returns the resident memory in bytes.
-pub(super) async fn resident_bytes(endpoint: &str, global: &Global) -> Result<f64, Failure> {
+pub(super) async fn resident_bytes(endpoint: &str, global: &Global) -> Result<f64> {
     let transport = &Transport::new(global)?;
     let metrics =
         Metrics::fetch(&HttpClient { endpoint, transport, token: None, limit: global.limit() })

@@ -38,14 +38,15 @@ use clap::CommandFactory as _;
 use detcd_config::version;
 
 use crate::cli::{Cli, Command, Global, Snapshot};
-use crate::failure::Failure;
+use crate::failure::Result;
 use crate::login::Login;
+use crate::output::Say;
 use crate::print::{Answer, Style};
 use crate::session::{Session, sent};
 use crate::{completion, discovery, help};
 
 /// The global flags, with discovered endpoints if the command needs a server.
-async fn flags(cli: &Cli) -> Result<Global, Failure> {
+async fn flags(cli: &Cli) -> Result<Global> {
     match &cli.command {
         Command::Version | Command::Options | Command::Completion(_) => Ok(cli.global.clone()),
         Command::Snapshot(snapshot) if !matches!(snapshot, Snapshot::Save { .. }) => {
@@ -56,7 +57,7 @@ async fn flags(cli: &Cli) -> Result<Global, Failure> {
 }
 
 /// Runs a command. `say` receives the output for stdout.
-pub async fn run(cli: &Cli, say: &mut impl FnMut(&[u8])) -> Result<(), Failure> {
+pub async fn run(cli: &Cli, say: &mut impl Say) -> Result<()> {
     let global = &flags(cli).await?;
     // Unknown formats are refused before any request is sent.
     let style = Style::new(global)?;

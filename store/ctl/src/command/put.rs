@@ -6,13 +6,13 @@ use std::os::unix::ffi::OsStringExt as _;
 use detcd_api::etcdserverpb::PutRequest;
 
 use crate::cli::Put;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::go_text::invalid_number;
 
 const COUNT: &str = "put command needs 1 argument and input from stdin or 2 arguments";
 
 /// Reads the value from stdin if it is needed but not given as an argument.
-pub fn value_from_stdin(put: &Put) -> Result<Option<Vec<u8>>, Failure> {
+pub fn value_from_stdin(put: &Put) -> Result<Option<Vec<u8>>> {
     if put.arguments.len() != 1 || put.ignore_value {
         return Ok(None);
     }
@@ -23,7 +23,7 @@ pub fn value_from_stdin(put: &Put) -> Result<Option<Vec<u8>>, Failure> {
     }
 }
 
-pub fn request(put: &Put, stdin: Option<Vec<u8>>) -> Result<PutRequest, Failure> {
+pub fn request(put: &Put, stdin: Option<Vec<u8>>) -> Result<PutRequest> {
     let (key, value) = match (put.arguments.as_slice(), stdin) {
         ([key], _) if put.ignore_value => (key, Vec::new()),
         ([key], Some(value)) => (key, value),

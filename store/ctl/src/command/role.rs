@@ -13,17 +13,13 @@ use serde::Serialize;
 use super::auth::{Names, done};
 use super::ids;
 use crate::cli::{Global, Permission, Role};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::key_range::KeyRange;
+use crate::output::Say;
 use crate::print::{Header, Ids, Report, Style, encode_base64, header, header_fields, quoted};
 use crate::session::{Session, repeated, sent};
 
-pub async fn run(
-    role: &Role,
-    global: &Global,
-    style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub async fn run(role: &Role, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let report = match role {
         Role::Add(names) => role_add(&names.arguments, global).await?,
         Role::Delete(names) => role_delete(&names.arguments, global).await?,
@@ -36,12 +32,12 @@ pub async fn run(
     Ok(())
 }
 
-fn role_name(command: &str, arguments: &[String]) -> Result<String, Failure> {
+fn role_name(command: &str, arguments: &[String]) -> Result<String> {
     let refusal = format!("role {command} command requires role name as its argument");
     ids::one(arguments, &refusal).map(str::to_owned)
 }
 
-async fn role_add(arguments: &[String], global: &Global) -> Result<Report, Failure> {
+async fn role_add(arguments: &[String], global: &Global) -> Result<Report> {
     let name = role_name("add", arguments)?;
     let line = format!("Role {name} created");
     let session = Session::open(global).await?;
@@ -50,7 +46,7 @@ async fn role_add(arguments: &[String], global: &Global) -> Result<Report, Failu
     Ok(done(line, &answer.header).protobuf(&answer))
 }
 
-async fn role_delete(arguments: &[String], global: &Global) -> Result<Report, Failure> {
+async fn role_delete(arguments: &[String], global: &Global) -> Result<Report> {
     let role = role_name("delete", arguments)?;
     let line = format!("Role {role} deleted");
     let session = Session::open(global).await?;
@@ -59,7 +55,7 @@ async fn role_delete(arguments: &[String], global: &Global) -> Result<Report, Fa
     Ok(done(line, &answer.header).protobuf(&answer))
 }
 
-async fn role_get(arguments: &[String], global: &Global) -> Result<Report, Failure> {
+async fn role_get(arguments: &[String], global: &Global) -> Result<Report> {
     let role = role_name("get", arguments)?;
     let session = Session::open(global).await?;
     let request = AuthRoleGetRequest { role: role.clone() };
@@ -67,7 +63,7 @@ async fn role_get(arguments: &[String], global: &Global) -> Result<Report, Failu
     Ok(permits(&role, &answer))
 }
 
-async fn role_list(global: &Global) -> Result<Report, Failure> {
+async fn role_list(global: &Global) -> Result<Report> {
     let session = Session::open(global).await?;
     let request = AuthRoleListRequest {};
     let answer = repeated!(session, auth.role_list(request)).await?;
@@ -82,7 +78,7 @@ async fn role_list(global: &Global) -> Result<Report, Failure> {
     Ok(Report::of_lines(answer.roles.clone()).fields(fields).json(&json).protobuf(&answer))
 }
 
-async fn role_grant(permission: &Permission, global: &Global) -> Result<Report, Failure> {
+async fn role_grant(permission: &Permission, global: &Global) -> Result<Report> {
     let (name, perm) = grant_request(permission)?;
     let line = format!("Role {name} updated");
     let session = Session::open(global).await?;
@@ -91,7 +87,7 @@ async fn role_grant(permission: &Permission, global: &Global) -> Result<Report, 
     Ok(done(line, &answer.header).protobuf(&answer))
 }
 
-async fn role_revoke(permission: &Permission, global: &Global) -> Result<Report, Failure> {
+async fn role_revoke(permission: &Permission, global: &Global) -> Result<Report> {
     let (role, range) = revoke_request(permission)?;
     // The message has the key as it was typed.
     let key = permission.arguments[1].as_bytes();
@@ -103,7 +99,7 @@ async fn role_revoke(permission: &Permission, global: &Global) -> Result<Report,
     Ok(done(line, &answer.header).protobuf(&answer))
 }
 
-fn range(permission: &Permission, arguments: &[OsString]) -> Result<KeyRange, Failure> {
+fn range(permission: &Permission, arguments: &[OsString]) -> Result<KeyRange> {
     match arguments {
         _ if permission.prefix && permission.from_key => {
             Err(Failure::arguments("--from-key and --prefix flags are mutually exclusive"))
@@ -127,17 +123,15 @@ fn range(permission: &Permission, arguments: &[OsString]) -> Result<KeyRange, Fa
     }
 }
 
-pub fn grant_request(given: &Permission) -> Result<(String, authpb::Permission), Failure> {
-    let [name, kind, key @ ..] = given.arguments.as_slice() else {
-        return Err(few(
-            "role grant command requires role name, permission type, and key [endkey]",
-        ));
+pub fn grant_request(given: &Permission) -> Result<(String, authpb::Permission)> {
+    let (name, kind, key) = match given.arguments.as_slice() {
+        [name, kind, key @ ..] if !key.is_empty() => (name, kind, key),
+        _ => {
+            return Err(few(
+                "role grant command requires role name, permission type, and key [endkey]",
+            ));
+        }
     };
-    if key.is_empty() {
-        return Err(few(
-            "role grant command requires role name, permission type, and key [endkey]",
-        ));
-    }
     let kind = kind.to_string_lossy();
     let perm_type = match kind.to_uppercase().as_str() {
         "READ" => permission::Type::Read,
@@ -151,14 +145,14 @@ pub fn grant_request(given: &Permission) -> Result<(String, authpb::Permission),
     Ok((utf8_name(name)?, perm))
 }
 
-pub fn revoke_request(given: &Permission) -> Result<(String, KeyRange), Failure> {
+pub fn revoke_request(given: &Permission) -> Result<(String, KeyRange)> {
     match given.arguments.as_slice() {
         [role, key @ ..] if !key.is_empty() => Ok((utf8_name(role)?, range(given, key)?)),
         _ => Err(few("role revoke-permission command requires role name and key [endkey]")),
     }
 }
 
-fn utf8_name(role: &OsStr) -> Result<String, Failure> {
+fn utf8_name(role: &OsStr) -> Result<String> {
     let name = role.to_str().map(str::to_owned);
     name.ok_or_else(|| Failure::arguments(format!("role name {role:?} is not valid UTF-8")))
 }

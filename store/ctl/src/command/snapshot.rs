@@ -15,19 +15,16 @@ use openraft_rt::AsyncRuntime;
 
 use super::ids;
 use crate::cli::{Global, Save, Snapshot};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::offline;
+use crate::output::Say;
 use crate::progress::Progress;
 use crate::session::Session;
 
 /// A snapshot contains all data, including password hashes, so only its owner may read it.
 const MODE: u32 = 0o600;
 
-pub async fn run(
-    snapshot: &Snapshot,
-    global: &Global,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub async fn run(snapshot: &Snapshot, global: &Global, say: &mut impl Say) -> Result<()> {
     // Newer releases of etcd have `status` and `restore` only in etcdutl.
     let command = match snapshot {
         Snapshot::Save(save) => return self::save(save, global, say).await,
@@ -42,7 +39,7 @@ pub async fn run(
 }
 
 /// Downloads to `<path>.part` and then renames the file, so that `<path>` never holds a partial snapshot.
-async fn save(save: &Save, global: &Global, say: &mut impl FnMut(&[u8])) -> Result<(), Failure> {
+async fn save(save: &Save, global: &Global, say: &mut impl Say) -> Result<()> {
     let path = ids::one(&save.arguments, "snapshot save expects one argument <filename>")?;
     if global.endpoints.len() != 1 {
         let endpoints = global.endpoints.join(" ");
@@ -82,7 +79,7 @@ impl Drop for PartFile<'_> {
     }
 }
 
-async fn receive<'a>(part: &'a str, global: &Global) -> Result<(String, PartFile<'a>), Failure> {
+async fn receive<'a>(part: &'a str, global: &Global) -> Result<(String, PartFile<'a>)> {
     let session = Session::open_for_rescue(&global.endpoints[0], global).await?;
     if session.has_local_token() {
         notice!("Warning: the member has no quorum, so its snapshot may lack the latest writes");

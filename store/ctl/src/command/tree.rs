@@ -4,7 +4,8 @@ use detcd_api::mvccpb::KeyValue;
 
 use super::get;
 use crate::cli::{Get, Global};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::{Format, Style, readable, size};
 
 /// At this depth, the rest of a key is one segment. This bounds the recursion.
@@ -15,8 +16,8 @@ pub(super) async fn run(
     get: &Get,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let conflicts = [
         ("--count-only", get.count_only),
         ("--hex", style.hex),

@@ -5,14 +5,15 @@ use std::io::BufRead as _;
 use detcd_api::etcdserverpb::TxnRequest;
 
 use crate::cli::Txn;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::txn_script;
 
 /// The prompts that `--interactive` prints before each part of the transaction.
 const PROMPTS: [&str; 3] =
     ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"];
 
-pub fn request_from_stdin(txn: &Txn, say: &mut impl FnMut(&[u8])) -> Result<TxnRequest, Failure> {
+pub fn request_from_stdin(txn: &Txn, say: &mut impl Say) -> Result<TxnRequest> {
     let told = |error: std::io::Error| Failure::input(format!("reading stdin: {error}"));
     let mut stdin = std::io::stdin().lock();
     let mut script = Vec::new();
@@ -40,7 +41,7 @@ pub fn request_from_stdin(txn: &Txn, say: &mut impl FnMut(&[u8])) -> Result<TxnR
     txn_script::parse(script)
 }
 
-fn without_byte_order_mark(line: &[u8]) -> Result<&[u8], Failure> {
+fn without_byte_order_mark(line: &[u8]) -> Result<&[u8]> {
     match line {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
             Err(Failure::input("the transaction is in UTF-16; save it as UTF-8"))

@@ -11,17 +11,13 @@ use super::auth::{Names, done};
 use super::ids;
 use super::role::permits;
 use crate::cli::{Global, Passwd, User, UserAdd, UserGet};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::{Report, Style, header};
 use crate::session::{Session, repeated, sent};
 use crate::terminal::{end_of_prompt, secret_line};
 
-pub async fn run(
-    user: &User,
-    global: &Global,
-    style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub async fn run(user: &User, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let report = match user {
         User::Add(add) => user_add(add, global).await?,
         User::Delete(names) => user_delete(&names.arguments, global).await?,
@@ -35,12 +31,12 @@ pub async fn run(
     Ok(())
 }
 
-fn user_name<'a>(command: &str, arguments: &'a [String]) -> Result<&'a str, Failure> {
+fn user_name<'a>(command: &str, arguments: &'a [String]) -> Result<&'a str> {
     let refusal = format!("user {command} command requires user name as its argument");
     ids::one(arguments, &refusal)
 }
 
-async fn user_add(add: &UserAdd, global: &Global) -> Result<Report, Failure> {
+async fn user_add(add: &UserAdd, global: &Global) -> Result<Report> {
     let request = add_request(add)?;
     let name = request.name.clone();
     let session = Session::open(global).await?;
@@ -48,7 +44,7 @@ async fn user_add(add: &UserAdd, global: &Global) -> Result<Report, Failure> {
     Ok(done(format!("User {name} created"), &answer.header).protobuf(&answer))
 }
 
-async fn user_delete(arguments: &[String], global: &Global) -> Result<Report, Failure> {
+async fn user_delete(arguments: &[String], global: &Global) -> Result<Report> {
     let name = user_name("delete", arguments)?.to_owned();
     let line = format!("User {name} deleted");
     let session = Session::open(global).await?;
@@ -57,12 +53,7 @@ async fn user_delete(arguments: &[String], global: &Global) -> Result<Report, Fa
     Ok(done(line, &answer.header).protobuf(&answer))
 }
 
-async fn user_get(
-    get: &UserGet,
-    global: &Global,
-    style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+async fn user_get(get: &UserGet, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let name = user_name("get", &get.arguments)?;
     let session = Session::open(global).await?;
     let request = AuthUserGetRequest { name: name.to_owned() };
@@ -84,7 +75,7 @@ async fn user_get(
     Ok(())
 }
 
-async fn user_list(global: &Global) -> Result<Report, Failure> {
+async fn user_list(global: &Global) -> Result<Report> {
     let session = Session::open(global).await?;
     let request = AuthUserListRequest {};
     let answer = repeated!(session, auth.user_list(request)).await?;
@@ -93,7 +84,7 @@ async fn user_list(global: &Global) -> Result<Report, Failure> {
     Ok(Report::of_lines(answer.users.clone()).json(&json).protobuf(&answer))
 }
 
-async fn user_passwd(passwd: &Passwd, global: &Global) -> Result<Report, Failure> {
+async fn user_passwd(passwd: &Passwd, global: &Global) -> Result<Report> {
     let name = user_name("passwd", &passwd.arguments)?.to_owned();
     let password = password(&name, passwd.interactive)?;
     let session = Session::open(global).await?;
@@ -102,7 +93,7 @@ async fn user_passwd(passwd: &Passwd, global: &Global) -> Result<Report, Failure
     Ok(done("Password updated".to_owned(), &answer.header).protobuf(&answer))
 }
 
-async fn user_grant(arguments: &[String], global: &Global) -> Result<Report, Failure> {
+async fn user_grant(arguments: &[String], global: &Global) -> Result<Report> {
     let refusal = "user grant command requires user name and role name as its argument";
     let [user, role] = two(arguments, refusal)?;
     let line = format!("Role {role} is granted to user {user}");
@@ -112,7 +103,7 @@ async fn user_grant(arguments: &[String], global: &Global) -> Result<Report, Fai
     Ok(done(line, &answer.header).protobuf(&answer))
 }
 
-async fn user_revoke(arguments: &[String], global: &Global) -> Result<Report, Failure> {
+async fn user_revoke(arguments: &[String], global: &Global) -> Result<Report> {
     let refusal = "user revoke-role requires user name and role name as its argument";
     let [name, role] = two(arguments, refusal)?;
     let line = format!("Role {role} is revoked from user {name}");
@@ -122,12 +113,12 @@ async fn user_revoke(arguments: &[String], global: &Global) -> Result<Report, Fa
     Ok(done(line, &answer.header).protobuf(&answer))
 }
 
-fn two(arguments: &[String], refusal: &str) -> Result<[String; 2], Failure> {
+fn two(arguments: &[String], refusal: &str) -> Result<[String; 2]> {
     arguments.to_vec().try_into().map_err(|_| Failure::arguments(refusal))
 }
 
 /// Builds the request of `user add`. The password comes from the arguments or from stdin.
-fn add_request(add: &UserAdd) -> Result<AuthUserAddRequest, Failure> {
+fn add_request(add: &UserAdd) -> Result<AuthUserAddRequest> {
     let argument = user_name("add", &add.arguments)?;
     let options = Some(UserAddOptions { no_password: add.no_password });
     let request = |name: &str, password: String| {
@@ -150,7 +141,7 @@ fn add_request(add: &UserAdd) -> Result<AuthUserAddRequest, Failure> {
 }
 
 /// Reads a password from stdin, twice in interactive mode.
-fn password(name: &str, is_interactive: bool) -> Result<String, Failure> {
+fn password(name: &str, is_interactive: bool) -> Result<String> {
     if !is_interactive {
         return Ok(first_word(&secret_line()?));
     }

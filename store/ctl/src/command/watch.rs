@@ -11,15 +11,16 @@ use detcd_runtime::tokio::TokioRuntime;
 
 use super::watch_prompt;
 use crate::cli::{Global, Watch};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::key_range::KeyRange;
+use crate::output::Say;
 use crate::print::{Answer, Style, quoted};
 use crate::resumable_watch::ResumableWatch;
 use crate::session::Session;
 
 /// Builds the create request. The key range comes from the arguments, or from `ETCDCTL_WATCH_KEY` and
 /// `ETCDCTL_WATCH_RANGE_END`.
-pub fn request(watch: &Watch, global: &Global) -> Result<WatchCreateRequest, Failure> {
+pub fn request(watch: &Watch, global: &Global) -> Result<WatchCreateRequest> {
     let (key, end) = (&global.watch_key, &global.watch_range_end);
     let mut given: Vec<&OsStr> = match (key.is_empty(), end.is_empty()) {
         (true, true) => watch.arguments.iter().map(OsString::as_os_str).collect(),
@@ -49,22 +50,15 @@ pub fn request(watch: &Watch, global: &Global) -> Result<WatchCreateRequest, Fai
         _ => return Err(Failure::arguments("bad number of arguments")),
     };
     Ok(WatchCreateRequest {
-        key: key.into(),
-        range_end: end.into(),
         start_revision: watch.rev,
         prev_kv: watch.prev_kv,
         progress_notify: watch.progress_notify,
-        ..WatchCreateRequest::default()
+        ..WatchCreateRequest::between(key, end)
     })
 }
 
 /// Prints events until the server cancels the watch.
-pub async fn run(
-    watch: &Watch,
-    global: &Global,
-    style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub async fn run(watch: &Watch, global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     if watch.interactive {
         return watch_prompt::run(global, style, say).await;
     }
@@ -86,8 +80,8 @@ pub(super) async fn show(
     response: WatchResponse,
     command: &[OsString],
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let revision = response.header.as_ref().map_or(0, |header| header.revision);
     let events = if command.is_empty() { Vec::new() } else { response.events.clone() };
     if response.canceled {
@@ -117,7 +111,7 @@ fn tell_reason(response: &WatchResponse) {
 
 /// Runs the user's command, and passes the event in the same `ETCD_WATCH_*` environment variables
 /// as etcdctl.
-async fn execute(command: &[OsString], revision: i64, event: &Event) -> Result<(), Failure> {
+async fn execute(command: &[OsString], revision: i64, event: &Event) -> Result<()> {
     let [program, arguments @ ..] = command else { return Ok(()) };
     let (key, value) = event.kv.as_ref().map_or((&b""[..], &b""[..]), |kv| (&kv.key, &kv.value));
     let kind = event.r#type().as_str_name();

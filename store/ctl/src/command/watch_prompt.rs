@@ -12,21 +12,18 @@ use futures_util::stream::{self, BoxStream, SelectAll};
 
 use super::watch;
 use crate::cli::{Cli, Command, Global, Watch};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::go_text::words;
+use crate::output::Say;
 use crate::print::Style;
 use crate::resumable_watch::{Requests, ResumableWatch};
 use crate::session::Session;
 
 /// The responses of a watch, each paired with the command to run for its events.
-type Responses = BoxStream<'static, (Vec<OsString>, Result<WatchResponse, Failure>)>;
+type Responses = BoxStream<'static, (Vec<OsString>, Result<WatchResponse>)>;
 
 /// Executes commands from stdin and prints events, until EOF.
-pub(super) async fn run(
-    global: &Global,
-    style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+pub(super) async fn run(global: &Global, style: &Style, say: &mut impl Say) -> Result<()> {
     let mut session = Session::open(global).await?;
     let (mut watches, mut streams) = (SelectAll::<Responses>::new(), Vec::<Requests>::new());
     loop {
@@ -78,7 +75,7 @@ fn responses(watching: ResumableWatch, command: Vec<OsString>) -> Responses {
     begun.boxed()
 }
 
-fn read_line() -> Result<Vec<u8>, Failure> {
+fn read_line() -> Result<Vec<u8>> {
     let failed =
         |reason: &str| Failure::input(format!("error reading watch request line: {reason}"));
     let mut line = Vec::new();
@@ -94,7 +91,7 @@ enum Line {
 }
 
 /// Parses one line of input. An invalid flag for `watch` is a fatal error, as in etcdctl.
-fn parse(line: &[u8], global: &Global) -> Result<Line, Failure> {
+fn parse(line: &[u8], global: &Global) -> Result<Line> {
     let Some(words) = words(line) else {
         return Ok(Line::Invalid("a quote is not closed"));
     };

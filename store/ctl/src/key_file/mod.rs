@@ -12,7 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 
 pub(crate) use self::json_lines::field as json_field;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::print::readable;
 
 const KEYS_MAX: usize = 5_000_000;
@@ -29,7 +29,7 @@ pub(crate) enum Format {
 }
 
 impl Format {
-    pub(crate) fn named(name: &str) -> Result<Self, Failure> {
+    pub(crate) fn named(name: &str) -> Result<Self> {
         match name {
             "jsonl" => Ok(Self::JsonLines),
             "yaml" => Ok(Self::Yaml),
@@ -57,7 +57,7 @@ impl Format {
 }
 
 /// Reads a file, or stdin for `-`.
-pub(crate) fn read(path: &Path, format: Option<Format>) -> Result<Entries, Failure> {
+pub(crate) fn read(path: &Path, format: Option<Format>) -> Result<Entries> {
     let entries = text::read(path).and_then(|text| parse(&text, format));
     entries.map_err(|problem| {
         Failure::input(readable::escaped(&format!("{}: {problem}", path.display())))

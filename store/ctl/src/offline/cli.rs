@@ -7,7 +7,7 @@ use clap::{Args, CommandFactory as _, Parser, Subcommand};
 
 use crate::cli::{Completion, command_first, lenient, parsed, plain_switches};
 use crate::duration;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::help::with_help;
 
 /// Works on snapshot files of etcd and detcd
@@ -124,7 +124,7 @@ impl Cli {
     /// Parses the arguments after the program's name.
     pub fn from_arguments(
         arguments: impl IntoIterator<Item = impl Into<OsString>>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self> {
         Self::of_program("detcdutl", arguments)
     }
 
@@ -132,7 +132,7 @@ impl Cli {
     pub fn of_program(
         program: &str,
         arguments: impl IntoIterator<Item = impl Into<OsString>>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<Self> {
         let command = lenient(with_help(Self::command().bin_name(program), program));
         let arguments = command_first(&command, plain_switches(arguments));
         let cli: Self = parsed(command, program, arguments)?;
@@ -141,7 +141,7 @@ impl Cli {
     }
 
     /// Fails if a required flag is missing. clap's message would differ from that of etcdutl.
-    fn check(&self) -> Result<(), Failure> {
+    fn check(&self) -> Result<()> {
         let required = match &self.command {
             Command::Defrag { data_dir, .. } => vec![("data-dir", data_dir)],
             Command::Migrate(migrate) => {

@@ -13,7 +13,7 @@ use openraft_rt::{AsyncRuntime, Instant as _, Watch as _};
 
 use super::folders;
 use crate::duration::{self, Moment};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::print::size;
 
 type Channel = <TokioRuntime as AsyncRuntime>::Watch;
@@ -23,7 +23,7 @@ pub(super) const MEMBER: &str = "member";
 /// Pause between two attempts to lock the folder.
 const LOCK_PAUSE: Duration = Duration::from_millis(100);
 
-pub(super) async fn defrag(data_dir: &str, wal_dir: &str, limit: Duration) -> Result<(), Failure> {
+pub(super) async fn defrag(data_dir: &str, wal_dir: &str, limit: Duration) -> Result<()> {
     let failed = |reason: String| {
         Failure::error(format!("Failed to defragment etcd data[{data_dir}] ({reason})"))
     };

@@ -11,7 +11,7 @@ use detcd_bolt::ReadAt;
 use detcd_etcd_format::ImportError;
 use sha2::{Digest, Sha256};
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::progress::Progress;
 
 const HASH_BYTES: u64 = 32;
@@ -43,7 +43,7 @@ pub(super) fn damaged(error: ImportError) -> Failure {
 }
 
 impl SnapshotPath {
-    pub(super) fn open(path: &str) -> Result<Self, Failure> {
+    pub(super) fn open(path: &str) -> Result<Self> {
         let failed = |error: io::Error| match error.kind() {
             io::ErrorKind::NotFound => {
                 Failure::error(format!("stat {path}: no such file or directory"))
@@ -65,7 +65,7 @@ impl SnapshotPath {
     }
 
     /// Another handle to the file, whose reads show no progress.
-    pub(super) fn without_progress(&self) -> Result<Self, Failure> {
+    pub(super) fn without_progress(&self) -> Result<Self> {
         Ok(Self {
             file: self.file.try_clone().map_err(|error| Failure::error(error.to_string()))?,
             pass: Mutex::default(),
@@ -109,7 +109,7 @@ impl SnapshotPath {
         }
     }
 
-    pub(super) fn require_hash(&self) -> Result<(), Failure> {
+    pub(super) fn require_hash(&self) -> Result<()> {
         if !self.has_hash {
             return Err(Failure::error("snapshot missing hash but --skip-hash-check=false"));
         }
@@ -117,7 +117,7 @@ impl SnapshotPath {
     }
 
     /// Verifies the database against the SHA-256 hash at the end of the file.
-    pub(super) fn check_hash(&self) -> Result<(), Failure> {
+    pub(super) fn check_hash(&self) -> Result<()> {
         self.require_hash()?;
         let failed = |error: io::Error| Failure::error(error.to_string());
         let mut hash = Sha256::new();

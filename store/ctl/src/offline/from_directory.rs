@@ -19,7 +19,7 @@ use tokio::runtime::Handle;
 
 use super::defrag::MEMBER;
 use super::file::SnapshotPath;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 const ETCD_DATABASE: &str = "snap/db";
 const SNAPSHOT: &str = "snapshot";
@@ -40,7 +40,7 @@ pub(super) async fn snapshot(
     source: &Path,
     scratch: &Path,
     may_lack_log: bool,
-) -> Result<SnapshotPath, Failure> {
+) -> Result<SnapshotPath> {
     let (from, to) = (source.to_owned(), scratch.to_owned());
     // The copying blocks, so it gets its own thread.
     let writing =

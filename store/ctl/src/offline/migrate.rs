@@ -2,13 +2,13 @@
 
 use super::cli::Migrate;
 use super::defrag;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 /// `OLDEST..=NEWEST` are the etcd storage versions that detcd knows, as (major, minor).
 const OLDEST: (u64, u64) = (3, 5);
 const NEWEST: (u64, u64) = (3, 7);
 
-pub(super) fn migrate(migrate: &Migrate) -> Result<(), Failure> {
+pub(super) fn migrate(migrate: &Migrate) -> Result<()> {
     let (major, minor) = version(&migrate.target_version).map_err(Failure::arguments)?;
     defrag::folder(&migrate.data_dir).map_err(Failure::error)?;
     if (major, minor) > NEWEST && !migrate.force {

@@ -21,10 +21,10 @@ use self::cli::{Cli, Command, Snapshot};
 use self::file::SnapshotPath;
 use self::print::{Hash, Style};
 use crate::completion;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 /// Runs a command and returns the text for stdout.
-pub async fn run(cli: &Cli) -> Result<Vec<u8>, Failure> {
+pub async fn run(cli: &Cli) -> Result<Vec<u8>> {
     let style = Style::new(&cli.write_out)?;
     match &cli.command {
         Command::Snapshot(command) => snapshot(command, &cli.write_out).await,
@@ -52,7 +52,7 @@ pub async fn run(cli: &Cli) -> Result<Vec<u8>, Failure> {
 }
 
 /// Runs a `snapshot` command of detcdutl, or the same command of detcdctl.
-pub async fn snapshot(command: &Snapshot, write_out: &str) -> Result<Vec<u8>, Failure> {
+pub async fn snapshot(command: &Snapshot, write_out: &str) -> Result<Vec<u8>> {
     match command {
         Snapshot::Status { arguments } => {
             let path = one(arguments, "snapshot status requires exactly one argument")?;
@@ -65,7 +65,7 @@ pub async fn snapshot(command: &Snapshot, write_out: &str) -> Result<Vec<u8>, Fa
     }
 }
 
-fn one<'a>(arguments: &'a [String], problem: &str) -> Result<&'a str, Failure> {
+fn one<'a>(arguments: &'a [String], problem: &str) -> Result<&'a str> {
     match arguments {
         [one] => Ok(one),
         _ => Err(Failure::arguments(problem)),
@@ -73,7 +73,7 @@ fn one<'a>(arguments: &'a [String], problem: &str) -> Result<&'a str, Failure> {
 }
 
 /// The `hashkv` command.
-fn hash(path: &str, revision: i64) -> Result<Hash, Failure> {
+fn hash(path: &str, revision: i64) -> Result<Hash> {
     let file = SnapshotPath::open(path)?;
     file.begin("hashing the keys");
     let content = SnapshotContent::open(&file).map_err(file::damaged)?;

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::print::{render, size};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -33,7 +33,7 @@ pub(super) enum Style {
 }
 
 impl Style {
-    pub(super) fn new(name: &str) -> Result<Self, Failure> {
+    pub(super) fn new(name: &str) -> Result<Self> {
         match name {
             "simple" => Ok(Self::Simple),
             "fields" => Ok(Self::Fields),
@@ -43,7 +43,7 @@ impl Style {
         }
     }
 
-    pub(super) fn status(self, status: &Status) -> Result<Vec<u8>, Failure> {
+    pub(super) fn status(self, status: &Status) -> Result<Vec<u8>> {
         let cells = [
             format!("{:x}", status.hash),
             status.revision.to_string(),
@@ -65,7 +65,7 @@ impl Style {
         )
     }
 
-    pub(super) fn hash(self, hash: &Hash) -> Result<Vec<u8>, Failure> {
+    pub(super) fn hash(self, hash: &Hash) -> Result<Vec<u8>> {
         let cells =
             [hash.hash.to_string(), hash.revision.to_string(), hash.compact_revision.to_string()];
         self.text(
@@ -86,7 +86,7 @@ impl Style {
         heads: &[&str],
         cells: &[String],
         fields: &[(&str, String)],
-    ) -> Result<Vec<u8>, Failure> {
+    ) -> Result<Vec<u8>> {
         let text = match self {
             Self::Simple => cells.join(", ") + "\n",
             Self::Table => render(heads, &[cells.to_vec()]),

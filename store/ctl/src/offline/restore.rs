@@ -17,14 +17,14 @@ use super::file::{SnapshotPath, damaged};
 use super::rollback::Rollback;
 use super::write_behind;
 use super::{folders, from_directory};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 /// The folder in the new member's folder that holds a copy of a stopped member's data for a while.
 const SCRATCH: &str = "source";
 
 /// Creates a data directory from a snapshot or from the data of a stopped member.
 /// Removes its files if the snapshot is damaged or a write fails.
-pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
+pub(super) async fn restore(flags: &Restore) -> Result<()> {
     let path = super::one(&flags.arguments, "snapshot restore requires exactly one argument")?;
     if flags.mark_compacted != (flags.bump_revision > 0) {
         return Err(Failure::error("--mark-compacted required if --revision-bump > 0"));
@@ -92,7 +92,7 @@ pub(super) async fn restore(flags: &Restore) -> Result<(), Failure> {
     Ok(())
 }
 
-fn open_file(path: &str, flags: &Restore) -> Result<SnapshotPath, Failure> {
+fn open_file(path: &str, flags: &Restore) -> Result<SnapshotPath> {
     let file = SnapshotPath::open(path)?;
     if !flags.skip_hash_check {
         file.require_hash()?;
@@ -106,7 +106,7 @@ async fn fill(
     cluster: &InitialCluster,
     file: &SnapshotPath,
     flags: &Restore,
-) -> Result<(), Failure> {
+) -> Result<()> {
     let failed = |error: RestoreError| Failure::error(error.to_string());
     let checked = file.without_progress()?;
     let check_hash = || if flags.skip_hash_check { Ok(()) } else { checked.check_hash() };
@@ -132,7 +132,7 @@ fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
 }
 
 /// The metadata of the restored store. Fails if a member could not start with it and the file's rows.
-fn checked_state(file: &SnapshotPath, flags: &Restore) -> Result<Import, Failure> {
+fn checked_state(file: &SnapshotPath, flags: &Restore) -> Result<Import> {
     let content = SnapshotContent::open(file).map_err(damaged)?;
     let mut state = content.state().map_err(damaged)?;
     bump(&mut state, flags)?;
@@ -140,7 +140,7 @@ fn checked_state(file: &SnapshotPath, flags: &Restore) -> Result<Import, Failure
     Ok(state)
 }
 
-async fn cluster(flags: &Restore) -> Result<InitialCluster, Failure> {
+async fn cluster(flags: &Restore) -> Result<InitialCluster> {
     let config = Config {
         name: flags.name.clone(),
         initial_cluster: flags.initial_cluster.clone(),
@@ -152,7 +152,7 @@ async fn cluster(flags: &Restore) -> Result<InitialCluster, Failure> {
     config.cluster().map_err(Failure::error)
 }
 
-fn check_free(flag: &str, directory: &str) -> Result<(), Failure> {
+fn check_free(flag: &str, directory: &str) -> Result<()> {
     let is_free = match std::fs::read_dir(directory) {
         Ok(mut entries) => entries.next().is_none(),
         Err(error) => error.kind() == std::io::ErrorKind::NotFound,
@@ -169,7 +169,7 @@ fn is_empty(disk: &dyn Disk) -> bool {
 }
 
 /// Increases the revision by `--bump-revision`, and marks all earlier revisions as compacted.
-fn bump(state: &mut Import, flags: &Restore) -> Result<(), Failure> {
+fn bump(state: &mut Import, flags: &Restore) -> Result<()> {
     if flags.bump_revision == 0 {
         return Ok(());
     }

@@ -6,9 +6,9 @@ use detcd_etcd_format::SnapshotContent;
 
 use super::file::{SnapshotPath, damaged};
 use super::print::Status;
-use crate::failure::Failure;
+use crate::failure::Result;
 
-pub(super) fn status(path: &str) -> Result<Status, Failure> {
+pub(super) fn status(path: &str) -> Result<Status> {
     let file = SnapshotPath::open(path)?;
     file.begin("hashing the file");
     let content = SnapshotContent::open(&file).map_err(damaged)?;

@@ -6,7 +6,7 @@ use serde_json::Map;
 use similar::TextDiff;
 
 use super::{readable, size};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::key_file::json_field;
 
 const CONTEXT_LINES: usize = 2;
@@ -65,7 +65,7 @@ impl Changes {
     }
 
     /// Fails without a message if there was a change.
-    pub(crate) fn require_none(&self) -> Result<(), Failure> {
+    pub(crate) fn require_none(&self) -> Result<()> {
         if self.counts == [0; 3] { Ok(()) } else { Err(Failure { text: None, code: DIFFERENT }) }
     }
 }

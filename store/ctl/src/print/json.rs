@@ -7,10 +7,10 @@ use serde::Serialize;
 
 use super::{Answer, encode_base64};
 use crate::duration;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 /// Formats a response as JSON. `hex` affects only the ids in the output of `member` commands.
-pub(super) fn print(answer: &Answer, hex: bool) -> Result<Vec<u8>, Failure> {
+pub(super) fn print(answer: &Answer, hex: bool) -> Result<Vec<u8>> {
     let line = match answer {
         Answer::Put(put) => serde_json::to_vec(&Put::from(put)),
         Answer::Range(range) | Answer::Values(range) => serde_json::to_vec(&Range::from(range)),

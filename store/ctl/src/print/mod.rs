@@ -23,7 +23,7 @@ pub(crate) use self::fields::{Ids, header_fields, member_fields, quoted};
 pub(crate) use self::json::{Header, Member as MemberJson, header, header_with_ids};
 pub(crate) use self::table::{render, size};
 use crate::cli::Global;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
@@ -72,7 +72,7 @@ pub struct Health {
 
 impl Style {
     /// Fails for an unknown format.
-    pub fn new(global: &Global) -> Result<Self, Failure> {
+    pub fn new(global: &Global) -> Result<Self> {
         let format = match global.write_out.as_str() {
             "simple" => Format::Simple,
             "fields" => Format::Fields,
@@ -84,7 +84,7 @@ impl Style {
         Ok(Self { format, hex: global.hex })
     }
 
-    pub fn print(&self, answer: &Answer) -> Result<Vec<u8>, Failure> {
+    pub fn print(&self, answer: &Answer) -> Result<Vec<u8>> {
         if let Answer::Report(report) = answer {
             return report.print(self);
         }

@@ -4,7 +4,7 @@ use prost::Message;
 use serde::Serialize;
 
 use super::{Format, Ids, Style};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 
 /// A command's output, rendered in each format. `None` means that the command does not support the
 /// format.
@@ -53,7 +53,7 @@ impl Report {
         Self { table: Some(super::table::render(heads, rows)), ..self }
     }
 
-    pub(crate) fn print(&self, style: &Style) -> Result<Vec<u8>, Failure> {
+    pub(crate) fn print(&self, style: &Style) -> Result<Vec<u8>> {
         let bytes = |text: &Option<String>| text.clone().map(String::into_bytes);
         let (text, name) = match style.format {
             Format::Simple => (Some(self.simple.clone().into_bytes()), "simple"),

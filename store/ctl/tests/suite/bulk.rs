@@ -35,7 +35,7 @@ async fn disturbed(store: &Fixture, line: &[&str], other: &str) -> (String, Stri
 
 #[tokio::test]
 async fn keys_form_a_tree() {
-    let store = Fixture::start("tree").await;
+    let store = Fixture::start().await;
     store.run_all(&["put /a 1", "put /a/ 2", "put /a/b/c 3", "put /a/d \x1b", "put z 5"]).await;
     let tree = [
         "/",
@@ -55,12 +55,11 @@ async fn keys_form_a_tree() {
     store.run(&format!("put {} v", "/".repeat(100_000))).await;
     assert_eq!(store.run("get // --tree").await.lines().count(), 66);
     store.fails("get --tree --sort-by value", 128, "--sort-by").await;
-    store.stop().await;
 }
 
 #[tokio::test]
 async fn revisions_and_prefixes_are_compared() {
-    let store = Fixture::start("diff").await;
+    let store = Fixture::start().await;
     store
         .run_all(&[
             "put a/1 x",
@@ -84,12 +83,11 @@ async fn revisions_and_prefixes_are_compared() {
     store.fails("diff a/", 128, "needs a second side").await;
     store.run("compact 6").await;
     store.fails("diff --from-rev 4", 1, "cannot read revision 4").await;
-    store.stop().await;
 }
 
 #[tokio::test]
 async fn an_export_reproduces_the_keys_in_another_cluster() {
-    let (from, to) = tokio::join!(Fixture::start("export-from"), Fixture::start("export-to"));
+    let (from, to) = tokio::join!(Fixture::start(), Fixture::start_other());
     let yaml = numbered(130) + "/text: |\n  a\n\n  b\n!!binary /w==: !!binary /gA=\n";
     from.run(&format!("import {}", from.file("in", &yaml))).await;
     assert_eq!(from.run("get /text").await, "/text\na\n\nb\n\n");
@@ -103,12 +101,11 @@ async fn an_export_reproduces_the_keys_in_another_cluster() {
     to.enable_auth().await;
     from.fails(&format!("{diff} --user root:p"), 1, "user name is empty").await;
     from.run(&format!("{diff} --to-user root:p")).await;
-    tokio::join!(from.stop(), to.stop());
 }
 
 #[tokio::test]
 async fn an_import_makes_the_changes_of_its_dry_run() {
-    let store = Fixture::start("import").await;
+    let store = Fixture::start().await;
     let granted = store.run("lease grant 9999").await;
     let lease = granted.split(' ').nth(1).unwrap();
     store.run(&format!("put /a/lock held --lease {lease}")).await;
@@ -126,12 +123,11 @@ async fn an_import_makes_the_changes_of_its_dry_run() {
     store.run(&format!("import {}", store.file("in", "/a/lock: next"))).await;
     assert_eq!(store.run("export").await, format!("{yaml}/b: x\n"));
     assert_eq!(store.run("export /a/l --leased --rev 7").await, "/a/lock: held\n");
-    store.stop().await;
 }
 
 #[tokio::test]
 async fn a_refused_import_changes_nothing() {
-    let store = Fixture::start("import-refused").await;
+    let store = Fixture::start().await;
     store.run_all(&["role add reader", "role grant-permission reader read /b"]).await;
     store.enable_auth().await;
     store.run("user grant-role app reader --user root:p").await;
@@ -154,36 +150,33 @@ async fn a_refused_import_changes_nothing() {
     }
     assert_eq!(process(&store, "import - --user app").output().unwrap().status.code(), Some(128));
     assert_eq!(store.run("export --user root:p").await, "");
-    store.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn import_stops_at_a_concurrent_write_and_diff_ignores_it() {
-    let store = Fixture::start("import-race").await;
+    let store = Fixture::start().await;
     let import = ["import", &store.file("in", &numbered(30)), "--max-txn-ops=20"];
     let (_, text) = disturbed(&store, &import, "put /n/025 theirs").await;
     assert!(text.contains("stopped after 20 of 30 changes, because another client"), "{text}");
     assert_eq!(store.run("export /n/02").await, "/n/025: theirs\n");
     let (text, _) = disturbed(&store, &["diff", "--from-rev=1"], "put /n/999 theirs").await;
     assert!(text.contains("\n21 added"), "{text}");
-    store.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn import_rejects_the_file_of_a_failed_export() {
-    let store = Fixture::start("export-failed").await;
+    let store = Fixture::start().await;
     let yaml = format!("/n/: {}\n{}", "v".repeat(70_000), numbered(20));
     store.run_all(&[&format!("import {}", store.file("in", &yaml)), "put other v"]).await;
     let (partial, error) = disturbed(&store, &["export", "--rev=2"], "compact 3").await;
     assert!(partial.starts_with("/n/: v") && error.contains("incomplete"), "{error}");
     let import = format!("import {} /n/ --prune", store.file("in", &partial));
     store.fails(&import, 3, "export again").await;
-    store.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_closed_pipe_changes_neither_writes_nor_exit_codes() {
-    let store = Fixture::start("closed-pipe").await;
+    let store = Fixture::start().await;
     let import = format!("import {} --max-txn-ops 1", store.file("in", &numbered(3)));
     for (line, code) in
         [(&*import, 0), ("diff --from-rev 1 --exit-code", 10), ("doctor --strict", 1)]
@@ -196,7 +189,6 @@ async fn a_closed_pipe_changes_neither_writes_nor_exit_codes() {
         );
     }
     assert_eq!(store.run("export").await, numbered(3));
-    store.stop().await;
 }
 
 #[test]

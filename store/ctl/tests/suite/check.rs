@@ -5,14 +5,13 @@ use std::time::Duration;
 use detcd_ctl::cli::{Check, Cli, Command};
 use detcd_ctl::command::check;
 
-use crate::member;
+use crate::fixture::Fixture;
 
 #[tokio::test]
 async fn writes_are_measured_and_removed() {
-    let folder = member::directory("check");
-    let node = member::start(&folder).await;
-    let endpoint = node.client_addresses()[0].clone();
-    let line = ["--endpoints", &endpoint, "check", "perf", "--auto-compact", "--auto-defrag"];
+    let store = Fixture::start().await;
+    let endpoint = &store.endpoint;
+    let line = ["--endpoints", endpoint, "check", "perf", "--auto-compact", "--auto-defrag"];
     let cli = Cli::from_arguments(line).unwrap();
     let Command::Check(Check::Perf(perf)) = &cli.command else {
         panic!("parsed as the wrong command")
@@ -30,13 +29,10 @@ async fn writes_are_measured_and_removed() {
     assert!(rate.ends_with(" writes/s") && slowest.contains("lowest request took"), "{printed}");
     assert!(deviation.contains("Stddev") && ["PASS", "FAIL"].contains(&end), "{printed}");
 
-    let left = member::output(&endpoint, &["get", "", "--from-key"]).await.unwrap();
-    assert_eq!(left, "");
+    assert_eq!(store.output(&["get", "", "--from-key"]).await.unwrap(), "");
 
-    member::ctl(&endpoint, &["put", &perf.prefix, "mine"], &mut |_| ()).await.unwrap();
+    store.output(&["put", &perf.prefix, "mine"]).await.unwrap();
     let refused = check::perf(perf, &cli.global, Duration::ZERO, &mut |_| ()).await.unwrap_err();
     assert_eq!(refused.code, 3);
     assert!(refused.text.unwrap().contains("has keys"));
-    detcd_embed::stop(node).await;
-    std::fs::remove_dir_all(&folder).unwrap();
 }

@@ -2,21 +2,20 @@
 
 #![expect(clippy::disallowed_methods, reason = "the members under test use real files and clocks")]
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use detcd_ctl::offline;
 use detcd_machine::{Alarm, AlarmKind, Command, Compact, Requester};
 use detcd_node::config::Config;
-use detcd_node::node::Node;
-use detcd_node::runtime::tokio::TokioRuntime;
+use tempfile::TempDir;
 
+use crate::fixture::until;
 use crate::member::{self, Port};
 
 const FILE: &[u8] = include_bytes!("../../../bolt/tests/etcd-3.6.14.db");
 /// A value that occurs once in the snapshot, and its corrupted replacement of the same length.
 const VALUES: [&[u8]; 2] = [b"v161v161", b"v161v16x"];
-const PATIENCE: Duration = Duration::from_secs(60);
 
 fn replaced(file: &[u8]) -> Vec<u8> {
     let [from, to] = VALUES;
@@ -44,15 +43,15 @@ async fn restore(file: &Path, data_dir: &Path, config: &Config) {
 
 /// Three members of one cluster. The data of the last one differs.
 struct Members {
-    root: PathBuf,
+    nodes: Vec<detcd_embed::Member>,
     configs: Vec<Config>,
-    nodes: Vec<Node<TokioRuntime>>,
+    folder: TempDir,
 }
 
 impl Members {
-    async fn start(name: &str, change: impl Fn(&mut Config)) -> Self {
-        let root = member::directory(name);
-        std::fs::create_dir_all(&root).unwrap();
+    async fn start(change: impl Fn(&mut Config)) -> Self {
+        let folder = TempDir::new().unwrap();
+        let root = folder.path();
         let files = [root.join("right.db"), root.join("wrong.db")];
         std::fs::write(&files[0], FILE).unwrap();
         std::fs::write(&files[1], replaced(FILE)).unwrap();
@@ -77,31 +76,20 @@ impl Members {
             async |at: usize| member::start_with(&root.join(names[at]), configs[at].clone()).await;
         let (a, b, c) = tokio::join!(starting(0), starting(1), starting(2));
         let nodes = vec![a.unwrap(), b.unwrap(), c.unwrap()];
-        Self { root, configs, nodes }
+        Self { nodes, configs, folder }
     }
 
     /// Waits for an alarm.
     async fn alarms(&self) -> Vec<Alarm> {
-        let raised = async {
-            while self.nodes[0].replica().alarms().is_empty() {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        };
-        tokio::time::timeout(PATIENCE, raised).await.unwrap();
-        self.nodes[0].replica().alarms()
-    }
-
-    async fn end(self) {
-        for node in self.nodes {
-            detcd_embed::stop(node).await;
-        }
-        std::fs::remove_dir_all(&self.root).unwrap();
+        let replica = self.nodes[0].replica();
+        until("an alarm", async || !replica.alarms().is_empty()).await;
+        replica.alarms()
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_corrupt_member_fails_the_compact_hash_check_and_the_initial_check() {
-    let mut members = Members::start("compared", |config| {
+    let mut members = Members::start(|config| {
         config.compact_hash_check = true;
         config.compact_hash_check_time = Duration::from_millis(100);
     })
@@ -118,17 +106,15 @@ async fn a_corrupt_member_fails_the_compact_hash_check_and_the_initial_check() {
         listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],
         ..members.configs.remove(2)
     };
-    let again = members.root.join("again");
-    restore(&members.root.join("wrong.db"), &again, &config).await;
+    let again = members.folder.path().join("again");
+    restore(&members.folder.path().join("wrong.db"), &again, &config).await;
     let refused = member::start_with(&again, config).await.err().unwrap().to_string();
     assert!(refused.contains("found data inconsistency with peers"), "{refused}");
-    members.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_periodic_hash_check_raises_a_corrupt_alarm() {
     let change = |config: &mut Config| config.corrupt_check_time = Duration::from_millis(100);
-    let members = Members::start("regularly", change).await;
+    let members = Members::start(change).await;
     assert_eq!(members.alarms().await[0].kind, AlarmKind::Corrupt);
-    members.end().await;
 }

@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
-use crate::{member, name_server};
+use crate::fixture::Fixture;
+use crate::name_server;
 
 /// Puts a key with discovery in the domain `a.test`. Returns stdout and stderr.
 pub(crate) fn put(name_server: SocketAddr, flags: &[&str]) -> String {
@@ -17,15 +18,12 @@ pub(crate) fn put(name_server: SocketAddr, flags: &[&str]) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn endpoints_come_from_srv_records() {
-    let folder = member::directory("discovery");
-    let node = member::start(&folder).await;
-    let port = node.client_addresses()[0].parse::<SocketAddr>().unwrap().port();
+    let store = Fixture::start().await;
+    let port = store.endpoint.parse::<SocketAddr>().unwrap().port();
     let server = name_server::serve(&[("_etcd-client-blue._tcp.a.test", port)]);
     let name = "--discovery-srv-name=blue";
     assert_eq!(put(server, &[name, "--command-timeout=60s"]), "OK\n");
     assert!(put(server, &[]).starts_with("Error: dns lookup errors: "));
     let refused = put(server, &[name, "--insecure-discovery=false", "--command-timeout=1ms"]);
     assert!(refused.starts_with("ignoring discovered insecure endpoint"), "{refused}");
-    detcd_embed::stop(node).await;
-    std::fs::remove_dir_all(folder).unwrap();
 }

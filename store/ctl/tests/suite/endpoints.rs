@@ -9,7 +9,7 @@ use crate::member::Port;
 
 #[tokio::test]
 async fn commands_spread_over_the_endpoints_that_answer() {
-    let (one, other) = tokio::join!(Fixture::start("spread-a"), Fixture::start("spread-b"));
+    let (one, other) = tokio::join!(Fixture::start(), Fixture::start_other());
     let closed = Port::any();
     let line =
         format!("get k -wjson --dial-timeout=0s --endpoints={},{}", closed.url(), other.endpoint);
@@ -22,5 +22,4 @@ async fn commands_spread_over_the_endpoints_that_answer() {
         }
     }
     assert_eq!(clusters.len(), 2);
-    tokio::join!(one.stop(), other.stop());
 }

@@ -1,42 +1,60 @@
 //! A member with a scratch folder, for tests that run many commands.
 
-#![expect(clippy::disallowed_methods, reason = "the tools under test read real files")]
+#![expect(clippy::disallowed_methods, reason = "the tools under test use real files and clocks")]
 
-use std::path::PathBuf;
+use std::time::Duration;
 
+use detcd_ctl::failure::Failure;
 use detcd_node::config::Config;
-use detcd_node::node::Node;
-use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_node::runtime::tokio::DirectoryDisk;
 use futures_util::future::join_all;
+use tempfile::TempDir;
 
 use crate::member::{self, Port};
 
+/// Dropping this value removes the folder. The member ends with the runtime of the test.
 pub(crate) struct Fixture {
     pub(crate) endpoint: String,
-    folder: PathBuf,
-    node: Node<TokioRuntime>,
+    node: detcd_embed::Member,
+    pub(crate) folder: TempDir,
+    config: Config,
+    port: Port,
 }
 
 impl Fixture {
-    pub(crate) async fn start(name: &str) -> Self {
-        Self::start_with(name, |_| ()).await
+    pub(crate) async fn start() -> Self {
+        Self::start_with(|_| ()).await
     }
 
-    pub(crate) async fn start_with(name: &str, change: impl FnOnce(&mut Config)) -> Self {
-        let any_port = vec!["http://127.0.0.1:0".to_owned()];
+    /// Starts a member whose cluster has another id than that of [`Self::start`].
+    pub(crate) async fn start_other() -> Self {
+        Self::start_with(|config| config.initial_cluster_token = "other".to_owned()).await
+    }
+
+    pub(crate) async fn start_with(change: impl FnOnce(&mut Config)) -> Self {
+        let (port, folder) = (Port::any(), TempDir::new().unwrap());
         let mut config = Config {
-            listen_client_urls: any_port.clone(),
+            listen_client_urls: vec![port.url()],
             // Do not advertise the default `localhost:2379`: a tool could follow it to an unrelated server.
-            advertise_client_urls: any_port.clone(),
-            listen_peer_urls: any_port,
-            initial_cluster_token: name.to_owned(),
+            advertise_client_urls: vec!["http://127.0.0.1:0".to_owned()],
             bcrypt_cost: 4,
-            ..Config::default()
+            ..detcd_embed::on_free_ports()
         };
         change(&mut config);
-        let folder = member::directory(name);
-        let node = member::start_with(&folder, config).await.unwrap();
-        Self { endpoint: node.client_addresses()[0].clone(), folder, node }
+        let node = member::start_with(folder.path(), config.clone()).await.unwrap();
+        Self { endpoint: node.client_addresses()[0].clone(), node, folder, config, port }
+    }
+
+    /// Stops the member and starts it again on its port.
+    pub(crate) async fn restarted(self) -> Self {
+        detcd_embed::stop(self.node).await;
+        let data_dir = self.folder.path();
+        // `stop` does not join openraft's state machine task, which holds the disk. The listener can also outlive the
+        // member: a child process of another test holds a copy of it between `fork` and `exec`.
+        let is_free =
+            async || self.port.is_free() && DirectoryDisk::open(&data_dir.join("member")).is_ok();
+        until("the port and the directory are free", is_free).await;
+        Self { node: member::start_with(data_dir, self.config.clone()).await.unwrap(), ..self }
     }
 
     /// Starts the members `NAME-a`, `NAME-b` and `NAME-c` of one cluster. The ports must outlive them.
@@ -44,9 +62,8 @@ impl Fixture {
         let urls = &ports.each_ref().map(Port::url);
         let names = &["a", "b", "c"].map(|letter| format!("{name}-{letter}"));
         let starting = (0..3).map(|at| {
-            Self::start_with(&names[at], move |config| {
+            Self::start_with(move |config| {
                 config.name.clone_from(&names[at]);
-                config.initial_cluster_token = name.to_owned();
                 config.initial_cluster =
                     [0, 1, 2].map(|at| format!("{}={}", names[at], urls[at])).join(",");
                 config.listen_peer_urls = vec![urls[at].clone()];
@@ -56,6 +73,10 @@ impl Fixture {
             })
         });
         join_all(starting).await
+    }
+
+    pub(crate) async fn output(&self, line: &[&str]) -> Result<String, Failure> {
+        member::output(&self.endpoint, line).await
     }
 
     /// Runs the words of `line`. Returns the exit code, and the output followed by the error.
@@ -102,15 +123,29 @@ impl Fixture {
         .await;
     }
 
-    /// Writes a file and returns its path.
     pub(crate) fn file(&self, name: &str, text: &str) -> String {
-        let path = self.folder.join(name);
-        std::fs::write(&path, text).unwrap();
-        path.to_str().unwrap().to_owned()
+        write(&self.folder, name, text)
     }
 
     pub(crate) async fn stop(self) {
         detcd_embed::stop(self.node).await;
-        std::fs::remove_dir_all(self.folder).unwrap();
     }
+}
+
+/// Writes a file and returns its path.
+pub(crate) fn write(folder: &TempDir, name: &str, text: &str) -> String {
+    let path = folder.path().join(name);
+    std::fs::write(&path, text).unwrap();
+    path.to_str().unwrap().to_owned()
+}
+
+/// Waits until `holds` returns true. Fails after at least a minute.
+pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+    for _ in 0..3_000 {
+        if holds().await {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    panic!("never became true: {what}");
 }

@@ -3,14 +3,13 @@
 
 use detcd_ctl::failure::Failure;
 
+use crate::fixture::Fixture;
 use crate::member;
 
 #[tokio::test]
 async fn formats_are_as_irregular_as_etcdctls() {
-    let data_dir = member::directory("formats");
-    let node = member::start(&data_dir).await;
-    let endpoint = node.client_addresses()[0].clone();
-    let run = async |line: &[&str]| member::output(&endpoint, line).await;
+    let store = Fixture::start().await;
+    let run = async |line: &[&str]| store.output(line).await;
     // `put` ignores arguments after the value.
     assert_eq!(run(&["put", "foo", "bar", "more"]).await.unwrap(), "OK\n");
     // `--hex` affects keys and values only in the simple format.
@@ -32,7 +31,7 @@ async fn formats_are_as_irregular_as_etcdctls() {
     let [first, "\"Health\" : true", took, "\"Error\" : ", ""] = lines[..] else {
         panic!("{health}")
     };
-    assert_eq!(first, format!("\"Endpoint\" : \"{endpoint}\""));
+    assert_eq!(first, format!("\"Endpoint\" : \"{}\"", store.endpoint));
     assert!(took.starts_with("\"Took\" : "));
 
     for name in ["r", "r2"] {
@@ -50,17 +49,13 @@ async fn formats_are_as_irregular_as_etcdctls() {
         let expected = Failure::feature("fields not supported as output format");
         assert_eq!(refused, expected, "{line:?}");
     }
-    detcd_embed::stop(node).await;
-    std::fs::remove_dir_all(&data_dir).unwrap();
 }
 
 /// Additions of etcd 3.7 (C12), and commands about members and versions (C26, C46).
 #[tokio::test]
 async fn newer_commands_have_the_formats_of_etcdctl_as_well() {
-    let data_dir = member::directory("newer");
-    let node = member::start(&data_dir).await;
-    let endpoint = node.client_addresses()[0].clone();
-    let run = async |line: &[&str]| member::output(&endpoint, line).await;
+    let store = Fixture::start().await;
+    let run = async |line: &[&str]| store.output(line).await;
     for number in 0..50 {
         run(&["put", &format!("k{number:02}"), &"v".repeat(number)]).await.unwrap();
     }
@@ -86,8 +81,6 @@ async fn newer_commands_have_the_formats_of_etcdctl_as_well() {
     assert_eq!(cancelled, "Downgrade cancel success, cluster version 3.7\n");
     let refused = run(&["downgrade", "validate"]).await.unwrap_err();
     assert_eq!((refused.text.as_deref(), refused.code), (Some("TARGET_VERSION not provided"), 128));
-    detcd_embed::stop(node).await;
-    std::fs::remove_dir_all(&data_dir).unwrap();
 }
 
 #[tokio::test]
@@ -123,7 +116,7 @@ async fn invalid_flag_values_give_etcdctls_error_messages() {
 /// etcdctl 3.7.4 gives the same results.
 #[tokio::test]
 async fn unusual_arguments_mean_what_they_mean_to_etcdctl() {
-    let store = crate::fixture::Fixture::start("unusual").await;
+    let store = Fixture::start().await;
     store.run_all(&["put b 1", "put a 2", "role add r", "user add u:p"]).await;
     for (line, expected) in [
         ("get  --prefix --stream --sort-by=CREATE --print-value-only", "1\n2\n"),
@@ -146,5 +139,4 @@ async fn unusual_arguments_mean_what_they_mean_to_etcdctl() {
     store.fails("role list r", 128, "role list command requires no arguments").await;
     store.fails("lease grant 99999999999999999999", 128, "value out of range").await;
     store.fails("member add m http://a:1", 128, "did you mean --peer-urls=http://a:1").await;
-    store.stop().await;
 }

@@ -12,15 +12,17 @@ use std::net::TcpListener;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
+use tempfile::TempDir;
+
 use crate::cases::{Tools, differences};
 use crate::member;
 
 const SINGLE: &str = include_str!("cases/single.txt");
 
 /// Runs the cases against a new member, and returns the differences.
-async fn check(name: &str, etcdctl: &Path, etcdutl: &Path) -> Vec<String> {
-    let folder = member::directory(name);
-    let node = member::start(&folder.join("data")).await;
+async fn check(etcdctl: &Path, etcdutl: &Path) -> Vec<String> {
+    let folder = TempDir::new().unwrap();
+    let node = member::start(&folder.path().join("data")).await;
     // This endpoint accepts connections but never answers.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let text = SINGLE.replace("{silent}", &silent.local_addr().unwrap().to_string());
@@ -28,23 +30,18 @@ async fn check(name: &str, etcdctl: &Path, etcdutl: &Path) -> Vec<String> {
         etcdctl: etcdctl.to_owned(),
         etcdutl: etcdutl.to_owned(),
         endpoint: node.client_addresses()[0].clone(),
-        folder: folder.clone(),
+        folder: folder.path().to_owned(),
     };
-    let found = tokio::task::spawn_blocking(move || differences(&text, &tools)).await.unwrap();
-    detcd_embed::stop(node).await;
-    std::fs::remove_dir_all(&folder).unwrap();
-    found
+    tokio::task::spawn_blocking(move || differences(&text, &tools)).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_tools_print_what_those_of_etcd_print() {
-    let links = member::directory("links");
-    std::fs::create_dir_all(&links).unwrap();
-    let (etcdctl, etcdutl) = (links.join("etcdctl"), links.join("etcdutl"));
+    let links = TempDir::new().unwrap();
+    let (etcdctl, etcdutl) = (links.path().join("etcdctl"), links.path().join("etcdutl"));
     symlink(env!("CARGO_BIN_EXE_detcdctl"), &etcdctl).unwrap();
     symlink(env!("CARGO_BIN_EXE_detcdutl"), &etcdutl).unwrap();
-    let found = check("golden-own", &etcdctl, &etcdutl).await;
-    std::fs::remove_dir_all(&links).unwrap();
+    let found = check(&etcdctl, &etcdutl).await;
     assert!(found.is_empty(), "{} differences\n\n{}", found.len(), found.join("\n"));
 }
 
@@ -54,7 +51,7 @@ async fn the_tools_of_etcd_3_7_differ_only_in_known_commands() {
     let release = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../../jepsen-like/clients/target/releases/etcd-3.7.4");
     assert!(release.is_dir(), "run `.ci/build-release etcd-3.7.4` first");
-    let found = check("golden-etcd", &release.join("etcdctl"), &release.join("etcdutl")).await;
+    let found = check(&release.join("etcdctl"), &release.join("etcdutl")).await;
     println!("{}", found.join("\n"));
     let commands: BTreeSet<_> = found.iter().filter_map(|report| report.lines().next()).collect();
     let known = include_str!("cases/changed-in-3.7.txt").lines();

@@ -1,12 +1,9 @@
 //! Restores a snapshot of etcd 3.6.14 and compares the result with what that etcd reported (C52, K25): keys with their
 //! revisions and leases, the key space hash, leases, users and roles.
 
-use std::path::PathBuf;
-
 use detcd_ctl::offline;
-use detcd_node::node::Node;
-use detcd_node::runtime::tokio::TokioRuntime;
 use serde_json::{Value, from_str};
+use tempfile::TempDir;
 
 use crate::member;
 
@@ -16,18 +13,18 @@ const TOLD: &str = include_str!("../../../bolt/tests/etcd-3.6.14.json");
 const SHORTENED: &str = "(133336 base64 characters)";
 
 struct Restored {
-    member: Node<TokioRuntime>,
-    data_dir: PathBuf,
+    member: detcd_embed::Member,
+    _data_dir: TempDir,
 }
 
 impl Restored {
     async fn start() -> Self {
-        let data_dir = member::directory("golden");
-        let to = data_dir.to_str().unwrap();
+        let data_dir = TempDir::new().unwrap();
+        let to = data_dir.path().to_str().unwrap();
         let arguments = ["snapshot", "restore", FILE, "--data-dir", to].map(str::to_owned);
         let cli = offline::cli::Cli::from_arguments(arguments).unwrap();
         offline::run(&cli).await.unwrap();
-        Self { member: member::start(&data_dir).await, data_dir }
+        Self { member: member::start(data_dir.path()).await, _data_dir: data_dir }
     }
 
     /// The output of detcdctl.
@@ -38,11 +35,6 @@ impl Restored {
     async fn json(&self, line: &[&str]) -> Value {
         let line: Vec<&str> = line.iter().copied().chain(["-w", "json"]).collect();
         from_str(&self.ctl(&line).await).unwrap()
-    }
-
-    async fn end(self) {
-        detcd_embed::stop(self.member).await;
-        std::fs::remove_dir_all(&self.data_dir).unwrap();
     }
 }
 
@@ -89,5 +81,4 @@ async fn a_restored_member_returns_the_same_data_as_etcd() {
     assert_eq!(line(restored.ctl(&["role", "list"]).await), "r");
     assert_eq!(line(restored.ctl(&["role", "get", "r"]).await), told["role"]);
     assert_eq!(restored.ctl(&["alarm", "list"]).await, "");
-    restored.end().await;
 }

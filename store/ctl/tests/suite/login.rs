@@ -6,6 +6,7 @@ use std::time::Duration;
 use detcd_node::runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
 
+use crate::fixture::Fixture;
 use crate::member;
 
 const ROOT: &str = "--user=root:p";
@@ -17,10 +18,8 @@ async fn run(endpoint: &str, line: &[&str]) {
 /// Authentication is switched on while the watch runs. The watch began without a token, and resumes with one.
 #[tokio::test]
 async fn a_watch_keeps_its_user_when_authentication_is_switched_on() {
-    let folder = member::directory("login");
-    let port = member::Port::any();
-    let node = member::start_at(&folder, &port.url()).await;
-    let endpoint = node.client_addresses()[0].clone();
+    let store = Fixture::start().await;
+    let endpoint = store.endpoint.clone();
     run(&endpoint, &["user", "add", "root:p"]).await;
     let printed = Arc::new(Mutex::new(String::new()));
     let until = async |text: &str| {
@@ -35,31 +34,22 @@ async fn a_watch_keeps_its_user_when_authentication_is_switched_on() {
     let working = async {
         until("before").await;
         run(&endpoint, &["auth", "enable"]).await;
-        let node = member::restart(node, &folder, &port).await;
+        let _store = store.restarted().await;
         until("after").await;
-        detcd_embed::stop(node).await;
     };
     tokio::select! {
         ended = watching => panic!("the watch ended: {ended:?}"),
         () = working => {}
     }
-    std::fs::remove_dir_all(folder).unwrap();
 }
 
 #[tokio::test]
 async fn a_given_token_replaces_user_and_password() {
-    let folder = member::directory("token");
-    let node = member::start(&folder).await;
-    let endpoint = node.client_addresses()[0].clone();
-    run(&endpoint, &["user", "add", "root:p"]).await;
-    run(&endpoint, &["auth", "enable"]).await;
-    let line = ["get", "k", "--auth-jwt-token=wrong", ROOT];
-    let refused = member::ctl(&endpoint, &line, &mut |_| ()).await.unwrap_err();
+    let store = Fixture::start().await;
+    store.run_all(&["user add root:p", "auth enable"]).await;
+    let refused = store.output(&["get", "k", "--auth-jwt-token=wrong", ROOT]).await.unwrap_err();
     assert_eq!(refused.text.as_deref(), Some("etcdserver: invalid auth token"));
-    let line = ["get", "k", "--auth-jwt-token=a\nb"];
-    let refused = member::ctl(&endpoint, &line, &mut |_| ()).await.unwrap_err();
+    let refused = store.output(&["get", "k", "--auth-jwt-token=a\nb"]).await.unwrap_err();
     assert!(refused.text.unwrap().contains("invalid character"));
-    run(&endpoint, &["get", "k", ROOT]).await;
-    detcd_embed::stop(node).await;
-    std::fs::remove_dir_all(folder).unwrap();
+    store.output(&["get", "k", ROOT]).await.unwrap();
 }

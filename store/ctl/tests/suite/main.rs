@@ -28,6 +28,9 @@ mod fixture;
 mod member;
 #[path = "../../../srv/tests/name_server/mod.rs"]
 mod name_server;
+#[expect(dead_code, unreachable_pub, reason = "shared with the tests of the member")]
+#[path = "../../../tls/src/tests/pki.rs"]
+mod pki;
 mod recorded;
 #[path = "../../../proxy/tests/proxies/relay.rs"]
 mod relay;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use detcd_node::runtime::tokio::TokioRuntime;
 use openraft_rt::AsyncRuntime;
 
+use crate::fixture::Fixture;
 use crate::member;
 use crate::relay::Relay;
 
@@ -26,11 +27,8 @@ async fn until(endpoint: &str, line: &[&str], expected: &str) {
 
 #[tokio::test]
 async fn keys_and_changes_are_copied_under_another_prefix() {
-    let folders = ["mirror-from", "mirror-to"].map(member::directory);
-    let from = member::start(&folders[0]).await;
-    let port = member::Port::any();
-    let to = member::start_at(&folders[1], &port.url()).await;
-    let endpoints = [&from, &to].map(|node| node.client_addresses()[0].clone());
+    let (from, to) = tokio::join!(Fixture::start(), Fixture::start());
+    let endpoints = [from.endpoint.clone(), to.endpoint.clone()];
     // Write more keys than fit into one range response or one transaction.
     for number in 0..30 {
         run(&endpoints[0], &["put", &format!("a/{number:02}"), "v"]).await;
@@ -47,18 +45,13 @@ async fn keys_and_changes_are_copied_under_another_prefix() {
         run(&endpoints[0], &["del", "a/01", "a/30", "--range"]).await;
         until(&endpoints[1], &["get", "", "--from-key"], "b/00\nnew\n").await;
         // The destination restarts, and the mirror connects again.
-        let to = member::restart(to, &folders[1], &port).await;
+        let _to = to.restarted().await;
         run(&endpoints[0], &["put", "a/02", "late"]).await;
         until(&endpoints[1], &["get", "b/02"], "b/02\nlate\n").await;
-        to
     };
-    let to = tokio::select! {
+    tokio::select! {
         ended = mirroring => panic!("the mirror ended: {ended:?}"),
-        to = working => to,
-    };
-    for (node, folder) in [from, to].into_iter().zip(folders) {
-        detcd_embed::stop(node).await;
-        std::fs::remove_dir_all(folder).unwrap();
+        () = working => {}
     }
 }
 
@@ -72,9 +65,8 @@ async fn contradicting_prefixes_are_refused() {
 
 #[tokio::test]
 async fn the_first_copy_continues_after_the_source_was_lost() {
-    let folder = member::directory("mirror-lost");
-    let node = member::start(&folder).await;
-    let endpoint = node.client_addresses()[0].clone();
+    let store = Fixture::start().await;
+    let endpoint = store.endpoint.clone();
     for number in 0..12 {
         run(&endpoint, &["put", &format!("a/{number:02}"), "v"]).await;
     }
@@ -89,6 +81,4 @@ async fn the_first_copy_continues_after_the_source_was_lost() {
         () = until(&endpoint, &["get", "b/", "--prefix"], &all) => {}
     }
     assert!(source.has_lost_answer());
-    detcd_embed::stop(node).await;
-    std::fs::remove_dir_all(folder).unwrap();
 }

@@ -2,11 +2,12 @@
 
 #![expect(clippy::disallowed_methods, reason = "the tool under test works on real files")]
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use detcd_ctl::offline::{self, cli::Cli};
+use tempfile::TempDir;
 
-use crate::member::{self, directory, start};
+use crate::member::{self, start};
 
 /// A snapshot saved by etcd 3.6.14.
 const SNAPSHOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../bolt/tests/etcd-3.6.14.db");
@@ -17,6 +18,13 @@ async fn run(arguments: &[&str]) -> Result<String, String> {
         Ok(text) => Ok(String::from_utf8(text).unwrap()),
         Err(failure) => Err(failure.text.unwrap_or_default()),
     }
+}
+
+/// A temporary folder, and paths in it that do not exist yet.
+fn paths<const N: usize>(names: [&str; N]) -> (TempDir, [PathBuf; N]) {
+    let folder = TempDir::new().unwrap();
+    let paths = names.map(|name| folder.path().join(name));
+    (folder, paths)
 }
 
 async fn restore(file: &str, to: &Path, more: &[&str]) -> Result<String, String> {
@@ -46,7 +54,7 @@ async fn snapshot_status_and_hashkv_match_etcdutl() {
 /// The restored member has every row, user and role, and the same hash as etcd (C52, K25).
 #[tokio::test]
 async fn a_member_starts_from_a_snapshot_of_etcd() {
-    let to = directory("whole");
+    let (_folder, [to]) = paths(["to"]);
     restore(SNAPSHOT, &to, &[]).await.unwrap();
     let again = restore(SNAPSHOT, &to, &[]).await.unwrap_err();
     assert_eq!(again, format!("data-dir {to:?} not empty or could not be read"));
@@ -62,14 +70,12 @@ async fn a_member_starts_from_a_snapshot_of_etcd() {
         let keys: Vec<_> = lease.keys().collect();
         assert_eq!((lease.ttl, keys), (86_400, vec![&"/leased/a".into(), &"/leased/b".into()]));
     });
-    detcd_embed::stop(member).await;
-    std::fs::remove_dir_all(&to).unwrap();
 }
 
 #[tokio::test]
 async fn the_directory_of_a_crashed_member_is_restored_with_the_writes_in_its_log() {
-    let [source, copy, to, to_from_file] =
-        ["source", "copy", "from-directory", "from-file"].map(directory);
+    let (_folder, [source, copy, to, to_from_file]) =
+        paths(["source", "copy", "from-directory", "from-file"]);
     restore(SNAPSHOT, &source, &[]).await.unwrap();
     assert!(source.join("member/snap").is_file() && source.join("member/wal").is_dir());
     let database = std::fs::read(source.join("member/state.redb")).unwrap();
@@ -99,14 +105,11 @@ async fn the_directory_of_a_crashed_member_is_restored_with_the_writes_in_its_lo
         assert_eq!(member.replica().hash_at(207).await.unwrap().hash.hash, 95_253_320);
         detcd_embed::stop(member).await;
     }
-    for folder in [source, copy, to, to_from_file] {
-        std::fs::remove_dir_all(folder).unwrap();
-    }
 }
 
 #[tokio::test]
 async fn restore_bumps_the_revision_and_marks_it_compacted() {
-    let to = directory("bumped");
+    let (_folder, [to]) = paths(["to"]);
     let refused = restore(SNAPSHOT, &to, &["--bump-revision", "1000"]).await.unwrap_err();
     assert_eq!(refused, "--mark-compacted required if --revision-bump > 0");
     restore(SNAPSHOT, &to, &["--bump-revision", "1000", "--mark-compacted"]).await.unwrap();
@@ -115,15 +118,11 @@ async fn restore_bumps_the_revision_and_marks_it_compacted() {
     member.replica().state().with_machine(|machine| {
         assert_eq!((machine.revision(), machine.compact_revision()), (1207, 1207));
     });
-    detcd_embed::stop(member).await;
-    std::fs::remove_dir_all(&to).unwrap();
 }
 
 #[tokio::test]
 async fn damaged_files_are_refused_and_nothing_is_left_behind() {
-    let folder = directory("damaged");
-    std::fs::create_dir_all(&folder).unwrap();
-    let (file, to) = (folder.join("file.db"), folder.join("to"));
+    let (_folder, [file, to, logs]) = paths(["file.db", "to", "logs"]);
     let whole = std::fs::read(SNAPSHOT).unwrap();
     let damaged = |at: usize| {
         let mut bytes = whole.clone();
@@ -145,46 +144,41 @@ async fn damaged_files_are_refused_and_nothing_is_left_behind() {
 
     std::fs::write(&file, damaged(4096 * 20)).unwrap();
     std::fs::create_dir(&to).unwrap();
-    let wal_dir = folder.join("logs/wal");
+    let wal_dir = logs.join("wal");
     let flags = ["--wal-dir", wal_dir.to_str().unwrap()];
     let refused = restore(file.to_str().unwrap(), &to, &flags).await.unwrap_err();
     assert!(refused.contains("expected sha256"), "{refused}");
     assert_eq!(std::fs::read_dir(&to).unwrap().count(), 0, "the user's folder stays, and is empty");
-    assert!(!folder.join("logs").exists());
+    assert!(!logs.exists());
     restore(SNAPSHOT, &to, &flags).await.unwrap();
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 #[tokio::test]
 async fn a_restore_can_be_repeated_after_the_wal_dir_could_not_be_created() {
-    let folder = directory("no-wal-dir");
-    std::fs::create_dir_all(&folder).unwrap();
-    let (dangling, to) = (folder.join("link"), folder.join("to"));
+    let (_folder, [dangling, to]) = paths(["link", "to"]);
     std::os::unix::fs::symlink("nowhere", &dangling).unwrap();
     let flags = ["--wal-dir", dangling.to_str().unwrap()];
     let refused = restore(SNAPSHOT, &to, &flags).await.unwrap_err();
     assert!(refused.contains("cannot make") && refused.contains("--wal-dir"), "{refused}");
     restore(SNAPSHOT, &to, &[]).await.unwrap();
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 #[tokio::test]
 async fn a_refused_restore_keeps_data_that_it_finds_only_after_locking() {
-    let folder = directory("found-late");
-    restore(SNAPSHOT, &folder.join("to"), &[]).await.unwrap();
-    let database = || std::fs::read(folder.join("to/member/state.redb")).unwrap();
+    let (_folder, [to, detour]) = paths(["to", "missing/../to"]);
+    restore(SNAPSHOT, &to, &[]).await.unwrap();
+    let database = || std::fs::read(to.join("member/state.redb")).unwrap();
     let before = database();
     // This path leads to the data only after the restore has created `missing`.
-    let refused = restore(SNAPSHOT, &folder.join("missing/../to"), &[]).await.unwrap_err();
+    let refused = restore(SNAPSHOT, &detour, &[]).await.unwrap_err();
     assert!(refused.ends_with("is not empty"), "{refused}");
     assert!(database() == before);
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 /// Covers `defrag` (C55) and `migrate` (C56).
 #[tokio::test]
 async fn a_stopped_member_is_defragmented() {
-    let to = directory("defrag");
+    let (_folder, [to]) = paths(["to"]);
     let path = to.to_str().unwrap();
     restore(SNAPSHOT, &to, &[]).await.unwrap();
     let member = start(&to).await;
@@ -233,8 +227,7 @@ async fn completion_scripts_name_every_command() {
 
 #[tokio::test]
 async fn the_log_may_have_its_own_directory() {
-    let folder = directory("wal-dir");
-    let [data, wal, other] = ["data", "wal", "other"].map(|name| folder.join(name));
+    let (_folder, [data, wal, other]) = paths(["data", "wal", "other"]);
     let flag = format!("--wal-dir={}", wal.display());
     restore(SNAPSHOT, &data, &[&flag]).await.unwrap();
     let taken = restore(SNAPSHOT, &other, &[&flag]).await.unwrap_err();
@@ -245,5 +238,4 @@ async fn the_log_may_have_its_own_directory() {
     assert!(defrag("--wal-dir=").await.unwrap_err().contains("--wal-dir names its directory"));
     let mistyped = defrag(&format!("--wal-dir={}", other.display())).await.unwrap_err();
     assert!(mistyped.contains("is not a directory") && !other.exists(), "{mistyped}");
-    std::fs::remove_dir_all(&folder).unwrap();
 }

@@ -13,32 +13,17 @@ use detcd_ctl::command::{alarm, auth, endpoint, lease, member, role, run, user};
 use detcd_ctl::failure::Failure;
 use detcd_ctl::print::{Answer, Report, Style};
 
-use crate::recorded::{ENDPOINT, MEMBER, header, status};
+use crate::recorded::{self, ENDPOINT, MEMBER, header, own, status};
 
 const LEASE: i64 = 7_587_899_047_871_163_763;
 
 /// The expected output by command.
 fn transcript() -> BTreeMap<String, String> {
-    let blocks = include_str!("operators.txt").split("$ etcdctl ").skip(1);
-    let one = |block: &str| {
-        let (command, output) = block.split_once('\n').unwrap();
-        (command.to_owned(), output.trim_end_matches('\n').to_owned())
-    };
-    blocks.map(one).collect()
+    recorded::transcript(include_str!("operators.txt"))
 }
 
 fn cli(arguments: &str) -> Cli {
     Cli::from_arguments(arguments.split(' ').map(str::to_owned)).unwrap()
-}
-
-fn own() -> detcd_api::etcdserverpb::Member {
-    detcd_api::etcdserverpb::Member {
-        id: MEMBER,
-        name: "default".to_owned(),
-        peer_ur_ls: vec!["http://localhost:2380".to_owned()],
-        client_ur_ls: vec!["http://localhost:2379".to_owned()],
-        is_learner: false,
-    }
 }
 
 fn left(ttl: i64, keys: &[&'static str]) -> LeaseTimeToLiveResponse {
@@ -136,7 +121,7 @@ fn answers_are_printed_as_etcdctl_prints_them() {
     for (arguments, answer) in cases {
         let style = Style::new(&cli(&arguments).global).unwrap();
         let printed = String::from_utf8(style.print(&answer).unwrap()).unwrap();
-        let expected = &transcript[&arguments];
+        let expected = transcript[&arguments].trim_end_matches('\n');
         assert_eq!(printed.trim_end_matches('\n'), expected, "detcdctl {arguments}");
     }
 }
@@ -157,19 +142,13 @@ async fn misuse_is_refused_as_etcdctl_refuses_it() {
     ];
     for arguments in all {
         let failure: Failure = run(&cli(arguments), &mut |_| ()).await.unwrap_err();
-        let told = format!("! Error: {}\n[exit {}]", failure.text.unwrap(), failure.code);
+        let told = format!("! Error: {}\n[exit {}]\n", failure.text.unwrap(), failure.code);
         assert_eq!(told, transcript[arguments], "detcdctl {arguments}");
     }
 }
 
 #[test]
 fn revoke_permission_prints_etcdctls_messages() {
-    let Command::Role(Role::RevokePermission(given)) = cli("role revoke-permission r a c").command
-    else {
-        panic!("parsed as the wrong command")
-    };
-    let (name, range) = role::revoke_request(&given).unwrap();
-    assert_eq!(role::revoked(&name, &range), transcript()["role revoke-permission r a c"]);
     let told = |arguments: &str| {
         let Command::Role(Role::RevokePermission(given)) = cli(arguments).command else {
             panic!("parsed as the wrong command")
@@ -177,6 +156,8 @@ fn revoke_permission_prints_etcdctls_messages() {
         let (name, range) = role::revoke_request(&given).unwrap();
         role::revoked(&name, &range)
     };
+    let line = "role revoke-permission r a c";
+    assert_eq!(told(line) + "\n", transcript()[line]);
     assert_eq!(told("role revoke-permission r a"), "Permission of key a is revoked from role r");
     assert_eq!(
         told("role revoke-permission r a --from-key"),

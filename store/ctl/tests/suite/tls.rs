@@ -9,42 +9,28 @@
 
 use std::fmt::Debug;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use detcd_ctl::failure::Failure;
-use detcd_node::config::Config;
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
+use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};
+use tempfile::TempDir;
 use tokio::io::{AsyncRead, AsyncWrite, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream, UnixListener};
 use tokio_rustls::TlsAcceptor;
 
+use crate::fixture::{Fixture, write};
+use crate::pki::{Authority, Issued};
 use crate::{discovery, member, name_server};
-
-type Authority = CertifiedIssuer<'static, KeyPair>;
-
-fn authority() -> Authority {
-    let mut params = CertificateParams::new(Vec::new()).unwrap();
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
-}
-
-/// The PEM texts of a certificate and its key.
-fn certificate(name: &str, authority: &Authority) -> (String, String) {
-    let key = KeyPair::generate().unwrap();
-    let params = CertificateParams::new(vec![name.to_owned()]).unwrap();
-    (params.signed_by(&key, authority).unwrap().pem(), key.serialize_pem())
-}
 
 /// A server that requires client certificates.
 fn acceptor(authority: &Authority) -> TlsAcceptor {
-    let (chain, key) = certificate("127.0.0.1", authority);
+    let Issued { certificate: chain, key } = authority.issue("server", &["127.0.0.1"]);
     let mut roots = RootCertStore::empty();
-    roots.add(authority.der().clone()).unwrap();
+    roots.add(CertificateDer::from_pem_slice(authority.pem().as_bytes()).unwrap()).unwrap();
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let verifier =
         WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider));
@@ -94,64 +80,46 @@ fn text<T: Debug>(refused: Result<T, Failure>) -> String {
     refused.unwrap_err().text.unwrap()
 }
 
-struct Files {
-    folder: PathBuf,
-}
-
-impl Files {
-    fn write(&self, name: &str, text: &str) -> String {
-        let path = self.folder.join(name);
-        std::fs::write(&path, text).unwrap();
-        path.to_str().unwrap().to_owned()
-    }
-}
-
 #[tokio::test]
 async fn client_and_server_verify_each_other() {
-    let folder = member::directory("tls");
-    let node = member::start(&folder).await;
-    let files = Files { folder: folder.clone() };
-    let (own, other) = (authority(), authority());
-    let address = proxy(acceptor(&own), node.client_addresses()[0].clone()).await.to_string();
+    let store = Fixture::start().await;
+    let (own, other) = (Authority::new("own"), Authority::new("other"));
+    let address = proxy(acceptor(&own), store.endpoint.clone()).await.to_string();
     let https = format!("https://{address}");
-    let (cert, key) = certificate("client", &own);
+    let Issued { certificate: cert, key } = own.issue("client", &[]);
     // A hand-edited PEM file may have a byte-order mark, a comment and CRLF line endings.
     let ca = format!("\u{feff}The CA of this test\r\n{}", own.pem().replace('\n', "\r\n"));
-    let (ca, cert) = (files.write("ca.pem", &ca), files.write("cert.pem", &cert));
-    let key = files.write("key.pem", &key);
+    let (ca, cert) = (store.file("ca.pem", &ca), store.file("cert.pem", &cert));
+    let key = store.file("key.pem", &key);
     let all = ["--cacert", &ca, "--cert", &cert, "--key", &key];
     put(&https, &all).await.unwrap();
     put(&address, &all).await.unwrap();
     let trusting = ["--insecure-skip-tls-verify", "--cert", &cert, "--key", &key];
     put(&https, &trusting).await.unwrap();
 
-    let other = files.write("other.pem", &other.pem());
+    let other = store.file("other.pem", &other.pem());
     let unknown = text(put(&https, &["--cacert", &other, "--cert", &cert, "--key", &key]).await);
     assert!(unknown.contains("--cacert names the file"), "{unknown}");
     let name = https.replace("127.0.0.1", "localhost");
     let wrong_name = text(put(&name, &all).await);
     assert!(wrong_name.contains("not valid for name"), "{wrong_name}");
     put(&https, &["--cacert", &ca]).await.unwrap_err();
-    let plain = text(put(&format!("https://{}", node.client_addresses()[0]), &all).await);
+    let plain = text(put(&format!("https://{}", store.endpoint), &all).await);
     assert!(plain.contains("the server may not use TLS"), "{plain}");
-    detcd_embed::stop(node).await;
-    std::fs::remove_dir_all(folder).unwrap();
 }
 
 /// Each command fails before it connects, so the test needs no server.
 #[tokio::test]
 async fn errors_name_the_unusable_tls_file() {
-    let folder = member::directory("tls-files");
-    std::fs::create_dir_all(&folder).unwrap();
-    let files = Files { folder: folder.clone() };
-    let authority = authority();
-    let ((cert, key), (_, other)) = (certificate("a", &authority), certificate("a", &authority));
-    let (cert, key) = (files.write("cert.pem", &cert), files.write("key.pem", &key));
-    let other = files.write("other.pem", &other);
+    let (folder, authority) = (TempDir::new().unwrap(), Authority::new("ca"));
+    let [own, other] = ["own", "other"].map(|name| authority.issue(name, &[]));
+    let cert = write(&folder, "cert.pem", &own.certificate);
+    let key = write(&folder, "key.pem", &own.key);
+    let other = write(&folder, "other.pem", &other.key);
     let locked =
         "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n";
-    let locked = files.write("locked.pem", locked);
-    let missing = folder.join("missing.pem");
+    let locked = write(&folder, "locked.pem", locked);
+    let missing = folder.path().join("missing.pem");
     let missing = missing.to_str().unwrap();
     for (flags, problem) in [
         (&["--cacert", missing][..], "missing.pem: No such file"),
@@ -165,23 +133,19 @@ async fn errors_name_the_unusable_tls_file() {
         let refused = text(put("unused", flags).await);
         assert!(refused.contains(problem), "{refused}");
     }
-    std::fs::remove_dir_all(folder).unwrap();
 }
 
 #[tokio::test]
 async fn an_endpoint_may_be_a_socket_file() {
-    let folder = member::directory("socket");
-    let node = member::start(&folder).await;
-    let path: &Path = &folder.join("member.sock");
+    let store = Fixture::start().await;
+    let path = &store.folder.path().join("member.sock");
     let listener = UnixListener::bind(path).unwrap();
-    let to = node.client_addresses()[0].clone();
+    let to = store.endpoint.clone();
     tokio::spawn(async move {
         let (stream, _) = listener.accept().await.unwrap();
         forward(stream, &to).await;
     });
     put(&format!("unix://{}", path.display()), &[]).await.unwrap();
-    detcd_embed::stop(node).await;
-    std::fs::remove_dir_all(folder).unwrap();
 }
 
 /// Creates a self-signed certificate with the CA flag set, as `openssl req -x509` does.
@@ -193,41 +157,34 @@ fn self_signed(name: &str) -> (String, String) {
 }
 
 /// Starts a member with a self-signed certificate for `name`. Returns the member and the certificate's path.
-async fn self_signed_member(files: &Files, name: &str) -> (detcd_embed::Member, String) {
-    std::fs::create_dir_all(&files.folder).unwrap();
+async fn self_signed_member(folder: &TempDir, name: &str) -> (Fixture, String) {
     let (cert, key) = self_signed(name);
-    let cert = files.write("cert.pem", &cert);
-    let mut config = Config {
-        listen_client_urls: vec!["https://127.0.0.1:0".to_owned()],
-        listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],
-        ..Config::default()
-    };
-    config.client_tls.cert_file.clone_from(&cert);
-    config.client_tls.key_file = files.write("key.pem", &key);
-    (member::start_with(&files.folder, config).await.unwrap(), cert)
+    let cert = write(folder, "cert.pem", &cert);
+    let store = Fixture::start_with(|config| {
+        config.listen_client_urls = vec!["https://127.0.0.1:0".to_owned()];
+        config.client_tls.cert_file.clone_from(&cert);
+        config.client_tls.key_file = write(folder, "key.pem", &key);
+    });
+    (store.await, cert)
 }
 
 #[tokio::test]
 async fn a_self_signed_server_is_trusted_if_cacert_has_its_certificate() {
-    let files = Files { folder: member::directory("self-signed") };
-    let (node, cert) = self_signed_member(&files, "127.0.0.1").await;
-    let address = &node.client_addresses()[0];
+    let folder = TempDir::new().unwrap();
+    let (store, cert) = self_signed_member(&folder, "127.0.0.1").await;
+    let address = &store.endpoint;
     put(address, &["--cacert", &cert, "--command-timeout=60s"]).await.unwrap();
-    let other = files.write("other.pem", &self_signed("127.0.0.1").0);
+    let other = store.file("other.pem", &self_signed("127.0.0.1").0);
     assert!(text(put(address, &["--cacert", &other]).await).contains("invalid peer certificate"));
-    detcd_embed::stop(node).await;
-    std::fs::remove_dir_all(files.folder).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn secure_discovery_expects_the_domain_in_the_certificate() {
-    let files = Files { folder: member::directory("secure-discovery") };
-    let (node, cert) = self_signed_member(&files, "a.test").await;
-    let port = node.client_addresses()[0].parse::<SocketAddr>().unwrap().port();
+    let folder = TempDir::new().unwrap();
+    let (store, cert) = self_signed_member(&folder, "a.test").await;
+    let port = store.endpoint.parse::<SocketAddr>().unwrap().port();
     let server = name_server::serve(&[("_etcd-client-ssl._tcp.a.test", port)]);
     let flags = ["--cacert", &cert, "--insecure-discovery=false", "--command-timeout=60s"];
     assert!(discovery::put(server, &flags).starts_with("OK\n"));
     assert!(discovery::put(server, &flags[..2]).contains("not valid for name"));
-    detcd_embed::stop(node).await;
-    std::fs::remove_dir_all(files.folder).unwrap();
 }

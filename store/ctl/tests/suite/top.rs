@@ -50,7 +50,7 @@ fn keys_are_grouped_by_their_first_segments() {
 
 #[tokio::test]
 async fn frames_follow_the_load() {
-    let store = Fixture::start("top").await;
+    let store = Fixture::start().await;
     store.run_all(&["put /a/1 x", "put /a/2 x", "put /b/1 x"]).await;
     let (sender, mut frames) = mpsc::unbounded_channel::<Value>();
     let mut say = |text: &[u8]| sender.send(serde_json::from_slice(text).unwrap()).unwrap();
@@ -82,12 +82,11 @@ async fn frames_follow_the_load() {
         () = TokioRuntime::sleep(Duration::from_secs(60)) => panic!("no frame shows the load"),
         () = checking => {}
     }
-    store.stop().await;
 }
 
 #[tokio::test]
 async fn an_outage_leaves_no_stale_numbers() {
-    let store = Fixture::start("top-outage").await;
+    let store = Fixture::start().await;
     store.run("put /a/1 x").await;
     let relay = Relay::to(&store.endpoint).await;
     let (sender, mut frames) = mpsc::unbounded_channel::<Value>();
@@ -107,12 +106,11 @@ async fn an_outage_leaves_no_stale_numbers() {
         () = TokioRuntime::sleep(Duration::from_secs(60)) => panic!("a frame is missing"),
         () = checking => {}
     }
-    store.stop().await;
 }
 
 #[tokio::test]
 async fn only_root_sees_reads_and_watchers() {
-    let store = Fixture::start("top-auth").await;
+    let store = Fixture::start().await;
     store.run("put /app/k v").await;
     store.enable_auth().await;
     for (user, reads) in [("root", json!(0.0)), ("app", Value::Null)] {
@@ -134,12 +132,11 @@ async fn only_root_sees_reads_and_watchers() {
         let response = page(&store, "millis=1", headers).await;
         assert!(response.starts_with(&format!("HTTP/1.0 {status}")), "{response}");
     }
-    store.stop().await;
 }
 
 #[tokio::test]
 async fn limits_are_enforced() {
-    let store = Fixture::start("top-limits").await;
+    let store = Fixture::start().await;
     for query in ["depth=0", "depth=33", "millis=2001", "prefix=*", "other=1"] {
         assert!(page(&store, query, "").await.starts_with("HTTP/1.0 400"), "{query}");
     }
@@ -157,5 +154,4 @@ async fn limits_are_enforced() {
     for flag in ["--depth", "--interval", "--sort-by"] {
         store.fails(&format!("top {flag} 0"), 128, flag).await;
     }
-    store.stop().await;
 }

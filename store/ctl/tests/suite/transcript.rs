@@ -4,11 +4,10 @@
 //! Formats: JSON (C6, C7), fields (C8) and tables (C9). Commands: `get`, `put` and `del` (C13, C14, C15), `txn` and
 //! `compaction` (C16, C17), members and endpoints (C28, C29, C30).
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::{
-    DeleteRangeResponse, Member, MemberListResponse, PutResponse, RangeResponse, ResponseHeader,
+    DeleteRangeResponse, MemberListResponse, PutResponse, RangeResponse, ResponseHeader,
     ResponseOp, TxnResponse, response_op,
 };
 use detcd_api::mvccpb::KeyValue;
@@ -17,18 +16,7 @@ use detcd_ctl::command::{compaction, get, put, watch};
 use detcd_ctl::failure::Failure;
 use detcd_ctl::print::{Answer, Health, Style};
 
-use crate::recorded::{self, ENDPOINT, MEMBER, header};
-
-/// The expected output by command.
-fn transcript() -> BTreeMap<String, String> {
-    let blocks = include_str!("transcript.txt").split("$ etcdctl ").skip(1);
-    let one = |block: &str| {
-        let (command, output) = block.split_once('\n').unwrap();
-        let lines = output.trim_end_matches('\n').lines().filter(|line| !line.starts_with('<'));
-        (command.to_owned(), lines.map(|line| format!("{line}\n")).collect())
-    };
-    blocks.map(one).collect()
-}
+use crate::recorded::{self, ENDPOINT, header};
 
 /// Formats `answer` as the command line `arguments` would, in the notation of the transcript.
 fn printed(arguments: &str, answer: &Answer) -> String {
@@ -86,14 +74,7 @@ fn txn() -> Answer {
 }
 
 fn members() -> Answer {
-    let member = Member {
-        id: MEMBER,
-        name: "default".to_owned(),
-        peer_ur_ls: vec!["http://localhost:2380".to_owned()],
-        client_ur_ls: vec!["http://localhost:2379".to_owned()],
-        is_learner: false,
-    };
-    Answer::Members(MemberListResponse { header: header(0), members: vec![member] })
+    Answer::Members(MemberListResponse { header: header(0), members: vec![recorded::own()] })
 }
 
 fn health(nanos: u64) -> Answer {
@@ -107,7 +88,7 @@ fn status() -> Answer {
 
 #[test]
 fn answers_are_printed_as_etcdctl_prints_them() {
-    let transcript = transcript();
+    let transcript = recorded::transcript(include_str!("transcript.txt"));
     let cases = [
         ("put w v -w json", put_at(13)),
         ("get w -w json", range_at(13)),
@@ -139,7 +120,7 @@ fn answers_are_printed_as_etcdctl_prints_them() {
 /// Invalid arguments give etcdctl's error messages and exit codes (C3).
 #[test]
 fn misuse_is_refused_as_etcdctl_refuses_it() {
-    let transcript = transcript();
+    let transcript = recorded::transcript(include_str!("transcript.txt"));
     let refused = |arguments: &str| {
         let cli = cli(arguments).unwrap();
         match &cli.command {

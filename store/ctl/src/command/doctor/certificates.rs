@@ -8,7 +8,7 @@ use rustls::pki_types::CertificateDer;
 use super::facts::Facts;
 use super::report::Check;
 use crate::cli::Global;
-use crate::failure::Failure;
+use crate::failure::Result;
 use crate::print::readable::counted;
 use crate::survey::{MemberView, Survey};
 use crate::tls;
@@ -29,7 +29,7 @@ pub(super) async fn collect(
     survey: &Survey,
     members: &[MemberView],
     global: &Global,
-) -> Result<Vec<Expiry>, Failure> {
+) -> Result<Vec<Expiry>> {
     let mut urls: BTreeSet<&String> = global.endpoints.iter().collect();
     for MemberView { member, .. } in members {
         urls.extend(&member.peer_ur_ls);

@@ -8,7 +8,7 @@ use super::certificates::{self, Expiry};
 use super::clocks::{self, Offset};
 use super::report::Check;
 use crate::cli::Global;
-use crate::failure::Failure;
+use crate::failure::Result;
 use crate::metrics::{Metrics, label};
 use crate::survey::{MemberState, MemberView, Survey};
 
@@ -24,7 +24,7 @@ pub(super) struct Facts {
 }
 
 impl Facts {
-    pub(super) async fn collect(survey: &mut Survey, global: &Global) -> Result<Self, Failure> {
+    pub(super) async fn collect(survey: &mut Survey, global: &Global) -> Result<Self> {
         let members = survey.look().await;
         let links = &survey.links;
         let clocks = members.iter().map(|seen| async {

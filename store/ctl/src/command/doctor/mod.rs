@@ -17,7 +17,8 @@ use self::facts::Facts;
 use self::report::{Check, Level};
 use super::arguments;
 use crate::cli::{Doctor, Global};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::{Style, readable};
 use crate::survey::Survey;
 
@@ -42,8 +43,8 @@ pub(super) async fn run(
     doctor: &Doctor,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let is_json = arguments::is_json("doctor", style)?;
     let mut survey = Survey::new(global)?;
     let discovered = survey.discover().await;

@@ -1,13 +1,11 @@
 //! Writes the changes of an import in transactions that never overwrite a concurrent change.
 
 use bytes::Bytes;
-use detcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use detcd_api::etcdserverpb::request_op::Request;
 use detcd_api::etcdserverpb::{Compare, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest};
 
 use super::plan::Step;
 use super::{batches, keys, refused};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::progress::Progress;
 use crate::session::{Session, repeated, sent};
 
@@ -17,7 +15,7 @@ pub(super) async fn all(
     steps: &[Step],
     ops_max: usize,
     written: &mut impl FnMut(&[Step]),
-) -> Result<(), Failure> {
+) -> Result<()> {
     // Count the key twice, because the transaction has it in both the comparison and the operation.
     let size = |step: &Step| 2 * step.key.len() + step.new.as_ref().map_or(0, Bytes::len);
     let batches = batches(steps, ops_max, size);
@@ -48,7 +46,7 @@ pub(super) async fn all(
 
 /// A dry run on the server: sends each transaction with comparisons that are always false. The server still checks its
 /// request limits and the user's permissions, but writes no key.
-async fn rehearse(session: &Session, batches: &[&[Step]]) -> Result<(), Failure> {
+async fn rehearse(session: &Session, batches: &[&[Step]]) -> Result<()> {
     let mut progress = Progress::new("checking");
     for (done, batch) in batches.iter().enumerate() {
         progress.at(done as u64, batches.len() as u64);
@@ -61,22 +59,16 @@ async fn rehearse(session: &Session, batches: &[&[Step]]) -> Result<(), Failure>
 }
 
 fn transaction(steps: &[Step], expected_revision: fn(&Step) -> i64) -> TxnRequest {
-    let compare = steps.iter().map(|step| Compare {
-        result: CompareResult::Equal.into(),
-        target: CompareTarget::Mod.into(),
-        key: step.key.clone(),
-        range_end: Bytes::new(),
-        target_union: Some(TargetUnion::ModRevision(expected_revision(step))),
-    });
+    let compare =
+        steps.iter().map(|step| Compare::modified_at(step.key.clone(), expected_revision(step)));
     let success = steps.iter().map(operation).collect();
     TxnRequest { compare: compare.collect(), success, failure: Vec::new() }
 }
 
 fn operation(step: &Step) -> RequestOp {
     let (key, lease) = (step.key.clone(), step.lease);
-    let request = match step.new.clone() {
-        Some(value) => Request::RequestPut(PutRequest { key, value, lease, ..Default::default() }),
-        None => Request::RequestDeleteRange(DeleteRangeRequest { key, ..Default::default() }),
-    };
-    RequestOp { request: Some(request) }
+    match step.new.clone() {
+        Some(value) => PutRequest { lease, ..PutRequest::new(key, value) }.into(),
+        None => DeleteRangeRequest::key(key).into(),
+    }
 }

@@ -10,9 +10,10 @@ use detcd_api::Error;
 use self::plan::Step;
 use super::arguments;
 use crate::cli::{Global, Import};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::key_file::{self, Entries, Format};
 use crate::login::Login;
+use crate::output::Say;
 use crate::print::changes::Changes;
 use crate::print::{Style, readable};
 use crate::session::Session;
@@ -24,8 +25,8 @@ pub(super) async fn run(
     import: &Import,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let mut changes = Changes::new(arguments::is_json("import", style)?);
     let (entries, prefix) = input(import, global)?;
     let session = Session::open(global).await?;
@@ -53,7 +54,7 @@ pub(super) async fn run(
 }
 
 /// Checks the arguments and the whole file. Returns the file's entries and the prefix.
-fn input<'a>(import: &'a Import, global: &Global) -> Result<(Entries, &'a [u8]), Failure> {
+fn input<'a>(import: &'a Import, global: &Global) -> Result<(Entries, &'a [u8])> {
     let Some((file, rest)) = import.arguments.split_first() else {
         return Err(Failure::arguments("import needs a file, or - for stdin"));
     };

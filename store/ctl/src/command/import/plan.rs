@@ -1,11 +1,11 @@
 //! Finds the changes that an import must make.
 
 use bytes::Bytes;
-use detcd_api::etcdserverpb::{RangeRequest, RequestOp, TxnRequest, request_op, response_op};
+use detcd_api::etcdserverpb::{RangeRequest, RequestOp, TxnRequest, response_op};
 use detcd_api::mvccpb::KeyValue;
 
 use super::{batches, refused};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::key_file::Entries;
 use crate::print::changes::Kind;
 use crate::progress::Progress;
@@ -48,7 +48,7 @@ pub(super) async fn steps(
     session: &Session,
     entries: Entries,
     options: &Options<'_>,
-) -> Result<Vec<Step>, Failure> {
+) -> Result<Vec<Step>> {
     let mut plan = Plan { steps: Vec::new(), bytes: 0, keeps_old_values: options.keeps_old_values };
     match options.prune {
         Some(prefix) => plan.compare_prefix(session, entries, prefix).await?,
@@ -72,7 +72,7 @@ impl Plan {
         session: &Session,
         mut entries: Entries,
         prefix: &[u8],
-    ) -> Result<(), Failure> {
+    ) -> Result<()> {
         let mut scan = Scan::begin(session, prefix, 0).await?;
         let mut progress = Progress::new("comparing");
         while let Some(kv) = scan.next().await? {
@@ -91,7 +91,7 @@ impl Plan {
         session: &Session,
         entries: Entries,
         ops_max: usize,
-    ) -> Result<(), Failure> {
+    ) -> Result<()> {
         let entries: Vec<(Bytes, Bytes)> = entries.into_iter().collect();
         let batches = batches(&entries, ops_max, |(key, value)| key.len() + value.len());
         let mut progress = Progress::new("comparing");
@@ -115,12 +115,7 @@ impl Plan {
         Ok(())
     }
 
-    fn add(
-        &mut self,
-        key: &[u8],
-        stored: Option<&KeyValue>,
-        new: Option<Bytes>,
-    ) -> Result<(), Failure> {
+    fn add(&mut self, key: &[u8], stored: Option<&KeyValue>, new: Option<Bytes>) -> Result<()> {
         if stored.map(|kv| &kv.value) == new.as_ref() {
             return Ok(());
         }
@@ -139,8 +134,7 @@ impl Plan {
 }
 
 fn get(key: &Bytes) -> RequestOp {
-    let range = RangeRequest { key: key.clone(), ..RangeRequest::default() };
-    RequestOp { request: Some(request_op::Request::RequestRange(range)) }
+    RangeRequest::key(key.clone()).into()
 }
 
 #[cfg(test)]

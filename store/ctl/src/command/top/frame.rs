@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::sample::Sample;
 use super::usage::{Group, Usage};
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::metrics::FSYNC;
 use crate::print::readable;
 use crate::survey::{MemberState, MemberView};
@@ -62,7 +62,7 @@ const COLUMNS: [Column; 6] = [
 pub(super) struct Order(usize);
 
 impl Order {
-    pub(super) fn named(name: &str) -> Result<Self, Failure> {
+    pub(super) fn named(name: &str) -> Result<Self> {
         let names = COLUMNS.map(|(name, _)| name);
         let found = names.iter().position(|known| known.eq_ignore_ascii_case(name));
         found.map(Self).ok_or_else(|| {

@@ -20,7 +20,8 @@ use super::arguments;
 use super::lease_session::Interrupts;
 use crate::cli::{Global, Top};
 use crate::duration;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
+use crate::output::Say;
 use crate::print::{Style, readable};
 use crate::survey::{HIDDEN_MEMBERS, Survey};
 
@@ -36,8 +37,8 @@ pub(super) async fn run(
     top: &Top,
     global: &Global,
     style: &Style,
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let is_json = arguments::is_json("top", style)?;
     let (order, interval, grouping) = (Order::named(&top.sort_by)?, interval(top)?, grouping(top)?);
     let is_live = top.count == 0 && !is_json && Screen::is_available();
@@ -63,13 +64,13 @@ pub(super) async fn run(
     }
 }
 
-fn interval(top: &Top) -> Result<Duration, Failure> {
+fn interval(top: &Top) -> Result<Duration> {
     let interval =
         duration::parse(&top.interval).ok().filter(|it| (INTERVAL_MIN..=INTERVAL_MAX).contains(it));
     interval.ok_or_else(|| Failure::arguments("--interval must be from 100ms to 1h, such as 5s"))
 }
 
-fn grouping(top: &Top) -> Result<Grouping, Failure> {
+fn grouping(top: &Top) -> Result<Grouping> {
     let prefix = arguments::prefix("top", &top.arguments)?.to_vec();
     let (bytes_max, depth_max) = (Grouping::PREFIX_BYTES_MAX, Grouping::DEPTH_MAX);
     if prefix.len() > bytes_max {
@@ -139,8 +140,8 @@ async fn print(
     mut frames: mpsc::Receiver<Frame>,
     order: Order,
     (count, is_json): (u64, bool),
-    say: &mut impl FnMut(&[u8]),
-) -> Result<(), Failure> {
+    say: &mut impl Say,
+) -> Result<()> {
     let mut printed = 0;
     while let Some(mut frame) = frames.recv().await {
         frame.sort(order);
@@ -157,7 +158,7 @@ async fn print(
     Ok(())
 }
 
-async fn show(mut frames: mpsc::Receiver<Frame>, mut order: Order) -> Result<(), Failure> {
+async fn show(mut frames: mpsc::Receiver<Frame>, mut order: Order) -> Result<()> {
     let mut interrupts = Interrupts::noticed()?;
     let screen = Screen::open()?;
     screen.draw(&["Measuring…".to_owned()])?;

@@ -5,7 +5,7 @@ use std::io::{IsTerminal as _, stdin, stdout};
 use rustix::io::Errno;
 use rustix::termios::{self, LocalModes, OptionalActions, SpecialCodeIndex, Termios};
 
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::output;
 
 /// Switches to the alternate screen, hides the cursor, and turns line wrapping off.
@@ -29,7 +29,7 @@ impl Screen {
             && std::env::var_os("TERM").is_none_or(|name| name != "dumb")
     }
 
-    pub(super) fn open() -> Result<Self, Failure> {
+    pub(super) fn open() -> Result<Self> {
         let screen = Self { original: termios::tcgetattr(stdin()).map_err(unusable)? };
         let mut raw = screen.original.clone();
         // Disable ISIG too: Ctrl-Z would suspend `top` without restoring the terminal.
@@ -42,7 +42,7 @@ impl Screen {
     }
 
     /// Returns what was typed since the last call, without waiting.
-    pub(super) fn keys(&self) -> Result<Vec<u8>, Failure> {
+    pub(super) fn keys(&self) -> Result<Vec<u8>> {
         let mut typed = [0; 64];
         match rustix::io::read(stdin(), &mut typed) {
             Ok(count) => Ok(typed[..count].to_vec()),
@@ -60,7 +60,7 @@ impl Screen {
     }
 
     /// Replaces the lines one by one, because clearing the screen would flicker.
-    pub(super) fn draw(&self, lines: &[String]) -> Result<(), Failure> {
+    pub(super) fn draw(&self, lines: &[String]) -> Result<()> {
         let rows = (1..).zip(lines).map(|(row, line)| format!("\x1b[{row};1H\x1b[2K{line}"));
         // Leave the cursor on the empty second line, so that a warning on stderr does not overwrite any data.
         output::write(&mut stdout(), (rows.collect::<String>() + "\x1b[2;1H").as_bytes())

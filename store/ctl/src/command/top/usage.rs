@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 
 use crate::cli::Global;
 use crate::duration::Moment;
-use crate::failure::Failure;
+use crate::failure::{Failure, Result};
 use crate::key_range::KeyRange;
 use crate::resumable_watch::ResumableWatch;
 use crate::scan::Scan;
@@ -124,15 +124,13 @@ impl Tracker {
         }
     }
 
-    async fn count_and_watch(&self, global: &Global) -> Result<Infallible, Failure> {
+    async fn count_and_watch(&self, global: &Global) -> Result<Infallible> {
         let session = Session::open(global).await?;
         let KeyRange { key, end } = KeyRange::prefix(&self.grouping.prefix);
         let create = WatchCreateRequest {
-            key: key.into(),
-            range_end: end.into(),
             start_revision: self.count(&session).await?.saturating_add(1),
             prev_kv: true,
-            ..WatchCreateRequest::default()
+            ..WatchCreateRequest::between(key, end)
         };
         let mut watching = ResumableWatch::new(session, create);
         let compacted = || Failure::error("a compaction overtook the watch; counting again soon");
@@ -153,7 +151,7 @@ impl Tracker {
     }
 
     /// Returns the revision at which the keys were counted.
-    async fn count(&self, session: &Session) -> Result<i64, Failure> {
+    async fn count(&self, session: &Session) -> Result<i64> {
         let mut usage = Usage::new();
         let mut scan = Scan::begin(session, &self.grouping.prefix, 0).await?;
         while let Some(kv) = scan.next().await? {

@@ -21,7 +21,7 @@ impl Port {
     }
 
     /// Whether nothing listens on the port.
-    pub(super) fn is_free(&self) -> bool {
+    pub(crate) fn is_free(&self) -> bool {
         bind(self.0.local_addr().unwrap()).is_ok()
     }
 }
