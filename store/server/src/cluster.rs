@@ -14,6 +14,7 @@ use detcd_runtime::Runtime;
 use tonic::{Request, Response, Status};
 
 use super::{error_mapping, header};
+use crate::RpcResult;
 
 #[derive(Debug, Clone)]
 pub(super) struct ClusterService<R: Runtime> {
@@ -41,7 +42,7 @@ impl<R: Runtime> Cluster for ClusterService<R> {
     async fn member_list(
         &self,
         request: Request<MemberListRequest>,
-    ) -> Result<Response<MemberListResponse>, Status> {
+    ) -> RpcResult<MemberListResponse> {
         if request.into_inner().linearizable {
             self.replica.read_barrier().await.map_err(error_mapping::unavailable)?;
         }
@@ -51,10 +52,7 @@ impl<R: Runtime> Cluster for ClusterService<R> {
 
     /// Adds a member. As in etcd, its id is derived from the wall clock. Clocks differ between members, so this member
     /// computes the id and includes it in the proposal.
-    async fn member_add(
-        &self,
-        request: Request<MemberAddRequest>,
-    ) -> Result<Response<MemberAddResponse>, Status> {
+    async fn member_add(&self, request: Request<MemberAddRequest>) -> RpcResult<MemberAddResponse> {
         let request = request.into_inner();
         let peer_urls = peer_urls(request.peer_ur_ls)?;
         let id = added_member_id(&peer_urls, R::wall_clock().as_secs());
@@ -68,7 +66,7 @@ impl<R: Runtime> Cluster for ClusterService<R> {
     async fn member_remove(
         &self,
         request: Request<MemberRemoveRequest>,
-    ) -> Result<Response<MemberRemoveResponse>, Status> {
+    ) -> RpcResult<MemberRemoveResponse> {
         let members = self.change(Change::Remove(request.into_inner().id)).await?;
         let header = header::without_revision(&self.replica);
         Ok(Response::new(MemberRemoveResponse { header, members }))
@@ -77,7 +75,7 @@ impl<R: Runtime> Cluster for ClusterService<R> {
     async fn member_update(
         &self,
         request: Request<MemberUpdateRequest>,
-    ) -> Result<Response<MemberUpdateResponse>, Status> {
+    ) -> RpcResult<MemberUpdateResponse> {
         let MemberUpdateRequest { id, peer_ur_ls } = request.into_inner();
         let peer_urls = peer_urls(peer_ur_ls)?;
         let members = self.change(Change::Update { id, peer_urls }).await?;
@@ -88,7 +86,7 @@ impl<R: Runtime> Cluster for ClusterService<R> {
     async fn member_promote(
         &self,
         request: Request<MemberPromoteRequest>,
-    ) -> Result<Response<MemberPromoteResponse>, Status> {
+    ) -> RpcResult<MemberPromoteResponse> {
         let members = self.change(Change::Promote(request.into_inner().id)).await?;
         let header = header::without_revision(&self.replica);
         Ok(Response::new(MemberPromoteResponse { header, members }))

@@ -125,23 +125,16 @@ mod tests {
     }
 
     fn put(key: &str) -> RequestOp {
-        let request = PutRequest { key: b(key), ..Default::default() };
-        RequestOp { request: Some(Op::RequestPut(request)) }
+        PutRequest::new(b(key), "").into()
     }
 
     fn delete(key: &str, range_end: &str) -> RequestOp {
-        let request =
-            DeleteRangeRequest { key: b(key), range_end: b(range_end), ..Default::default() };
-        RequestOp { request: Some(Op::RequestDeleteRange(request)) }
+        DeleteRangeRequest::between(b(key), b(range_end)).into()
     }
 
     fn txn(success: &[RequestOp], failure: &[RequestOp]) -> RequestOp {
-        let request = TxnRequest {
-            compare: Vec::new(),
-            success: success.to_vec(),
-            failure: failure.to_vec(),
-        };
-        RequestOp { request: Some(Op::RequestTxn(request)) }
+        let (success, failure) = (success.to_vec(), failure.to_vec());
+        TxnRequest { compare: Vec::new(), success, failure }.into()
     }
 
     #[test]
@@ -197,11 +190,7 @@ mod tests {
             let mut ranges = Ranges::default();
             let mut expected = false;
             for (start, end) in &parts {
-                ranges.insert(&DeleteRangeRequest {
-                    key: b(start),
-                    range_end: b(end),
-                    ..Default::default()
-                });
+                ranges.insert(&DeleteRangeRequest::between(b(start), b(end)));
                 expected |= match end.as_str() {
                     "" => key == *start,
                     _ => key >= *start && key < *end,

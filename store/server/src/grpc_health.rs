@@ -11,6 +11,8 @@ use detcd_api::health::{
 use futures_util::{Stream, StreamExt, stream};
 use tonic::{Request, Response, Status};
 
+use crate::RpcResult;
+
 #[derive(Debug, Clone, Copy)]
 pub(super) struct HealthService;
 
@@ -18,30 +20,21 @@ pub(super) struct HealthService;
 impl Health for HealthService {
     type WatchStream = Pin<Box<dyn Stream<Item = Result<HealthCheckResponse, Status>> + Send>>;
 
-    async fn check(
-        &self,
-        request: Request<HealthCheckRequest>,
-    ) -> Result<Response<HealthCheckResponse>, Status> {
+    async fn check(&self, request: Request<HealthCheckRequest>) -> RpcResult<HealthCheckResponse> {
         match serving(&request.into_inner()) {
             ServingStatus::ServiceUnknown => Err(Status::not_found("unknown service")),
             status => Ok(Response::new(HealthCheckResponse { status: status.into() })),
         }
     }
 
-    async fn list(
-        &self,
-        _: Request<HealthListRequest>,
-    ) -> Result<Response<HealthListResponse>, Status> {
+    async fn list(&self, _: Request<HealthListRequest>) -> RpcResult<HealthListResponse> {
         let status = HealthCheckResponse { status: ServingStatus::Serving.into() };
         Ok(Response::new(HealthListResponse { statuses: [(String::new(), status)].into() }))
     }
 
     /// Sends the status once. Then keeps the stream open until the client disconnects, because the status never
     /// changes.
-    async fn watch(
-        &self,
-        request: Request<HealthCheckRequest>,
-    ) -> Result<Response<Self::WatchStream>, Status> {
+    async fn watch(&self, request: Request<HealthCheckRequest>) -> RpcResult<Self::WatchStream> {
         let status = serving(&request.into_inner()).into();
         let first = stream::iter([Ok(HealthCheckResponse { status })]);
         Ok(Response::new(Box::pin(first.chain(stream::pending()))))

@@ -134,37 +134,25 @@ async fn versions<R: Runtime>(State((replica, _)): Shared<R>, method: Method) ->
     ([(header::CONTENT_TYPE, "application/json")], body.to_string()).into_response()
 }
 
-async fn livez<R: Runtime>(
-    State((replica, monitor)): Shared<R>,
-    method: Method,
-    uri: Uri,
-) -> Response<Body> {
-    checks((&replica, &monitor), &method, &uri, Check::LIVE).await
+async fn livez<R: Runtime>(state: Shared<R>, method: Method, uri: Uri) -> Response<Body> {
+    checks(state, &method, &uri, Check::LIVE).await
 }
 
-async fn readyz<R: Runtime>(
-    State((replica, monitor)): Shared<R>,
-    method: Method,
-    uri: Uri,
-) -> Response<Body> {
-    checks((&replica, &monitor), &method, &uri, Check::READY).await
+async fn readyz<R: Runtime>(state: Shared<R>, method: Method, uri: Uri) -> Response<Body> {
+    checks(state, &method, &uri, Check::READY).await
 }
 
 /// Runs a single check. The last part of the path is the name of the check.
-async fn single<R: Runtime>(
-    State((replica, monitor)): Shared<R>,
-    method: Method,
-    uri: Uri,
-) -> Response<Body> {
+async fn single<R: Runtime>(state: Shared<R>, method: Method, uri: Uri) -> Response<Body> {
     let name = uri.path().rsplit('/').next();
     let check = Check::READY.iter().find(|check| Some(check.name()) == name);
-    checks((&replica, &monitor), &method, &uri, check.map_or(&[], std::slice::from_ref)).await
+    checks(state, &method, &uri, check.map_or(&[], std::slice::from_ref)).await
 }
 
 /// Runs the checks, except those that the query excludes. The response lists all checks if one fails or the
 /// query contains `verbose`.
 async fn checks<R: Runtime>(
-    (replica, monitor): (&Replica<R>, &Monitor),
+    State((replica, monitor)): Shared<R>,
     method: &Method,
     uri: &Uri,
     checks: &[Check],
@@ -179,7 +167,7 @@ async fn checks<R: Runtime>(
     // The path is `/livez` or `/readyz`, and may name a single check.
     let page = uri.path().split('/').nth(1).unwrap_or_default();
     let note = |check: Check, passed| monitor.health.checked(page, check.name(), passed);
-    let report = health_checks::run(replica, checks, note).await;
+    let report = health_checks::run(&replica, checks, note).await;
     if !report.passed {
         tracing::error!(path = uri.path(), reason = report.lines, "Health check error");
     }

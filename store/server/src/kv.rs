@@ -22,6 +22,7 @@ use super::range_reply::{RangeReply, StreamReply};
 use super::{
     Limits, error_mapping, header, identity, range_stream, request_cost, slow_requests, validate,
 };
+use crate::RpcResult;
 
 #[derive(Debug, Clone)]
 pub(super) struct KvService<R: Runtime> {
@@ -88,10 +89,7 @@ fn path(txn: &TxnRequest) -> Path {
 
 /// The methods of the service. The generated trait does not fit, because ranges have their own response types.
 impl<R: Runtime> KvService<R> {
-    pub(super) async fn range(
-        &self,
-        request: Request<RangeRequest>,
-    ) -> Result<Response<RangeReply>, Status> {
+    pub(super) async fn range(&self, request: Request<RangeRequest>) -> RpcResult<RangeReply> {
         let (metadata, _, request) = request.into_parts();
         // A learner may lag arbitrarily far behind the leader, so it refuses linearizable reads.
         if !request.serializable && self.replica.is_learner() {
@@ -119,7 +117,7 @@ impl<R: Runtime> KvService<R> {
     pub(super) async fn range_stream(
         &self,
         request: Request<RangeRequest>,
-    ) -> Result<Response<BoxStream<'static, Result<StreamReply, Status>>>, Status> {
+    ) -> RpcResult<BoxStream<'static, Result<StreamReply, Status>>> {
         let (metadata, _, request) = request.into_parts();
         range_stream::check(&request)?;
         self.reads.note(&request.key);
@@ -131,10 +129,7 @@ impl<R: Runtime> KvService<R> {
         Ok(Response::new(Box::pin(chunks)))
     }
 
-    pub(super) async fn put(
-        &self,
-        request: Request<PutRequest>,
-    ) -> Result<Response<PutResponse>, Status> {
+    pub(super) async fn put(&self, request: Request<PutRequest>) -> RpcResult<PutResponse> {
         let (metadata, _, request) = request.into_parts();
         validate::put(&request)?;
         self.limits().check_size(&request)?;
@@ -152,7 +147,7 @@ impl<R: Runtime> KvService<R> {
     pub(super) async fn delete_range(
         &self,
         request: Request<DeleteRangeRequest>,
-    ) -> Result<Response<DeleteRangeResponse>, Status> {
+    ) -> RpcResult<DeleteRangeResponse> {
         let (metadata, _, request) = request.into_parts();
         validate::delete_range(&request)?;
         self.limits().check_size(&request)?;
@@ -166,10 +161,7 @@ impl<R: Runtime> KvService<R> {
         }
     }
 
-    pub(super) async fn txn(
-        &self,
-        request: Request<TxnRequest>,
-    ) -> Result<Response<TxnResponse>, Status> {
+    pub(super) async fn txn(&self, request: Request<TxnRequest>) -> RpcResult<TxnResponse> {
         let (metadata, _, request) = request.into_parts();
         validate::txn(&request, &self.limits())?;
         let path = path(&request);
@@ -210,7 +202,7 @@ impl<R: Runtime> KvService<R> {
     pub(super) async fn compact(
         &self,
         request: Request<CompactionRequest>,
-    ) -> Result<Response<CompactionResponse>, Status> {
+    ) -> RpcResult<CompactionResponse> {
         let (metadata, _, request) = request.into_parts();
         let by = identity::requester(&self.replica, &metadata).await?;
         let command = Command::Compact(convert::compact(&request));
@@ -239,8 +231,7 @@ mod tests {
     use super::*;
 
     fn range(serializable: bool) -> RequestOp {
-        let range = RangeRequest { serializable, ..Default::default() };
-        RequestOp { request: Some(Op::RequestRange(range)) }
+        RangeRequest { serializable, ..Default::default() }.into()
     }
 
     fn txn(success: &[RequestOp], failure: &[RequestOp]) -> TxnRequest {
@@ -249,8 +240,8 @@ mod tests {
 
     #[test]
     fn a_transaction_goes_through_the_log_unless_it_only_reads() {
-        let put = RequestOp { request: Some(Op::RequestPut(PutRequest::default())) };
-        let nested = RequestOp { request: Some(Op::RequestTxn(txn(&[range(true)], &[]))) };
+        let put = PutRequest::default().into();
+        let nested = txn(&[range(true)], &[]).into();
         assert_eq!(path(&txn(&[], &[])), Path::Serializable);
         assert_eq!(path(&txn(&[range(true)], &[range(true)])), Path::Serializable);
         assert_eq!(path(&txn(&[range(true)], &[range(false)])), Path::Linearizable);

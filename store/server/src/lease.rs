@@ -20,6 +20,7 @@ use futures_util::{Stream, StreamExt, stream};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{error_mapping, guard, header, identity};
+use crate::RpcResult;
 
 /// Number of bytes that the quota check assumes for a new lease.
 const GRANT_BYTES: u64 = 64;
@@ -123,7 +124,7 @@ impl<R: Runtime> Lease for LeaseService<R> {
     async fn lease_grant(
         &self,
         request: Request<LeaseGrantRequest>,
-    ) -> Result<Response<LeaseGrantResponse>, Status> {
+    ) -> RpcResult<LeaseGrantResponse> {
         let (metadata, _, request) = request.into_parts();
         let id = if request.id == 0 { random_id::<R>() } else { request.id };
         let grant = granted(&request, id, self.replica.config().lease_ttl_min())?;
@@ -144,7 +145,7 @@ impl<R: Runtime> Lease for LeaseService<R> {
     async fn lease_revoke(
         &self,
         request: Request<LeaseRevokeRequest>,
-    ) -> Result<Response<LeaseRevokeResponse>, Status> {
+    ) -> RpcResult<LeaseRevokeResponse> {
         let (metadata, _, LeaseRevokeRequest { id }) = request.into_parts();
         let by = identity::requester(&self.replica, &metadata).await?;
         let (revision, _) = self.propose(by, LeaseCommand::Revoke { id }).await?;
@@ -155,7 +156,7 @@ impl<R: Runtime> Lease for LeaseService<R> {
     async fn lease_keep_alive(
         &self,
         request: Request<Streaming<LeaseKeepAliveRequest>>,
-    ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
+    ) -> RpcResult<Self::LeaseKeepAliveStream> {
         let needs_leader = guard::needs_leader(request.metadata().as_ref());
         let (metadata, _, requests) = request.into_parts();
         let shared = Arc::new((self.clone(), Credential::of(&metadata)));
@@ -194,7 +195,7 @@ impl<R: Runtime> Lease for LeaseService<R> {
     async fn lease_time_to_live(
         &self,
         request: Request<LeaseTimeToLiveRequest>,
-    ) -> Result<Response<LeaseTimeToLiveResponse>, Status> {
+    ) -> RpcResult<LeaseTimeToLiveResponse> {
         let (metadata, _, LeaseTimeToLiveRequest { id, keys }) = request.into_parts();
         let by = identity::requester(&self.replica, &metadata).await?;
         let left = self.replica.lease_time_to_live(id, keys).await.map_err(not_known)?;
@@ -217,7 +218,7 @@ impl<R: Runtime> Lease for LeaseService<R> {
     async fn lease_leases(
         &self,
         request: Request<LeaseLeasesRequest>,
-    ) -> Result<Response<LeaseLeasesResponse>, Status> {
+    ) -> RpcResult<LeaseLeasesResponse> {
         let by = identity::requester(&self.replica, request.metadata()).await?;
         self.replica.check_listable(&by).map_err(error_mapping::auth)?;
         let leases = self.replica.leases().into_iter().map(|id| LeaseStatus { id }).collect();

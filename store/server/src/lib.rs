@@ -69,6 +69,8 @@ pub use self::router::ApiRouter;
 pub use self::starting::until_started;
 pub use self::validate::Limits;
 
+type RpcResult<T> = Result<tonic::Response<T>, tonic::Status>;
+
 /// Returns the HTTP-only handler for `--listen-metrics-urls`. `meters` supplies the WAL and watch metrics,
 /// because `replica` has no access to them.
 pub fn pages<R: Runtime>(

@@ -23,6 +23,7 @@ use futures_util::{Stream, stream};
 use tonic::{Request, Response, Status};
 
 use super::{error_mapping, header, identity};
+use crate::RpcResult;
 
 /// Maximum number of database bytes in one message of a snapshot.
 const SNAPSHOT_PIECE_BYTES_MAX: usize = 32 << 10;
@@ -74,7 +75,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
     type SnapshotStream = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, Status>> + Send>>;
 
     /// Reports the state of this member. Works without a leader or a quorum.
-    async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+    async fn status(&self, _: Request<StatusRequest>) -> RpcResult<StatusResponse> {
         let status = self.replica.status();
         let mut errors = match status.leader {
             0 => vec![Error::NoLeader.message().to_owned()],
@@ -99,10 +100,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
     }
 
     /// Lists, raises or clears alarms.
-    async fn alarm(
-        &self,
-        request: Request<AlarmRequest>,
-    ) -> Result<Response<AlarmResponse>, Status> {
+    async fn alarm(&self, request: Request<AlarmRequest>) -> RpcResult<AlarmResponse> {
         let (metadata, _, request) = request.into_parts();
         let by = identity::requester(&self.replica, &metadata).await?;
         let alarms = self.alarms(by, &request).await?;
@@ -111,10 +109,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
 
     /// Returns unused database space to the file system. Unlike in etcd, the member serves other requests
     /// meanwhile.
-    async fn defragment(
-        &self,
-        _: Request<DefragmentRequest>,
-    ) -> Result<Response<DefragmentResponse>, Status> {
+    async fn defragment(&self, _: Request<DefragmentRequest>) -> RpcResult<DefragmentResponse> {
         let done = self.replica.defragment().await;
         done.map_err(|error| match error {
             storage::Error::Stopped | storage::Error::Failed(_) => Error::Stopped.into(),
@@ -125,17 +120,14 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
     }
 
     /// Hashes the whole state. The hash is equal on members with the same applied index.
-    async fn hash(&self, _: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
+    async fn hash(&self, _: Request<HashRequest>) -> RpcResult<HashResponse> {
         let hashed = self.replica.state().hash_whole().await;
         let (revision, hash) = hashed.map_err(|error| error_mapping::range(error.into()))?;
         Ok(Response::new(HashResponse { header: header::at(&self.replica, revision), hash }))
     }
 
     /// Hashes the key space at a revision, so that clients can compare members.
-    async fn hash_kv(
-        &self,
-        request: Request<HashKvRequest>,
-    ) -> Result<Response<HashKvResponse>, Status> {
+    async fn hash_kv(&self, request: Request<HashKvRequest>) -> RpcResult<HashKvResponse> {
         let revision = request.get_ref().revision;
         let answer = self.replica.hash_at(revision).await.map_err(error_mapping::range)?;
         Ok(Response::new(HashKvResponse {
@@ -147,10 +139,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
     }
 
     /// Streams a snapshot as an etcd database file.
-    async fn snapshot(
-        &self,
-        request: Request<SnapshotRequest>,
-    ) -> Result<Response<Self::SnapshotStream>, Status> {
+    async fn snapshot(&self, request: Request<SnapshotRequest>) -> RpcResult<Self::SnapshotStream> {
         let file = self.replica.snapshot_file().await.map_err(error_mapping::unavailable)?;
         // The guard has checked the headers, but a client can send the message much later, when its token has ended.
         let headers = request.into_parts().0.into_headers();
@@ -172,7 +161,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
     async fn move_leader(
         &self,
         request: Request<MoveLeaderRequest>,
-    ) -> Result<Response<MoveLeaderResponse>, Status> {
+    ) -> RpcResult<MoveLeaderResponse> {
         match self.replica.move_leader(request.into_inner().target_id).await {
             Ok(()) => Ok(Response::new(MoveLeaderResponse::default())),
             Err(MoveError::NotLeader) => Err(Error::NotLeader.into()),
@@ -182,10 +171,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
         }
     }
 
-    async fn downgrade(
-        &self,
-        request: Request<DowngradeRequest>,
-    ) -> Result<Response<DowngradeResponse>, Status> {
+    async fn downgrade(&self, request: Request<DowngradeRequest>) -> RpcResult<DowngradeResponse> {
         let (metadata, _, request) = request.into_parts();
         let target = || request.version.parse::<Version>();
         let wrong = |_| Status::from(Error::WrongDowngradeVersionFormat);

@@ -29,14 +29,13 @@ mod tests {
     use super::*;
 
     fn op(value: &'static [u8]) -> RequestOp {
-        let put = PutRequest { key: "k".into(), value: value.into(), ..Default::default() };
-        RequestOp { request: Some(Op::RequestPut(put)) }
+        PutRequest::new("k", value).into()
     }
 
     #[test]
     fn a_transaction_is_estimated_by_its_larger_branch() {
         let inner = TxnRequest { failure: vec![op(b"abc")], ..Default::default() };
-        let nested = RequestOp { request: Some(Op::RequestTxn(inner)) };
+        let nested = inner.into();
         let request = TxnRequest {
             success: vec![op(b""), nested],
             failure: vec![op(b"abcdef")],

@@ -131,7 +131,7 @@ impl<R: Runtime> ApiRouter<R> {
             }
             Some(gateway) => {
                 let config = self.replica.config();
-                gateway.answer::<R, _>(request, &config, Local(self)).await
+                gateway.answer::<R>(request, &config, Local(self)).await
             }
             None if console::serves(request.uri().path()) => {
                 console::answer(&self.replica, request.into_parts().0).await

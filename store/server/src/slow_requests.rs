@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn only_complete_requests_for_keys_are_described() {
-        let put = PutRequest { key: "k".into(), value: "secret".into(), ..Default::default() };
+        let put = PutRequest::new("k", "secret");
         let mut request = vec![0, 0, 0, 0, 11];
         put.encode(&mut request).unwrap();
         let whole = Bytes::from(request);

@@ -109,21 +109,8 @@ fn key(key: &Bytes) -> Result<(), Error> {
 mod tests {
     use super::*;
 
-    fn b(text: &str) -> Bytes {
-        Bytes::copy_from_slice(text.as_bytes())
-    }
-
-    fn put_op(key: &str) -> RequestOp {
-        let put = PutRequest { key: b(key), ..Default::default() };
-        RequestOp { request: Some(Op::RequestPut(put)) }
-    }
-
-    fn txn_op(txn: TxnRequest) -> RequestOp {
-        RequestOp { request: Some(Op::RequestTxn(txn)) }
-    }
-
     fn puts(count: usize) -> Vec<RequestOp> {
-        (0..count).map(|n| put_op(&n.to_string())).collect()
+        (0..count).map(|n| PutRequest::new(n.to_string(), "").into()).collect()
     }
 
     fn check(txn: &TxnRequest) -> Result<(), Error> {
@@ -134,22 +121,21 @@ mod tests {
     fn range_checks_the_key_before_the_sort_option() {
         let both = RangeRequest { sort_order: 3, ..Default::default() };
         assert_eq!(range(&both), Err(Error::EmptyKey));
-        let order = RangeRequest { key: b("k"), sort_order: 3, ..Default::default() };
+        let order = RangeRequest { key: "k".into(), sort_order: 3, ..Default::default() };
         assert_eq!(range(&order), Err(Error::InvalidSortOption));
-        let target = RangeRequest { key: b("k"), sort_target: 5, ..Default::default() };
+        let target = RangeRequest { key: "k".into(), sort_target: 5, ..Default::default() };
         assert_eq!(range(&target), Err(Error::InvalidSortOption));
-        let last =
-            RangeRequest { key: b("k"), sort_order: 2, sort_target: 4, ..Default::default() };
+        let last = RangeRequest { sort_order: 2, sort_target: 4, ..RangeRequest::key("k") };
         assert_eq!(range(&last), Ok(()));
     }
 
     #[test]
     fn put_checks_key_then_value_then_lease() {
         let mut request =
-            PutRequest { value: b("v"), lease: 7, ignore_value: true, ..Default::default() };
+            PutRequest { value: "v".into(), lease: 7, ignore_value: true, ..Default::default() };
         request.ignore_lease = true;
         assert_eq!(put(&request), Err(Error::EmptyKey));
-        request.key = b("k");
+        request.key = "k".into();
         assert_eq!(put(&request), Err(Error::ValueProvided));
         request.value = Bytes::new();
         assert_eq!(put(&request), Err(Error::LeaseProvided));
@@ -159,7 +145,7 @@ mod tests {
 
     #[test]
     fn max_txn_ops_limits_comparisons_and_each_branch() {
-        let compare = Compare { key: b("k"), ..Default::default() };
+        let compare = Compare { key: "k".into(), ..Default::default() };
         assert_eq!(check(&TxnRequest { success: puts(128), ..Default::default() }), Ok(()));
         for request in [
             TxnRequest { success: puts(129), ..Default::default() },
@@ -174,7 +160,7 @@ mod tests {
     fn a_nested_transaction_shares_max_txn_ops_with_its_parent() {
         let nest = |count| {
             let inner = TxnRequest { success: puts(count), ..Default::default() };
-            TxnRequest { failure: vec![txn_op(inner)], ..Default::default() }
+            TxnRequest { failure: vec![inner.into()], ..Default::default() }
         };
         assert_eq!(check(&nest(127)), Ok(()));
         assert_eq!(check(&nest(128)), Err(Error::TooManyOps));
@@ -184,7 +170,7 @@ mod tests {
     fn the_nesting_depth_of_transactions_is_limited() {
         let nest = |depth| {
             (1..depth).fold(TxnRequest::default(), |inner, _| TxnRequest {
-                success: vec![txn_op(inner)],
+                success: vec![inner.into()],
                 ..Default::default()
             })
         };
@@ -203,8 +189,7 @@ mod tests {
     #[test]
     fn the_largest_request_is_measured_with_its_envelope() {
         let limits = Limits { max_request_bytes: 1000, ..Default::default() };
-        let put =
-            |len| PutRequest { key: b("k"), value: vec![0; len].into(), ..Default::default() };
+        let put = |len| PutRequest::new("k", vec![0; len]);
         // The overhead is 23 bytes: 15 for etcd's envelope, 2 for the length of the request, 3 for the key, and 3 for
         // the tag and the length of the value.
         assert_eq!(limits.check_size(&put(1000 - 23)), Ok(()));

@@ -19,6 +19,7 @@ use tonic::{Request, Response, Status};
 
 use self::steps::given_hash;
 use super::{error_mapping, header};
+use crate::RpcResult;
 
 pub(super) use self::steps::AuthService;
 
@@ -36,7 +37,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn auth_enable(
         &self,
         request: Request<AuthEnableRequest>,
-    ) -> Result<Response<AuthEnableResponse>, Status> {
+    ) -> RpcResult<AuthEnableResponse> {
         let command = |_| Ok(AuthCommand::Enable);
         let header = self.change_as(request, command).await?;
         Ok(Response::new(AuthEnableResponse { header }))
@@ -45,7 +46,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn auth_disable(
         &self,
         request: Request<AuthDisableRequest>,
-    ) -> Result<Response<AuthDisableResponse>, Status> {
+    ) -> RpcResult<AuthDisableResponse> {
         let command = |_| Ok(AuthCommand::Disable);
         let header = self.change_as(request, command).await?;
         Ok(Response::new(AuthDisableResponse { header }))
@@ -54,7 +55,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn user_delete(
         &self,
         request: Request<AuthUserDeleteRequest>,
-    ) -> Result<Response<AuthUserDeleteResponse>, Status> {
+    ) -> RpcResult<AuthUserDeleteResponse> {
         let command =
             |request: AuthUserDeleteRequest| Ok(AuthCommand::UserDelete { user: request.name });
         let header = self.change_as(request, command).await?;
@@ -64,7 +65,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn user_grant_role(
         &self,
         request: Request<AuthUserGrantRoleRequest>,
-    ) -> Result<Response<AuthUserGrantRoleResponse>, Status> {
+    ) -> RpcResult<AuthUserGrantRoleResponse> {
         let command = |request| Ok(convert::user_grant_role(request));
         let header = self.change_as(request, command).await?;
         Ok(Response::new(AuthUserGrantRoleResponse { header }))
@@ -73,7 +74,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn user_revoke_role(
         &self,
         request: Request<AuthUserRevokeRoleRequest>,
-    ) -> Result<Response<AuthUserRevokeRoleResponse>, Status> {
+    ) -> RpcResult<AuthUserRevokeRoleResponse> {
         let command = |request| Ok(convert::user_revoke_role(request));
         let header = self.change_as(request, command).await?;
         Ok(Response::new(AuthUserRevokeRoleResponse { header }))
@@ -82,7 +83,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn role_add(
         &self,
         request: Request<AuthRoleAddRequest>,
-    ) -> Result<Response<AuthRoleAddResponse>, Status> {
+    ) -> RpcResult<AuthRoleAddResponse> {
         let command = |request: AuthRoleAddRequest| Ok(AuthCommand::RoleAdd { role: request.name });
         let header = self.change_as(request, command).await?;
         Ok(Response::new(AuthRoleAddResponse { header }))
@@ -91,7 +92,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn role_delete(
         &self,
         request: Request<AuthRoleDeleteRequest>,
-    ) -> Result<Response<AuthRoleDeleteResponse>, Status> {
+    ) -> RpcResult<AuthRoleDeleteResponse> {
         let command =
             |request: AuthRoleDeleteRequest| Ok(AuthCommand::RoleDelete { role: request.role });
         let header = self.change_as(request, command).await?;
@@ -101,7 +102,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn role_grant_permission(
         &self,
         request: Request<AuthRoleGrantPermissionRequest>,
-    ) -> Result<Response<AuthRoleGrantPermissionResponse>, Status> {
+    ) -> RpcResult<AuthRoleGrantPermissionResponse> {
         let command =
             |request| convert::role_grant_permission(request).ok_or(Error::InvalidAuthMgmt);
         let header = self.change_as(request, command).await?;
@@ -111,7 +112,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn role_revoke_permission(
         &self,
         request: Request<AuthRoleRevokePermissionRequest>,
-    ) -> Result<Response<AuthRoleRevokePermissionResponse>, Status> {
+    ) -> RpcResult<AuthRoleRevokePermissionResponse> {
         let command = |request| Ok(convert::role_revoke_permission(request));
         let header = self.change_as(request, command).await?;
         Ok(Response::new(AuthRoleRevokePermissionResponse { header }))
@@ -121,7 +122,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn user_add(
         &self,
         request: Request<AuthUserAddRequest>,
-    ) -> Result<Response<AuthUserAddResponse>, Status> {
+    ) -> RpcResult<AuthUserAddResponse> {
         let (metadata, _, request) = request.into_parts();
         self.limits().check_size(&request)?;
         let no_password = request.options.is_some_and(|options| options.no_password);
@@ -140,7 +141,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn user_change_password(
         &self,
         request: Request<AuthUserChangePasswordRequest>,
-    ) -> Result<Response<AuthUserChangePasswordResponse>, Status> {
+    ) -> RpcResult<AuthUserChangePasswordResponse> {
         let (metadata, _, request) = request.into_parts();
         self.limits().check_size(&request)?;
         let password = match request.password.is_empty() {
@@ -157,7 +158,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn authenticate(
         &self,
         request: Request<AuthenticateRequest>,
-    ) -> Result<Response<AuthenticateResponse>, Status> {
+    ) -> RpcResult<AuthenticateResponse> {
         let (metadata, _, request) = request.into_parts();
         self.limits().check_size(&request)?;
         if !metadata.contains_key(ACCEPTS_LOCAL_TOKEN) {
@@ -187,7 +188,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn auth_status(
         &self,
         request: Request<AuthStatusRequest>,
-    ) -> Result<Response<AuthStatusResponse>, Status> {
+    ) -> RpcResult<AuthStatusResponse> {
         let look =
             |auth: &detcd_machine::Auth, _: &Requester| Ok((auth.is_enabled(), auth.revision()));
         let (enabled, auth_revision) = self.look(request.metadata(), look).await?;
@@ -198,7 +199,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn user_get(
         &self,
         request: Request<AuthUserGetRequest>,
-    ) -> Result<Response<AuthUserGetResponse>, Status> {
+    ) -> RpcResult<AuthUserGetResponse> {
         let (metadata, _, request) = request.into_parts();
         let look = |auth: &detcd_machine::Auth, by: &Requester| {
             auth.check_user_get(by, &request.name)?;
@@ -212,7 +213,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn user_list(
         &self,
         request: Request<AuthUserListRequest>,
-    ) -> Result<Response<AuthUserListResponse>, Status> {
+    ) -> RpcResult<AuthUserListResponse> {
         let look = |auth: &detcd_machine::Auth, by: &Requester| {
             auth.check_admin(by)?;
             Ok(auth.users().keys().cloned().collect())
@@ -224,7 +225,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn role_get(
         &self,
         request: Request<AuthRoleGetRequest>,
-    ) -> Result<Response<AuthRoleGetResponse>, Status> {
+    ) -> RpcResult<AuthRoleGetResponse> {
         let (metadata, _, request) = request.into_parts();
         let look = |auth: &detcd_machine::Auth, by: &Requester| {
             auth.check_role_get(by, &request.role)?;
@@ -241,7 +242,7 @@ impl<R: Runtime> Auth for AuthService<R> {
     async fn role_list(
         &self,
         request: Request<AuthRoleListRequest>,
-    ) -> Result<Response<AuthRoleListResponse>, Status> {
+    ) -> RpcResult<AuthRoleListResponse> {
         let look = |auth: &detcd_machine::Auth, by: &Requester| {
             auth.check_admin(by)?;
             Ok(auth.roles().keys().cloned().collect())

@@ -4,8 +4,9 @@ use std::pin::Pin;
 
 use bytes::Bytes;
 use detcd_api::Error;
-use detcd_api::etcdserverpb::request_op::Request as Op;
-use detcd_api::etcdserverpb::{DeleteRangeRequest, ResponseHeader, TxnRequest};
+use detcd_api::etcdserverpb::{
+    Compare, DeleteRangeRequest, RangeRequest, ResponseHeader, TxnRequest,
+};
 use detcd_api::mvccpb::KeyValue;
 use detcd_api::mvccpb::event::EventType;
 use detcd_api::v3electionpb::election_server::Election;
@@ -22,22 +23,15 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status};
 
 use super::wait::first_created;
-use super::{
-    Client, created_at, error, found, get, lost_leader, op, own_key, prefix, prefix_end, put,
-    revision,
-};
+use super::{Client, error, found, lost_leader, own_key, prefix, prefix_end, put, revision};
+use crate::RpcResult;
 
 /// Maximum number of `Observe` responses buffered for a slow client.
 const OBSERVED_MAX: usize = 16;
 
+#[derive(Clone)]
 pub(crate) struct ElectionService<R: Runtime> {
     client: Client<R>,
-}
-
-impl<R: Runtime> Clone for ElectionService<R> {
-    fn clone(&self) -> Self {
-        Self { client: self.client.clone() }
-    }
 }
 
 impl<R: Runtime> ElectionService<R> {
@@ -68,13 +62,12 @@ async fn win<R: Runtime>(
     gone: &Stop,
 ) -> Result<CampaignResponse, Status> {
     let (prefix, key) = (prefix(&name), own_key(&name, lease));
-    let entered = client
-        .txn(TxnRequest {
-            compare: vec![created_at(&key, 0)],
-            success: vec![put(key.clone(), value.clone(), lease)],
-            failure: vec![op(Op::RequestRange(get(key.clone())))],
-        })
-        .await?;
+    let txn = TxnRequest {
+        compare: vec![Compare::created_at(key.clone(), 0)],
+        success: vec![put(key.clone(), value.clone(), lease)],
+        failure: vec![RangeRequest::key(key.clone()).into()],
+    };
+    let entered = client.txn(txn).await?;
     let own = found(&entered, 0).filter(|_| !entered.succeeded);
     let rev = own.map_or_else(|| revision(&entered), |own| own.create_revision);
     let leader = LeaderKey { name, key, rev, lease };
@@ -112,13 +105,12 @@ async fn announce<R: Runtime>(
     value: Bytes,
     lease: i64,
 ) -> Result<Option<ResponseHeader>, Status> {
-    let announced = client
-        .txn(TxnRequest {
-            compare: vec![created_at(&leader.key, leader.rev)],
-            success: vec![put(leader.key.clone(), value, lease)],
-            failure: Vec::new(),
-        })
-        .await?;
+    let txn = TxnRequest {
+        compare: vec![Compare::created_at(leader.key.clone(), leader.rev)],
+        success: vec![put(leader.key.clone(), value, lease)],
+        failure: Vec::new(),
+    };
+    let announced = client.txn(txn).await?;
     if announced.succeeded { Ok(announced.header) } else { Err(lost_leader()) }
 }
 
@@ -126,14 +118,12 @@ async fn resign<R: Runtime>(
     client: &Client<R>,
     leader: LeaderKey,
 ) -> Result<Option<ResponseHeader>, Status> {
-    let delete = DeleteRangeRequest { key: leader.key.clone(), ..Default::default() };
-    let resigned = client
-        .txn(TxnRequest {
-            compare: vec![created_at(&leader.key, leader.rev)],
-            success: vec![op(Op::RequestDeleteRange(delete))],
-            failure: Vec::new(),
-        })
-        .await?;
+    let txn = TxnRequest {
+        compare: vec![Compare::created_at(leader.key.clone(), leader.rev)],
+        success: vec![DeleteRangeRequest::key(leader.key.clone()).into()],
+        failure: Vec::new(),
+    };
+    let resigned = client.txn(txn).await?;
     Ok(resigned.header)
 }
 
@@ -201,29 +191,20 @@ async fn leader_or_next<R: Runtime>(
 impl<R: Runtime> Election for ElectionService<R> {
     type ObserveStream = Pin<Box<dyn Stream<Item = Result<LeaderResponse, Status>> + Send>>;
 
-    async fn campaign(
-        &self,
-        request: Request<CampaignRequest>,
-    ) -> Result<Response<CampaignResponse>, Status> {
+    async fn campaign(&self, request: Request<CampaignRequest>) -> RpcResult<CampaignResponse> {
         let (metadata, _, request) = request.into_parts();
         let client = self.client.on_behalf_of(&metadata);
         self.client.attend(async move |gone| campaign(&client, request, &gone).await).await
     }
 
-    async fn proclaim(
-        &self,
-        request: Request<ProclaimRequest>,
-    ) -> Result<Response<ProclaimResponse>, Status> {
+    async fn proclaim(&self, request: Request<ProclaimRequest>) -> RpcResult<ProclaimResponse> {
         let (metadata, _, ProclaimRequest { leader, value }) = request.into_parts();
         let leader = leader_key(leader)?;
         let client = self.client.on_behalf_of(&metadata);
         self.client.attend(async move |_gone| proclaim(&client, leader, value).await).await
     }
 
-    async fn leader(
-        &self,
-        request: Request<LeaderRequest>,
-    ) -> Result<Response<LeaderResponse>, Status> {
+    async fn leader(&self, request: Request<LeaderRequest>) -> RpcResult<LeaderResponse> {
         let (metadata, _, LeaderRequest { name }) = request.into_parts();
         let client = self.client.on_behalf_of(&metadata);
         let found = client.range(first_created(&prefix(&name))).await.map_err(error)?;
@@ -233,10 +214,7 @@ impl<R: Runtime> Election for ElectionService<R> {
         }
     }
 
-    async fn observe(
-        &self,
-        request: Request<LeaderRequest>,
-    ) -> Result<Response<Self::ObserveStream>, Status> {
+    async fn observe(&self, request: Request<LeaderRequest>) -> RpcResult<Self::ObserveStream> {
         let (metadata, _, LeaderRequest { name }) = request.into_parts();
         let client = self.client.on_behalf_of(&metadata);
         let (observed, responses) = mpsc::channel(OBSERVED_MAX);
@@ -255,10 +233,7 @@ impl<R: Runtime> Election for ElectionService<R> {
         Ok(Response::new(Box::pin(ReceiverStream::new(responses))))
     }
 
-    async fn resign(
-        &self,
-        request: Request<ResignRequest>,
-    ) -> Result<Response<ResignResponse>, Status> {
+    async fn resign(&self, request: Request<ResignRequest>) -> RpcResult<ResignResponse> {
         let (metadata, _, ResignRequest { leader }) = request.into_parts();
         let leader = leader_key(leader)?;
         let client = self.client.on_behalf_of(&metadata);

@@ -2,8 +2,7 @@
 
 use bytes::Bytes;
 use detcd_api::Error;
-use detcd_api::etcdserverpb::TxnRequest;
-use detcd_api::etcdserverpb::request_op::Request as Op;
+use detcd_api::etcdserverpb::{Compare, RangeRequest, RequestOp, TxnRequest};
 use detcd_api::v3lockpb::lock_server::Lock;
 use detcd_api::v3lockpb::{LockRequest, LockResponse, UnlockRequest, UnlockResponse};
 use detcd_runtime::Runtime;
@@ -11,16 +10,12 @@ use detcd_runtime::stop::Stop;
 use tonic::{Request, Response, Status};
 
 use super::wait::first_created;
-use super::{Client, created_at, error, found, get, op, own_key, prefix, put, revision};
+use super::{Client, error, found, own_key, prefix, put, revision};
+use crate::RpcResult;
 
+#[derive(Clone)]
 pub(crate) struct LockService<R: Runtime> {
     client: Client<R>,
-}
-
-impl<R: Runtime> Clone for LockService<R> {
-    fn clone(&self) -> Self {
-        Self { client: self.client.clone() }
-    }
 }
 
 impl<R: Runtime> LockService<R> {
@@ -48,14 +43,13 @@ async fn acquire<R: Runtime>(
     lease: i64,
     gone: &Stop,
 ) -> Result<LockResponse, Status> {
-    let owner = op(Op::RequestRange(first_created(prefix)));
-    let entered = client
-        .txn(TxnRequest {
-            compare: vec![created_at(&key, 0)],
-            success: vec![put(key.clone(), Bytes::new(), lease), owner.clone()],
-            failure: vec![op(Op::RequestRange(get(key.clone()))), owner],
-        })
-        .await?;
+    let owner = RequestOp::from(first_created(prefix));
+    let txn = TxnRequest {
+        compare: vec![Compare::created_at(key.clone(), 0)],
+        success: vec![put(key.clone(), Bytes::new(), lease), owner.clone()],
+        failure: vec![RangeRequest::key(key.clone()).into(), owner],
+    };
+    let entered = client.txn(txn).await?;
     let own_revision = match found(&entered, 0) {
         Some(own) if !entered.succeeded => own.create_revision,
         _ => revision(&entered),
@@ -65,7 +59,7 @@ async fn acquire<R: Runtime>(
     }
     let waited = async {
         client.wait_for_predecessors(prefix, own_revision - 1, gone).await?;
-        client.range(get(key.clone())).await
+        client.range(RangeRequest::key(key.clone())).await
     };
     match waited.await {
         // The caller's key is gone, usually because its lease has ended during the wait.
@@ -80,16 +74,13 @@ async fn acquire<R: Runtime>(
 
 #[tonic::async_trait]
 impl<R: Runtime> Lock for LockService<R> {
-    async fn lock(&self, request: Request<LockRequest>) -> Result<Response<LockResponse>, Status> {
+    async fn lock(&self, request: Request<LockRequest>) -> RpcResult<LockResponse> {
         let (metadata, _, request) = request.into_parts();
         let client = self.client.on_behalf_of(&metadata);
         self.client.attend(async move |gone| lock(&client, request, &gone).await).await
     }
 
-    async fn unlock(
-        &self,
-        request: Request<UnlockRequest>,
-    ) -> Result<Response<UnlockResponse>, Status> {
+    async fn unlock(&self, request: Request<UnlockRequest>) -> RpcResult<UnlockResponse> {
         let (metadata, _, UnlockRequest { key }) = request.into_parts();
         let deleted = self.client.on_behalf_of(&metadata).delete(key).await.map_err(error)?;
         Ok(Response::new(UnlockResponse { header: deleted.header }))

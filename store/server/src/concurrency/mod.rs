@@ -15,13 +15,11 @@ mod wait;
 
 use bytes::Bytes;
 use detcd_api::Error;
-use detcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
 use detcd_api::etcdserverpb::lease_server::Lease;
-use detcd_api::etcdserverpb::request_op::Request as Op;
 use detcd_api::etcdserverpb::response_op::Response as Answer;
 use detcd_api::etcdserverpb::{
-    Compare, DeleteRangeRequest, DeleteRangeResponse, LeaseGrantRequest, LeaseRevokeRequest,
-    PutRequest, RangeRequest, RangeResponse, RequestOp, TxnRequest, TxnResponse,
+    DeleteRangeRequest, DeleteRangeResponse, LeaseGrantRequest, LeaseRevokeRequest, PutRequest,
+    RangeRequest, RangeResponse, RequestOp, TxnRequest, TxnResponse,
 };
 use detcd_api::mvccpb::KeyValue;
 use detcd_replica::Replica;
@@ -36,6 +34,7 @@ use tonic::{Request, Response, Status};
 use super::identity;
 use super::kv::KvService;
 use super::lease::LeaseService;
+use crate::RpcResult;
 
 pub(super) use self::election::ElectionService;
 pub(super) use self::lock::LockService;
@@ -48,6 +47,7 @@ const SESSION_TTL: i64 = 60;
 const GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
 
 /// An in-process client that sends requests with the caller's credentials.
+#[derive(Clone)]
 pub(super) struct Client<R: Runtime> {
     replica: Replica<R>,
     kv: KvService<R>,
@@ -62,19 +62,6 @@ struct Session {
     lease: i64,
     /// Whether the lease was granted for this call, because the request did not name one.
     is_new: bool,
-}
-
-impl<R: Runtime> Clone for Client<R> {
-    fn clone(&self) -> Self {
-        Self {
-            replica: self.replica.clone(),
-            kv: self.kv.clone(),
-            lease: self.lease.clone(),
-            watch: self.watch.clone(),
-            tasks: self.tasks.clone(),
-            caller: self.caller.clone(),
-        }
-    }
 }
 
 impl<R: Runtime> Client<R> {
@@ -103,13 +90,13 @@ impl<R: Runtime> Client<R> {
     }
 
     async fn delete(&self, key: Bytes) -> Result<DeleteRangeResponse, Status> {
-        let delete = DeleteRangeRequest { key, ..Default::default() };
+        let delete = DeleteRangeRequest::key(key);
         self.kv.delete_range(self.request(delete)).await.map(Response::into_inner)
     }
 
     /// Runs a call to completion, even if the caller disconnects. The [`Stop`] signal notifies the call of the
     /// disconnect.
-    async fn attend<T, F>(&self, call: impl FnOnce(Stop) -> F) -> Result<Response<T>, Status>
+    async fn attend<T, F>(&self, call: impl FnOnce(Stop) -> F) -> RpcResult<T>
     where
         T: Send + 'static,
         F: Future<Output = Result<T, Status>> + Send + 'static,
@@ -177,27 +164,8 @@ fn prefix_end(prefix: &[u8]) -> Bytes {
     end.into()
 }
 
-/// A comparison that holds if the key was created at `revision`. Revision 0 means that the key does not exist.
-fn created_at(key: &Bytes, revision: i64) -> Compare {
-    Compare {
-        key: key.clone(),
-        result: CompareResult::Equal.into(),
-        target: CompareTarget::Create.into(),
-        target_union: Some(TargetUnion::CreateRevision(revision)),
-        ..Default::default()
-    }
-}
-
 fn put(key: Bytes, value: Bytes, lease: i64) -> RequestOp {
-    op(Op::RequestPut(PutRequest { key, value, lease, ..Default::default() }))
-}
-
-fn get(key: Bytes) -> RangeRequest {
-    RangeRequest { key, ..Default::default() }
-}
-
-fn op(request: Op) -> RequestOp {
-    RequestOp { request: Some(request) }
+    PutRequest { key, value, lease, ..Default::default() }.into()
 }
 
 /// The first key-value returned by operation number `at` of a transaction, if that operation is a range.

@@ -3,8 +3,7 @@
 use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
-use detcd_api::etcdserverpb::{RangeRequest, WatchCreateRequest, WatchRequest, WatchResponse};
+use detcd_api::etcdserverpb::{RangeRequest, WatchCreateRequest, WatchResponse};
 use detcd_api::mvccpb::event::EventType;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
@@ -45,9 +44,8 @@ impl<R: Runtime> Client<R> {
         start_revision: i64,
     ) -> Result<Changes, Status> {
         let create = WatchCreateRequest { key, range_end, start_revision, ..Default::default() };
-        let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
         // The request stream is kept open, because closing it could cancel the watch.
-        let requests = stream::iter([Ok(request)]).chain(stream::pending());
+        let requests = stream::iter([Ok(create.into())]).chain(stream::pending());
         let responses = self.watch.open(self.caller.clone(), requests)?;
         Ok(Changes { responses })
     }
@@ -68,17 +66,12 @@ impl<R: Runtime> Client<R> {
 
     async fn wait_for_deletions(&self, prefix: &Bytes, newest: i64) -> Result<(), Status> {
         loop {
-            let found = self
-                .range(RangeRequest {
-                    key: prefix.clone(),
-                    range_end: prefix_end(prefix),
-                    limit: 1,
-                    sort_order: SortOrder::Descend.into(),
-                    sort_target: SortTarget::Create.into(),
-                    max_create_revision: newest,
-                    ..Default::default()
-                })
-                .await?;
+            let newest_predecessor = RangeRequest {
+                sort_order: SortOrder::Descend.into(),
+                max_create_revision: newest,
+                ..first_created(prefix)
+            };
+            let found = self.range(newest_predecessor).await?;
             let Some(last) = found.kvs.into_iter().next() else { return Ok(()) };
             let revision = found.header.map_or(0, |header| header.revision);
             self.wait_for_deletion(last.key, revision).await?;
@@ -99,11 +92,9 @@ impl<R: Runtime> Client<R> {
 /// The request for the oldest key with `prefix`.
 pub(super) fn first_created(prefix: &Bytes) -> RangeRequest {
     RangeRequest {
-        key: prefix.clone(),
-        range_end: prefix_end(prefix),
         limit: 1,
         sort_order: SortOrder::Ascend.into(),
         sort_target: SortTarget::Create.into(),
-        ..Default::default()
+        ..RangeRequest::between(prefix.clone(), prefix_end(prefix))
     }
 }

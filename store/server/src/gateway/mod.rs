@@ -23,7 +23,6 @@ use prost_reflect::DynamicMessage;
 use tokio::sync::Semaphore;
 use tonic::body::Body;
 use tonic::client::{Grpc, GrpcService};
-use tonic::codegen::StdError;
 use tonic::{Extensions, Status};
 
 use self::codec::Codec;
@@ -60,37 +59,29 @@ impl Gateway {
     }
 
     /// Answers a request by calling a method of `member`.
-    pub(crate) async fn answer<R: Runtime, C>(
+    pub(crate) async fn answer<R: Runtime>(
         &self,
         request: Request<Body>,
         config: &Config,
-        member: C,
-    ) -> Response<Body>
-    where
-        C: GrpcService<Body, ResponseBody = Body>,
-        C::Error: Into<StdError>,
-    {
+        member: impl GrpcService<Body, ResponseBody = Body>,
+    ) -> Response<Body> {
         let share = self.bodies.share(body_bytes_max(config));
         let answered = match find(&request) {
             Ok(method) if method.is_stream() => {
-                self.open::<R, C>(method, request, share, member).await
+                self.open::<R>(method, request, share, member).await
             }
-            Ok(method) => Self::call::<R, C>(method, request, share, member).await,
+            Ok(method) => Self::call::<R>(method, request, share, member).await,
             Err(status) => Err(status),
         };
         answered.unwrap_or_else(|status| responses::refusal(&status))
     }
 
-    async fn call<R: Runtime, C>(
+    async fn call<R: Runtime>(
         method: &Method,
         request: Request<Body>,
         share: Share,
-        member: C,
-    ) -> Result<Response<Body>, Status>
-    where
-        C: GrpcService<Body, ResponseBody = Body>,
-        C::Error: Into<StdError>,
-    {
+        member: impl GrpcService<Body, ResponseBody = Body>,
+    ) -> Result<Response<Body>, Status> {
         let (head, body) = request.into_parts();
         let metadata = metadata::of_request(&head.headers)?;
         let body = requests::whole::<R>(body, share).await?;
@@ -102,17 +93,13 @@ impl Gateway {
     }
 
     /// Calls a method whose response is a stream.
-    async fn open<R: Runtime, C>(
+    async fn open<R: Runtime>(
         &self,
         method: &'static Method,
         request: Request<Body>,
         share: Share,
-        member: C,
-    ) -> Result<Response<Body>, Status>
-    where
-        C: GrpcService<Body, ResponseBody = Body>,
-        C::Error: Into<StdError>,
-    {
+        member: impl GrpcService<Body, ResponseBody = Body>,
+    ) -> Result<Response<Body>, Status> {
         let permit = self.streams.clone().try_acquire_owned().map_err(|_| {
             Status::resource_exhausted(format!(
                 "the gateway has {STREAMS_MAX} open streams; close some"
@@ -160,11 +147,7 @@ fn find(request: &Request<Body>) -> Result<&'static Method, Status> {
     Ok(method)
 }
 
-async fn client<C>(member: C) -> Result<Grpc<C>, Status>
-where
-    C: GrpcService<Body>,
-    C::Error: Into<StdError>,
-{
+async fn client<C: GrpcService<Body>>(member: C) -> Result<Grpc<C>, Status> {
     let mut client = Grpc::new(member).max_decoding_message_size(usize::MAX);
     client.ready().await.map_err(|error| Status::from_error(error.into()))?;
     Ok(client)

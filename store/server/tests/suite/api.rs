@@ -1,8 +1,7 @@
 //! Tests size limits, health checks, response headers, compression and plain HTTP.
 
 use axum::body::Body;
-use axum::http::{Method, Request, StatusCode, Version, header};
-use detcd_api::Client;
+use axum::http::{Request, StatusCode, Version, header};
 use detcd_api::etcdserverpb::kv_client::KvClient;
 use detcd_api::etcdserverpb::{
     AuthEnableRequest, AuthUserAddRequest, AuthUserGetRequest, AuthUserGrantRoleRequest,
@@ -15,39 +14,26 @@ use tonic::Code;
 use tonic::codec::CompressionEncoding;
 use tower_service::Service;
 
-use crate::member::{self, Channel};
-
-async fn client() -> (member::Member, Client<Channel>) {
-    let member = member::start().await;
-    let client = Client::new(member.answers(), "http://member".parse().unwrap());
-    (member, client)
-}
+use crate::http_json;
+use crate::member;
 
 /// Returns status, content type and body.
-async fn http(method: Method, uri: &str) -> (StatusCode, String, String) {
-    ask(&member::start().await, method, uri).await
-}
-
-async fn ask(member: &member::Member, method: Method, uri: &str) -> (StatusCode, String, String) {
-    let request = Request::builder().method(method).uri(uri).body(Body::empty()).unwrap();
-    let response = member.answers().call(request).await.unwrap();
-    let status = response.status();
-    let kind = response.headers().get(header::CONTENT_TYPE);
-    let kind = kind.map(|kind| kind.to_str().unwrap().to_owned()).unwrap_or_default();
-    let body = response.into_body().collect().await.unwrap().to_bytes();
-    (status, kind, String::from_utf8(body.to_vec()).unwrap())
+async fn ask(member: &member::Member, uri: &str) -> (StatusCode, String, String) {
+    let answer = http_json::get(&member.answers(), uri).await;
+    let kind = answer.headers[header::CONTENT_TYPE].to_str().unwrap().to_owned();
+    (answer.status, kind, answer.text().await)
 }
 
 async fn get(uri: &str) -> (StatusCode, String) {
-    let (status, _, body) = http(Method::GET, uri).await;
-    (status, body)
+    let member = member::start().await;
+    let answer = http_json::get(&member.answers(), uri).await;
+    (answer.status, answer.text().await)
 }
 
 #[tokio::test]
 async fn oversized_requests_hit_the_request_limit_or_the_grpc_limit() {
-    let put =
-        |len| PutRequest { key: "k".into(), value: vec![0; len].into(), ..Default::default() };
-    let (_member, client) = client().await;
+    let put = |len| PutRequest::new("k", vec![0; len]);
+    let (_member, client) = member::with_client().await;
     let refused = client.kv().put(put(1_572_864)).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert_eq!(refused.message(), "etcdserver: request is too large");
@@ -59,21 +45,18 @@ async fn oversized_requests_hit_the_request_limit_or_the_grpc_limit() {
 
 #[tokio::test]
 async fn responses_may_exceed_the_request_size_limit() {
-    let (_member, client) = client().await;
+    let (_member, client) = member::with_client().await;
     for key in ["a", "b", "c"] {
-        let value = vec![1; 1_500_000].into();
-        let put = PutRequest { key: key.into(), value, ..Default::default() };
-        client.kv().put(put).await.unwrap();
+        client.kv().put(PutRequest::new(key, vec![1; 1_500_000])).await.unwrap();
     }
-    let all = RangeRequest { key: "a".into(), range_end: "z".into(), ..Default::default() };
-    let range = client.kv().range(all).await.unwrap().into_inner();
+    let range = client.kv().range(RangeRequest::between("a", "z")).await.unwrap().into_inner();
     assert_eq!(range.kvs.iter().map(|kv| kv.value.len()).sum::<usize>(), 4_500_000);
 }
 
 #[tokio::test]
 async fn membership_is_answered_without_a_revision() {
-    let (_member, client) = client().await;
-    client.kv().put(PutRequest { key: "k".into(), ..Default::default() }).await.unwrap();
+    let (_member, client) = member::with_client().await;
+    client.kv().put(PutRequest::new("k", "")).await.unwrap();
     for linearizable in [false, true] {
         let request = MemberListRequest { linearizable };
         let list = client.cluster().member_list(request).await.unwrap().into_inner();
@@ -88,7 +71,7 @@ async fn membership_is_answered_without_a_revision() {
 
 #[tokio::test]
 async fn status_reports_the_versions_and_the_leader() {
-    let (_member, client) = client().await;
+    let (_member, client) = member::with_client().await;
     let status = client.maintenance().status(StatusRequest {}).await.unwrap().into_inner();
     assert_eq!(status.version, "3.7.1");
     assert_eq!(status.storage_version, "3.7.0");
@@ -102,7 +85,7 @@ async fn status_reports_the_versions_and_the_leader() {
 #[tokio::test]
 async fn the_server_is_healthy_and_other_services_are_unknown() {
     let ask = |service: &str| HealthCheckRequest { service: service.to_owned() };
-    let (_member, client) = client().await;
+    let (_member, client) = member::with_client().await;
     let mut health = client.health();
     let answer = health.check(ask("")).await.unwrap().into_inner();
     assert_eq!(answer.status(), ServingStatus::Serving);
@@ -144,13 +127,13 @@ async fn raw(member: &member::Member, path: &str, body: &'static [u8]) -> tonic:
 
 #[tokio::test]
 async fn a_malformed_message_fails_only_its_own_call() {
-    let (member, client) = client().await;
+    let (member, client) = member::with_client().await;
     // Field 1 announces five bytes, but only two follow.
     let status =
         raw(&member, "/etcdserverpb.KV/Range", &[0, 0, 0, 0, 4, 0x0a, 5, b'a', b'b']).await;
     assert_eq!(status.code(), Code::Internal);
     assert!(status.message().starts_with("grpc: error unmarshalling request: "), "{status:?}");
-    client.kv().put(PutRequest { key: "k".into(), ..Default::default() }).await.unwrap();
+    client.kv().put(PutRequest::new("k", "")).await.unwrap();
 }
 
 #[tokio::test]
@@ -164,7 +147,7 @@ async fn the_health_endpoint_returns_json() {
 async fn the_version_endpoint_returns_json() {
     let member = member::start().await;
     let body = loop {
-        let (status, kind, body) = ask(&member, Method::GET, "/version").await;
+        let (status, kind, body) = ask(&member, "/version").await;
         assert_eq!(status, StatusCode::OK);
         assert_eq!(kind, "application/json");
         let body: serde_json::Value = serde_json::from_str(&body).unwrap();
@@ -182,11 +165,10 @@ async fn the_version_endpoint_returns_json() {
 
 #[tokio::test]
 async fn metrics_show_the_state_of_the_member_with_etcds_names() {
-    let (member, client) = client().await;
-    let put = PutRequest { key: "k".into(), ..Default::default() };
-    client.kv().put(put).await.unwrap();
+    let (member, client) = member::with_client().await;
+    client.kv().put(PutRequest::new("k", "")).await.unwrap();
     client.kv().put(PutRequest::default()).await.unwrap_err();
-    let (status, kind, body) = ask(&member, Method::GET, "/metrics").await;
+    let (status, kind, body) = ask(&member, "/metrics").await;
     assert_eq!((status, kind.as_str()), (StatusCode::OK, "text/plain; version=0.0.4"));
     for line in [
         "# TYPE etcd_server_has_leader gauge",
@@ -241,11 +223,10 @@ async fn plain_http_answers_only_get_and_only_known_paths() {
 /// responses.
 #[tokio::test]
 async fn only_compressed_requests_get_compressed_responses() {
-    let (member, client) = client().await;
+    let (member, client) = member::with_client().await;
     let value = vec![b'v'; 100_000];
-    let put = PutRequest { key: "k".into(), value: value.clone().into(), ..Default::default() };
-    client.kv().put(put).await.unwrap();
-    let range = || RangeRequest { key: "k".into(), ..Default::default() };
+    client.kv().put(PutRequest::new("k", value.clone())).await.unwrap();
+    let range = || RangeRequest::key("k");
     let kv = || {
         KvClient::with_origin(member.answers(), "http://member".parse().unwrap())
             .accept_compressed(CompressionEncoding::Gzip)
@@ -259,8 +240,7 @@ async fn only_compressed_requests_get_compressed_responses() {
         assert_eq!(answer.into_inner().kvs[0].value, value);
     }
     // A small compressed request must not expand to a message above the size limit.
-    let bomb =
-        PutRequest { key: "k".into(), value: vec![0; 3_000_000].into(), ..Default::default() };
+    let bomb = PutRequest::new("k", vec![0; 3_000_000]);
     let refused = kv().send_compressed(CompressionEncoding::Gzip).put(bomb).await.unwrap_err();
     assert_eq!(refused.code(), Code::ResourceExhausted);
     let text = "grpc: received message after decompression larger than max 2097152";
@@ -271,9 +251,9 @@ async fn only_compressed_requests_get_compressed_responses() {
 /// the permission check and fails with "not found".
 #[tokio::test]
 async fn anonymous_user_get_is_permitted_only_for_the_empty_name() {
-    let (_member, client) = client().await;
+    let (_member, client) = member::with_client().await;
     let (name, mut auth) = ("root".to_owned(), client.auth());
-    let add = AuthUserAddRequest { name: name.clone(), password: "x".into(), ..Default::default() };
+    let add = AuthUserAddRequest::new(&name, "x");
     auth.user_add(add).await.unwrap();
     let grant = AuthUserGrantRoleRequest { user: name.clone(), role: name.clone() };
     auth.user_grant_role(grant).await.unwrap();

@@ -44,21 +44,15 @@ fn proclaim(name: &str) -> ProclaimRequest {
 
 impl World {
     async fn new() -> Self {
-        let member = member::start().await;
-        let client = Client::new(member.answers(), "http://member".parse().unwrap());
-        Self { _member: member, client, root: None }
+        let (_member, client) = member::with_client().await;
+        Self { _member, client, root: None }
     }
 
     /// Enables authentication and adds the user `guest` without rights. Returns its token.
     async fn enable_auth(&mut self) -> String {
         let mut auth = self.client.auth();
         for name in ["root", "guest"] {
-            let user = AuthUserAddRequest {
-                name: name.to_owned(),
-                password: "secret".to_owned(),
-                ..Default::default()
-            };
-            auth.user_add(user).await.unwrap();
+            auth.user_add(AuthUserAddRequest::new(name, "secret")).await.unwrap();
         }
         let (user, role) = ("root".to_owned(), "root".to_owned());
         auth.user_grant_role(AuthUserGrantRoleRequest { user, role }).await.unwrap();
@@ -83,7 +77,7 @@ impl World {
         let root = self.root.as_deref();
         let leases = with_token(LeaseLeasesRequest {}, root);
         let leases = self.client.lease().lease_leases(leases).await.unwrap().into_inner().leases;
-        let all = RangeRequest { key: "\0".into(), range_end: "\0".into(), ..Default::default() };
+        let all = RangeRequest::all();
         let keys = self.client.kv().range(with_token(all, root)).await.unwrap().into_inner().kvs;
         (leases.len(), keys.len())
     }

@@ -2,7 +2,6 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use detcd_config::Config;
 use futures_util::{StreamExt, stream};
 use http::{Method, Request};
 use serde_json::{Value as Json, json};
@@ -174,8 +173,7 @@ async fn endless_and_deeply_nested_requests_are_refused() {
 #[tokio::test]
 async fn cors_headers_are_sent_only_to_allowed_origins() {
     let page = "http://a.example:80";
-    let config = Config { cors: vec![page.to_owned()], ..Config::default() };
-    let started = member::start_with(config).await;
+    let started = member::start_with(|config| config.cors = vec![page.to_owned()]).await;
     let member = started.answers();
     let ask = async |method: Method, origin: &str| {
         let request = Request::builder().method(method).uri("/v3/kv/range");
@@ -191,8 +189,7 @@ async fn cors_headers_are_sent_only_to_allowed_origins() {
 
 #[tokio::test]
 async fn disabling_the_gateway_keeps_the_plain_http_endpoints() {
-    let config = Config { enable_grpc_gateway: false, ..Config::default() };
-    let started = member::start_with(config).await;
+    let started = member::start_with(|config| config.enable_grpc_gateway = false).await;
     let refused = post(&started.answers(), "/v3/kv/put", None, PUT.to_owned()).await;
     assert_eq!(refused.status, 404);
     assert_eq!(refused.text().await, "404 page not found\n");
@@ -201,8 +198,8 @@ async fn disabling_the_gateway_keeps_the_plain_http_endpoints() {
 
 #[tokio::test]
 async fn a_host_outside_the_whitelist_is_refused() {
-    let config = Config { host_whitelist: vec!["member".to_owned()], ..Config::default() };
-    let started = member::start_with(config).await;
+    let started =
+        member::start_with(|config| config.host_whitelist = vec!["member".to_owned()]).await;
     let ask = async |member: &Channel, host: &str| {
         let request = Request::post("/v3/kv/put").header("host", host);
         http_json::send(member, request.body(Body::new(PUT.to_owned())).unwrap()).await

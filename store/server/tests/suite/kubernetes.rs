@@ -2,7 +2,6 @@
 
 use detcd_api::Client;
 use detcd_api::etcdserverpb::compare::{CompareResult, CompareTarget, TargetUnion};
-use detcd_api::etcdserverpb::request_op::Request as Op;
 use detcd_api::etcdserverpb::response_op::Response as OpResponse;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::*;
@@ -14,35 +13,16 @@ use crate::member::{self, Channel};
 
 type Api = Client<Channel>;
 
-async fn api() -> (member::Member, Api) {
-    let member = member::start().await;
-    let client = Client::new(member.answers(), "http://member".parse().unwrap());
-    (member, client)
-}
-
 /// A transaction that executes `op` if the key's mod revision is `expected`, and otherwise reads the key (U5, U6).
-fn guarded(key: &str, expected: i64, op: Op) -> TxnRequest {
-    let compare = Compare {
-        result: CompareResult::Equal.into(),
-        target: CompareTarget::Mod.into(),
-        key: key.to_owned().into(),
-        target_union: Some(TargetUnion::ModRevision(expected)),
-        ..Default::default()
-    };
-    let read = RangeRequest { key: key.to_owned().into(), ..Default::default() };
-    let ops = |request| vec![RequestOp { request: Some(request) }];
-    TxnRequest { compare: vec![compare], success: ops(op), failure: ops(Op::RequestRange(read)) }
+fn guarded(key: &str, expected: i64, op: impl Into<RequestOp>) -> TxnRequest {
+    let compare = vec![Compare::modified_at(key.to_owned(), expected)];
+    let failure = vec![RangeRequest::key(key.to_owned()).into()];
+    TxnRequest { compare, success: vec![op.into()], failure }
 }
 
 async fn write(api: &Api, key: &str, expected: i64, value: &str, lease: i64) -> TxnResponse {
-    let put = PutRequest {
-        key: key.to_owned().into(),
-        value: value.to_owned().into(),
-        lease,
-        ..Default::default()
-    };
-    let txn = guarded(key, expected, Op::RequestPut(put));
-    api.kv().txn(txn).await.unwrap().into_inner()
+    let put = PutRequest { lease, ..PutRequest::new(key.to_owned(), value.to_owned()) };
+    api.kv().txn(guarded(key, expected, put)).await.unwrap().into_inner()
 }
 
 fn revision(header: Option<ResponseHeader>) -> i64 {
@@ -60,18 +40,16 @@ fn conflict(response: &TxnResponse) -> &RangeResponse {
 
 async fn list(api: &Api, from: &str, limit: i64, revision: i64) -> RangeResponse {
     let request = RangeRequest {
-        key: from.to_owned().into(),
-        range_end: "/registry/pods0".into(),
         limit,
         revision,
-        ..Default::default()
+        ..RangeRequest::between(from.to_owned(), "/registry/pods0")
     };
     api.kv().range(request).await.unwrap().into_inner()
 }
 
 #[tokio::test]
 async fn objects_are_created_updated_and_deleted_by_their_revision() {
-    let (_member, api) = api().await;
+    let (_member, api) = member::with_client().await;
     let key = "/registry/pods/default/a";
     let created = write(&api, key, 0, "one", 0).await;
     assert!(created.succeeded);
@@ -84,8 +62,7 @@ async fn objects_are_created_updated_and_deleted_by_their_revision() {
     let updated = write(&api, key, at, "two", 0).await;
     assert!(updated.succeeded);
 
-    let delete =
-        || Op::RequestDeleteRange(DeleteRangeRequest { key: key.into(), ..Default::default() });
+    let delete = || DeleteRangeRequest::key(key);
     let stale = api.kv().txn(guarded(key, at, delete())).await.unwrap().into_inner();
     assert_eq!(conflict(&stale).kvs[0].value, "two");
     let deleted = guarded(key, revision(updated.header), delete());
@@ -100,16 +77,14 @@ async fn objects_are_created_updated_and_deleted_by_their_revision() {
 
 #[tokio::test]
 async fn all_pages_of_a_list_use_the_revision_of_the_first_page() {
-    let (_member, api) = api().await;
+    let (_member, api) = member::with_client().await;
     for number in 0..25 {
         write(&api, &format!("/registry/pods/p{number:02}"), 0, "x", 0).await;
     }
     write(&api, "/registry/services/s", 0, "other", 0).await;
     let count = RangeRequest {
-        key: "/registry/pods/".into(),
-        range_end: "/registry/pods0".into(),
         count_only: true,
-        ..Default::default()
+        ..RangeRequest::between("/registry/pods/", "/registry/pods0")
     };
     assert_eq!(api.kv().range(count).await.unwrap().into_inner().count, 25, "U4");
     let first = list(&api, "/registry/pods/", 10, 0).await;
@@ -139,15 +114,12 @@ async fn watch(
     then: impl futures_util::Stream<Item = WatchRequest> + Send + 'static,
 ) -> Streaming<WatchResponse> {
     let create = WatchCreateRequest {
-        key: "/registry/pods/".into(),
-        range_end: "/registry/pods0".into(),
         start_revision,
         prev_kv: true,
         progress_notify: true,
-        ..Default::default()
+        ..WatchCreateRequest::between("/registry/pods/", "/registry/pods0")
     };
-    let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-    let requests = stream::iter([create]).chain(then).chain(stream::pending());
+    let requests = stream::iter([WatchRequest::from(create)]).chain(then).chain(stream::pending());
     let mut request = Request::new(requests);
     request.metadata_mut().insert("hasleader", "true".parse().unwrap());
     let mut responses = api.watch().watch(request).await.unwrap().into_inner();
@@ -157,7 +129,7 @@ async fn watch(
 
 #[tokio::test]
 async fn a_watch_cache_gets_events_with_prev_kv_and_requested_progress() {
-    let (_member, api) = api().await;
+    let (_member, api) = member::with_client().await;
     let key = "/registry/pods/a";
     let first = revision(write(&api, key, 0, "one", 0).await.header);
     let status = api.maintenance().status(StatusRequest {}).await.unwrap().into_inner();
@@ -173,8 +145,7 @@ async fn a_watch_cache_gets_events_with_prev_kv_and_requested_progress() {
     });
     let mut responses = watch(&api, first + 1, later).await;
     let second = revision(write(&api, key, first, "two", 0).await.header);
-    let delete =
-        Op::RequestDeleteRange(DeleteRangeRequest { key: key.into(), ..Default::default() });
+    let delete = DeleteRangeRequest::key(key);
     api.kv().txn(guarded(key, second, delete)).await.unwrap();
     let last = revision(write(&api, "/registry/services/s", 0, "other", 0).await.header);
     let mut events = Vec::new();
@@ -195,7 +166,7 @@ async fn a_watch_cache_gets_events_with_prev_kv_and_requested_progress() {
 
 #[tokio::test]
 async fn one_api_server_compacts_and_old_revisions_fail_with_etcds_text() {
-    let (_member, api) = api().await;
+    let (_member, api) = member::with_client().await;
     for number in 0..5 {
         write(&api, &format!("/registry/pods/p{number}"), 0, "x", 0).await;
     }
@@ -209,14 +180,10 @@ async fn one_api_server_compacts_and_old_revisions_fail_with_etcds_text() {
             target_union: Some(TargetUnion::Version(time)),
             ..Default::default()
         };
-        let put =
-            PutRequest { key: "compact_rev_key".into(), value: "4".into(), ..Default::default() };
-        let get = RangeRequest { key: "compact_rev_key".into(), ..Default::default() };
-        let ops = |request| vec![RequestOp { request: Some(request) }];
         TxnRequest {
             compare: vec![compare],
-            success: ops(Op::RequestPut(put)),
-            failure: ops(Op::RequestRange(get)),
+            success: vec![PutRequest::new("compact_rev_key", "4").into()],
+            failure: vec![RangeRequest::key("compact_rev_key").into()],
         }
     };
     assert!(api.kv().txn(turn(0)).await.unwrap().into_inner().succeeded);
@@ -236,7 +203,7 @@ async fn one_api_server_compacts_and_old_revisions_fail_with_etcds_text() {
 
 #[tokio::test]
 async fn events_that_share_a_lease_are_deleted_in_one_revision() {
-    let (_member, api) = api().await;
+    let (_member, api) = member::with_client().await;
     let grant = LeaseGrantRequest { ttl: 3600, id: 0 };
     let lease = api.lease().lease_grant(grant).await.unwrap().into_inner().id;
     for number in 0..1000 {
@@ -244,10 +211,8 @@ async fn events_that_share_a_lease_are_deleted_in_one_revision() {
         assert!(put.succeeded);
     }
     let range = RangeRequest {
-        key: "/registry/events/".into(),
-        range_end: "/registry/events0".into(),
         count_only: true,
-        ..Default::default()
+        ..RangeRequest::between("/registry/events/", "/registry/events0")
     };
     let before = api.kv().range(range.clone()).await.unwrap().into_inner();
     let revoke = LeaseRevokeRequest { id: lease };
@@ -259,7 +224,7 @@ async fn events_that_share_a_lease_are_deleted_in_one_revision() {
 
 #[tokio::test]
 async fn large_objects_and_lists_arrive() {
-    let (_member, api) = api().await;
+    let (_member, api) = member::with_client().await;
     // Values of almost the maximum size, and more than 100 MiB in total (U17, U19).
     let value = "v".repeat(1_500_000);
     for number in 0..72 {
@@ -268,6 +233,6 @@ async fn large_objects_and_lists_arrive() {
     let all = list(&api, "/registry/pods/", 0, 0).await;
     assert_eq!((all.kvs.len(), all.more), (72, false));
     assert!(all.kvs.iter().all(|kv| kv.value.len() == value.len()));
-    let health = RangeRequest { key: "/registry/health".into(), ..Default::default() };
+    let health = RangeRequest::key("/registry/health");
     assert_eq!(api.kv().range(health).await.unwrap().into_inner().count, 0, "U15");
 }

@@ -2,7 +2,6 @@
 
 use detcd_api::Client;
 use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
-use detcd_api::etcdserverpb::request_op::Request;
 use detcd_api::etcdserverpb::response_op::Response;
 use detcd_api::etcdserverpb::{PutRequest, RangeRequest, RangeResponse, RequestOp, TxnRequest};
 use tonic::codec::CompressionEncoding;
@@ -12,20 +11,17 @@ use crate::member::{self, Channel};
 
 const KEYS: usize = 2_500;
 
-fn txn(requests: impl IntoIterator<Item = Request>) -> TxnRequest {
-    let success = requests.into_iter().map(|request| RequestOp { request: Some(request) });
-    TxnRequest { success: success.collect(), ..TxnRequest::default() }
+fn txn(requests: impl IntoIterator<Item = RequestOp>) -> TxnRequest {
+    TxnRequest { success: requests.into_iter().collect(), ..TxnRequest::default() }
 }
 
 /// Writes the keys in a scattered order, with values from 0 bytes to more than one part of a response.
 async fn filled() -> (member::Member, Client<Channel>) {
-    let member = member::start().await;
-    let client = Client::new(member.answers(), "http://member".parse().unwrap());
+    let (member, client) = member::with_client().await;
     let put = |position: usize| {
         let number = position * 997 % KEYS;
         let bytes = if number % 500 == 1 { 100_000 } else { number % 300 };
-        let (key, value) = (format!("k{number:04}").into(), vec![number as u8; bytes].into());
-        Request::RequestPut(PutRequest { key, value, ..PutRequest::default() })
+        PutRequest::new(format!("k{number:04}"), vec![number as u8; bytes]).into()
     };
     for first in (0..KEYS + 300).step_by(100) {
         client.kv().txn(txn((first..first + 100).map(put))).await.unwrap();
@@ -33,14 +29,9 @@ async fn filled() -> (member::Member, Client<Channel>) {
     (member, client)
 }
 
-fn all() -> RangeRequest {
-    RangeRequest { key: "\0".into(), range_end: "\0".into(), ..RangeRequest::default() }
-}
-
 /// Returns the expected response. A range inside a transaction bypasses the packing and encoding under test.
 async fn in_txn(client: &Client<Channel>, request: RangeRequest) -> RangeResponse {
-    let mut answer =
-        client.kv().txn(txn([Request::RequestRange(request)])).await.unwrap().into_inner();
+    let mut answer = client.kv().txn(txn([request.into()])).await.unwrap().into_inner();
     let Some(Response::ResponseRange(range)) = answer.responses.remove(0).response else {
         panic!("not a range");
     };
@@ -54,15 +45,15 @@ async fn a_large_range_equals_the_same_range_in_a_transaction() {
         sort_target: target.into(),
         sort_order: order.into(),
         limit,
-        ..all()
+        ..RangeRequest::all()
     };
     for request in [
-        all(),
-        RangeRequest { limit: 1_000, ..all() },
-        RangeRequest { limit: 1_001, ..all() },
-        RangeRequest { revision: 20, ..all() },
-        RangeRequest { min_mod_revision: 10, ..all() },
-        RangeRequest { keys_only: true, revision: 26, ..all() },
+        RangeRequest::all(),
+        RangeRequest { limit: 1_000, ..RangeRequest::all() },
+        RangeRequest { limit: 1_001, ..RangeRequest::all() },
+        RangeRequest { revision: 20, ..RangeRequest::all() },
+        RangeRequest { min_mod_revision: 10, ..RangeRequest::all() },
+        RangeRequest { keys_only: true, revision: 26, ..RangeRequest::all() },
         sorted(SortTarget::Key, SortOrder::Descend, 1_500),
         sorted(SortTarget::Mod, SortOrder::Descend, 1_500),
         sorted(SortTarget::Version, SortOrder::None, 1_500),
@@ -77,10 +68,10 @@ async fn a_large_range_equals_the_same_range_in_a_transaction() {
 #[tokio::test]
 async fn a_large_range_is_complete_in_a_stream_with_gzip_and_as_json() {
     let (member, client) = filled().await;
-    let expected = in_txn(&client, all()).await.kvs;
+    let expected = in_txn(&client, RangeRequest::all()).await.kvs;
     assert_eq!(expected.len(), KEYS);
 
-    let mut chunks = client.kv().range_stream(all()).await.unwrap().into_inner();
+    let mut chunks = client.kv().range_stream(RangeRequest::all()).await.unwrap().into_inner();
     let (mut streamed, mut largest) = (Vec::new(), 0);
     while let Some(chunk) = chunks.message().await.unwrap() {
         let kvs = chunk.range_response.unwrap().kvs;
@@ -91,7 +82,7 @@ async fn a_large_range_is_complete_in_a_stream_with_gzip_and_as_json() {
 
     let gzip = CompressionEncoding::Gzip;
     let mut compressing = client.kv().send_compressed(gzip).accept_compressed(gzip);
-    assert!(compressing.range(all()).await.unwrap().into_inner().kvs == expected);
+    assert!(compressing.range(RangeRequest::all()).await.unwrap().into_inner().kvs == expected);
 
     let body = r#"{"key": "AA==", "range_end": "AA=="}"#.to_owned();
     let json = post(&member.answers(), "/v3/kv/range", None, body).await.json().await;

@@ -6,10 +6,9 @@ use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::{
     AlarmMember, AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, DeleteRangeRequest,
     HashKvRequest, HashRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest,
-    RequestOp, SnapshotRequest, StatusRequest, TxnRequest, request_op, response_op,
+    SnapshotRequest, StatusRequest, StatusResponse, TxnRequest, response_op,
 };
 use detcd_bolt::Database;
-use detcd_config::{Config, Sizes};
 use detcd_etcd_format::SnapshotContent;
 use prost::Message;
 use tonic::Code;
@@ -19,12 +18,8 @@ use crate::member::{self, Channel};
 
 const MEMBER: u64 = 0x8e9e_05c5_2164_694d;
 
-fn client(member: &member::Member) -> Client<Channel> {
-    Client::new(member.answers(), "http://member".parse().unwrap())
-}
-
 fn put(key: &str, value: &[u8]) -> PutRequest {
-    PutRequest { key: key.to_owned().into(), value: value.to_vec().into(), ..Default::default() }
+    PutRequest::new(key.to_owned(), value.to_vec())
 }
 
 fn alarm(action: AlarmAction, alarm: AlarmType) -> AlarmRequest {
@@ -36,14 +31,20 @@ async fn get(member: &member::Member, uri: &str) -> (StatusCode, String) {
     (answer.status, answer.text().await)
 }
 
+async fn status(client: &Client<Channel>) -> StatusResponse {
+    client.maintenance().status(StatusRequest {}).await.unwrap().into_inner()
+}
+
 /// The first write beyond the quota raises the alarm, which health checks report. Requests that free space still work
 /// (G72, C29).
 #[tokio::test]
 async fn a_write_beyond_the_quota_is_refused_and_raises_the_alarm() {
-    let config =
-        Config { quota_backend_bytes: 100_000, auto_disarm_no_space: false, ..Config::default() };
-    let member = member::start_with(config).await;
-    let client = client(&member);
+    let member = member::start_with(|config| {
+        config.quota_backend_bytes = 100_000;
+        config.auto_disarm_no_space = false;
+    })
+    .await;
+    let client = member.client();
     client.kv().put(put("a", &[0; 60_000])).await.unwrap();
     let refused = client.kv().put(put("b", &[0; 60_000])).await.unwrap_err();
     assert_eq!(refused.code(), Code::ResourceExhausted);
@@ -51,7 +52,7 @@ async fn a_write_beyond_the_quota_is_refused_and_raises_the_alarm() {
     let raised = client.maintenance().alarm(alarm(AlarmAction::Get, AlarmType::None)).await;
     let expected = AlarmMember { member_id: MEMBER, alarm: AlarmType::Nospace.into() };
     assert_eq!(raised.unwrap().into_inner().alarms, [expected]);
-    let status = client.maintenance().status(StatusRequest {}).await.unwrap().into_inner();
+    let status = status(&client).await;
     assert_eq!(status.errors, ["memberID:10276657743932975437 alarm:NOSPACE "]);
     assert_eq!(status.db_size_quota, 100_000);
     let (code, body) = get(&member, "/health").await;
@@ -61,8 +62,7 @@ async fn a_write_beyond_the_quota_is_refused_and_raises_the_alarm() {
 
     // Small writes are refused, too, while the alarm is active.
     client.kv().put(put("c", b"")).await.unwrap_err();
-    let all = DeleteRangeRequest { key: "a".into(), ..Default::default() };
-    client.kv().delete_range(all).await.unwrap();
+    client.kv().delete_range(DeleteRangeRequest::key("a")).await.unwrap();
     let compact = CompactionRequest { revision: 3, physical: true };
     client.kv().compact(compact).await.unwrap();
     client.maintenance().alarm(alarm(AlarmAction::Deactivate, AlarmType::Nospace)).await.unwrap();
@@ -72,8 +72,7 @@ async fn a_write_beyond_the_quota_is_refused_and_raises_the_alarm() {
 /// While the alarm for corrupt data is active, writes are refused and the member is not ready (G71).
 #[tokio::test]
 async fn a_corrupt_cluster_answers_reads_only() {
-    let member = member::start().await;
-    let client = client(&member);
+    let (member, client) = member::with_client().await;
     client.maintenance().alarm(alarm(AlarmAction::Activate, AlarmType::Corrupt)).await.unwrap();
     let refused = client.kv().put(put("a", b"")).await.unwrap_err();
     assert_eq!(
@@ -90,12 +89,7 @@ async fn a_corrupt_cluster_answers_reads_only() {
 /// Compaction removes rows in batches. With `physical`, the response waits for the last batch (G37).
 #[tokio::test]
 async fn a_physical_compaction_answers_when_the_rows_are_gone() {
-    let member = member::start().await;
-    let client = client(&member);
-    let used = async || {
-        let status = client.maintenance().status(StatusRequest {}).await.unwrap();
-        status.into_inner().db_size_in_use
-    };
+    let (_member, client) = member::with_client().await;
     let value = [7; 100];
     for _ in 0..4 {
         let puts = (0..1500).map(|number| {
@@ -106,9 +100,9 @@ async fn a_physical_compaction_answers_when_the_rows_are_gone() {
     }
     // This compaction removes nothing. It flushes the puts to the database, so that `before` includes their size.
     client.kv().compact(CompactionRequest { revision: 1, physical: true }).await.unwrap();
-    let before = used().await;
+    let before = status(&client).await.db_size_in_use;
     client.kv().compact(CompactionRequest { revision: 6001, physical: true }).await.unwrap();
-    let after = used().await;
+    let after = status(&client).await.db_size_in_use;
     assert!(2 * after < before, "{before} bytes became {after}");
 }
 
@@ -116,17 +110,11 @@ async fn a_physical_compaction_answers_when_the_rows_are_gone() {
 /// (G35). The test forces this fallback by allowing zero attempts.
 #[tokio::test]
 async fn a_read_transaction_without_attempts_left_goes_through_the_log() {
-    let sizes = Sizes { txn_attempts: 0, ..Sizes::default() };
-    let member = member::start_with(Config { sizes, ..Config::default() }).await;
-    let client = client(&member);
+    let member = member::start_with(|config| config.sizes.txn_attempts = 0).await;
+    let client = member.client();
     client.kv().put(put("a", b"1")).await.unwrap();
-    let index = async || {
-        let status = client.maintenance().status(StatusRequest {}).await.unwrap();
-        status.into_inner().raft_applied_index
-    };
-    let before = index().await;
-    let range = RangeRequest { key: "a".into(), ..Default::default() };
-    let success = vec![RequestOp { request: Some(request_op::Request::RequestRange(range)) }];
+    let before = status(&client).await.raft_applied_index;
+    let success = vec![RangeRequest::key("a").into()];
     let read = client.kv().txn(TxnRequest { success, ..Default::default() }).await.unwrap();
     let read = read.into_inner();
     assert_eq!(read.header.unwrap().revision, 2);
@@ -134,17 +122,16 @@ async fn a_read_transaction_without_attempts_left_goes_through_the_log() {
         panic!("{read:?}");
     };
     assert_eq!(range.kvs[0].value, "1");
-    assert_eq!(index().await, before + 1);
+    assert_eq!(status(&client).await.raft_applied_index, before + 1);
 }
 
 /// Every applied change alters the hash, and reads do not (G75).
 #[tokio::test]
 async fn writes_change_the_hash_and_reads_do_not() {
-    let member = member::start().await;
-    let client = client(&member);
+    let (_member, client) = member::with_client().await;
     let hash = async || client.maintenance().hash(HashRequest {}).await.unwrap().into_inner().hash;
     let empty = hash().await;
-    client.kv().range(RangeRequest { key: "a".into(), ..Default::default() }).await.unwrap();
+    client.kv().range(RangeRequest::key("a")).await.unwrap();
     assert_eq!(hash().await, empty);
     client.kv().put(put("a", b"1")).await.unwrap();
     let one = hash().await;
@@ -161,8 +148,7 @@ async fn writes_change_the_hash_and_reads_do_not() {
 /// The key space can be hashed only at revisions that can be read (G74).
 #[tokio::test]
 async fn hash_kv_refuses_future_and_compacted_revisions() {
-    let member = member::start().await;
-    let client = client(&member);
+    let (_member, client) = member::with_client().await;
     for value in [b"1", b"2", b"3"] {
         client.kv().put(put("a", value)).await.unwrap();
     }
@@ -195,12 +181,11 @@ async fn hash_kv_refuses_future_and_compacted_revisions() {
 /// hashes the rows that were visible at the compacted revision.
 #[tokio::test]
 async fn the_hash_covers_old_rows_only_while_they_are_visible() {
-    let member = member::start().await;
-    let client = client(&member);
+    let (_member, client) = member::with_client().await;
     let mut rows = Vec::new();
     for (key, main) in ["a", "b", "a", "c", "b"].into_iter().zip(2i64..) {
         client.kv().put(put(key, b"v")).await.unwrap();
-        let read = RangeRequest { key: key.into(), ..Default::default() };
+        let read = RangeRequest::key(key);
         let kv = client.kv().range(read).await.unwrap().into_inner().kvs.remove(0);
         rows.push([&main.to_be_bytes()[..], b"_", &[0; 8], &kv.encode_to_vec()].concat());
     }
@@ -222,23 +207,22 @@ async fn the_hash_covers_old_rows_only_while_they_are_visible() {
 /// A defragmentation returns free space to the file system and keeps all data (G73).
 #[tokio::test]
 async fn defragmentation_frees_space_and_keeps_concurrent_writes() {
-    let member = member::start().await;
-    let client = client(&member);
+    let (_member, client) = member::with_client().await;
     for n in 0..300 {
         client.kv().put(put(&format!("k{}", n % 3), &[7; 30_000])).await.unwrap();
     }
     // Requests a snapshot only to make the member flush all changes to the database file.
     drop(client.maintenance().snapshot(SnapshotRequest {}).await.unwrap());
     client.kv().compact(CompactionRequest { revision: 301, physical: true }).await.unwrap();
-    let status = async || {
-        let status = client.maintenance().status(StatusRequest {}).await.unwrap().into_inner();
+    let sizes = async || {
+        let status = status(&client).await;
         (status.db_size, status.db_size_in_use)
     };
     let hash = async || {
         let request = HashKvRequest { revision: 301 };
         client.maintenance().hash_kv(request).await.unwrap().into_inner().hash
     };
-    let (before, hash_before) = (status().await, hash().await);
+    let (before, hash_before) = (sizes().await, hash().await);
     assert!(before.0 > 6_000_000 && before.1 < 200_000, "{before:?}");
     let defragment =
         || async { client.maintenance().defragment(DefragmentRequest {}).await.map(drop) };
@@ -250,10 +234,10 @@ async fn defragmentation_frees_space_and_keeps_concurrent_writes() {
     let (one, other, ()) = tokio::join!(defragment(), defragment(), writing);
     one.unwrap();
     other.unwrap();
-    let after = status().await;
+    let after = sizes().await;
     assert!(after.0 < before.0 / 2, "{before:?} became {after:?}");
     assert_eq!(hash().await, hash_before);
-    let got = client.kv().range(RangeRequest { key: "new-49".into(), ..Default::default() }).await;
+    let got = client.kv().range(RangeRequest::key("new-49")).await;
     assert_eq!(got.unwrap().into_inner().count, 1);
 }
 
@@ -261,13 +245,11 @@ async fn defragmentation_frees_space_and_keeps_concurrent_writes() {
 /// remaining bytes (G76, K25).
 #[tokio::test]
 async fn a_snapshot_is_a_database_file_followed_by_its_hash() {
-    let member = member::start().await;
-    let client = client(&member);
+    let (_member, client) = member::with_client().await;
     for n in 0..500 {
         client.kv().put(put(&format!("k{}", n % 300), &[0; 500])).await.unwrap();
     }
-    let one = DeleteRangeRequest { key: "k1".into(), ..Default::default() };
-    client.kv().delete_range(one).await.unwrap();
+    client.kv().delete_range(DeleteRangeRequest::key("k1")).await.unwrap();
     client.kv().compact(CompactionRequest { revision: 400, physical: true }).await.unwrap();
     // Raise alarms for member ids of different encoded lengths. The snapshot must sort alarms by their encoded bytes,
     // which can differ from the numeric order of the ids.
@@ -314,8 +296,7 @@ async fn a_snapshot_is_a_database_file_followed_by_its_hash() {
 /// A member sends only a few snapshots at the same time, because each uses memory.
 #[tokio::test]
 async fn the_number_of_concurrent_snapshots_is_limited() {
-    let member = member::start().await;
-    let client = client(&member);
+    let (_member, client) = member::with_client().await;
     client.kv().put(put("k", &[0; 100_000])).await.unwrap();
     let mut streams = Vec::new();
     let refused = loop {
@@ -339,11 +320,10 @@ async fn the_number_of_concurrent_snapshots_is_limited() {
 /// etcd's alerts for fragmentation and for the quota divide these figures.
 #[tokio::test]
 async fn sizes_show_only_space_that_counts_or_can_be_freed() {
-    let member = member::start().await;
-    let client = client(&member);
+    let (member, client) = member::with_client().await;
     let sizes = async |revision| {
         client.kv().compact(CompactionRequest { revision, physical: true }).await.unwrap();
-        let status = client.maintenance().status(StatusRequest {}).await.unwrap().into_inner();
+        let status = status(&client).await;
         (status.db_size, status.db_size_in_use)
     };
     // The database pads such a value to two pages.
@@ -352,8 +332,7 @@ async fn sizes_show_only_space_that_counts_or_can_be_freed() {
     futures_util::future::join_all(puts).await;
     let (total, used) = sizes(1).await;
     assert!((1_260_000..1_300_000).contains(&used) && total == used, "{used} of {total}");
-    let all = DeleteRangeRequest { key: "0".into(), range_end: ":".into(), ..Default::default() };
-    client.kv().delete_range(all).await.unwrap();
+    client.kv().delete_range(DeleteRangeRequest::between("0", ":")).await.unwrap();
     assert!(get(&member, "/metrics").await.1.contains("\netcd_debugging_mvcc_keys_total 0\n"));
     let (total, used) = sizes(302).await;
     assert!(10 * used < total, "{used} of {total}");
@@ -363,7 +342,7 @@ async fn sizes_show_only_space_that_counts_or_can_be_freed() {
 #[tokio::test]
 async fn the_hash_depends_only_on_the_present_state() {
     let members = [member::start().await, member::start().await];
-    let [one, other] = members.each_ref().map(client);
+    let [one, other] = members.each_ref().map(member::Member::client);
     one.lease().lease_grant(LeaseGrantRequest { ttl: 600, id: 7 }).await.unwrap();
     one.lease().lease_revoke(LeaseRevokeRequest { id: 7 }).await.unwrap();
     let hash = async |client: &Client<Channel>| {

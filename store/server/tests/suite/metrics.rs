@@ -2,12 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use detcd_api::Client;
 use detcd_api::etcdserverpb::{
     AlarmRequest, AlarmType, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest,
     MemberPromoteRequest, PutRequest, RangeRequest,
 };
-use detcd_config::Config;
 
 use crate::http_json;
 use crate::member::{self, Member};
@@ -81,10 +79,9 @@ impl Family {
 
 #[tokio::test]
 async fn metrics_have_etcds_names_types_labels_and_buckets() {
-    let config = Config { extensive_metrics: true, ..Config::default() };
-    let member = member::start_with(config).await;
-    let client = Client::new(member.answers(), "http://member".parse().unwrap());
-    client.kv().range(RangeRequest { key: "k".into(), ..Default::default() }).await.unwrap();
+    let member = member::start_with(|config| config.extensive_metrics = true).await;
+    let client = member.client();
+    client.kv().range(RangeRequest::key("k")).await.unwrap();
     client.cluster().member_promote(MemberPromoteRequest { id: 5 }).await.unwrap_err();
     let alarm = AlarmRequest { action: 1, member_id: 5, alarm: AlarmType::Nospace.into() };
     client.maintenance().alarm(alarm).await.unwrap();
@@ -107,15 +104,12 @@ async fn metrics_have_etcds_names_types_labels_and_buckets() {
 
 #[tokio::test]
 async fn metrics_count_what_clients_do() {
-    let config = Config { extensive_metrics: true, ..Config::default() };
-    let member = member::start_with(config).await;
-    let client = Client::new(member.answers(), "http://member".parse().unwrap());
+    let member = member::start_with(|config| config.extensive_metrics = true).await;
+    let client = member.client();
     let before = page(&member).await;
-    let put = PutRequest { key: "key".into(), value: "value".into(), ..Default::default() };
-    client.kv().put(put).await.unwrap();
-    client.kv().range(RangeRequest { key: "key".into(), ..Default::default() }).await.unwrap();
-    let delete = DeleteRangeRequest { key: "key".into(), ..Default::default() };
-    client.kv().delete_range(delete).await.unwrap();
+    client.kv().put(PutRequest::new("key", "value")).await.unwrap();
+    client.kv().range(RangeRequest::key("key")).await.unwrap();
+    client.kv().delete_range(DeleteRangeRequest::key("key")).await.unwrap();
     client.lease().lease_grant(LeaseGrantRequest { ttl: 60, id: 7 }).await.unwrap();
     client.maintenance().hash_kv(HashKvRequest { revision: 0 }).await.unwrap();
     let after = page(&member).await;

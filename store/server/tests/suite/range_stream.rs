@@ -6,16 +6,8 @@ use tonic::{Code, Status};
 
 use crate::member::{self, Channel};
 
-async fn client() -> (member::Member, Client<Channel>) {
-    let member = member::start().await;
-    let client = Client::new(member.answers(), "http://member".parse().unwrap());
-    (member, client)
-}
-
 async fn put(client: &Client<Channel>, key: &str, bytes: usize) {
-    let value = vec![b'v'; bytes].into();
-    let request = PutRequest { key: key.to_owned().into(), value, ..Default::default() };
-    client.kv().put(request).await.unwrap();
+    client.kv().put(PutRequest::new(key.to_owned(), vec![b'v'; bytes])).await.unwrap();
 }
 
 async fn stream(
@@ -28,10 +20,6 @@ async fn stream(
         chunks.push(chunk.range_response.unwrap());
     }
     Ok(chunks)
-}
-
-fn all() -> RangeRequest {
-    RangeRequest { key: "\0".into(), range_end: "\0".into(), ..Default::default() }
 }
 
 /// Joins the chunks to one response. Only the last chunk may contain a header and totals.
@@ -48,45 +36,44 @@ fn joined(chunks: Vec<RangeResponse>) -> RangeResponse {
 
 #[tokio::test]
 async fn the_joined_chunks_equal_the_range_response() {
-    let (_member, client) = client().await;
+    let (_member, client) = member::with_client().await;
     for number in 0..45 {
         put(&client, &format!("k{number:02}"), 3).await;
     }
     put(&client, "k03", 3).await;
-    let key = |key: &str| RangeRequest { key: key.to_owned().into(), ..Default::default() };
     for request in [
-        all(),
-        RangeRequest { limit: 1, ..all() },
-        RangeRequest { limit: 10, ..all() },
-        RangeRequest { limit: 11, ..all() },
-        RangeRequest { limit: 44, ..all() },
-        RangeRequest { limit: 45, ..all() },
-        RangeRequest { limit: -1, ..all() },
-        RangeRequest { revision: 20, ..all() },
-        RangeRequest { keys_only: true, serializable: true, ..all() },
-        RangeRequest { count_only: true, ..all() },
-        RangeRequest { sort_order: 1, ..all() },
-        RangeRequest { sort_target: 3, ..all() },
-        RangeRequest { sort_target: 3, limit: 12, ..all() },
-        key("k07"),
-        key("none"),
-        RangeRequest { range_end: "k20".into(), ..key("k05") },
-        RangeRequest { range_end: "a".into(), ..key("b") },
+        RangeRequest::all(),
+        RangeRequest { limit: 1, ..RangeRequest::all() },
+        RangeRequest { limit: 10, ..RangeRequest::all() },
+        RangeRequest { limit: 11, ..RangeRequest::all() },
+        RangeRequest { limit: 44, ..RangeRequest::all() },
+        RangeRequest { limit: 45, ..RangeRequest::all() },
+        RangeRequest { limit: -1, ..RangeRequest::all() },
+        RangeRequest { revision: 20, ..RangeRequest::all() },
+        RangeRequest { keys_only: true, serializable: true, ..RangeRequest::all() },
+        RangeRequest { count_only: true, ..RangeRequest::all() },
+        RangeRequest { sort_order: 1, ..RangeRequest::all() },
+        RangeRequest { sort_target: 3, ..RangeRequest::all() },
+        RangeRequest { sort_target: 3, limit: 12, ..RangeRequest::all() },
+        RangeRequest::key("k07"),
+        RangeRequest::key("none"),
+        RangeRequest::between("k05", "k20"),
+        RangeRequest::between("b", "a"),
     ] {
         let range = client.kv().range(request.clone()).await.unwrap().into_inner();
         let chunks = stream(&client, request.clone()).await.unwrap();
         assert_eq!(joined(chunks), range, "{request:?}");
     }
-    assert_eq!(stream(&client, all()).await.unwrap()[0].kvs.len(), 10);
+    assert_eq!(stream(&client, RangeRequest::all()).await.unwrap()[0].kvs.len(), 10);
 }
 
 #[tokio::test]
 async fn chunk_sizes_adapt_to_max_request_bytes() {
-    let (_member, client) = client().await;
+    let (_member, client) = member::with_client().await;
     for number in 0..40 {
         put(&client, &format!("k{number:02}"), 600_000).await;
     }
-    let chunks = stream(&client, all()).await.unwrap();
+    let chunks = stream(&client, RangeRequest::all()).await.unwrap();
     let sizes: Vec<usize> = chunks.iter().map(|chunk| chunk.kvs.len()).collect();
     // The first chunk has 10 keys and 6 MB. The member halves the number of keys until a chunk has at most twice the
     // maximum request size of 1.5 MB.
@@ -95,11 +82,11 @@ async fn chunk_sizes_adapt_to_max_request_bytes() {
 
 #[tokio::test]
 async fn concurrent_writes_do_not_appear_in_the_stream() {
-    let (_member, client) = client().await;
+    let (_member, client) = member::with_client().await;
     for number in 0..30 {
         put(&client, &format!("k{number:02}"), 1).await;
     }
-    let mut chunks = client.kv().range_stream(all()).await.unwrap().into_inner();
+    let mut chunks = client.kv().range_stream(RangeRequest::all()).await.unwrap().into_inner();
     let mut kvs = chunks.message().await.unwrap().unwrap().range_response.unwrap().kvs;
     put(&client, "k29", 2).await;
     put(&client, "k30", 2).await;
@@ -115,39 +102,39 @@ async fn concurrent_writes_do_not_appear_in_the_stream() {
 
 #[tokio::test]
 async fn invalid_range_streams_fail_with_etcds_errors() {
-    let (_member, client) = client().await;
+    let (_member, client) = member::with_client().await;
     put(&client, "k", 1).await;
     put(&client, "k", 1).await;
     client.kv().compact(CompactionRequest { revision: 3, physical: true }).await.unwrap();
     for (request, code, text) in [
         (RangeRequest::default(), Code::InvalidArgument, "etcdserver: key is not provided"),
         (
-            RangeRequest { sort_order: 9, ..all() },
+            RangeRequest { sort_order: 9, ..RangeRequest::all() },
             Code::InvalidArgument,
             "etcdserver: invalid sort option",
         ),
         (
-            RangeRequest { sort_order: 2, min_mod_revision: 1, ..all() },
+            RangeRequest { sort_order: 2, min_mod_revision: 1, ..RangeRequest::all() },
             Code::Unimplemented,
             "RangeStream does not support custom sort orders",
         ),
         (
-            RangeRequest { sort_order: 1, sort_target: 3, ..all() },
+            RangeRequest { sort_order: 1, sort_target: 3, ..RangeRequest::all() },
             Code::Unimplemented,
             "RangeStream does not support custom sort orders",
         ),
         (
-            RangeRequest { max_create_revision: -1, ..all() },
+            RangeRequest { max_create_revision: -1, ..RangeRequest::all() },
             Code::Unimplemented,
             "RangeStream does not support revision filters",
         ),
         (
-            RangeRequest { revision: 2, ..all() },
+            RangeRequest { revision: 2, ..RangeRequest::all() },
             Code::OutOfRange,
             "etcdserver: mvcc: required revision has been compacted",
         ),
         (
-            RangeRequest { revision: 4, ..all() },
+            RangeRequest { revision: 4, ..RangeRequest::all() },
             Code::OutOfRange,
             "etcdserver: mvcc: required revision is a future revision",
         ),

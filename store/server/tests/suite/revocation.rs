@@ -1,6 +1,5 @@
 //! Tests that streams end when their user loses the permission. The calls go through the JSON gateway.
 
-use detcd_config::Config;
 use serde_json::{Value, json};
 
 use crate::http_json::{self, Answer};
@@ -27,7 +26,7 @@ fn permission(kind: &str) -> Value {
 
 /// A member on which `ann` may read the range, once authentication is enabled.
 async fn prepared() -> Member {
-    let member = member::start_with(Config { bcrypt_cost: 4, ..Config::default() }).await;
+    let member = member::start_with(|config| config.bcrypt_cost = 4).await;
     call(&member, None, "auth/role/add", json!({ "name": "r" })).await;
     call(&member, None, "auth/role/grant", permission("READ")).await;
     for (user, role) in [("root", "root"), ("ann", "r")] {

@@ -7,52 +7,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::*;
 use detcd_api::v3electionpb::LeaderRequest;
 use detcd_api::v3lockpb::LockRequest;
-use detcd_config::Config;
-use detcd_embed::Member;
-use detcd_node::node::Environment;
-use detcd_raft::observer::NoObserver;
-use detcd_runtime::tokio::{TcpNetwork, TokioRuntime};
-use detcd_testing::disk::TestDisk;
-use detcd_transport::{self as transport, Channel, KeepAlive};
+use detcd_embed::{Member, connect};
+use detcd_testing::disk::{HeldSyncs, TestDisk};
+use detcd_transport::Channel;
 use futures_util::{StreamExt, stream};
 use tonic::{Code, Status};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Unblocks the disk's syncs when dropped, even if the test fails. A failed test would hang without this, because the
-/// runtime's shutdown waits for the blocked sync.
-struct Held<'a>(&'a TestDisk);
-
-impl Drop for Held<'_> {
-    fn drop(&mut self) {
-        self.0.release_syncs();
-    }
-}
-
 async fn start(disk: &TestDisk) -> Member {
-    let config = Config {
-        listen_client_urls: vec!["http://127.0.0.1:0".to_owned()],
-        listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],
-        ..Config::default()
-    };
-    let environment = Environment {
-        network: Arc::new(TcpNetwork),
-        disk: Arc::new(disk.clone()),
-        observer: Arc::new(NoObserver),
-    };
-    detcd_embed::start(config, environment).await.unwrap()
-}
-
-async fn try_connect(address: &str) -> Option<Client<Channel>> {
-    let long = Duration::from_secs(600);
-    let keep_alive = KeepAlive { interval: long, timeout: long, while_idle: false };
-    let channel =
-        transport::connect::<TokioRuntime>(&TcpNetwork, address, keep_alive).await.ok()?;
-    Some(Client::new(channel, format!("http://{address}").parse().unwrap()))
+    detcd_embed::start_on(detcd_embed::on_free_ports(), Arc::new(disk.clone())).await.unwrap()
 }
 
 async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
@@ -65,8 +32,7 @@ async fn eventually(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
 }
 
 async fn keys(client: &Client<Channel>) -> Vec<String> {
-    let all = RangeRequest { key: "\0".into(), range_end: "\0".into(), ..Default::default() };
-    let kvs = client.kv().range(all).await.unwrap().into_inner().kvs;
+    let kvs = client.kv().range(RangeRequest::all()).await.unwrap().into_inner().kvs;
     kvs.iter().map(|kv| String::from_utf8(kv.key.to_vec()).unwrap()).collect()
 }
 
@@ -80,12 +46,11 @@ async fn k43_accepted_requests_are_answered_and_streams_end_with_a_status() {
     let disk = TestDisk::new();
     let member = start(&disk).await;
     let address = member.client_addresses()[0].clone();
-    let client = try_connect(&address).await.unwrap();
+    let client = connect(&address).await.unwrap();
     let lease = client.lease().lease_grant(LeaseGrantRequest { ttl: 600, id: 0 }).await.unwrap();
     let lease = lease.into_inner().id;
 
-    let create = WatchCreateRequest { key: "k".into(), ..Default::default() };
-    let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let create = WatchRequest::from(WatchCreateRequest::key("k"));
     let requests = stream::iter([create]).chain(stream::pending());
     let mut watch = client.watch().watch(requests).await.unwrap().into_inner();
     assert!(watch.message().await.unwrap().unwrap().created);
@@ -101,17 +66,16 @@ async fn k43_accepted_requests_are_answered_and_streams_end_with_a_status() {
     let waiter = tokio::spawn(async move { waiter.lock().lock(waits).await });
     eventually("a second caller waits", async || keys(&client).await.len() == 2).await;
 
-    disk.hold_syncs();
-    let held = Held(&disk);
+    let held = HeldSyncs::of(&disk);
     let writer = client.clone();
-    let put = PutRequest { key: "k".into(), value: "v".into(), ..Default::default() };
+    let put = PutRequest::new("k", "v");
     let put = tokio::spawn(async move { writer.kv().put(put).await });
     eventually("the disk writes", async || disk.syncs_held() > 0).await;
     let stopping = tokio::spawn(detcd_embed::stop(member));
     assert_stopped(&watch.message().await.unwrap_err());
     assert_stopped(&renewals.message().await.unwrap_err());
     assert_stopped(&leaders.message().await.unwrap_err());
-    eventually("nobody can connect", async || try_connect(&address).await.is_none()).await;
+    eventually("nobody can connect", async || connect(&address).await.is_err()).await;
     assert!(!put.is_finished() && !stopping.is_finished());
 
     drop(held);
@@ -120,7 +84,7 @@ async fn k43_accepted_requests_are_answered_and_streams_end_with_a_status() {
     tokio::time::timeout(PATIENCE, stopping).await.unwrap().unwrap();
 
     let member = start(&disk).await;
-    let client = try_connect(&member.client_addresses()[0]).await.unwrap();
+    let client = connect(&member.client_addresses()[0]).await.unwrap();
     assert_eq!(keys(&client).await, ["k".to_owned(), format!("lock/{lease:x}")]);
     let leases = client.lease().lease_leases(LeaseLeasesRequest {}).await.unwrap().into_inner();
     assert_eq!(leases.leases, [LeaseStatus { id: lease }]);
