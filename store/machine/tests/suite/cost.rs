@@ -1,12 +1,9 @@
 //! Tests how many keys a range request visits.
 
-#[expect(dead_code, reason = "other tests use the rest")]
-mod support;
-
 use bytes::Bytes;
 use detcd_machine::{Chunk, Command, DeleteRange, Machine, Put, Range, RangeReader};
 
-use self::support::Store;
+use crate::support::Store;
 
 const KEYS: usize = 3000;
 

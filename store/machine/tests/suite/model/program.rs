@@ -10,7 +10,7 @@ use proptest::option::weighted;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use crate::naive::Model;
+use super::naive::Model;
 
 /// One step of a randomly generated test sequence.
 #[derive(Debug, Clone)]

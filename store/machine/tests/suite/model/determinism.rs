@@ -3,8 +3,8 @@
 use detcd_machine::{Applied, Command, Machine};
 use proptest::prelude::*;
 
-use crate::naive::Model;
-use crate::program::{command, resolve_command};
+use super::naive::Model;
+use super::program::{command, resolve_command};
 use crate::support::Store;
 
 /// An action of a member between two commands.

@@ -1,20 +1,16 @@
 //! Runs the scripts in `tests/scripts/*.txt`. In a script, each command begins with `> `, and its expected output
 //! follows. `UPDATE_SCRIPTS=1 cargo test` writes the actual output into the scripts. Review the diff afterwards.
 
-#[path = "support/language.rs"]
-mod language;
-mod support;
-
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use detcd_machine::{Change, Chunk, Machine, MetaKey, RangeReader, Requester, Revision, Row};
 
-use self::language::{
+use crate::support::Store;
+use crate::support::language::{
     Words, bytes, keys, number, requester, show_alarm, show_auth, show_event, show_key, show_kv,
     show_outcome, show_range,
 };
-use self::support::Store;
 
 /// The machine on which a script runs.
 #[derive(Default)]

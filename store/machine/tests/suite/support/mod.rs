@@ -1,5 +1,7 @@
 //! Stores the rows and metadata of a machine in their encoded form.
 
+pub(crate) mod language;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -28,6 +30,13 @@ impl Rows for Named<'_> {
     }
 }
 
+impl Rows for Store {
+    fn row(&self, revision: Revision) -> Option<Row> {
+        let bytes = self.rows.get(&revision.to_bytes())?;
+        Some(Row::decode(bytes).expect("stored rows can be decoded"))
+    }
+}
+
 impl Store {
     pub(crate) fn keep(&mut self, changes: &[Change]) {
         for change in changes {
@@ -51,11 +60,6 @@ impl Store {
         }
     }
 
-    pub(crate) fn row(&self, revision: Revision) -> Option<Row> {
-        let bytes = self.rows.get(&revision.to_bytes())?;
-        Some(Row::decode(bytes).expect("stored rows can be decoded"))
-    }
-
     pub(crate) fn value(&self, revision: Revision) -> Arc<KeyValue> {
         match self.row(revision) {
             Some(Row::Value(kv)) => kv,
@@ -73,7 +77,6 @@ impl Store {
     }
 
     /// Applies the command with the rows that the machine requests, and stores its changes.
-    #[allow(dead_code, reason = "the script tests name the user instead")]
     pub(crate) fn apply(&mut self, machine: &mut Machine, command: &Command) -> Applied {
         self.apply_by(machine, &Requester::Anonymous, command)
     }

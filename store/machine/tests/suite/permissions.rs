@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use detcd_machine::{
-    AuthCommand, AuthRejection, Command, Machine, Permission, PermissionKind, Requester, Revision,
-    Row, Rows,
+    AuthCommand, AuthRejection, Command, Machine, Permission, PermissionKind, Requester,
 };
 use proptest::prelude::*;
+
+use crate::support::Store;
 
 /// The keys that the model checks one by one, in place of all possible keys. They are chosen so that different ranges
 /// in this test contain different subsets of them.
@@ -18,14 +19,6 @@ const KEYS: [&str; 12] =
     ["\0", "a", "a\0", "a\0\0", "b", "b\0", "c", "c\0", "d", "d\0", "e", "e\0"];
 const STARTS: [&str; 5] = ["a", "b", "c", "d", "e"];
 const ENDS: [&str; 8] = ["", "\0", "a\0", "b", "c", "d", "e", "f"];
-
-struct NoRows;
-
-impl Rows for NoRows {
-    fn row(&self, _: Revision) -> Option<Row> {
-        None
-    }
-}
 
 #[derive(Debug, Clone)]
 enum Change {
@@ -167,7 +160,8 @@ impl World {
     }
 
     fn apply(&mut self, command: AuthCommand) {
-        let applied = self.machine.apply(&Requester::Member, &Command::Auth(command), &NoRows);
+        let command = Command::Auth(command);
+        let applied = self.machine.apply(&Requester::Member, &command, &Store::default());
         for change in applied.changes {
             match change {
                 detcd_machine::Change::SetMeta { key, value } => {

@@ -1,7 +1,5 @@
 //! Tests restoring a machine from valid and from inconsistent data.
 
-mod support;
-
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -10,7 +8,7 @@ use detcd_machine::{
     Put, RestoreError, Restorer, Revision, Row, RowRef, Txn,
 };
 
-use self::support::Store;
+use crate::support::Store;
 
 fn at(main: i64) -> Revision {
     Revision { main, sub: 0 }

@@ -1,20 +1,18 @@
 //! Runs random sequences of operations on the state machine and on a simple model, and compares the results.
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod determinism;
 mod naive;
 mod program;
 
 use detcd_machine::{
-    Applied, Command, EventKind, Machine, RangeOutcome, RangeReader, Rejection, Revision,
+    Applied, Command, EventKind, Machine, Range, RangeOutcome, RangeReader, Rejection, Revision,
+    Row,
 };
 use proptest::prelude::*;
 
 use self::naive::{Model, Seen};
 use self::program::{Action, action, resolve_command, resolve_range};
-use self::support::Store;
+use crate::support::Store;
 
 /// A machine, its model, and the open readers.
 struct World {
@@ -177,10 +175,9 @@ impl World {
     }
 
     fn check_everything_readable(&self) {
-        let all =
-            detcd_machine::Range { key: "\0".into(), range_end: "\0".into(), ..Default::default() };
+        let all = Range { key: "\0".into(), range_end: "\0".into(), ..Default::default() };
         for revision in self.model.compacted.max(1)..=self.model.revision() {
-            let range = detcd_machine::Range { revision, ..all.clone() };
+            let range = Range { revision, ..all.clone() };
             let read = self.store.read(&self.machine, &range, 3);
             assert_eq!(read, self.model.range(&range), "revision {revision}");
         }
@@ -209,8 +206,8 @@ impl World {
                 let (at, row) = rows.next().expect("a row for every event");
                 assert_eq!(at, revision);
                 match row {
-                    detcd_machine::Row::Value(kv) => assert_eq!(*kv, seen.kv),
-                    detcd_machine::Row::Tombstone { key } => {
+                    Row::Value(kv) => assert_eq!(*kv, seen.kv),
+                    Row::Tombstone { key } => {
                         assert_eq!((EventKind::Delete, &key), (seen.kind, &seen.kv.key));
                     }
                 }

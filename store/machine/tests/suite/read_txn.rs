@@ -1,36 +1,20 @@
 //! Tests read-only transactions that bypass the Raft log. Their result must equal that of `apply`.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use detcd_machine::{
-    Change, Command, Compare, CompareResult, CompareTarget, Machine, Outcome, Put, Range,
-    Rejection, Requester, Revision, Row, Rows, Txn, TxnOp,
+    Command, Compare, CompareResult, CompareTarget, Machine, Outcome, Put, Range, Rejection,
+    Requester, Txn, TxnOp,
 };
 
-#[derive(Default)]
-struct Stored(BTreeMap<Revision, Row>);
+use crate::support::Store;
 
-impl Rows for Stored {
-    fn row(&self, revision: Revision) -> Option<Row> {
-        self.0.get(&revision).cloned()
+fn two_keys() -> (Machine, Store) {
+    let (mut machine, mut store) = (Machine::new(), Store::default());
+    for (key, value) in [("a", "1"), ("b", "2")] {
+        let put = Put { key: key.into(), value: value.into(), ..Put::default() };
+        store.apply(&mut machine, &Command::Put(put));
     }
-}
-
-fn put(machine: &mut Machine, rows: &mut Stored, key: &'static str, value: &'static str) {
-    let put = Put { key: key.into(), value: value.into(), ..Put::default() };
-    for change in machine.apply(&Requester::Anonymous, &Command::Put(put), rows).changes {
-        if let Change::Put { revision, row } = change {
-            rows.0.insert(revision, row);
-        }
-    }
-}
-
-fn two_keys() -> (Machine, Stored) {
-    let (mut machine, mut rows) = (Machine::new(), Stored::default());
-    put(&mut machine, &mut rows, "a", "1");
-    put(&mut machine, &mut rows, "b", "2");
-    (machine, rows)
+    (machine, store)
 }
 
 fn read(key: &'static str, revision: i64) -> TxnOp {

@@ -1,0 +1,10 @@
+//! Tests the state machine with scripts, with models, and with stored data.
+
+mod cost;
+mod model;
+mod ownership;
+mod permissions;
+mod read_txn;
+mod restore;
+mod scripts;
+mod support;
