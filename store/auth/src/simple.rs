@@ -51,7 +51,7 @@ fn index(token: &str) -> Option<u64> {
 }
 
 /// The tokens that this member knows. Clones share the tokens.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct SimpleTokens<R: Runtime> {
     held: Arc<Mutex<Held<R>>>,
     ttl: Duration,
@@ -68,12 +68,6 @@ struct Held<R: Runtime> {
 struct Token<R: Runtime> {
     user: String,
     ends: R::Instant,
-}
-
-impl<R: Runtime> Clone for SimpleTokens<R> {
-    fn clone(&self) -> Self {
-        Self { held: Arc::clone(&self.held), ttl: self.ttl }
-    }
 }
 
 impl<R: Runtime> SimpleTokens<R> {

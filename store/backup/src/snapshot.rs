@@ -32,8 +32,7 @@ async fn receive_from(member: Global, to: &Path) -> Result<(), Failure> {
     let session = Session::open(&member).await?;
     let read = session.repeat(|| {
         let mut kv = session.client.kv();
-        let request =
-            RangeRequest { key: "health".into(), count_only: true, ..RangeRequest::default() };
+        let request = RangeRequest { count_only: true, ..RangeRequest::key("health") };
         async move { kv.range(request).await }
     });
     read.await.map_err(|failure| failure.because("cannot confirm that the member has a quorum"))?;

@@ -6,7 +6,7 @@
 //! use detcd_client::api::etcdserverpb::PutRequest;
 //!
 //! let client = Channel::tcp(["127.0.0.1:2379", "127.0.0.1:22379"])?.client();
-//! client.kv().put(PutRequest { key: "k".into(), ..Default::default() }).await?;
+//! client.kv().put(PutRequest::new("k", "")).await?;
 //! # Ok(())
 //! # }
 //! ```

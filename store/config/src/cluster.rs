@@ -174,6 +174,17 @@ fn first_eight(sha: Sha1) -> u64 {
 mod tests {
     use super::*;
 
+    const LOCAL: &str = "http://localhost:2380";
+
+    fn member(name: &str, initial_cluster: &str, advertised: &[&str]) -> Config {
+        Config {
+            name: name.to_owned(),
+            initial_cluster: initial_cluster.to_owned(),
+            initial_advertise_peer_urls: advertised.iter().map(|url| (*url).to_owned()).collect(),
+            ..Config::default()
+        }
+    }
+
     #[test]
     fn a_default_member_has_etcds_ids() {
         let cluster = Config::default().cluster().expect("the defaults are a cluster");
@@ -191,10 +202,7 @@ mod tests {
 
     #[test]
     fn other_members_are_listed_even_if_the_flag_omits_this_member() {
-        let named = |initial_cluster: &str| {
-            let initial_cluster = initial_cluster.to_owned();
-            Config { name: "c".to_owned(), initial_cluster, ..Config::default() }.others()
-        };
+        let named = |initial_cluster| member("c", initial_cluster, &[LOCAL]).others();
         let others = [["http://a:1".to_owned()], ["http://b:1".to_owned()]];
         assert_eq!(named("a=http://a:1,c=http://c:1,b=http://b:1"), others);
         assert_eq!(named("a=http://a:1,b=http://b:1"), others);
@@ -204,15 +212,10 @@ mod tests {
 
     #[test]
     fn members_of_the_procfile_have_etcds_ids() {
-        let config = Config {
-            name: "infra1".to_owned(),
-            initial_cluster: "infra1=http://127.0.0.1:12380,infra2=http://127.0.0.1:22380,\
-                              infra3=http://127.0.0.1:32380"
-                .to_owned(),
-            initial_advertise_peer_urls: vec!["http://127.0.0.1:12380".to_owned()],
-            initial_cluster_token: "etcd-cluster-1".to_owned(),
-            ..Config::default()
-        };
+        let all = "infra1=http://127.0.0.1:12380,infra2=http://127.0.0.1:22380,\
+                   infra3=http://127.0.0.1:32380";
+        let mut config = member("infra1", all, &["http://127.0.0.1:12380"]);
+        config.initial_cluster_token = "etcd-cluster-1".to_owned();
         let cluster = config.cluster().expect("three members");
         let ids: Vec<String> = cluster.members.keys().map(|id| format!("{id:x}")).collect();
         assert_eq!(ids, ["8211f1d0f64f3269", "91bc3c398fb3c146", "fd422379fda50e48"]);
@@ -221,11 +224,7 @@ mod tests {
 
     #[test]
     fn a_name_that_is_not_in_the_cluster_is_refused_with_etcds_text() {
-        let config = Config {
-            name: "yd-ops-etcd-node1".to_owned(),
-            initial_cluster: "etcd-node1=http://10.126.1.1:2380".to_owned(),
-            ..Config::default()
-        };
+        let config = member("yd-ops-etcd-node1", "etcd-node1=http://10.126.1.1:2380", &[LOCAL]);
         let error = config.cluster().expect_err("the name is not in --initial-cluster");
         assert!(error.starts_with(
             "couldn't find local name \"yd-ops-etcd-node1\" in the initial cluster configuration"
@@ -235,10 +234,7 @@ mod tests {
 
     #[test]
     fn advertised_peer_urls_must_match_the_initial_cluster() {
-        let config = Config {
-            initial_cluster: "default=http://127.0.0.1:2380".to_owned(),
-            ..Config::default()
-        };
+        let config = member("default", "default=http://127.0.0.1:2380", &[LOCAL]);
         let error = config.cluster().expect_err("the URLs differ");
         assert!(error.contains("missing from --initial-advertise-peer-urls"), "{error}");
     }
@@ -251,12 +247,8 @@ mod tests {
             ("http://b:1", ClusterState::New, false),
             ("http://localhost:2380", ClusterState::Existing, true),
         ] {
-            let config = Config {
-                initial_cluster: "default=http://a:1".to_owned(),
-                initial_advertise_peer_urls: vec![advertised.to_owned()],
-                initial_cluster_state,
-                ..Config::default()
-            };
+            let mut config = member("default", "default=http://a:1", &[advertised]);
+            config.initial_cluster_state = initial_cluster_state;
             let hosts = detcd_testing::hosts::Hosts::default();
             let checked =
                 check_advertised::<detcd_runtime::tokio::TokioRuntime>(&config, &hosts).await;
@@ -268,16 +260,8 @@ mod tests {
 
     #[test]
     fn a_name_may_have_several_urls() {
-        let config = Config {
-            initial_cluster:
-                "default=http://localhost:2380,default=http://localhost:2381,b=http://b:1"
-                    .to_owned(),
-            initial_advertise_peer_urls: vec![
-                "http://localhost:2381".to_owned(),
-                "http://localhost:2380".to_owned(),
-            ],
-            ..Config::default()
-        };
+        let all = "default=http://localhost:2380,default=http://localhost:2381,b=http://b:1";
+        let config = member("default", all, &["http://localhost:2381", LOCAL]);
         let cluster = config.cluster().expect("a cluster of two");
         assert_eq!(cluster.members.len(), 2);
         assert_eq!(cluster.members[&cluster.local].peer_urls.len(), 2);

@@ -134,23 +134,5 @@ pub(super) fn rejection_to_peer(rejection: AuthRejection) -> peer::Rejection {
 
 /// Decodes an auth rejection from the leader. Returns `None` for any other kind of rejection.
 pub(super) fn rejection_from_peer(sent: peer::Rejection) -> Option<AuthRejection> {
-    Some(match sent {
-        peer::Rejection::RootUserNotExist => AuthRejection::RootUserNotExist,
-        peer::Rejection::RootRoleNotExist => AuthRejection::RootRoleNotExist,
-        peer::Rejection::UserAlreadyExist => AuthRejection::UserAlreadyExist,
-        peer::Rejection::UserEmpty => AuthRejection::UserEmpty,
-        peer::Rejection::UserNotFound => AuthRejection::UserNotFound,
-        peer::Rejection::RoleAlreadyExist => AuthRejection::RoleAlreadyExist,
-        peer::Rejection::RoleNotFound => AuthRejection::RoleNotFound,
-        peer::Rejection::RoleEmpty => AuthRejection::RoleEmpty,
-        peer::Rejection::AuthFailed => AuthRejection::AuthFailed,
-        peer::Rejection::PermissionNotGiven => AuthRejection::PermissionNotGiven,
-        peer::Rejection::PermissionDenied => AuthRejection::PermissionDenied,
-        peer::Rejection::RoleNotGranted => AuthRejection::RoleNotGranted,
-        peer::Rejection::PermissionNotGranted => AuthRejection::PermissionNotGranted,
-        peer::Rejection::AuthNotEnabled => AuthRejection::AuthNotEnabled,
-        peer::Rejection::InvalidAuthMgmt => AuthRejection::InvalidAuthMgmt,
-        peer::Rejection::AuthOldRevision => AuthRejection::AuthOldRevision,
-        _ => return None,
-    })
+    AuthRejection::ALL.into_iter().find(|rejection| rejection_to_peer(*rejection) == sent)
 }

@@ -87,25 +87,17 @@ mod tests {
         prop::collection::vec(any::<u8>(), 0..4).prop_map(Bytes::from)
     }
 
-    fn put() -> impl Strategy<Value = Put> {
-        (bytes(), bytes(), any::<i64>(), any::<[bool; 3]>()).prop_map(
-            |(key, value, lease, [prev_kv, ignore_value, ignore_lease])| Put {
-                key,
-                value,
-                lease,
-                prev_kv,
-                ignore_value,
-                ignore_lease,
-            },
-        )
+    prop_compose! {
+        fn put()(key in bytes(), value in bytes(), lease in any::<i64>(), flags in any::<[bool; 3]>()) -> Put {
+            let [prev_kv, ignore_value, ignore_lease] = flags;
+            Put { key, value, lease, prev_kv, ignore_value, ignore_lease }
+        }
     }
 
-    fn delete_range() -> impl Strategy<Value = DeleteRange> {
-        (bytes(), bytes(), any::<bool>()).prop_map(|(key, range_end, prev_kv)| DeleteRange {
-            key,
-            range_end,
-            prev_kv,
-        })
+    prop_compose! {
+        fn delete_range()(key in bytes(), range_end in bytes(), prev_kv in any::<bool>()) -> DeleteRange {
+            DeleteRange { key, range_end, prev_kv }
+        }
     }
 
     fn range() -> impl Strategy<Value = Range> {
@@ -220,28 +212,20 @@ mod tests {
     }
 
     fn command() -> impl Strategy<Value = Command> {
-        let member = (any::<u64>(), "[a-z]{0,4}", prop::collection::vec("[a-z]{0,4}", 0..3));
+        let member = (any::<u64>(), "[a-z]{0,4}", prop::collection::vec("[a-z]{0,4}", 0..3))
+            .prop_map(|(id, name, client_urls)| MemberAttributes { id, name, client_urls });
+        let kind = prop::sample::select(vec![AlarmKind::NoSpace, AlarmKind::Corrupt]);
+        let alarm = (kind, any::<u64>()).prop_map(|(kind, member)| Alarm { kind, member });
         prop_oneof![
             put().prop_map(Command::Put),
             delete_range().prop_map(Command::DeleteRange),
             txn().prop_map(Command::Txn),
             any::<i64>().prop_map(|revision| Command::Compact(Compact { revision })),
             lease::tests::command().prop_map(Command::Lease),
-            member.prop_map(|(id, name, client_urls)| Command::SetMember(MemberAttributes {
-                id,
-                name,
-                client_urls
-            })),
+            member.prop_map(Command::SetMember),
             auth_command().prop_map(Command::Auth),
-            (any::<[bool; 2]>(), any::<u64>()).prop_map(|([is_raised, is_corrupt], member)| {
-                let kind = if is_corrupt { AlarmKind::Corrupt } else { AlarmKind::NoSpace };
-                let alarm = Alarm { kind, member };
-                Command::Alarm(if is_raised {
-                    AlarmCommand::Activate(alarm)
-                } else {
-                    AlarmCommand::Deactivate(alarm)
-                })
-            }),
+            alarm.clone().prop_map(AlarmCommand::Activate).prop_map(Command::Alarm),
+            alarm.prop_map(AlarmCommand::Deactivate).prop_map(Command::Alarm),
             cluster_command().prop_map(Command::Cluster),
         ]
     }

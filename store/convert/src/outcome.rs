@@ -83,22 +83,19 @@ fn rejection_to_peer(rejection: Rejection) -> peer::Rejection {
 }
 
 fn rejection_from_peer(sent: i32) -> Result<Rejection, DecodeError> {
-    match peer::Rejection::try_from(sent) {
-        Ok(peer::Rejection::KeyNotFound) => Ok(Rejection::KeyNotFound),
-        Ok(peer::Rejection::LeaseNotFound) => Ok(Rejection::LeaseNotFound),
-        Ok(peer::Rejection::Compacted) => Ok(Rejection::Compacted),
-        Ok(peer::Rejection::FutureRevision) => Ok(Rejection::FutureRevision),
-        Ok(peer::Rejection::NoSpace) => Ok(Rejection::NoSpace),
-        Ok(peer::Rejection::Corrupt) => Ok(Rejection::Corrupt),
-        Ok(peer::Rejection::LeaseExists) => Ok(Rejection::LeaseExists),
-        Ok(peer::Rejection::ClusterVersionUnavailable) => Ok(Rejection::ClusterVersionUnavailable),
-        Ok(peer::Rejection::InvalidDowngradeTarget) => Ok(Rejection::InvalidDowngradeTarget),
-        Ok(peer::Rejection::DowngradeInProcess) => Ok(Rejection::DowngradeInProcess),
-        Ok(other) => auth::rejection_from_peer(other)
-            .map(Rejection::Auth)
-            .ok_or(DecodeError::Rejection(sent)),
-        Err(_) => Err(DecodeError::Rejection(sent)),
-    }
+    Ok(match peer::Rejection::try_from(sent).map_err(|_| DecodeError::Rejection(sent))? {
+        peer::Rejection::KeyNotFound => Rejection::KeyNotFound,
+        peer::Rejection::LeaseNotFound => Rejection::LeaseNotFound,
+        peer::Rejection::Compacted => Rejection::Compacted,
+        peer::Rejection::FutureRevision => Rejection::FutureRevision,
+        peer::Rejection::NoSpace => Rejection::NoSpace,
+        peer::Rejection::Corrupt => Rejection::Corrupt,
+        peer::Rejection::LeaseExists => Rejection::LeaseExists,
+        peer::Rejection::ClusterVersionUnavailable => Rejection::ClusterVersionUnavailable,
+        peer::Rejection::InvalidDowngradeTarget => Rejection::InvalidDowngradeTarget,
+        peer::Rejection::DowngradeInProcess => Rejection::DowngradeInProcess,
+        other => auth::rejection_from_peer(other).ok_or(DecodeError::Rejection(sent))?.into(),
+    })
 }
 
 fn key_value(kv: mvccpb::KeyValue) -> Arc<KeyValue> {

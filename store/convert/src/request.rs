@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use detcd_api::etcdserverpb as rpc;
-use detcd_api::etcdserverpb::compare::{self, TargetUnion};
+use detcd_api::etcdserverpb::compare::{self, CompareTarget as Field, TargetUnion};
 use detcd_api::etcdserverpb::range_request;
 use detcd_api::etcdserverpb::request_op::Request as Op;
 use detcd_machine::{
@@ -85,13 +85,11 @@ fn compare(request: rpc::Compare) -> Compare {
         Ok(compare::CompareResult::NotEqual) => Some(CompareResult::NotEqual),
         Err(_) => None,
     };
-    let target = compare::CompareTarget::try_from(request.target).ok();
+    let target = Field::try_from(request.target).ok();
     let union = request.target_union;
     let (result, target) = match (relation, target) {
         (Some(result), Some(target)) => (result, compare_target(target, union)),
-        (None, Some(compare::CompareTarget::Value)) => {
-            (CompareResult::Greater, CompareTarget::Version(0))
-        }
+        (None, Some(Field::Value)) => (CompareResult::Greater, CompareTarget::Version(0)),
         // Must always hold: every version is less than `i64::MAX`.
         (None | Some(CompareResult::Equal), _) => {
             (CompareResult::Less, CompareTarget::Version(i64::MAX))
@@ -102,28 +100,18 @@ fn compare(request: rpc::Compare) -> Compare {
     Compare { key: request.key, range_end: request.range_end, result, target }
 }
 
-fn compare_target(target: compare::CompareTarget, union: Option<TargetUnion>) -> CompareTarget {
+fn compare_target(target: Field, union: Option<TargetUnion>) -> CompareTarget {
     match (target, union) {
-        (compare::CompareTarget::Version, Some(TargetUnion::Version(version))) => {
-            CompareTarget::Version(version)
-        }
-        (compare::CompareTarget::Version, _) => CompareTarget::Version(0),
-        (compare::CompareTarget::Create, Some(TargetUnion::CreateRevision(revision))) => {
-            CompareTarget::CreateRevision(revision)
-        }
-        (compare::CompareTarget::Create, _) => CompareTarget::CreateRevision(0),
-        (compare::CompareTarget::Mod, Some(TargetUnion::ModRevision(revision))) => {
-            CompareTarget::ModRevision(revision)
-        }
-        (compare::CompareTarget::Mod, _) => CompareTarget::ModRevision(0),
-        (compare::CompareTarget::Value, Some(TargetUnion::Value(value))) => {
-            CompareTarget::Value(value)
-        }
-        (compare::CompareTarget::Value, _) => CompareTarget::Value(Bytes::new()),
-        (compare::CompareTarget::Lease, Some(TargetUnion::Lease(lease))) => {
-            CompareTarget::Lease(lease)
-        }
-        (compare::CompareTarget::Lease, _) => CompareTarget::Lease(0),
+        (Field::Version, Some(TargetUnion::Version(it))) => CompareTarget::Version(it),
+        (Field::Version, _) => CompareTarget::Version(0),
+        (Field::Create, Some(TargetUnion::CreateRevision(it))) => CompareTarget::CreateRevision(it),
+        (Field::Create, _) => CompareTarget::CreateRevision(0),
+        (Field::Mod, Some(TargetUnion::ModRevision(it))) => CompareTarget::ModRevision(it),
+        (Field::Mod, _) => CompareTarget::ModRevision(0),
+        (Field::Value, Some(TargetUnion::Value(it))) => CompareTarget::Value(it),
+        (Field::Value, _) => CompareTarget::Value(Bytes::new()),
+        (Field::Lease, Some(TargetUnion::Lease(it))) => CompareTarget::Lease(it),
+        (Field::Lease, _) => CompareTarget::Lease(0),
     }
 }
 
@@ -190,30 +178,23 @@ pub(super) fn txn_request(txn: &Txn) -> rpc::TxnRequest {
 }
 
 fn request_op(op: &TxnOp) -> rpc::RequestOp {
-    let request = match op {
-        TxnOp::Range(range) => Op::RequestRange(range_request(range)),
-        TxnOp::Put(put) => Op::RequestPut(put_request(put)),
-        TxnOp::DeleteRange(delete) => Op::RequestDeleteRange(delete_range_request(delete)),
-        TxnOp::Txn(txn) => Op::RequestTxn(txn_request(txn)),
-    };
-    rpc::RequestOp { request: Some(request) }
+    match op {
+        TxnOp::Range(range) => range_request(range).into(),
+        TxnOp::Put(put) => put_request(put).into(),
+        TxnOp::DeleteRange(delete) => delete_range_request(delete).into(),
+        TxnOp::Txn(txn) => txn_request(txn).into(),
+    }
 }
 
 fn compare_request(compare: &Compare) -> rpc::Compare {
     let (target, union) = match &compare.target {
-        CompareTarget::Version(version) => {
-            (compare::CompareTarget::Version, TargetUnion::Version(*version))
-        }
+        CompareTarget::Version(version) => (Field::Version, TargetUnion::Version(*version)),
         CompareTarget::CreateRevision(revision) => {
-            (compare::CompareTarget::Create, TargetUnion::CreateRevision(*revision))
+            (Field::Create, TargetUnion::CreateRevision(*revision))
         }
-        CompareTarget::ModRevision(revision) => {
-            (compare::CompareTarget::Mod, TargetUnion::ModRevision(*revision))
-        }
-        CompareTarget::Value(value) => {
-            (compare::CompareTarget::Value, TargetUnion::Value(value.clone()))
-        }
-        CompareTarget::Lease(lease) => (compare::CompareTarget::Lease, TargetUnion::Lease(*lease)),
+        CompareTarget::ModRevision(revision) => (Field::Mod, TargetUnion::ModRevision(*revision)),
+        CompareTarget::Value(value) => (Field::Value, TargetUnion::Value(value.clone())),
+        CompareTarget::Lease(lease) => (Field::Lease, TargetUnion::Lease(*lease)),
     };
     let result = match compare.result {
         CompareResult::Equal => compare::CompareResult::Equal,
@@ -234,13 +215,9 @@ fn compare_request(compare: &Compare) -> rpc::Compare {
 mod tests {
     use super::*;
 
-    fn b(text: &str) -> Bytes {
-        Bytes::copy_from_slice(text.as_bytes())
-    }
-
     fn with(result: i32, target: i32, union: Option<TargetUnion>) -> Compare {
-        let key = b("k");
-        compare(rpc::Compare { result, target, key, target_union: union, range_end: b("z") })
+        let (key, range_end) = ("k".into(), "z".into());
+        compare(rpc::Compare { result, target, target_union: union, key, range_end })
     }
 
     #[test]
@@ -248,7 +225,7 @@ mod tests {
         let compared = with(1, 2, Some(TargetUnion::ModRevision(9)));
         assert_eq!(compared.target, CompareTarget::ModRevision(9));
         assert_eq!(compared.result, CompareResult::Greater);
-        assert_eq!(compared.range_end, b("z"));
+        assert_eq!(compared.range_end, "z");
         for union in [None, Some(TargetUnion::ModRevision(9))] {
             let target = |target| with(0, target, union.clone()).target;
             assert_eq!(target(0), CompareTarget::Version(0));
@@ -264,7 +241,11 @@ mod tests {
             let always = with(result, target, None);
             assert_eq!(always.result, CompareResult::Less);
             assert_eq!(always.target, CompareTarget::Version(i64::MAX));
-            assert_eq!((always.key, always.range_end), (b("k"), b("z")), "the range is kept");
+            assert_eq!(
+                (always.key, always.range_end),
+                ("k".into(), "z".into()),
+                "the range is kept"
+            );
         }
         let never = with(3, 9, None);
         assert_eq!(never.result, CompareResult::Greater);

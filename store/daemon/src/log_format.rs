@@ -136,36 +136,16 @@ impl Visit for Line {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{self, Write};
-    use std::sync::{Arc, Mutex};
-
     use tracing_subscriber::layer::SubscriberExt as _;
 
     use super::*;
 
-    #[derive(Clone, Default)]
-    struct Output(Arc<Mutex<Vec<u8>>>);
-
-    impl Write for Output {
-        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            self.0.lock().unwrap().write(bytes)
-        }
-
-        fn flush(&mut self) -> io::Result<()> {
-            Ok(())
-        }
-    }
-
     /// Runs `log` and returns the captured log output.
     fn logged(format: Format, log: impl FnOnce()) -> String {
-        let output = Output::default();
-        let writer = output.clone();
-        let layer = tracing_subscriber::fmt::layer()
-            .event_format(format)
-            .with_writer(move || writer.clone());
+        let (file, path) = tempfile::NamedTempFile::new().unwrap().into_parts();
+        let layer = tracing_subscriber::fmt::layer().event_format(format).with_writer(file);
         tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), log);
-        let bytes = output.0.lock().unwrap().clone();
-        String::from_utf8(bytes).unwrap()
+        std::fs::read_to_string(path).unwrap()
     }
 
     fn log() {

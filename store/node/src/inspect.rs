@@ -15,22 +15,12 @@ use detcd_watch::{Hub, WatcherStatus};
 
 /// A read-only handle to a member's internal state. It keeps parts of the member alive, so drop it when the member
 /// stops.
+#[derive(Clone)]
 pub struct Inspector<R: Runtime> {
     pub(crate) raft: Raft<R>,
     pub(crate) log: wal::Log<R>,
     pub(crate) state: Arc<State<R>>,
     pub(crate) hub: Hub,
-}
-
-impl<R: Runtime> Clone for Inspector<R> {
-    fn clone(&self) -> Self {
-        Self {
-            raft: self.raft.clone(),
-            log: self.log.clone(),
-            state: self.state.clone(),
-            hub: self.hub.clone(),
-        }
-    }
 }
 
 /// The state of a member at one moment.

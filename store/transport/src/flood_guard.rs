@@ -283,9 +283,7 @@ mod tests {
     async fn g96_a_client_that_pings_too_often_is_told_so_and_disconnected() {
         let (mut client, mut calm) = calm();
         client.write_all(PREFACE).await.unwrap();
-        for _ in 0..3 {
-            client.write_all(&PING).await.unwrap();
-        }
+        client.write_all(&PING.repeat(3)).await.unwrap();
         let mut taken = [0; PREFACE.len() + 3 * PING.len()];
         calm.read_exact(&mut taken).await.unwrap();
         client.write_all(&PING).await.unwrap();
@@ -306,9 +304,7 @@ mod tests {
         let mut taken = [0; 1024];
         assert_eq!(calm.read(&mut taken).await.unwrap(), PREFACE.len());
         calm.write_all(&DATA[..10]).await.unwrap();
-        for _ in 0..5 {
-            client.write_all(&PING).await.unwrap();
-        }
+        client.write_all(&PING.repeat(5)).await.unwrap();
         assert!(calm.read(&mut taken).now_or_never().is_none(), "a frame is partly sent");
         let slices = [io::IoSlice::new(&DATA[10..]), io::IoSlice::new(&DATA)];
         assert_eq!(calm.write_vectored(&slices).await.unwrap(), 1);
@@ -324,9 +320,7 @@ mod tests {
         let (mut client, mut calm) = calm();
         let begin = b"PRI is no method here";
         client.write_all(begin).await.unwrap();
-        for _ in 0..9 {
-            client.write_all(&PING).await.unwrap();
-        }
+        client.write_all(&PING.repeat(9)).await.unwrap();
         let mut taken = vec![0; begin.len() + 9 * PING.len()];
         calm.read_exact(&mut taken).await.unwrap();
         assert_eq!(calm.protocol, Protocol::Other);

@@ -142,14 +142,7 @@ fn tampered_or_wrongly_signed_tokens_are_refused() {
     let root = encode(r#"{"username":"root","revision":3,"exp":4948874252}"#);
     let unsigned = encode(r#"{"alg":"none","typ":"JWT"}"#);
     // A well-known attack: the public key is used as an HMAC secret.
-    let hmac = JwtOptions {
-        method: "HS256".to_owned(),
-        public_key: Vec::new(),
-        private_key: file("rsa.pub"),
-        ttl: Duration::from_secs(300),
-    };
-    let config = Config { auth_token: AuthToken::Jwt(hmac), ..Config::default() };
-    let confused = Tokens::<TokioRuntime>::new(&config).unwrap().issued("", 7, "root", 3).unwrap();
+    let confused = signer("HS256", "rsa.pub").issued("", 7, "root", 3).unwrap();
     for bad in [
         String::new(),
         "..".to_owned(),

@@ -11,8 +11,7 @@ use detcd_api::etcdserverpb::{
 use detcd_config::{AuthToken, Config, JwtOptions};
 use detcd_transport::Channel;
 use openraft_rt::AsyncRuntime;
-use sim::network::NetworkOptions;
-use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, Trace, World, run};
+use sim::{ClientHost, ClusterConfig, SimRuntime, run_client};
 use tonic::{Request, Status};
 
 type R = SimRuntime;
@@ -20,11 +19,13 @@ type R = SimRuntime;
 const SECOND: Duration = Duration::from_secs(1);
 const LIMIT: Duration = Duration::from_secs(2);
 const TTL: Duration = Duration::from_secs(60);
+/// The name of the user and its role, and its password.
+const ROOT: &str = "root";
 
 async fn client(host: &ClientHost, member: usize) -> Client<Channel> {
     loop {
-        if let Ok(channel) = host.connect(member, LIMIT).await {
-            return Client::new(channel, http::Uri::from_static("http://member"));
+        if let Ok(client) = host.api(member, LIMIT).await {
+            return client;
         }
         R::sleep(SECOND / 10).await;
     }
@@ -37,17 +38,13 @@ fn with<T>(token: &str, message: T) -> Request<T> {
 }
 
 async fn put(host: &ClientHost, member: usize, token: &str) -> Result<(), Status> {
-    let put = PutRequest { key: "k".into(), ..Default::default() };
+    let put = PutRequest::new("k", "");
     let client = client(host, member).await;
     client.kv().put(with(token, put)).await.map(|_| ())
 }
 
-fn name() -> String {
-    "root".to_owned()
-}
-
 async fn login(host: &ClientHost, member: usize) -> String {
-    let request = AuthenticateRequest { name: name(), password: name() };
+    let request = AuthenticateRequest { name: ROOT.into(), password: ROOT.into() };
     let answer = client(host, member).await.auth().authenticate(request).await;
     answer.expect("the password is right").into_inner().token
 }
@@ -55,59 +52,52 @@ async fn login(host: &ClientHost, member: usize) -> String {
 /// Creates the user root and enables authentication.
 async fn enable(host: &ClientHost) {
     let client = client(host, 1).await;
-    let add = || AuthUserAddRequest { name: name(), password: name(), ..Default::default() };
+    let add = || AuthUserAddRequest::new(ROOT, ROOT);
     // Retries, because the request fails until the cluster has elected a leader.
     while client.auth().user_add(add()).await.is_err() {
         R::sleep(SECOND).await;
     }
     let mut auth = client.auth();
-    auth.role_add(AuthRoleAddRequest { name: name() }).await.expect("it is new");
-    let grant = AuthUserGrantRoleRequest { user: name(), role: name() };
+    auth.role_add(AuthRoleAddRequest { name: ROOT.into() }).await.expect("it is new");
+    let grant = AuthUserGrantRoleRequest { user: ROOT.into(), role: ROOT.into() };
     auth.user_grant_role(grant).await.expect("both are there");
     auth.auth_enable(AuthEnableRequest {}).await.expect("there is a root");
 }
 
 #[test]
 fn g80_every_member_accepts_a_jwt_until_it_expires_or_the_auth_revision_changes() {
-    run(1, || async {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let jwt = JwtOptions {
-            method: "HS256".to_owned(),
-            public_key: Vec::new(),
-            private_key: b"every member has this secret".to_vec(),
-            ttl: TTL,
-        };
-        let auth_token = AuthToken::Jwt(jwt);
-        let member = Config { auth_token, bcrypt_cost: 4, ..Config::default() };
-        let cluster = Cluster::boot(&world, &ClusterConfig { member, ..Default::default() });
-        let (host, members) = (cluster.client("client", 1), cluster.clone());
-        let inside = host.clone();
-        let work = host.host().spawn(async move {
-            enable(&inside).await;
-            let token = login(&inside, 1).await;
-            for member in 1..=3 {
-                put(&inside, member, &token).await.expect("every member has the key");
-            }
-            members.kill(2);
-            R::sleep(SECOND).await;
-            members.restart(2);
-            R::sleep(3 * SECOND).await;
-            put(&inside, 2, &token).await.expect("the token is valid after a restart");
+    let jwt = JwtOptions {
+        method: "HS256".to_owned(),
+        public_key: Vec::new(),
+        private_key: b"every member has this secret".to_vec(),
+        ttl: TTL,
+    };
+    let auth_token = AuthToken::Jwt(jwt);
+    let member = Config { auth_token, bcrypt_cost: 4, ..Config::default() };
+    run_client(1, ClusterConfig { member, ..Default::default() }, async |cluster, host| {
+        enable(&host).await;
+        let token = login(&host, 1).await;
+        for member in 1..=3 {
+            put(&host, member, &token).await.expect("every member has the key");
+        }
+        cluster.kill(2);
+        R::sleep(SECOND).await;
+        cluster.restart(2);
+        R::sleep(3 * SECOND).await;
+        put(&host, 2, &token).await.expect("the token is valid after a restart");
 
-            let role = AuthRoleAddRequest { name: "new".to_owned() };
-            let changed = client(&inside, 3).await.auth().role_add(with(&token, role)).await;
-            changed.expect("root may add roles");
-            let old = put(&inside, 1, &token).await.expect_err("the token predates the new role");
-            assert_eq!(old.message(), "etcdserver: revision of auth store is old");
+        let role = AuthRoleAddRequest { name: "new".to_owned() };
+        let changed = client(&host, 3).await.auth().role_add(with(&token, role)).await;
+        changed.expect("root may add roles");
+        let old = put(&host, 1, &token).await.expect_err("the token predates the new role");
+        assert_eq!(old.message(), "etcdserver: revision of auth store is old");
 
-            let token = login(&inside, 3).await;
-            put(&inside, 1, &token).await.expect("it is new");
-            R::sleep(TTL + SECOND).await;
-            for member in 1..=3 {
-                let ended = put(&inside, member, &token).await.expect_err("it has ended");
-                assert_eq!(ended.message(), "etcdserver: invalid auth token");
-            }
-        });
-        work.await.expect("the task completes");
+        let token = login(&host, 3).await;
+        put(&host, 1, &token).await.expect("it is new");
+        R::sleep(TTL + SECOND).await;
+        for member in 1..=3 {
+            let ended = put(&host, member, &token).await.expect_err("it has ended");
+            assert_eq!(ended.message(), "etcdserver: invalid auth token");
+        }
     });
 }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
-use detcd_api::etcdserverpb::{RangeRequest, RequestOp, TxnRequest, TxnResponse};
+use detcd_api::etcdserverpb::{Compare, RangeRequest, RequestOp, TxnRequest, TxnResponse};
 use tonic::Status;
 
 use super::mirror::until_deleted;
@@ -117,7 +117,7 @@ impl Lock {
         if self.session.has_ended() {
             return Err(Error::Lost);
         }
-        let compare = vec![requests::created_at(&self.key, self.token)];
+        let compare = vec![Compare::created_at(self.key.clone(), self.token)];
         let request = TxnRequest { compare, success: operations, failure: Vec::new() };
         let unconfirmed = EndOnDrop(&self.session);
         self.in_doubt.fetch_add(1, Ordering::SeqCst);

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{RangeRequest, WatchCreateRequest, WatchRequest, WatchResponse};
 use detcd_api::mvccpb::KeyValue;
 use tokio::time::sleep;
@@ -94,8 +93,7 @@ async fn watch(
 ) -> tonic::Result<Response<Streaming<WatchResponse>>> {
     let (key, range_end) = (range.key.clone(), range.range_end.clone());
     let create = WatchCreateRequest { key, range_end, start_revision, ..Default::default() };
-    let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-    let mut request = Request::new(tokio_stream::once(create));
+    let mut request = Request::new(tokio_stream::once(WatchRequest::from(create)));
     // Without this header, a member that is cut off from the others would keep the watch open and silent.
     request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
     client.watch().watch(request).await
@@ -103,7 +101,7 @@ async fn watch(
 
 /// Waits until the key with this create revision no longer exists.
 pub(super) async fn until_deleted(client: &Client, key: &[u8], created: i64) -> Result<()> {
-    let mut mirror = Mirror::open(client, requests::key(key)).await?;
+    let mut mirror = Mirror::open(client, RangeRequest::key(key.to_vec())).await?;
     while mirror.keys.get(key).is_some_and(|it| it.create_revision == created) {
         mirror.advance().await?;
     }

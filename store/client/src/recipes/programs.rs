@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
 use std::time::Duration;
 
+use detcd_api::etcdserverpb::RangeRequest;
 use tokio::time::sleep;
 
 use super::config::{self, Settings, Subscription};
@@ -113,7 +114,7 @@ impl Program {
 
     async fn increment(&self, lock: &Lock, name: &str) -> Result<()> {
         let key = format!("{name}.count");
-        let stored = requests::read(&self.client, &requests::key(key.as_bytes())).await?.kvs.pop();
+        let stored = requests::read(&self.client, &RangeRequest::key(key.clone())).await?.kvs.pop();
         let old = stored.map_or(Some(0_u64), |it| requests::text(&it.value).parse().ok());
         let count = old.and_then(|old| old.checked_add(1)).ok_or_else(|| {
             Error::Invalid(format!("the key {key:?} holds no counter: choose another name"))

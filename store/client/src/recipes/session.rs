@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::{
-    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, TxnRequest,
+    Compare, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, RangeRequest, TxnRequest,
 };
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
@@ -69,7 +69,7 @@ impl Session {
     /// Creates the key with this lease, unless the key exists.
     pub(super) async fn claim(&self, key: &str, value: &str) -> Result<Claim> {
         let create = TxnRequest {
-            compare: vec![requests::created_at(key, 0)],
+            compare: vec![Compare::created_at(key.to_owned(), 0)],
             success: vec![requests::put(key, value, self.lease)],
             failure: Vec::new(),
         };
@@ -78,7 +78,8 @@ impl Session {
             if created.succeeded {
                 return Ok(Claim::Won(created.header.unwrap_or_default().revision));
             }
-            match requests::read(&self.client, &requests::key(key.as_bytes())).await?.kvs.first() {
+            let stored = requests::read(&self.client, &RangeRequest::key(key.to_owned())).await?;
+            match stored.kvs.first() {
                 // An earlier attempt took effect, but its response was lost.
                 Some(it) if it.lease == self.lease => return Ok(Claim::Won(it.create_revision)),
                 Some(it) => return Ok(Claim::Taken(it.create_revision)),

@@ -8,8 +8,8 @@ use detcd_api::peer::{ForwardRequest, VoteRequest};
 use detcd_api::v3lockpb::{LockRequest, UnlockRequest};
 use tonic::{Code, Request};
 
-use super::connections::{channel, connected, member};
-use super::daemon::{PATIENCE, Scratch};
+use super::connections::{channel, serving};
+use super::daemon::PATIENCE;
 use super::http;
 
 /// The headers that a browser adds to the request of a web page.
@@ -17,10 +17,7 @@ const PAGE_HEADERS: &str = "origin: http://page\r\ncontent-type: text/plain\r\n"
 
 #[tokio::test]
 async fn browser_requests_cannot_call_grpc_methods() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
-    member.start();
-    let client = connected(&member).await;
+    let (member, client) = serving(&[]).await;
     // An encoded `PutRequest` for the key "k", after gRPC's five-byte message prefix.
     let put = [0, 0, 0, 0, 6, 0x0a, 1, b'k', 0x12, 1, b'v'];
     let empty = [0; 5];
@@ -34,16 +31,12 @@ async fn browser_requests_cannot_call_grpc_methods() {
         assert!(answer.starts_with("HTTP/1.1 404 Not Found\r\n"), "{path}: {answer}");
         assert!(!answer.contains("grpc"), "{path}: {answer}");
     }
-    let read = RangeRequest { key: "k".into(), ..Default::default() };
-    assert_eq!(client.kv().range(read).await.unwrap().into_inner().count, 0);
+    assert_eq!(client.kv().range(RangeRequest::key("k")).await.unwrap().into_inner().count, 0);
 }
 
 #[tokio::test]
 async fn a_call_ends_at_its_deadline_and_leaves_the_queue_of_its_lock() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
-    member.start();
-    let client = connected(&member).await;
+    let (_member, client) = serving(&[]).await;
     // The lease outlasts the test. If the timed-out call wrongly stays in the lock's queue, it
     // blocks the next caller, and the test fails.
     let grant = LeaseGrantRequest { ttl: 3600, ..Default::default() };
@@ -70,23 +63,17 @@ async fn a_call_ends_at_its_deadline_and_leaves_the_queue_of_its_lock() {
 
 #[tokio::test]
 async fn metadata_may_be_large() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
-    member.start();
-    let client = connected(&member).await;
-    let mut request = Request::new(PutRequest { key: "k".into(), ..Default::default() });
+    let (_member, client) = serving(&[]).await;
+    let mut request = Request::new(PutRequest::new("k", ""));
     request.metadata_mut().insert("token", "t".repeat(1_000_000).parse().unwrap());
     client.kv().put(request).await.unwrap();
 }
 
 #[tokio::test]
 async fn the_peer_port_refuses_members_of_another_cluster() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
-    member.start();
-    let read = RangeRequest { key: "k".into(), ..Default::default() };
+    let (member, client) = serving(&[]).await;
     let header =
-        connected(&member).await.kv().range(read).await.unwrap().into_inner().header.unwrap();
+        client.kv().range(RangeRequest::key("k")).await.unwrap().into_inner().header.unwrap();
     let (cluster_id, recipient) = (!header.cluster_id, header.member_id);
     let channel = channel(&format!("127.0.0.1:{}", member.peer_port)).await;
     let mut peer = PeerClient::with_origin(channel, "http://peer".parse().unwrap());

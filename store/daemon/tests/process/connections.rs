@@ -15,23 +15,40 @@ use detcd_node::grpc::{self, Channel, KeepAlive};
 use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
 
 use super::BINARY;
-use super::daemon::{Member, PATIENCE, Scratch, eventually, free_port};
+use super::daemon::{Member, PATIENCE, eventually, free_port};
 
-const KEEP_ALIVE: KeepAlive =
+pub(super) const KEEP_ALIVE: KeepAlive =
     KeepAlive { interval: Duration::from_secs(60), timeout: PATIENCE, while_idle: false };
 
-pub(super) fn member(scratch: &Scratch) -> Member {
-    let mut member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
-    member.flags = vec![format!("--initial-cluster=alone={}", member.peer_url())];
+/// A cluster of one member with further flags.
+pub(super) fn member(flags: &[&str]) -> Member {
+    let member = Member::alone(BINARY.as_ref());
+    let cluster = format!("--initial-cluster=alone={}", member.peer_url());
+    member.with(&[cluster]).with(flags)
+}
+
+pub(super) fn started(flags: &[&str]) -> Member {
+    let member = member(flags);
+    member.start();
     member
 }
 
-/// Starts a cluster of one member with further flags.
-pub(super) fn started(scratch: &Scratch, flags: &[&str]) -> Member {
-    let mut member = member(scratch);
-    member.flags.extend(flags.iter().map(|flag| (*flag).to_owned()));
+/// Like [`started`], and waits until the member serves.
+pub(super) async fn serving(flags: &[&str]) -> (Member, Client<Channel>) {
+    let member = started(flags);
+    let client = connected(&member).await;
+    (member, client)
+}
+
+/// Starts a member that must exit with `code`, and returns its message.
+pub(super) async fn refused(member: &Member, code: i32) -> String {
+    let before = member.log().len();
     member.start();
-    member
+    let status = member.ended().await;
+    let said = member.log()[before..].to_owned();
+    assert_eq!(status.code(), Some(code), "{said}");
+    assert!(!said.contains("panicked"), "{said}");
+    said
 }
 
 /// Waits until `address` accepts a connection.
@@ -48,33 +65,24 @@ pub(super) async fn logged(member: &Member, text: &str, times: usize) {
 
 /// Writes a key. On failure, returns the server's error message.
 pub(super) async fn put(client: &Client<Channel>, key: &str, value: &str) -> Result<(), String> {
-    let request = PutRequest {
-        key: key.to_owned().into(),
-        value: value.to_owned().into(),
-        ..Default::default()
-    };
+    let request = PutRequest::new(key.to_owned(), value.to_owned());
     client.kv().put(request).await.map(drop).map_err(|status| status.message().to_owned())
 }
 
 /// Enables authentication for the user `root` with the password `secret`.
 pub(super) async fn enable_auth(client: &Client<Channel>) {
-    let (root, password) = (|| "root".to_owned(), "secret".to_owned());
+    let root = || "root".to_owned();
     let mut auth = client.auth();
-    auth.user_add(AuthUserAddRequest { name: root(), password, ..Default::default() })
-        .await
-        .unwrap();
+    auth.user_add(AuthUserAddRequest::new("root", "secret")).await.unwrap();
     auth.user_grant_role(AuthUserGrantRoleRequest { user: root(), role: root() }).await.unwrap();
     auth.auth_enable(AuthEnableRequest {}).await.unwrap();
 }
 
 /// Waits until the member serves, and returns the connection.
 pub(super) async fn connected(member: &Member) -> Client<Channel> {
-    eventually("the member serves", async || {
-        let address = member.address();
-        let channel = grpc::connect::<TokioRuntime>(&TcpNetwork, &address, KEEP_ALIVE).await;
-        let client = Client::new(channel.ok()?, "http://member".parse().unwrap());
-        let read = RangeRequest { key: "k".into(), ..Default::default() };
-        client.kv().range(read).await.ok().map(|_| client)
+    eventually(&format!("{} serves", member.name), async || {
+        let client = detcd_embed::connect(&member.address()).await.ok()?;
+        client.kv().range(RangeRequest::key("k")).await.ok().map(|_| client)
     })
     .await
 }
@@ -98,14 +106,13 @@ fn user(address: &str) -> Option<TcpStream> {
 
 #[tokio::test]
 async fn clients_cannot_use_up_the_file_descriptors() {
-    let scratch = Scratch::new();
-    let mut member = member(&scratch);
+    let mut member = member(&[]);
     member.ulimit = Some("-n 300");
     member.start();
     let client = connected(&member).await;
     let users: Vec<TcpStream> = (0..400).filter_map(|_| user(&member.address())).collect();
     assert!((100..200).contains(&users.len()), "{} of 400 were let in", users.len());
-    client.kv().put(PutRequest { key: "k".into(), ..Default::default() }).await.unwrap();
+    client.kv().put(PutRequest::new("k", "")).await.unwrap();
     // Defragmentation opens files, so it needs free file descriptors.
     client.maintenance().defragment(DefragmentRequest {}).await.unwrap();
     drop(users);
@@ -114,8 +121,7 @@ async fn clients_cannot_use_up_the_file_descriptors() {
 
 #[tokio::test]
 async fn all_ports_together_cannot_use_up_the_file_descriptors() {
-    let scratch = Scratch::new();
-    let mut member = member(&scratch);
+    let mut member = member(&[]);
     let metrics = format!("127.0.0.1:{}", free_port());
     member.flags.push(format!("--listen-metrics-urls=http://{metrics}"));
     member.ulimit = Some("-n 300");
@@ -132,8 +138,7 @@ async fn all_ports_together_cannot_use_up_the_file_descriptors() {
 
 #[tokio::test]
 async fn a_peer_of_another_cluster_causes_one_warning() {
-    let scratch = Scratch::new();
-    let member = started(&scratch, &[]);
+    let member = started(&[]);
     connected(&member).await;
     let channel = channel(&member.peer_url().replace("http://", "")).await;
     let mut peer = PeerClient::with_origin(channel, "http://peer".parse().unwrap());
@@ -147,8 +152,7 @@ async fn a_peer_of_another_cluster_causes_one_warning() {
 
 #[tokio::test]
 async fn a_low_soft_descriptor_limit_does_not_limit_connections() {
-    let scratch = Scratch::new();
-    let mut member = member(&scratch);
+    let mut member = member(&[]);
     member.ulimit = Some("-Sn 64");
     member.start();
     connected(&member).await;

@@ -1,15 +1,11 @@
 //! Tests how the console's files are served. `store/console/tests` tests the page in a browser.
 
-use super::connections::{connected, member};
-use super::daemon::Scratch;
+use super::connections::serving;
 use super::http::{answer, get};
 
 #[tokio::test]
 async fn the_console_is_off_by_default() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
-    member.start();
-    connected(&member).await;
+    let (member, _) = serving(&[]).await;
     for path in ["/console", "/console/", "/console/members"] {
         let page = get(member.client_port, path);
         assert!(page.starts_with("HTTP/1.1 404") && page.contains("--enable-console"), "{page}");
@@ -18,11 +14,7 @@ async fn the_console_is_off_by_default() {
 
 #[tokio::test]
 async fn the_client_port_serves_the_console_and_no_other_files() {
-    let scratch = Scratch::new();
-    let mut member = member(&scratch);
-    member.flags.extend(["--enable-console", "--host-whitelist=member"].map(str::to_owned));
-    member.start();
-    connected(&member).await;
+    let (member, _) = serving(&["--enable-console", "--host-whitelist=member"]).await;
     for (request, headers, expected) in [
         ("GET /console", "", "location: console/\r\n"),
         ("GET /console/", "", "<title>detcd</title>"),

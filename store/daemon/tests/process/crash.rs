@@ -1,7 +1,7 @@
 //! Tests that killed members lose no acknowledged write.
 
+use super::connections::{connected, logged};
 use super::daemon::{Cluster, eventually};
-use super::load::Client as _;
 use super::typed::Typed;
 use super::{BINARY, load};
 
@@ -30,10 +30,8 @@ async fn a_leader_logs_once_that_a_member_has_died_and_once_that_it_is_back() {
     let other = cluster.members.iter().find(|member| member.name != leader.name).unwrap();
     // Wait for the other member first. While it starts, the leader may already log "a member does
     // not answer".
-    eventually("the other member serves", async || Typed::connect(&other.address()).await.ok())
-        .await;
-    let last_of_start = "serving client traffic insecurely";
-    eventually(last_of_start, async || leader.log().contains(last_of_start).then_some(())).await;
+    connected(other).await;
+    logged(leader, "serving client traffic insecurely", 1).await;
     let before = leader.log().lines().count();
     let logs = async |text: &str| {
         let logged = || leader.log().lines().skip(before).any(|line| line.contains(text));

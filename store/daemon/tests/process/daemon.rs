@@ -89,6 +89,8 @@ pub struct Member {
     /// Arguments for the shell's `ulimit`, such as `-n 300`.
     pub ulimit: Option<&'static str>,
     process: Mutex<Option<Process>>,
+    /// The directory of a member that has its own. It is removed after the process has ended.
+    scratch: Option<Scratch>,
 }
 
 impl Member {
@@ -104,7 +106,22 @@ impl Member {
             flags: Vec::new(),
             ulimit: None,
             process: Mutex::new(None),
+            scratch: None,
         }
+    }
+
+    /// Like [`Member::new`], in a temporary directory of its own.
+    pub fn alone(binary: &Path) -> Self {
+        let scratch = Scratch::new();
+        let mut member = Self::new(binary, scratch.path(), "alone");
+        member.scratch = Some(scratch);
+        member
+    }
+
+    /// Adds flags.
+    pub fn with(mut self, flags: &[impl AsRef<str>]) -> Self {
+        self.flags.extend(flags.iter().map(|flag| flag.as_ref().to_owned()));
+        self
     }
 
     /// The client address as `host:port`.
@@ -176,6 +193,11 @@ impl Member {
     /// Sends SIGTERM.
     pub fn terminate(&self) {
         send("TERM", self.pid());
+    }
+
+    pub async fn stop(&self) {
+        self.terminate();
+        self.terminated().await;
     }
 
     /// Waits for the process to exit, and asserts that it died from SIGTERM.
@@ -256,8 +278,16 @@ impl Cluster {
     }
 
     pub fn start(binary: &Path, size: usize) -> Self {
-        let cluster = Self::plan(binary, size);
-        cluster.members.iter().for_each(Member::start);
+        Self::start_with(binary, size, &[])
+    }
+
+    /// Starts all members with further flags.
+    pub fn start_with(binary: &Path, size: usize, flags: &[&str]) -> Self {
+        let mut cluster = Self::plan(binary, size);
+        for member in &mut cluster.members {
+            member.flags.extend(flags.iter().map(|flag| (*flag).to_owned()));
+            member.start();
+        }
         cluster
     }
 

@@ -3,8 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-use super::daemon::{Cluster, Member, Scratch, eventually};
+use super::connections::refused;
+use super::daemon::{Cluster, Member, Scratch};
 use super::load::{self, Client};
+use super::typed::connected;
 use super::{BINARY, typed::Typed};
 
 /// The files of a single member, as created by `etcdutl snapshot restore` of etcd 3.7.4.
@@ -12,38 +14,14 @@ const DATABASE: &[u8] = include_bytes!("etcd-restored/db");
 const LOG: &[u8] = include_bytes!("etcd-restored/log");
 const LOG_NAME: &str = "0000000000000000-0000000000000000.wal";
 
-pub(super) async fn connected(member: &Member) -> Typed {
-    let what = format!("{} serves", member.name);
-    eventually(&what, async || {
-        let mut client = Typed::connect(&member.address()).await.ok()?;
-        client.get("k", 0).await.ok().map(|_| client)
-    })
-    .await
-}
-
-pub(super) async fn terminate(member: &Member) {
-    member.terminate();
-    member.terminated().await;
-}
-
-/// Starts a member that must refuse to run, and returns its message.
-pub(super) async fn refused(member: &Member) -> String {
-    let before = member.log().len();
-    member.start();
-    let status = member.ended().await;
-    let said = member.log()[before..].to_owned();
-    assert_eq!(status.code(), Some(1), "{said}");
-    said
-}
-
 fn write(directory: &Path, name: &str, bytes: &[u8]) {
     fs::create_dir_all(directory).unwrap();
     fs::write(directory.join(name), bytes).unwrap();
 }
 
 /// A member whose directory has the files of etcd.
-pub(super) fn after_etcd(scratch: &Scratch) -> Member {
-    let member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
+pub(super) fn after_etcd() -> Member {
+    let member = Member::alone(BINARY.as_ref());
     write(&member.data_dir.join("member/snap"), "db", DATABASE);
     write(&member.data_dir.join("member/wal"), LOG_NAME, LOG);
     member
@@ -56,14 +34,13 @@ async fn takes_over(member: &Member) {
         let row = client.get("greeting", 0).await.unwrap().unwrap();
         assert_eq!((row.value.as_str(), row.revision), ("hello 4", 6));
         assert_eq!(client.put("later", "x").await.unwrap(), 7 + restart);
-        terminate(member).await;
+        member.stop().await;
     }
 }
 
 #[tokio::test]
 async fn an_etcd_directory_is_taken_over_and_its_files_stay() {
-    let scratch = Scratch::new();
-    let member = after_etcd(&scratch);
+    let member = after_etcd();
     let folder = member.data_dir.join("member");
     takes_over(&member).await;
     assert_eq!(fs::read(folder.join("etcd/snap/db")).unwrap(), DATABASE);
@@ -78,13 +55,12 @@ fn is_marked(folder: &Path) -> bool {
 
 #[tokio::test]
 async fn new_and_existing_directories_are_marked_as_used() {
-    let scratch = Scratch::new();
-    let member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
+    let member = Member::alone(BINARY.as_ref());
     let folder = member.data_dir.join("member");
     for (revision, etcd_ran_by_mistake) in (2..).zip([false, true, false]) {
         member.start();
         assert_eq!(connected(&member).await.put("k", "v").await.unwrap(), revision);
-        terminate(&member).await;
+        member.stop().await;
         assert!(is_marked(&folder));
         // Earlier releases made no marks.
         fs::remove_file(folder.join("snap")).unwrap();
@@ -101,11 +77,11 @@ async fn new_and_existing_directories_are_marked_as_used() {
 #[tokio::test]
 async fn takeover_needs_wal_dir_if_etcds_wal_is_elsewhere() {
     let scratch = Scratch::new();
-    let mut member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
+    let mut member = Member::alone(BINARY.as_ref());
     let (folder, elsewhere) = (member.data_dir.join("member"), scratch.path().join("wal"));
     write(&folder.join("snap"), "db", DATABASE);
     write(&elsewhere, LOG_NAME, LOG);
-    let said = refused(&member).await;
+    let said = refused(&member, 1).await;
     assert!(said.contains("set --wal-dir as for etcd"), "{said}");
     assert_eq!(fs::read(folder.join("snap/db")).unwrap(), DATABASE);
     member.flags.push(format!("--wal-dir={}", elsewhere.display()));
@@ -116,13 +92,13 @@ async fn takeover_needs_wal_dir_if_etcds_wal_is_elsewhere() {
 #[tokio::test]
 async fn f3_the_wal_is_in_wal_dir_and_a_wrong_wal_dir_prevents_startup() {
     let scratch = Scratch::new();
-    let mut member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
+    let mut member = Member::alone(BINARY.as_ref());
     let wal_dir = scratch.path().join("fast/wal");
     let flag = format!("--wal-dir={}", wal_dir.display());
     member.flags.push(flag.clone());
     member.start();
     connected(&member).await.put("k", "v").await.unwrap();
-    terminate(&member).await;
+    member.stop().await;
     let has_log = |directory: &Path| {
         let mut entries = fs::read_dir(directory).unwrap();
         entries.any(|entry| entry.unwrap().file_name().to_string_lossy().ends_with(".log"))
@@ -131,16 +107,16 @@ async fn f3_the_wal_is_in_wal_dir_and_a_wrong_wal_dir_prevents_startup() {
     assert!(has_log(&wal_dir) && !has_log(&folder));
 
     member.flags.clear();
-    let said = refused(&member).await;
+    let said = refused(&member, 1).await;
     assert!(said.contains("set it again"), "{said}");
     member.flags.push(format!("--wal-dir={}", scratch.path().join("typo").display()));
-    let said = refused(&member).await;
+    let said = refused(&member, 1).await;
     assert!(said.contains("correct --wal-dir"), "{said}");
 
     member.flags = vec![flag];
     member.start();
     assert!(connected(&member).await.get("k", 0).await.unwrap().is_some());
-    terminate(&member).await;
+    member.stop().await;
 
     // With `--wal-dir`, the member must refuse to start while its log is still in the data
     // directory.
@@ -148,7 +124,7 @@ async fn f3_the_wal_is_in_wal_dir_and_a_wrong_wal_dir_prevents_startup() {
         let entry = entry.unwrap();
         fs::rename(entry.path(), folder.join(entry.file_name())).unwrap();
     }
-    let said = refused(&member).await;
+    let said = refused(&member, 1).await;
     assert!(said.contains("first move the files wal-*.log there"), "{said}");
     member.flags.clear();
     member.start();
@@ -171,7 +147,7 @@ async fn k9_force_new_cluster_keeps_the_data_in_a_single_member_cluster() {
         let row = client.get("k", 0).await.unwrap().unwrap();
         assert_eq!((row.value.as_str(), row.revision), ("v", revision));
         client.put("later", "x").await.unwrap();
-        terminate(member).await;
+        member.stop().await;
         // After a restart without `--force-new-cluster`, the cluster must still have only this
         // member.
         member.flags.retain(|flag| flag != "--force-new-cluster");

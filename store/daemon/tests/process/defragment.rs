@@ -3,13 +3,10 @@
 use detcd_api::etcdserverpb::{CompactionRequest, StatusRequest};
 
 use super::connections::{connected, logged, put, started};
-use super::daemon::Scratch;
 
 #[tokio::test]
 async fn a_starting_member_defragments_above_its_threshold() {
-    let scratch = Scratch::new();
-    let member =
-        started(&scratch, &["--bootstrap-defrag-threshold-megabytes=4", "--unsafe-no-fsync"]);
+    let member = started(&["--bootstrap-defrag-threshold-megabytes=4", "--unsafe-no-fsync"]);
     let size = async || {
         let status = connected(&member).await.maintenance().status(StatusRequest {}).await;
         status.unwrap().into_inner().db_size

@@ -2,7 +2,7 @@
 
 use detcd_api::etcdserverpb::MemberListRequest;
 
-use super::connections::{connected, enable_auth, logged, put, started};
+use super::connections::{connected, enable_auth, logged, put, serving};
 use super::daemon::{Member, Scratch};
 use super::{BINARY, http};
 
@@ -14,10 +14,9 @@ pub(super) fn discovering(
     service: &Member,
     flags: &[&str],
 ) -> Member {
-    let mut member = Member::new(BINARY.as_ref(), scratch.path(), name);
     let endpoints = format!("--discovery-endpoints={}", service.address());
-    let flags = [&["--discovery-token=t", &endpoints], flags].concat();
-    member.flags = flags.into_iter().map(str::to_owned).collect();
+    let member = Member::new(BINARY.as_ref(), scratch.path(), name);
+    let member = member.with(&["--discovery-token=t", &endpoints]).with(flags);
     member.start();
     member
 }
@@ -30,8 +29,7 @@ async fn assert_refused(member: Member, reason: &str) {
 #[tokio::test]
 async fn the_first_members_found_the_cluster_and_restart_without_the_service() {
     let scratch = Scratch::new();
-    let service = started(&scratch, &["--bcrypt-cost=4"]);
-    let client = connected(&service).await;
+    let (service, client) = serving(&["--bcrypt-cost=4"]).await;
     put(&client, "/_etcd/registry/t/_config/size", "2").await.unwrap();
     enable_auth(&client).await;
     let start = |name, flags| discovering(&scratch, name, &service, flags);
@@ -59,8 +57,7 @@ async fn the_first_members_found_the_cluster_and_restart_without_the_service() {
 #[tokio::test]
 async fn invalid_discovery_keys_give_specific_errors() {
     let scratch = Scratch::new();
-    let service = started(&scratch, &[]);
-    let client = connected(&service).await;
+    let (service, client) = serving(&[]).await;
     let start = || discovering(&scratch, "a", &service, &[]);
     assert_refused(start(), "size key not found").await;
     put(&client, "/_etcd/registry/t/_config/size", "0").await.unwrap();

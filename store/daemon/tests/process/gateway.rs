@@ -2,18 +2,15 @@
 
 use std::io::{BufRead as _, BufReader};
 
-use super::connections::{connected, member};
-use super::daemon::{Scratch, eventually};
+use super::connections::serving;
+use super::daemon::eventually;
 use super::http::{answer, get, send};
 
 const PUT: &[u8] = br#"{"key":"Zm9v","value":"YmFy"}"#;
 
 #[tokio::test]
 async fn only_the_client_port_serves_the_gateway() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
-    member.start();
-    connected(&member).await;
+    let (member, _) = serving(&[]).await;
     let peer = answer(member.peer_port, "POST /v3/kv/put", "", PUT);
     assert!(peer.starts_with("HTTP/1.1 404 Not Found\r\n"), "{peer}");
     let client = answer(member.client_port, "POST /v3/kv/put", "", PUT);
@@ -23,13 +20,9 @@ async fn only_the_client_port_serves_the_gateway() {
 
 #[tokio::test]
 async fn flags_limit_the_gateway() {
-    let scratch = Scratch::new();
-    let mut member = member(&scratch);
     let flags =
         ["--host-whitelist=member", "--cors=http://a.example:80", "--enable-grpc-gateway=false"];
-    member.flags.extend(flags.map(str::to_owned));
-    member.start();
-    connected(&member).await;
+    let (member, _) = serving(&flags).await;
     let port = member.client_port;
     let disabled = answer(port, "POST /v3/kv/put", "origin: http://a.example:80\r\n", PUT);
     assert!(disabled.starts_with("HTTP/1.1 404 Not Found\r\n"), "{disabled}");
@@ -43,10 +36,7 @@ async fn flags_limit_the_gateway() {
 
 #[tokio::test]
 async fn a_client_that_goes_away_ends_its_watch() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
-    member.start();
-    connected(&member).await;
+    let (member, _) = serving(&[]).await;
     let port = member.client_port;
     let ended = || {
         let metrics = get(port, "/metrics");

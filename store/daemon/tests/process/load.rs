@@ -106,8 +106,7 @@ pub async fn members_are_restarted_in_turn<C: Client>(cluster: &Cluster) {
     let load = Load::start::<C>(cluster, first, WRITES_IN_TURN).await;
     for (member, acknowledged) in cluster.members.iter().zip((100..).step_by(100)) {
         load.reaches(acknowledged).await;
-        member.terminate();
-        member.terminated().await;
+        member.stop().await;
         member.start();
     }
     load.ends_well::<C>(cluster).await;

@@ -1,11 +1,11 @@
 //! Tests what monitoring systems and scripts read from running members: metrics, pages and the log.
 
 use super::BINARY;
-use super::connections::{connected, member, put};
-use super::daemon::{Cluster, Member, Scratch, eventually};
+use super::connections::{connected, logged, put, serving};
+use super::daemon::{Cluster, Member, eventually};
 use super::http::get;
 use super::load::{self, Client as _};
-use super::typed::Typed;
+use super::typed::{self, Typed};
 
 /// The current value of a series; `None` if there is none yet.
 fn value(member: &Member, series: &str) -> Option<f64> {
@@ -26,9 +26,7 @@ async fn a_leader_measures_the_traffic_with_each_member_and_counts_failures_when
     let cluster = Cluster::start(BINARY.as_ref(), 3);
     let leader = load::leader::<Typed>(&cluster).await;
     let other = cluster.members.iter().find(|member| member.name != leader.name).unwrap();
-    let mut client =
-        eventually("the other member serves", async || Typed::connect(&other.address()).await.ok())
-            .await;
+    let mut client = typed::connected(other).await;
     client.put("k", "v").await.unwrap();
     let other_id = client.status().await.unwrap().member;
     let leader_id = Typed::connect(&leader.address()).await.unwrap().status().await.unwrap().member;
@@ -49,26 +47,20 @@ async fn a_leader_measures_the_traffic_with_each_member_and_counts_failures_when
 
 #[tokio::test]
 async fn the_log_contains_the_lines_that_scripts_wait_for() {
-    let scratch = Scratch::new();
-    let mut member = member(&scratch);
     let flags = [
         "--log-format=json",
         "--warning-apply-duration=1ns",
         "--warning-unary-request-duration=1ns",
     ];
-    member.flags.extend(flags.map(str::to_owned));
-    member.start();
-    connected(&member).await;
-    let mut client = Typed::connect(&member.address()).await.unwrap();
-    client.put("key", "secret").await.unwrap();
+    let (member, client) = serving(&flags).await;
+    put(&client, "key", "secret").await.unwrap();
     for text in [
         r#""msg":"starting an etcd server","etcd-version":"3."#,
         r#""msg":"ready to serve client requests"}"#,
         r#""request":"put:<key:\"key\" value_size:6 >"}"#,
         r#""response type":"/etcdserverpb.KV/Put""#,
     ] {
-        let logged = async || member.log().contains(text).then_some(());
-        eventually(text, logged).await;
+        logged(&member, text, 1).await;
     }
     let log = member.log();
     assert!(log.lines().all(|line| line.starts_with(r#"{"level":""#)), "{log}");
@@ -78,10 +70,7 @@ async fn the_log_contains_the_lines_that_scripts_wait_for() {
 #[tokio::test]
 async fn a_process_reports_its_resources() {
     // Checks the metrics for CPU, memory and file descriptors (M105, M106, M112 to M116), and `/debug/vars` (H9).
-    let scratch = Scratch::new();
-    let member = member(&scratch);
-    member.start();
-    connected(&member).await;
+    let (member, _) = serving(&[]).await;
     // The kernel counts CPU time in steps of 10 ms, so a new member may report 0 until it has served some requests.
     assert!((0..10_000).any(|_| value(&member, "process_cpu_seconds_total").unwrap() > 0.0));
     for series in [
@@ -130,12 +119,8 @@ pub(super) async fn catch_up_by_snapshot(
 
 /// Starts a cluster whose third member has caught up through a snapshot.
 pub(super) async fn cluster_after_snapshot() -> Cluster {
-    let mut cluster = Cluster::plan(BINARY.as_ref(), 3);
-    for member in &mut cluster.members {
-        let flags = ["--snapshot-count=5", "--snapshot-catchup-entries=5", "--metrics=extensive"];
-        member.flags.extend(flags.map(str::to_owned));
-        member.start();
-    }
+    let flags = ["--snapshot-count=5", "--snapshot-catchup-entries=5", "--metrics=extensive"];
+    let cluster = Cluster::start_with(BINARY.as_ref(), 3, &flags);
     let [first, _, lagging] = cluster.members.as_slice() else { panic!("three members") };
     connected(lagging).await;
     catch_up_by_snapshot(first, lagging, async || lagging.kill()).await;

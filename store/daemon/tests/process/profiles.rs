@@ -1,7 +1,7 @@
 //! Tests the pages below `/debug/pprof/` (H10). A separate test, `profiles.t`, reads a profile with `go tool pprof`.
 
 use super::connections::{logged, started};
-use super::daemon::{Scratch, eventually, free_port};
+use super::daemon::{eventually, free_port};
 use super::http::{get, send};
 
 const READY: &str = "ready to serve client requests";
@@ -11,15 +11,9 @@ async fn only_client_urls_serve_profiles_and_only_if_enabled() {
     for (flag, is_enabled) in
         [("--log-level=info", false), ("--log-level=debug", true), ("--enable-pprof", true)]
     {
-        let (scratch, metrics) = (Scratch::new(), free_port());
-        let member = started(
-            &scratch,
-            &[
-                flag,
-                "--discovery-password=secret",
-                &format!("--listen-metrics-urls=http://127.0.0.1:{metrics}"),
-            ],
-        );
+        let metrics = free_port();
+        let urls = format!("--listen-metrics-urls=http://127.0.0.1:{metrics}");
+        let member = started(&[flag, "--discovery-password=secret", &urls]);
         logged(&member, READY, 1).await;
         let answer = get(member.client_port, "/debug/pprof/cmdline");
         assert_eq!(answer.contains(&format!("\0{flag}\0")), is_enabled, "{answer}");
@@ -32,8 +26,7 @@ async fn only_client_urls_serve_profiles_and_only_if_enabled() {
 
 #[tokio::test]
 async fn only_one_profile_runs_and_a_disconnect_cancels_it() {
-    let scratch = Scratch::new();
-    let member = started(&scratch, &["--enable-pprof"]);
+    let member = started(&["--enable-pprof"]);
     logged(&member, READY, 1).await;
     let port = member.client_port;
     let profile = |seconds: &str| get(port, &format!("/debug/pprof/profile?seconds={seconds}"));

@@ -4,8 +4,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::BINARY;
+use super::connections::connected;
 use super::daemon::{Cluster, Member, eventually, free_port};
-use super::data_dir::{connected, terminate};
 use super::monitoring::catch_up_by_snapshot;
 
 /// Sends a GET request and returns the status code.
@@ -40,23 +40,18 @@ async fn a_founder_that_waits_for_the_others_is_alive_but_not_ready() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_member_is_ready_after_it_has_caught_up_and_logs_no_error() {
-    let mut cluster = Cluster::plan(BINARY.as_ref(), 3);
-    for member in &mut cluster.members {
-        member
-            .flags
-            .extend(["--snapshot-count=10", "--snapshot-catchup-entries=1"].map(String::from));
-        member.start();
-    }
+    let flags = ["--snapshot-count=10", "--snapshot-catchup-entries=1"];
+    let cluster = Cluster::start_with(BINARY.as_ref(), 3, &flags);
     let [first, _, restarted] = cluster.members.as_slice() else { panic!("three were asked for") };
     connected(restarted).await;
-    let stop = async || terminate(restarted).await;
+    let stop = async || restarted.stop().await;
     let skip = catch_up_by_snapshot(first, restarted, stop).await;
     let before_ready = logged(restarted, skip, "ready to serve client requests").await;
     for line in ["established TCP streaming connection with remote peer", "applied snapshot"] {
         assert!(before_ready.contains(line), "{before_ready}");
     }
     for member in &cluster.members {
-        terminate(member).await;
+        member.stop().await;
         assert!(!member.log().contains("\terror\t"), "{}", member.log());
     }
 }

@@ -2,13 +2,12 @@
 
 use std::fs;
 
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{
     DeleteRangeRequest, RangeRequest, StatusRequest, WatchCreateRequest, WatchRequest,
 };
 use tokio_stream::StreamExt as _;
 
-use super::connections::{connected, logged, member, put, started};
+use super::connections::{connected, logged, member, put, serving};
 use super::daemon::{Member, Scratch, eventually, send};
 
 /// Writes the member's configuration file with further `settings`, and returns the flag for it.
@@ -36,8 +35,7 @@ pub(super) async fn reload(member: &Member, result: &str) {
 
 #[tokio::test]
 async fn a_reload_applies_all_changes_or_none() {
-    let scratch = Scratch::new();
-    let mut member = member(&scratch);
+    let mut member = member(&[]);
     member.flags.push(configure(&member, "max-request-bytes: 1000"));
     member.start();
     let client = connected(&member).await;
@@ -73,8 +71,7 @@ async fn a_reload_applies_all_changes_or_none() {
 async fn signals_switch_debug_logging_and_reopen_the_log_file() {
     let scratch = Scratch::new();
     let file = scratch.path().join("etcd.log");
-    let member = started(&scratch, &[&format!("--log-outputs={},stderr", file.display())]);
-    let client = connected(&member).await;
+    let (member, client) = serving(&[&format!("--log-outputs={},stderr", file.display())]).await;
     send("USR1", member.pid());
     logged(&member, "switched debug logging", 1).await;
     put(&client, "k", "v").await.unwrap();
@@ -85,16 +82,14 @@ async fn signals_switch_debug_logging_and_reopen_the_log_file() {
     fs::remove_file(&file).unwrap();
     reload(&member, RELOADED).await;
     put(&client, "k", "v").await.unwrap();
-    member.terminate();
-    member.terminated().await;
+    member.stop().await;
     let log = fs::read_to_string(file).unwrap();
     assert!(log.contains(RELOADED) && !log.contains("\tdebug\t"), "{log}");
 }
 
 #[tokio::test]
 async fn only_an_accepted_reload_creates_certificates() {
-    let scratch = Scratch::new();
-    let mut member = member(&scratch);
+    let mut member = member(&[]);
     let check = "peer-transport-security:\n  allowed-cn: [peer]\n";
     member.flags.push(configure(&member, check));
     member.start();
@@ -112,8 +107,7 @@ async fn only_an_accepted_reload_creates_certificates() {
 
 #[tokio::test]
 async fn an_open_watch_fragments_by_the_reloaded_request_limit() {
-    let scratch = Scratch::new();
-    let mut member = member(&scratch);
+    let mut member = member(&[]);
     member.flags.push(configure(&member, ""));
     member.start();
     let client = connected(&member).await;
@@ -121,21 +115,17 @@ async fn an_open_watch_fragments_by_the_reloaded_request_limit() {
         put(&client, key, &"v".repeat(400 << 10)).await.unwrap();
     }
     let create = WatchCreateRequest {
-        key: "a".into(),
-        range_end: "c".into(),
         prev_kv: true,
         fragment: true,
-        ..Default::default()
+        ..WatchCreateRequest::between("a", "c")
     };
-    let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-    let requests = tokio_stream::once(create).chain(tokio_stream::pending());
+    let requests = tokio_stream::once(WatchRequest::from(create)).chain(tokio_stream::pending());
     let mut watch = client.watch().watch(requests).await.unwrap().into_inner();
     assert!(watch.message().await.unwrap().unwrap().created);
 
     configure(&member, "max-request-bytes: 1000");
     reload(&member, RELOADED).await;
-    let both = DeleteRangeRequest { key: "a".into(), range_end: "c".into(), ..Default::default() };
-    client.kv().delete_range(both).await.unwrap();
+    client.kv().delete_range(DeleteRangeRequest::between("a", "c")).await.unwrap();
     let first = watch.message().await.unwrap().unwrap();
     assert_eq!((first.events.len(), first.fragment), (1, true));
 }

@@ -7,33 +7,14 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use detcd_daemon as in_process;
 use detcd_node::config::Config;
-use detcd_node::node::Environment;
-use detcd_node::observer::NoObserver;
-use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork};
+use detcd_node::runtime::tokio::DirectoryDisk;
 
+use super::connections::{member, refused};
 use super::daemon::{Cluster, Member, Scratch, eventually, until_free};
 use super::load::{self, Client};
+use super::typed::connected;
 use super::{BINARY, typed::Typed};
-
-fn member(scratch: &Scratch) -> Member {
-    let mut member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
-    let cluster = format!("alone={}", member.peer_url());
-    member.flags = vec!["--initial-cluster".to_owned(), cluster];
-    member
-}
-
-/// Starts a member that must refuse to run, and returns its message.
-async fn refused(member: &Member, code: i32) -> String {
-    let before = member.log().len();
-    member.start();
-    let status = member.ended().await;
-    let said = member.log()[before..].to_owned();
-    assert_eq!(status.code(), Some(code), "{said}");
-    assert!(!said.contains("panicked"), "{said}");
-    said
-}
 
 /// The member's files with their contents.
 fn files(member: &Member) -> BTreeMap<PathBuf, Vec<u8>> {
@@ -52,15 +33,6 @@ fn segments(member: &Member) -> Vec<PathBuf> {
 
 fn name_of(path: &Path) -> String {
     path.file_name().unwrap().to_string_lossy().into_owned()
-}
-
-async fn connected(member: &Member) -> Typed {
-    let what = format!("{} serves", member.name);
-    eventually(&what, async || {
-        let mut client = Typed::connect(&member.address()).await.ok()?;
-        client.get("k", 0).await.ok().map(|_| client)
-    })
-    .await
 }
 
 /// Starts the member, puts `writes` keys, and kills it.
@@ -86,18 +58,14 @@ async fn fill_segments(member: &Member) {
         wal_segment_bytes: 4096,
         ..Config::default()
     };
-    let environment = Environment {
-        network: Arc::new(TcpNetwork),
-        disk: Arc::new(DirectoryDisk::open(&directory).unwrap().with_etcd_marks()),
-        observer: Arc::new(NoObserver),
-    };
-    let node = in_process::start(config, environment).await.unwrap();
+    let disk = Arc::new(DirectoryDisk::open(&directory).unwrap().with_etcd_marks());
+    let node = detcd_embed::start_on(config, disk).await.unwrap();
     let mut client = connected(member).await;
     for number in 0..50 {
         client.put(&format!("k{number}"), &"long ".repeat(100)).await.unwrap();
     }
     drop(client);
-    in_process::stop(node).await;
+    detcd_embed::stop(node).await;
     let released = async || DirectoryDisk::open(&directory).ok().map(drop);
     eventually("the end of the member in this process", released).await;
     until_free(member.client_port).await;
@@ -106,9 +74,7 @@ async fn fill_segments(member: &Member) {
 
 #[tokio::test]
 async fn an_unknown_flag_is_refused_with_status_2() {
-    let scratch = Scratch::new();
-    let mut member = member(&scratch);
-    member.flags.push("--no-such-flag".to_owned());
+    let member = member(&["--no-such-flag"]);
     let said = refused(&member, 2).await;
     assert!(said.contains("--no-such-flag"), "{said}");
     assert!(!member.data_dir.exists(), "the failed start created a data directory");
@@ -133,8 +99,7 @@ async fn a_name_that_is_not_in_the_initial_cluster_is_refused_with_etcds_text() 
 async fn a_restarted_member_keeps_its_id_and_ignores_the_initial_flags() {
     // After the first start, the member reads its identity from the data directory and ignores the
     // `--initial-*` flags (K2).
-    let scratch = Scratch::new();
-    let mut member = member(&scratch);
+    let mut member = member(&[]);
     run_and_kill(&member, 3).await;
     member.start();
     let before = connected(&member).await.status().await.unwrap();
@@ -170,8 +135,7 @@ async fn a_founder_that_lost_its_disk_refuses_to_bootstrap_again() {
 #[tokio::test]
 async fn the_error_for_a_port_in_use_names_the_url() {
     for peers in [false, true] {
-        let scratch = Scratch::new();
-        let member = member(&scratch);
+        let member = member(&[]);
         let (port, url) = if peers {
             (member.peer_port, member.peer_url())
         } else {
@@ -187,8 +151,11 @@ async fn the_error_for_a_port_in_use_names_the_url() {
     }
 }
 
-/// Starts a second member on the data directory of the first one. Returns when the second member waits for the lock.
-async fn start_on_the_same_directory(first: &Member, second: &mut Member) {
+/// Starts a member, and a second one on the same data directory. Returns when the second member waits for the lock.
+async fn two_on_one_directory() -> (Member, Typed, Member) {
+    let (first, mut second) = (member(&[]), member(&[]));
+    first.start();
+    let client = connected(&first).await;
     second.data_dir = first.data_dir.clone();
     let before = first.log().len();
     second.start();
@@ -199,34 +166,23 @@ async fn start_on_the_same_directory(first: &Member, second: &mut Member) {
         .then_some(())
     })
     .await;
+    (first, client, second)
 }
 
 #[tokio::test]
 async fn a_second_process_waits_until_the_first_has_ended_and_goes_on_with_its_data() {
-    let scratch = Scratch::new();
-    let first = member(&scratch);
-    first.start();
-    let mut client = connected(&first).await;
-    let mut second = member(&scratch);
-    start_on_the_same_directory(&first, &mut second).await;
+    let (first, mut client, second) = two_on_one_directory().await;
     client.put("k", "v").await.unwrap();
     assert!(Typed::connect(&second.address()).await.is_err(), "it serves without the lock");
-    first.terminate();
-    first.terminated().await;
+    first.stop().await;
     let row = connected(&second).await.get("k", 0).await.unwrap().unwrap();
     assert_eq!(row.value, "v");
 }
 
 #[tokio::test]
 async fn a_process_that_waits_for_its_data_directory_ends_when_it_is_asked_to() {
-    let scratch = Scratch::new();
-    let first = member(&scratch);
-    first.start();
-    let mut client = connected(&first).await;
-    let mut second = member(&scratch);
-    start_on_the_same_directory(&first, &mut second).await;
-    second.terminate();
-    second.terminated().await;
+    let (_first, mut client, second) = two_on_one_directory().await;
+    second.stop().await;
     client.put("k", "v").await.unwrap();
 }
 
@@ -246,8 +202,7 @@ fn modes(directory: &Path) -> BTreeMap<PathBuf, u32> {
 
 #[tokio::test]
 async fn f2_only_the_owner_can_read_the_data() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
+    let member = member(&[]);
     run_and_kill(&member, 1).await;
     let modes = modes(&member.data_dir);
     assert!(modes.len() >= 4, "{modes:?}");
@@ -260,8 +215,7 @@ async fn f2_only_the_owner_can_read_the_data() {
 
 #[tokio::test]
 async fn f2_the_mode_of_an_existing_directory_stays_and_a_warning_names_it() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
+    let member = member(&[]);
     fs::create_dir(&member.data_dir).unwrap();
     fs::set_permissions(&member.data_dir, fs::Permissions::from_mode(0o755)).unwrap();
     run_and_kill(&member, 1).await;
@@ -288,8 +242,7 @@ async fn refuses_its_log(member: &Member, segment: &Path, damaged: u64) {
 
 #[tokio::test]
 async fn a_flipped_bit_in_the_middle_of_the_log_is_located_and_nothing_is_changed() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
+    let member = member(&[]);
     run_and_kill(&member, 40).await;
     let segment = segments(&member).pop().unwrap();
     let mut bytes = fs::read(&segment).unwrap();
@@ -302,8 +255,7 @@ async fn a_flipped_bit_in_the_middle_of_the_log_is_located_and_nothing_is_change
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_truncated_segment_in_the_middle_of_the_log_is_located_and_nothing_is_changed() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
+    let member = member(&[]);
     fill_segments(&member).await;
     let segments = segments(&member);
     assert!(segments.len() >= 3, "{segments:?}");
@@ -317,8 +269,7 @@ async fn a_truncated_segment_in_the_middle_of_the_log_is_located_and_nothing_is_
 
 #[tokio::test]
 async fn a_missing_segment_in_the_middle_of_the_log_is_named() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
+    let member = member(&[]);
     fill_segments(&member).await;
     let segments = segments(&member);
     assert!(segments.len() >= 3, "{segments:?}");
@@ -332,8 +283,7 @@ async fn a_missing_segment_in_the_middle_of_the_log_is_named() {
 
 #[tokio::test]
 async fn a_log_that_ends_before_its_database_is_refused() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
+    let member = member(&[]);
     member.start();
     let mut client = connected(&member).await;
     for number in 0..20 {
@@ -341,8 +291,7 @@ async fn a_log_that_ends_before_its_database_is_refused() {
     }
     // A clean stop writes all entries to the database. After the truncation below, the database is
     // therefore ahead of the log.
-    member.terminate();
-    member.ended().await;
+    member.stop().await;
     let segment = segments(&member).pop().unwrap();
     let bytes = fs::read(&segment).unwrap();
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap();
@@ -356,8 +305,7 @@ async fn a_log_that_ends_before_its_database_is_refused() {
 
 #[tokio::test]
 async fn a_torn_tail_is_cut_off_and_everything_before_it_is_kept() {
-    let scratch = Scratch::new();
-    let member = member(&scratch);
+    let member = member(&[]);
     run_and_kill(&member, 20).await;
     let segment = segments(&member).pop().unwrap();
     let mut bytes = fs::read(&segment).unwrap();

@@ -6,27 +6,22 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, Stdio};
 
-use super::daemon::{Cluster, Member, Scratch, eventually, send};
+use super::daemon::{Cluster, Member, eventually, send};
 use super::load::{self, Client};
+use super::typed::connected;
 use super::{BINARY, typed::Typed};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_transfers_leadership_on_sigterm() {
-    let mut cluster = Cluster::plan(BINARY.as_ref(), 3);
-    for member in &mut cluster.members {
-        // The timeout is so long that no follower starts an election on its own during the test.
-        member.flags.push("--election-timeout=3000".to_owned());
-        member.start();
-    }
+    // The timeout is so long that no follower starts an election on its own during the test.
+    let cluster = Cluster::start_with(BINARY.as_ref(), 3, &["--election-timeout=3000"]);
     let old = load::leader::<Typed>(&cluster).await;
     for member in &cluster.members {
         // Wait for each member, because leadership cannot be transferred to one that is still
         // starting.
-        let serves = async || Typed::connect(&member.address()).await.ok();
-        eventually(&format!("{} serves", member.name), serves).await;
+        connected(member).await;
     }
-    old.terminate();
-    old.terminated().await;
+    old.stop().await;
     // Without a transfer of leadership, the other members would still follow the old leader.
     let mut leads = false;
     for member in cluster.members.iter().filter(|member| member.name != old.name) {
@@ -46,14 +41,11 @@ async fn members_restarted_in_turn_under_load_lose_no_acknowledged_write_and_no_
 async fn a_member_that_is_terminated_keeps_its_data() {
     let cluster = Cluster::start(BINARY.as_ref(), 1);
     let [member] = cluster.members.as_slice() else { panic!("one member was asked for") };
-    load::leader::<Typed>(&cluster).await;
-    let mut client = Typed::connect(&member.address()).await.unwrap();
+    let mut client = connected(member).await;
     let revision = client.put("k", "v").await.unwrap();
-    member.terminate();
-    member.terminated().await;
+    member.stop().await;
     member.start();
-    load::leader::<Typed>(&cluster).await;
-    let mut client = Typed::connect(&member.address()).await.unwrap();
+    let mut client = connected(member).await;
     let row = client.get("k", 0).await.unwrap().unwrap();
     assert_eq!((row.value.as_str(), row.revision), ("v", revision));
 }
@@ -61,11 +53,9 @@ async fn a_member_that_is_terminated_keeps_its_data() {
 #[tokio::test]
 async fn sigterm_and_sigint_are_reraised_after_shutdown() {
     for (name, number) in [("TERM", 15), ("INT", 2)] {
-        let scratch = Scratch::new();
-        let member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
+        let member = Member::alone(BINARY.as_ref());
         member.start();
-        eventually("the member serves", async || Typed::connect(&member.address()).await.ok())
-            .await;
+        connected(&member).await;
         send(name, member.pid());
         let status = member.ended().await;
         assert_eq!(status.signal(), Some(number), "SIG{name}: {status}");
@@ -83,12 +73,11 @@ async fn the_first_process_of_a_container_exits_with_0() {
         eprintln!("NOT TESTED: this machine does not let its users make PID namespaces");
         return;
     }
-    let scratch = Scratch::new();
-    let member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
+    let member = Member::alone(BINARY.as_ref());
     let mut command = container();
     command.arg(BINARY);
     member.start_as(command);
-    eventually("the member serves", async || Typed::connect(&member.address()).await.ok()).await;
+    connected(&member).await;
     let unshare = member.pid();
     let children = std::fs::read_to_string(format!("/proc/{unshare}/task/{unshare}/children"));
     send("TERM", children.unwrap().trim().parse().unwrap());
@@ -102,13 +91,11 @@ async fn a_process_ends_even_if_it_hangs() {
     pipe.set_nonblocking(true).unwrap();
     while !pipe.write(&[b'x'; 1024]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {}
     pipe.set_nonblocking(false).unwrap();
-    let scratch = Scratch::new();
-    let member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
+    let member = Member::alone(BINARY.as_ref());
     let mut command = Command::new(BINARY);
     command.stderr(Stdio::from(OwnedFd::from(pipe)));
     member.start_with_log(command);
     let is_locked = async || member.data_dir.join("member/lock").exists().then_some(());
     eventually("the member has begun to start", is_locked).await;
-    member.terminate();
-    member.terminated().await;
+    member.stop().await;
 }

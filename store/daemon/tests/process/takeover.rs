@@ -6,9 +6,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::BINARY;
+use super::connections::refused;
 use super::daemon::{Member, Scratch};
-use super::data_dir::{after_etcd, connected, refused, terminate};
+use super::data_dir::after_etcd;
 use super::load::Client as _;
+use super::typed::connected;
 
 /// The content of all files below `folder`, except the lock.
 fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
@@ -37,7 +39,7 @@ fn takeover(command: &str, member: &Member) -> Result<String, String> {
 #[tokio::test]
 async fn a_refused_setting_leaves_etcds_files_in_place() {
     let scratch = Scratch::new();
-    let mut member = after_etcd(&scratch);
+    let mut member = after_etcd();
     let before = files(&member.data_dir);
     let no_key = scratch.path().join("no.key");
     fs::write(&no_key, "not a key").unwrap();
@@ -47,7 +49,7 @@ async fn a_refused_setting_leaves_etcds_files_in_place() {
         (format!("--listen-metrics-urls=unix://{no_key}.missing/socket"), "listening on"),
     ] {
         member.flags = vec![flag];
-        for said in [takeover("check", &member).unwrap_err(), refused(&member).await] {
+        for said in [takeover("check", &member).unwrap_err(), refused(&member, 1).await] {
             assert!(said.contains(problem), "{said}");
         }
         assert!(files(&member.data_dir) == before, "{:?} changed files", member.flags);
@@ -60,8 +62,7 @@ async fn a_refused_setting_leaves_etcds_files_in_place() {
 
 #[tokio::test]
 async fn a_takeover_can_be_undone_until_a_client_writes() {
-    let scratch = Scratch::new();
-    let member = after_etcd(&scratch);
+    let member = after_etcd();
     let before = files(&member.data_dir);
     let refusal = |expected: &str| {
         let said = takeover("undo", &member).unwrap_err();
@@ -71,7 +72,7 @@ async fn a_takeover_can_be_undone_until_a_client_writes() {
     member.start();
     connected(&member).await;
     refusal("detcd is running");
-    terminate(&member).await;
+    member.stop().await;
     takeover("undo", &member).unwrap();
     assert!(files(&member.data_dir) == before, "{:?}", files(&member.data_dir).keys());
 
@@ -85,15 +86,14 @@ async fn a_takeover_can_be_undone_until_a_client_writes() {
 
 #[tokio::test]
 async fn an_interrupted_undo_must_be_repeated() {
-    let scratch = Scratch::new();
-    let member = after_etcd(&scratch);
+    let member = after_etcd();
     let before = files(&member.data_dir);
     member.start();
     connected(&member).await;
-    terminate(&member).await;
+    member.stop().await;
     fs::write(member.data_dir.join("member/undo"), "").unwrap();
     fs::remove_file(member.data_dir.join("member/state.redb")).unwrap();
-    let said = refused(&member).await;
+    let said = refused(&member, 1).await;
     assert!(said.contains("run it again"), "{said}");
     takeover("undo", &member).unwrap();
     assert!(files(&member.data_dir) == before, "{:?}", files(&member.data_dir).keys());

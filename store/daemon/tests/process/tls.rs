@@ -11,20 +11,19 @@ use detcd_api::etcdserverpb::{
     RangeRequest,
 };
 use detcd_node::config::{Config, TlsOptions, Url};
-use detcd_node::grpc::{self, Channel, KeepAlive};
+use detcd_node::grpc::{self, Channel};
 use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork, TokioRuntime};
 use detcd_node::runtime::{Connection, Network as _};
 use detcd_node::tls::{Credentials, Dialer};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::daemon::{Cluster, Member, PATIENCE, Scratch, eventually};
+use super::connections::{KEEP_ALIVE, refused};
+use super::daemon::{Cluster, Member, Scratch, eventually};
+use super::data_dir::after_etcd;
 use super::discovery::discovering;
 use super::pki::{Authority, Issued, expired};
 use super::reload::{REFUSED, RELOADED, configure, reload};
 use super::{BINARY, connections};
-
-const KEEP_ALIVE: KeepAlive =
-    KeepAlive { interval: PATIENCE, timeout: PATIENCE, while_idle: false };
 
 /// A directory with certificates, and a client that uses them.
 struct Pki {
@@ -72,7 +71,25 @@ impl Pki {
             trusted_ca_file: self.path("ca.crt"),
             ..TlsOptions::default()
         };
-        connect(self.disk.clone(), member, &options).await
+        connect(self, member, &options).await
+    }
+
+    async fn until_served(&self, member: &Member, options: &TlsOptions) -> Client<Channel> {
+        let serves = async || connect(self, member, options).await.ok();
+        eventually("the member serves", serves).await
+    }
+
+    /// Plans a cluster with mutual TLS for peers and clients.
+    fn cluster(&self, size: usize) -> Cluster {
+        let mut cluster = Cluster::plan(BINARY.as_ref(), size);
+        for member in &mut cluster.members {
+            member.scheme = "https";
+            for flag in &mut member.flags {
+                *flag = flag.replace("=http://", "=https://");
+            }
+            member.flags.extend([self.flags("--"), self.flags("--peer-")].concat());
+        }
+        cluster
     }
 
     /// Waits until the member serves.
@@ -81,12 +98,8 @@ impl Pki {
     }
 }
 
-async fn dial(
-    disk: Arc<DirectoryDisk>,
-    member: &Member,
-    options: &TlsOptions,
-) -> Result<Connection, String> {
-    let credentials = Credentials::new(disk, &Config::default(), options);
+async fn dial(pki: &Pki, member: &Member, options: &TlsOptions) -> Result<Connection, String> {
+    let credentials = Credentials::new(pki.disk.clone(), &Config::default(), options);
     let dialer = Dialer::new(Arc::new(TcpNetwork), credentials);
     let url = Url::parse(&member.client_url()).unwrap();
     dialer.connect::<TokioRuntime>(&url).await.map_err(|error| error.to_string())
@@ -95,15 +108,15 @@ async fn dial(
 /// Connects and reads a key, because a rejected client certificate causes an error only at the
 /// first request.
 async fn connect(
-    disk: Arc<DirectoryDisk>,
+    pki: &Pki,
     member: &Member,
     options: &TlsOptions,
 ) -> Result<Client<Channel>, String> {
-    let stream = dial(disk, member, options).await?;
+    let stream = dial(pki, member, options).await?;
     let channel = grpc::connect_over::<TokioRuntime>(stream, &member.address(), KEEP_ALIVE).await;
     let channel = channel.map_err(|error| error.to_string())?;
     let client = Client::new(channel, member.client_url().parse().unwrap());
-    let read = RangeRequest { key: "k".into(), ..Default::default() };
+    let read = RangeRequest::key("k");
     match client.kv().range(read).await {
         Err(status) if status.code() != tonic::Code::PermissionDenied => Err(status.to_string()),
         _ => Ok(client),
@@ -114,35 +127,31 @@ async fn put(client: &Client<Channel>) -> Result<(), String> {
     connections::put(client, "k", "v").await
 }
 
-fn member(scratch: &Scratch) -> Member {
-    let mut member = Member::new(BINARY.as_ref(), scratch.path(), "alone");
+fn member(flags: &[impl AsRef<str>]) -> Member {
+    let mut member = Member::alone(BINARY.as_ref());
     member.scheme = "https";
     member.flags = vec![format!("--initial-cluster=alone={}", member.peer_url())];
-    member
+    member.with(flags)
 }
 
 #[tokio::test]
 async fn the_name_in_a_certificate_is_the_user() {
     // With `--client-cert-auth`, a client acts as the user in its certificate's common name (S5, F59, F60, G82).
-    let (pki, scratch) = (Pki::new(), Scratch::new());
-    let mut member = member(&scratch);
-    member.flags.extend(pki.flags("--"));
-    member.flags.push("--peer-auto-tls".to_owned());
+    let pki = Pki::new();
+    let member = member(&pki.flags("--")).with(&["--peer-auto-tls"]);
     member.start();
     let root = pki.connected(&member, &pki.ca.issue("root", &[])).await;
-    for refused in
+    for invalid in
         [pki.ca.issue_with("root", &[], expired), Authority::new("ca").issue("root", &[])]
     {
-        pki.connect(&member, &refused).await.expect_err("the certificate is invalid");
+        pki.connect(&member, &invalid).await.expect_err("the certificate is invalid");
     }
 
     let mut auth = root.auth();
     let role = AuthRoleAddRequest { name: "root".to_owned() };
     auth.role_add(role).await.unwrap();
     for name in ["root", "alice"] {
-        let password = "secret".to_owned();
-        let user = AuthUserAddRequest { name: name.to_owned(), password, ..Default::default() };
-        auth.user_add(user).await.unwrap();
+        auth.user_add(AuthUserAddRequest::new(name, "secret")).await.unwrap();
     }
     let grant = AuthUserGrantRoleRequest { user: "root".to_owned(), role: "root".to_owned() };
     auth.user_grant_role(grant).await.unwrap();
@@ -158,15 +167,7 @@ async fn the_name_in_a_certificate_is_the_user() {
 async fn members_form_a_cluster_over_tls() {
     // Three members use mutual TLS for both peer and client connections (F68, F69, F72, F73, K31, U21).
     let pki = Pki::new();
-    let mut cluster = Cluster::plan(BINARY.as_ref(), 3);
-    for member in &mut cluster.members {
-        member.scheme = "https";
-        for flag in &mut member.flags {
-            *flag = flag.replace("=http://", "=https://");
-        }
-        member.flags.extend(pki.flags("--"));
-        member.flags.extend(pki.flags("--peer-"));
-    }
+    let cluster = pki.cluster(3);
     cluster.members.iter().for_each(Member::start);
     let issued = pki.ca.issue("client", &[]);
     for member in &cluster.members {
@@ -184,20 +185,15 @@ async fn members_form_a_cluster_over_tls() {
 #[tokio::test]
 async fn members_create_their_certificates() {
     // `--auto-tls` and `--peer-auto-tls` generate certificates once, and a restart reuses them (F67, F76, F79, K32).
-    let (pki, scratch) = (Pki::new(), Scratch::new());
-    let mut member = member(&scratch);
-    member.flags.extend(
-        ["--auto-tls", "--peer-auto-tls", "--self-signed-cert-validity=2"].map(str::to_owned),
-    );
+    let pki = Pki::new();
+    let member = member(&["--auto-tls", "--peer-auto-tls", "--self-signed-cert-validity=2"]);
     let fixtures = member.data_dir.join("fixtures");
-    let blind = blind();
     let files = ["client/cert.pem", "client/key.pem", "peer/cert.pem", "peer/key.pem"];
     let read = || files.map(|file| fs::read_to_string(fixtures.join(file)).unwrap());
     let mut created = None;
     for _ in 0..2 {
         member.start();
-        let serves = async || connect(pki.disk.clone(), &member, &blind).await.ok();
-        assert_eq!(put(&eventually("the member serves", serves).await).await, Ok(()));
+        assert_eq!(put(&pki.until_served(&member, &blind()).await).await, Ok(()));
         member.kill();
         assert_eq!(*created.get_or_insert_with(read), read(), "a restart keeps the files");
     }
@@ -205,9 +201,8 @@ async fn members_create_their_certificates() {
 
 #[tokio::test]
 async fn unusable_keys_of_created_certificates_are_replaced() {
-    let (pki, scratch) = (Pki::new(), Scratch::new());
-    let mut member = member(&scratch);
-    member.flags.extend(["--auto-tls", "--peer-auto-tls"].map(str::to_owned));
+    let pki = Pki::new();
+    let member = member(&["--auto-tls", "--peer-auto-tls"]);
     let fixtures = member.data_dir.join("fixtures");
     let arguments = ["ecparam", "-name", "secp521r1", "-genkey", "-noout"];
     let created = Command::new("openssl").args(arguments).output().expect("openssl is installed");
@@ -218,16 +213,13 @@ async fn unusable_keys_of_created_certificates_are_replaced() {
         fs::write(fixtures.join(kind).join("key.pem"), key).unwrap();
     }
     member.start();
-    let blind = blind();
-    let serves = async || connect(pki.disk.clone(), &member, &blind).await.ok();
-    assert_eq!(put(&eventually("the member serves", serves).await).await, Ok(()));
+    assert_eq!(put(&pki.until_served(&member, &blind()).await).await, Ok(()));
 }
 
 #[tokio::test]
 async fn certificates_that_etcd_created_stay_in_use() {
-    let (pki, scratch) = (Pki::new(), Scratch::new());
-    let mut member = member(&scratch);
-    member.flags.extend(["--auto-tls", "--peer-auto-tls"].map(str::to_owned));
+    let pki = Pki::new();
+    let member = member(&["--auto-tls", "--peer-auto-tls"]);
     let folder = member.data_dir.join("fixtures/client");
     fs::create_dir_all(&folder).unwrap();
     for arguments in [
@@ -241,24 +233,16 @@ async fn certificates_that_etcd_created_stay_in_use() {
     fs::copy(folder.join("cert.pem"), pki.path("pinned.crt")).unwrap();
     member.start();
     let pinned = TlsOptions { trusted_ca_file: pki.path("pinned.crt"), ..TlsOptions::default() };
-    eventually("the member serves", async || {
-        connect(pki.disk.clone(), &member, &pinned).await.ok()
-    })
-    .await;
+    pki.until_served(&member, &pinned).await;
 }
 
 /// Starts a member whose client port serves both `http` and `https`.
-async fn mixed(pki: &Pki, scratch: &Scratch, flags: &[&str]) -> Member {
-    let mut member = member(scratch);
-    member.flags.extend(
-        ["--auto-tls", "--peer-auto-tls"].iter().chain(flags).map(|flag| (*flag).to_owned()),
-    );
-    member
-        .flags
-        .push(format!("--listen-client-urls=https://{0},http://{0},https://{0}", member.address()));
+async fn mixed(pki: &Pki, flags: &[&str]) -> Member {
+    let member = member(&["--auto-tls", "--peer-auto-tls"]).with(flags);
+    let urls = format!("--listen-client-urls=https://{0},http://{0},https://{0}", member.address());
+    let member = member.with(&[urls]);
     member.start();
-    let serves = async || connect(pki.disk.clone(), &member, &blind()).await.ok();
-    eventually("the member serves", serves).await;
+    pki.until_served(&member, &blind()).await;
     member
 }
 
@@ -313,10 +297,10 @@ fn range(authority: &str, path: &str) -> Vec<u8> {
 
 #[tokio::test]
 async fn one_port_serves_any_authority_with_and_without_tls() {
-    let (pki, scratch) = (Pki::new(), Scratch::new());
-    let member = mixed(&pki, &scratch, &[]).await;
+    let pki = Pki::new();
+    let member = mixed(&pki, &[]).await;
     for authority in ["127.0.0.1:1", "#initially=[http://127.0.0.1:1]", "/run/etcd.sock", ""] {
-        let secured = dial(pki.disk.clone(), &member, &blind()).await.unwrap();
+        let secured = dial(&pki, &member, &blind()).await.unwrap();
         for mut connection in [plain(&member).await, secured] {
             let answer =
                 exchange(&mut connection, &range(authority, "/etcdserverpb.KV/Range")).await;
@@ -338,25 +322,21 @@ async fn g96_pings_over_tls_are_limited_only_on_a_port_without_http() {
     };
     for (flags, over_tls) in [(&[][..], 10), (&["--listen-client-http-urls=http://127.0.0.1:0"], 3)]
     {
-        let scratch = Scratch::new();
-        let member = mixed(&pki, &scratch, flags).await;
+        let member = mixed(&pki, flags).await;
         assert_eq!(answered(plain(&member).await).await, 3);
-        assert_eq!(
-            answered(dial(pki.disk.clone(), &member, &blind()).await.unwrap()).await,
-            over_tls
-        );
+        assert_eq!(answered(dial(&pki, &member, &blind()).await.unwrap()).await, over_tls);
     }
 }
 
 #[tokio::test]
 async fn each_cause_of_failed_connections_is_logged_once() {
-    let (pki, scratch) = (Pki::new(), Scratch::new());
-    let member = mixed(&pki, &scratch, &[]).await;
+    let pki = Pki::new();
+    let member = mixed(&pki, &[]).await;
     let distrustful = TlsOptions { trusted_ca_file: pki.path("ca.crt"), ..TlsOptions::default() };
     let begin = std::time::Instant::now();
     for _ in 0..20 {
         plain(&member).await.write_all(&[0x16, 3]).await.unwrap();
-        dial(pki.disk.clone(), &member, &distrustful).await.err().expect("the CA is another");
+        dial(&pki, &member, &distrustful).await.err().expect("the CA is another");
         assert_eq!(exchange(&mut plain(&member).await, &range("a", "")).await, RST_STREAM);
         let unknown_index = [PREFACE, &frame(HEADERS, 4, 1, &[0xfe])].concat();
         assert_eq!(exchange(&mut plain(&member).await, &unknown_index).await, GOAWAY);
@@ -376,13 +356,8 @@ async fn each_cause_of_failed_connections_is_logged_once() {
 #[tokio::test]
 async fn a_member_logs_why_it_cannot_reach_a_peer() {
     let pki = Pki::new();
-    let mut cluster = Cluster::plan(BINARY.as_ref(), 2);
+    let mut cluster = pki.cluster(2);
     for (member, allowed) in cluster.members.iter_mut().zip(["server", "other"]) {
-        member.scheme = "https";
-        for flag in &mut member.flags {
-            *flag = flag.replace("=http://", "=https://");
-        }
-        member.flags.extend([pki.flags("--"), pki.flags("--peer-")].concat());
         member.flags.push(format!("--peer-cert-allowed-cn={allowed}"));
         member.start();
     }
@@ -393,13 +368,10 @@ async fn a_member_logs_why_it_cannot_reach_a_peer() {
 
 #[tokio::test]
 async fn https_requests_may_use_any_host_name() {
-    let (pki, scratch) = (Pki::new(), Scratch::new());
-    let mut member = member(&scratch);
-    let flags = ["--auto-tls", "--peer-auto-tls", "--host-whitelist=member"];
-    member.flags.extend(flags.map(str::to_owned));
+    let pki = Pki::new();
+    let member = member(&["--auto-tls", "--peer-auto-tls", "--host-whitelist=member"]);
     member.start();
-    let blind = blind();
-    let dialed = async || dial(pki.disk.clone(), &member, &blind).await.ok();
+    let dialed = async || dial(&pki, &member, &blind()).await.ok();
     let mut connection = eventually("the member serves", dialed).await;
     connection.write_all(b"GET /version HTTP/1.1\r\nhost: other.example\r\n\r\n").await.unwrap();
     connection.flush().await.unwrap();
@@ -410,44 +382,35 @@ async fn https_requests_may_use_any_host_name() {
 
 #[tokio::test]
 async fn a_broken_file_is_named_and_nothing_is_created() {
-    let (pki, scratch) = (Pki::new(), Scratch::new());
-    let mut member = member(&scratch);
-    member.flags.extend(pki.flags("--"));
-    member.flags.push("--peer-auto-tls".to_owned());
+    let pki = Pki::new();
+    let member = member(&pki.flags("--")).with(&["--peer-auto-tls"]);
     fs::write(pki.path("server.key"), pki.ca.issue("other", &[]).key).unwrap();
-    member.start();
-    assert_eq!(member.ended().await.code(), Some(1));
+    let said = refused(&member, 1).await;
     let expected = format!(
         "{}: the key does not match the certificate in {}; use the key that it was issued for",
         pki.path("server.key"),
         pki.path("server.crt")
     );
-    assert!(member.log().contains(&expected), "{}", member.log());
+    assert!(said.contains(&expected), "{said}");
     assert!(!member.data_dir.exists());
 }
 
 #[tokio::test]
 async fn a_broken_file_is_found_before_the_takeover_from_etcd() {
-    let (pki, scratch) = (Pki::new(), Scratch::new());
-    let mut member = member(&scratch);
-    member.flags.extend(pki.flags("--"));
-    member.flags.push("--peer-auto-tls".to_owned());
+    let pki = Pki::new();
+    let mut member = after_etcd().with(&pki.flags("--")).with(&["--peer-auto-tls"]);
+    member.scheme = "https";
     fs::write(pki.path("server.key"), "").unwrap();
-    let (snap, wal) = (member.data_dir.join("member/snap"), member.data_dir.join("member/wal"));
-    fs::create_dir_all(&snap).unwrap();
-    fs::create_dir_all(&wal).unwrap();
-    fs::write(snap.join("db"), include_bytes!("etcd-restored/db")).unwrap();
-    let log = wal.join("0000000000000000-0000000000000000.wal");
-    fs::write(&log, include_bytes!("etcd-restored/log")).unwrap();
-    member.start();
-    assert_eq!(member.ended().await.code(), Some(1));
-    assert!(member.log().contains("server.key: the file is empty"), "{}", member.log());
-    assert!(snap.join("db").exists() && log.exists(), "etcd can start again");
+    let said = refused(&member, 1).await;
+    assert!(said.contains("server.key: the file is empty"), "{said}");
+    for file in ["snap/db", "wal/0000000000000000-0000000000000000.wal"] {
+        assert!(member.data_dir.join("member").join(file).exists(), "etcd can start again");
+    }
 }
 
 #[tokio::test]
 async fn a_reload_under_load_changes_the_rules_and_loses_no_request() {
-    let (pki, scratch) = (Pki::new(), Scratch::new());
+    let pki = Pki::new();
     let settings = |key: &str, allowed: &str| {
         let [certificate, key, ca] = ["server.crt", key, "ca.crt"].map(|name| pki.path(name));
         format!(
@@ -455,7 +418,7 @@ async fn a_reload_under_load_changes_the_rules_and_loses_no_request() {
              key-file: {key}\n  trusted-ca-file: {ca}\n  allowed-cn: [{allowed}]\n"
         )
     };
-    let mut member = member(&scratch);
+    let mut member = member(&[""; 0]);
     member.flags.push(configure(&member, &settings("server.key", "alice")));
     member.start();
     let [alice, bob] = ["alice", "bob"].map(|name| pki.ca.issue(name, &[]));
@@ -485,8 +448,7 @@ async fn a_reload_under_load_changes_the_rules_and_loses_no_request() {
 #[tokio::test]
 async fn discovery_verifies_the_service_and_presents_a_certificate() {
     let (pki, scratch) = (Pki::new(), Scratch::new());
-    let mut service = member(&scratch);
-    service.flags.extend([pki.flags("--"), pki.flags("--peer-")].concat());
+    let service = member(&pki.flags("--")).with(&pki.flags("--peer-"));
     service.start();
     let client = pki.connected(&service, &pki.ca.issue("client", &[])).await;
     connections::put(&client, "/_etcd/registry/t/_config/size", "2").await.unwrap();

@@ -6,7 +6,7 @@ use tokio::net::TcpListener;
 
 use self::otlp::{ExportTraceServiceRequest, KeyValue};
 use super::connections::{connected, started};
-use super::daemon::{PATIENCE, Scratch};
+use super::daemon::PATIENCE;
 
 #[expect(dead_code, reason = "shared with the daemon")]
 #[path = "../../src/traces/otlp.rs"]
@@ -27,14 +27,14 @@ async fn first_export(collector: TcpListener) -> ExportTraceServiceRequest {
 
 #[tokio::test]
 async fn a_call_continues_the_trace_of_its_client() {
-    let (scratch, collector) = (Scratch::new(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let collector = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let flags = [
         "--enable-distributed-tracing",
         &format!("--distributed-tracing-address={}", collector.local_addr().unwrap()),
         "--distributed-tracing-service-name=store",
         "--distributed-tracing-instance-id=one",
     ];
-    let member = started(&scratch, &flags);
+    let member = started(&flags);
     let mut without_key = tonic::Request::new(PutRequest::default());
     let parent = format!("00-{}-{}-01", "ab".repeat(16), "cd".repeat(8));
     without_key.metadata_mut().insert("traceparent", parent.parse().unwrap());

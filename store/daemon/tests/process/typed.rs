@@ -1,33 +1,24 @@
 //! Implements the tests' [`Client`] with the project's own gRPC client.
 
-use std::time::Duration;
-
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{
-    PutRequest, RangeRequest, StatusRequest, WatchCreateRequest, WatchRequest, WatchResponse,
+    PutRequest, RangeRequest, StatusRequest, WatchCreateRequest, WatchResponse,
 };
 use detcd_api::mvccpb::KeyValue;
-use detcd_node::grpc::{self, Channel, KeepAlive};
-use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
+use detcd_node::grpc::Channel;
+use tokio_stream::StreamExt as _;
 use tonic::codec::Streaming;
 
+use super::daemon::Member;
 use super::load::{Client, Row, Status};
-
-const KEEP_ALIVE: KeepAlive = KeepAlive {
-    interval: Duration::from_secs(10),
-    timeout: Duration::from_secs(20),
-    while_idle: false,
-};
 
 /// A connection to one member.
 pub(crate) struct Typed {
     client: detcd_api::Client<Channel>,
 }
 
-/// A watch with its request stream, which must stay open.
-pub(crate) struct Watch {
-    responses: Streaming<WatchResponse>,
-    _requests: tokio::sync::mpsc::Sender<WatchRequest>,
+/// Waits until the member serves.
+pub(super) async fn connected(member: &Member) -> Typed {
+    Typed { client: super::connections::connected(member).await }
 }
 
 fn row(kv: KeyValue) -> Row {
@@ -43,24 +34,20 @@ fn words(error: impl std::fmt::Display) -> String {
 }
 
 impl Client for Typed {
-    type Watch = Watch;
+    type Watch = Streaming<WatchResponse>;
 
     async fn connect(address: &str) -> Result<Self, String> {
-        let channel = grpc::connect::<TokioRuntime>(&TcpNetwork, address, KEEP_ALIVE).await;
-        let origin = format!("http://{address}").parse().unwrap();
-        Ok(Self { client: detcd_api::Client::new(channel.map_err(words)?, origin) })
+        Ok(Self { client: detcd_embed::connect(address).await.map_err(words)? })
     }
 
     async fn put(&mut self, key: &str, value: &str) -> Result<i64, String> {
-        let (key, value) = (key.to_owned().into(), value.to_owned().into());
-        let request = PutRequest { key, value, ..PutRequest::default() };
+        let request = PutRequest::new(key.to_owned(), value.to_owned());
         let response = self.client.kv().put(request).await.map_err(words)?;
         Ok(response.into_inner().header.unwrap().revision)
     }
 
     async fn get(&mut self, key: &str, revision: i64) -> Result<Option<Row>, String> {
-        let key = key.to_owned().into();
-        let request = RangeRequest { key, revision, ..RangeRequest::default() };
+        let request = RangeRequest { revision, ..RangeRequest::key(key.to_owned()) };
         let response = self.client.kv().range(request).await.map_err(words)?;
         Ok(response.into_inner().kvs.pop().map(row))
     }
@@ -71,25 +58,19 @@ impl Client for Typed {
         Ok(Status { member: response.header.unwrap().member_id, leader: response.leader })
     }
 
-    async fn watch(&mut self, prefix: &str, from: i64) -> Result<Watch, String> {
+    async fn watch(&mut self, prefix: &str, from: i64) -> Result<Self::Watch, String> {
         let mut end = prefix.as_bytes().to_vec();
         *end.last_mut().unwrap() += 1;
         let create = WatchCreateRequest {
-            key: prefix.to_owned().into(),
-            range_end: end.into(),
             start_revision: from,
-            ..WatchCreateRequest::default()
+            ..WatchCreateRequest::between(prefix.to_owned(), end)
         };
-        let (requests, stream) = tokio::sync::mpsc::channel(1);
-        let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-        requests.send(request).await.map_err(words)?;
-        let stream = tokio_stream::wrappers::ReceiverStream::new(stream);
-        let responses = self.client.watch().watch(stream).await.map_err(words)?.into_inner();
-        Ok(Watch { responses, _requests: requests })
+        let requests = tokio_stream::once(create.into()).chain(tokio_stream::pending());
+        Ok(self.client.watch().watch(requests).await.map_err(words)?.into_inner())
     }
 
-    async fn changes(watch: &mut Watch) -> Result<Vec<Row>, String> {
-        let response = watch.responses.message().await.map_err(words)?.ok_or("stream ended")?;
+    async fn changes(watch: &mut Self::Watch) -> Result<Vec<Row>, String> {
+        let response = watch.message().await.map_err(words)?.ok_or("stream ended")?;
         if response.canceled {
             return Err(response.cancel_reason);
         }

@@ -6,8 +6,8 @@ use std::net::TcpStream;
 use detcd_api::etcdserverpb::AuthenticateRequest;
 use tokio_tungstenite::tungstenite::protocol::{Message, Role, WebSocket};
 
-use super::connections::{connected, enable_auth, started};
-use super::daemon::{Member, Scratch};
+use super::connections::{enable_auth, serving};
+use super::daemon::Member;
 use super::http;
 
 /// Sends a WebSocket handshake, and returns the response headers and the socket.
@@ -34,9 +34,7 @@ fn ask(socket: &mut WebSocket<TcpStream>, request: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_allowed_page_writes_and_watches_with_its_token() {
-    let scratch = Scratch::new();
-    let member = started(&scratch, &["--bcrypt-cost=4", "--cors=http://a.example"]);
-    let client = connected(&member).await;
+    let (member, client) = serving(&["--bcrypt-cost=4", "--cors=http://a.example"]).await;
     enable_auth(&client).await;
     let login = AuthenticateRequest { name: "root".to_owned(), password: "secret".to_owned() };
     let token = client.auth().authenticate(login).await.unwrap().into_inner().token;

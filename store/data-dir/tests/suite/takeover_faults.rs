@@ -2,7 +2,7 @@
 //! end up with etcd's state (K25).
 
 use std::error::Error;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use detcd_config::Config;
@@ -15,8 +15,7 @@ use detcd_storage as storage;
 use detcd_wal as wal;
 use openraft_rt::AsyncRuntime;
 use sim::disk::SimDisk;
-use sim::network::NetworkOptions;
-use sim::{Host, SimRuntime, Stream, Surroundings, Trace, World};
+use sim::{Host, SimRuntime, Stream, Surroundings, World};
 
 const DATABASE: &[u8] = include_bytes!("takeover/etcd-3.7/db");
 const LOG: &[u8] = include_bytes!("takeover/etcd-3.7/0000000000000000-0000000000000000.wal");
@@ -69,26 +68,37 @@ async fn start(around: Surroundings, etcd: Folders) -> Result<State, Failure> {
     Ok(State { member_id, revision: answer.revision, hash: answer.hash.hash })
 }
 
+/// Runs `program` as the machine's process. Returns its result, unless it has none after ten seconds.
+async fn outcome_of<T, F>(
+    host: &Host,
+    etcd: &Folders,
+    program: fn(Surroundings, Folders) -> F,
+) -> Option<T>
+where
+    T: Send + 'static,
+    F: Future<Output = T> + 'static,
+{
+    let (etcd, (sender, outcome)) = (etcd.clone(), mpsc::channel());
+    host.start(move |around| {
+        let (etcd, sender) = (etcd.clone(), sender.clone());
+        async move {
+            // Uses `spawn_local`, because the compiler cannot prove that the future of `program` is `Send`.
+            let running = sim::spawn_local(program(around, etcd));
+            sender.send(running.await.expect("it ends with this task")).expect("it ends in time");
+        }
+    });
+    SimRuntime::sleep(Duration::from_secs(10)).await;
+    outcome.try_recv().ok()
+}
+
 /// Starts a member and checks that its state is `EXPECTED`. Returns false, without the check, if the machine lost
 /// power.
 async fn attempt(host: &Host, etcd: &Folders) -> bool {
     let crashes = host.disk().counters().crashes;
-    let outcome = Arc::new(OnceLock::new());
-    let (etcd, slot) = (etcd.clone(), outcome.clone());
-    host.start(move |around| {
-        let (etcd, slot) = (etcd.clone(), slot.clone());
-        async move {
-            // Uses `spawn_local`, because the compiler cannot prove that the future of `start` is `Send`.
-            let starting = sim::spawn_local(start(around, etcd));
-            let state = starting.await.expect("it ends with this task");
-            let state = state.map_err(|error| error.to_string());
-            slot.set(state).expect("the process runs once");
-        }
-    });
-    SimRuntime::sleep(Duration::from_secs(10)).await;
+    let outcome = outcome_of(host, etcd, start).await;
     let kept_power = host.disk().counters().crashes == crashes;
     if kept_power {
-        assert_eq!(outcome.get(), Some(&Ok(EXPECTED)));
+        assert_eq!(outcome.expect("the member starts in time").unwrap(), EXPECTED);
     }
     kept_power
 }
@@ -96,7 +106,7 @@ async fn attempt(host: &Host, etcd: &Folders) -> bool {
 /// Cuts the power at the `call`-th disk call, and again during recovery. Returns false if startup finishes before that
 /// call.
 async fn lose_power_at(call: u64) -> bool {
-    let world = World::new(Trace::default(), NetworkOptions::default());
+    let world = World::default();
     let etcd = Folders {
         snap: folder(&world, "db", DATABASE),
         wal: folder(&world, "0000000000000000-0000000000000000.wal", LOG),
@@ -143,20 +153,10 @@ async fn members_and_read(
 fn a_member_with_a_gap_in_its_log_keeps_its_peers_and_does_not_lead_alone() {
     for with_raft_snapshot in [true, false] {
         sim::run(1, move || async move {
-            let world = World::new(Trace::default(), NetworkOptions::default());
+            let world = World::default();
             let (etcd, host) = (upgraded(&world, with_raft_snapshot), world.host("n1", "10.0.0.1"));
-            let outcome = Arc::new(OnceLock::new());
-            let slot = outcome.clone();
-            host.start(move |around| {
-                let (etcd, slot) = (etcd.clone(), slot.clone());
-                async move {
-                    let observing = sim::spawn_local(members_and_read(around, etcd));
-                    slot.set(observing.await.expect("it ends with this task"))
-                        .expect("it runs once");
-                }
-            });
-            SimRuntime::sleep(Duration::from_secs(10)).await;
-            assert_eq!(outcome.get(), Some(&("m1 m3 m2".to_owned(), Err(Unavailable::NoLeader))));
+            let outcome = outcome_of(&host, &etcd, members_and_read).await;
+            assert_eq!(outcome, Some(("m1 m3 m2".to_owned(), Err(Unavailable::NoLeader))));
         });
     }
 }

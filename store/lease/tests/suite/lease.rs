@@ -1,15 +1,14 @@
 //! Leases of a cluster in simulated time: no lease expires early, and each expires soon after its TTL, even if the
 //! leader changes (G54 to G61; mutants L01, L04).
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use detcd_api::Client;
 use detcd_api::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest};
+use detcd_transport::Channel;
 use futures_util::{StreamExt, stream};
 use openraft_rt::{AsyncRuntime, Instant};
-use sim::network::NetworkOptions;
-use sim::{ClientHost, Cluster, ClusterConfig, SimInstant, SimRuntime, Trace, World};
+use sim::{ClientHost, Cluster, ClusterConfig, SimInstant, SimRuntime, run_client};
 
 const LIMIT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(50);
@@ -20,20 +19,12 @@ const LIFE: Duration = Duration::from_secs(5);
 const LATE: Duration = Duration::from_millis(1_000);
 
 /// A client that uses any member that answers.
-#[derive(Clone)]
 struct Asker {
     host: ClientHost,
     members: usize,
 }
 
-type Channel = detcd_transport::Channel;
-
 impl Asker {
-    async fn client(&self, member: usize) -> Option<Client<Channel>> {
-        let channel = self.host.connect(member, LIMIT).await.ok()?;
-        Some(Client::new(channel, http::Uri::from_static("http://member")))
-    }
-
     /// Asks one member after another until one answers.
     async fn until_answered<T, F>(&self, ask: impl Fn(Client<Channel>) -> F) -> T
     where
@@ -42,7 +33,7 @@ impl Asker {
     {
         let mut member = 1;
         loop {
-            if let Some(client) = self.client(member).await
+            if let Ok(client) = self.host.api(member, LIMIT).await
                 && let Ok(Some(answer)) = SimRuntime::timeout(LIMIT, ask(client)).await
             {
                 return answer;
@@ -52,7 +43,7 @@ impl Asker {
         }
     }
 
-    async fn grant(&self, id: i64) {
+    async fn grant_with_key(&self, id: i64) {
         self.until_answered(|client| async move {
             match client.lease().lease_grant(LeaseGrantRequest { id, ttl: TTL }).await {
                 Ok(_) => Some(()),
@@ -60,12 +51,10 @@ impl Asker {
             }
         })
         .await;
-    }
 
-    async fn attach(&self, lease: i64) {
         self.until_answered(|client| async move {
-            let key = format!("k{lease:05}").into();
-            client.kv().put(PutRequest { key, lease, ..PutRequest::default() }).await.ok()
+            let key = format!("k{id:05}").into();
+            client.kv().put(PutRequest { key, lease: id, ..PutRequest::default() }).await.ok()
         })
         .await;
     }
@@ -86,12 +75,7 @@ impl Asker {
     /// The number of keys that are attached to leases.
     async fn keys(&self) -> i64 {
         self.until_answered(|client| async move {
-            let all = RangeRequest {
-                key: "k".into(),
-                range_end: "l".into(),
-                count_only: true,
-                ..RangeRequest::default()
-            };
+            let all = RangeRequest { count_only: true, ..RangeRequest::between("k", "l") };
             Some(client.kv().range(all).await.ok()?.into_inner().count)
         })
         .await
@@ -117,13 +101,8 @@ fn run<F>(seed: u64, work: impl FnOnce(Asker, Cluster) -> F + Send + 'static)
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    sim::run(seed, || async {
-        let world = World::new(Trace::recorded(), NetworkOptions::default());
-        let cluster = Cluster::boot(&world, &ClusterConfig::default());
-        let host = cluster.client("client", 1);
-        let asker = Asker { host: host.clone(), members: cluster.size() };
-        let done = host.host().spawn(work(asker, cluster.clone()));
-        done.await.expect("the client does not panic");
+    run_client(seed, ClusterConfig::default(), |cluster, host| {
+        work(Asker { host, members: cluster.size() }, cluster)
     });
 }
 
@@ -131,8 +110,7 @@ where
 fn a_lease_survives_leader_changes_and_expires_after_renewals_stop() {
     for seed in 0..6 {
         run(seed, move |asker, cluster| async move {
-            asker.grant(7).await;
-            asker.attach(7).await;
+            asker.grant_with_key(7).await;
             let mut last = SimInstant::now();
             for round in 0..8 {
                 if round % 3 == 1 {
@@ -157,8 +135,7 @@ fn a_lease_survives_leader_changes_and_expires_after_renewals_stop() {
 fn a_new_leader_extends_a_lease_by_at_most_its_ttl() {
     for seed in 0..4 {
         run(seed, move |asker, cluster| async move {
-            asker.grant(7).await;
-            asker.attach(7).await;
+            asker.grant_with_key(7).await;
             let last = asker.renew(7).await.expect("it was just granted");
             SimRuntime::sleep(Duration::from_secs(3)).await;
             cluster.kill(cluster.leader().expect("somebody leads"));
@@ -175,8 +152,7 @@ fn a_new_leader_extends_a_lease_by_at_most_its_ttl() {
 fn deposed_leader_ends_no_lease_that_is_kept_alive_at_the_new_one() {
     for seed in 0..4 {
         run(seed, move |asker, cluster| async move {
-            asker.grant(7).await;
-            asker.attach(7).await;
+            asker.grant_with_key(7).await;
             let deposed = cluster.leader().expect("somebody leads");
             cluster.isolate(deposed);
             let mut renewals = 0;
@@ -199,26 +175,17 @@ fn deposed_leader_ends_no_lease_that_is_kept_alive_at_the_new_one() {
 fn two_thousand_leases_that_expire_together_all_end_while_others_are_served() {
     const LEASES: i64 = 2_000;
     run(1, |asker, _cluster| async move {
-        let ids: BTreeSet<i64> = (1..=LEASES).collect();
+        let asker = &asker;
         let granting = SimInstant::now();
-        let granted: Vec<()> = stream::iter(ids)
-            .map(|id| {
-                let asker = asker.clone();
-                async move {
-                    asker.grant(id).await;
-                    asker.attach(id).await;
-                }
-            })
+        let granted: Vec<()> = stream::iter(1..=LEASES)
+            .map(|id| asker.grant_with_key(id))
             .buffer_unordered(100)
             .collect()
             .await;
         assert_eq!(granted.len(), 2_000);
         // Renews all leases again, so that they expire at the same time.
         let renewed: Vec<Option<SimInstant>> = stream::iter(1..=LEASES)
-            .map(|id| {
-                let asker = asker.clone();
-                async move { asker.renew(id).await }
-            })
+            .map(|id| asker.renew(id))
             .buffer_unordered(500)
             .collect()
             .await;
@@ -239,8 +206,7 @@ fn two_thousand_leases_that_expire_together_all_end_while_others_are_served() {
             let asked = SimInstant::now();
             asker
                 .until_answered(|client| async move {
-                    let put = PutRequest { key: "other".into(), ..PutRequest::default() };
-                    client.kv().put(put).await.ok()
+                    client.kv().put(PutRequest::new("other", "")).await.ok()
                 })
                 .await;
             slowest = slowest.max(SimInstant::now() - asked);

@@ -3,14 +3,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use detcd_raft::observer::Observation;
 use detcd_wal as wal;
 use openraft_rt::AsyncRuntime;
-use sim::network::NetworkOptions;
-use sim::{Cluster, ClusterConfig, SimRuntime, Trace, World};
+use sim::{Cluster, ClusterConfig, SimRuntime, World};
 
 /// The candidate that each member voted for in each term, and the leader of each term.
 #[derive(Debug, Default)]
@@ -43,17 +41,29 @@ impl Seen {
     }
 }
 
-/// Selects the member that loses its disk.
-type Choice = fn(&Cluster) -> usize;
+#[derive(Clone, Copy, PartialEq)]
+enum Vote {
+    ForItself,
+    ForAnother,
+}
 
-/// Lets a member lose its disk at `at`, during the first election, and restarts it. Then checks all votes and leaders.
-fn lose_a_disk(seed: u64, at: Duration, choice: Choice) {
+/// The first member that has given such a vote.
+fn first_voter(cluster: &Cluster, vote: Vote) -> Option<usize> {
+    cluster.observed().records_from(0).into_iter().find_map(|record| {
+        let Observation::Voted { candidate, .. } = record.observation else { return None };
+        let is_own = cluster.id(record.member) == Some(candidate);
+        (is_own == (vote == Vote::ForItself)).then_some(record.member)
+    })
+}
+
+/// Lets such a voter lose its disk during the first election, and restarts it. Then checks all votes and leaders.
+fn lose_a_disk(seed: u64, vote: Vote) {
+    let at = Duration::from_millis(300 + 40 * seed);
     let story = format!("seed {seed}, at {at:?}");
     sim::run(seed, move || async move {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let cluster = Cluster::boot(&world, &ClusterConfig::default());
+        let cluster = Cluster::boot(&World::default(), &ClusterConfig::default());
         SimRuntime::sleep(at).await;
-        let wiped = choice(&cluster);
+        let wiped = first_voter(&cluster, vote).unwrap_or(1);
         cluster.lose_disk(wiped);
         cluster.restart(wiped);
         SimRuntime::sleep(Duration::from_millis(20)).await;
@@ -76,34 +86,14 @@ fn lose_a_disk(seed: u64, at: Duration, choice: Choice) {
 #[test]
 fn a_member_that_loses_its_disk_in_the_first_election_does_not_vote_twice() {
     for seed in 0..40 {
-        let at = Duration::from_millis(300 + 40 * seed);
-        lose_a_disk(seed, at, |cluster| {
-            // Prefers a member that has voted for another member.
-            let votes = cluster.observed().records_from(0).into_iter();
-            let mut given = votes.filter_map(|record| match record.observation {
-                Observation::Voted { candidate, .. } => Some((record.member, candidate)),
-                _ => None,
-            });
-            let other = given.find(|(member, candidate)| cluster.id(*member) != Some(*candidate));
-            other.map_or(1, |(member, _)| member)
-        });
+        lose_a_disk(seed, Vote::ForAnother);
     }
 }
 
 #[test]
 fn a_candidate_that_loses_its_disk_does_not_lead_in_the_same_term_again() {
     for seed in 0..40 {
-        let at = Duration::from_millis(300 + 40 * seed);
-        lose_a_disk(seed, at, |cluster| {
-            let votes = cluster.observed().records_from(0).into_iter();
-            let mut own = votes.filter_map(|record| match record.observation {
-                Observation::Voted { candidate, .. } => {
-                    (cluster.id(record.member) == Some(candidate)).then_some(record.member)
-                }
-                _ => None,
-            });
-            own.next().unwrap_or(1)
-        });
+        lose_a_disk(seed, Vote::ForItself);
     }
 }
 
@@ -111,13 +101,11 @@ fn a_candidate_that_loses_its_disk_does_not_lead_in_the_same_term_again() {
 fn a_founder_joins_after_any_startup_delay() {
     // Counts the runs in which member 3 did not vote in term 1. If the other members have reached a term before member
     // 3 starts, member 3 must neither vote nor campaign in that term.
-    let abstained = Arc::new(AtomicUsize::new(0));
+    let mut abstained = 0;
     for seed in 0..60 {
-        let abstained = abstained.clone();
         let late = Duration::from_millis(10 * seed);
-        sim::run(seed, move || async move {
-            let world = World::new(Trace::default(), NetworkOptions::default());
-            let cluster = Cluster::boot(&world, &ClusterConfig::default());
+        abstained += sim::run(seed, move || async move {
+            let cluster = Cluster::boot(&World::default(), &ClusterConfig::default());
             cluster.kill(3);
             SimRuntime::sleep(late).await;
             cluster.restart(3);
@@ -130,10 +118,9 @@ fn a_founder_joins_after_any_startup_delay() {
             assert!(cluster.is_up(3) && cluster.observed().status(3).applied > 0, "{late:?}");
             let seen = Seen::look(&cluster, &format!("late by {late:?}"));
             let first = seen.votes.keys().filter(|(member, _)| *member == 3).map(|(_, term)| *term);
-            abstained.fetch_add(usize::from(first.min() != Some(1)), Ordering::Relaxed);
+            usize::from(first.min() != Some(1))
         });
     }
-    let abstained = abstained.load(Ordering::Relaxed);
     assert!(
         (1..60).contains(&abstained),
         "member 3 did not vote in term 1 in {abstained} of 60 runs"
@@ -143,8 +130,7 @@ fn a_founder_joins_after_any_startup_delay() {
 #[test]
 fn a_founder_with_a_lost_disk_and_a_blank_log_gives_no_vote() {
     sim::run(1, || async {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let cluster = Cluster::boot(&world, &ClusterConfig::default());
+        let cluster = Cluster::boot(&World::default(), &ClusterConfig::default());
         SimRuntime::sleep(Duration::from_secs(5)).await;
         let leader = cluster.leader().expect("the first election is over");
         let wiped = leader % 3 + 1;

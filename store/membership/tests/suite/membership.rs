@@ -7,14 +7,12 @@ use detcd_api::{Client, Error};
 use detcd_config::Config;
 use detcd_transport::Channel;
 use openraft_rt::AsyncRuntime;
-use sim::network::NetworkOptions;
-use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, Trace, World};
+use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, World, run_client};
 
 const LIMIT: Duration = Duration::from_secs(2);
 
 async fn connect(client: &ClientHost, member: usize) -> Client<Channel> {
-    let channel = client.connect(member, LIMIT).await.expect("it is up");
-    Client::new(channel, http::Uri::from_static("http://member"))
+    client.api(member, LIMIT).await.expect("it is up")
 }
 
 /// Sends `MemberAdd` for a voter to member number `through`. `Err` holds the status message.
@@ -48,29 +46,22 @@ type Ending = fn(&Cluster, usize);
 /// Stops a follower in a cluster of three with `end`. Checks that `MemberAdd` is refused until the follower has been
 /// back for several seconds.
 fn add_while_one_is_gone(seed: u64, end: Ending) {
-    sim::run(seed, move || async move {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let cluster = Cluster::boot(&world, &ClusterConfig::default());
-        let client = cluster.client("client", 1);
-        let (inside, members) = (client.clone(), cluster.clone());
-        let work = client.host().spawn(async move {
-            SimRuntime::sleep(Duration::from_secs(10)).await;
-            let leader = members.leader().expect("somebody leads by now");
-            let gone = members.members().find(|member| *member != leader).expect("three members");
-            let third = 6 - leader - gone;
-            let unhealthy = Err(Error::Unhealthy.message().to_owned());
-            end(&members, gone);
-            assert_eq!(add(&inside, leader).await, unhealthy, "at once");
-            SimRuntime::sleep(Duration::from_secs(3)).await;
-            assert_eq!(add(&inside, third).await, unhealthy, "a while later");
-            members.restart(gone);
-            members.heal_all();
-            SimRuntime::sleep(Duration::from_secs(4)).await;
-            assert_eq!(add(&inside, leader).await, unhealthy, "too soon after the restart");
-            SimRuntime::sleep(Duration::from_secs(4)).await;
-            assert_eq!(add(&inside, third).await, Ok(()), "it is back");
-        });
-        work.await.expect("the client finishes");
+    run_client(seed, ClusterConfig::default(), async move |cluster, client| {
+        SimRuntime::sleep(Duration::from_secs(10)).await;
+        let leader = cluster.leader().expect("somebody leads by now");
+        let gone = cluster.members().find(|member| *member != leader).expect("three members");
+        let third = 6 - leader - gone;
+        let unhealthy = Err(Error::Unhealthy.message().to_owned());
+        end(&cluster, gone);
+        assert_eq!(add(&client, leader).await, unhealthy, "at once");
+        SimRuntime::sleep(Duration::from_secs(3)).await;
+        assert_eq!(add(&client, third).await, unhealthy, "a while later");
+        cluster.restart(gone);
+        cluster.heal_all();
+        SimRuntime::sleep(Duration::from_secs(4)).await;
+        assert_eq!(add(&client, leader).await, unhealthy, "too soon after the restart");
+        SimRuntime::sleep(Duration::from_secs(4)).await;
+        assert_eq!(add(&client, third).await, Ok(()), "it is back");
     });
 }
 
@@ -93,30 +84,22 @@ fn member_add_is_refused_as_soon_as_a_new_leader_loses_a_follower() {
     // A new leader counts a follower as available as soon as the follower has answered. If that follower is killed
     // right after the election, the leader must still refuse `MemberAdd`.
     for seed in 0..4 {
-        sim::run(seed, || async {
-            let world = World::new(Trace::default(), NetworkOptions::default());
-            let config = ClusterConfig { members: 5, ..ClusterConfig::default() };
-            let cluster = Cluster::boot(&world, &config);
-            let client = cluster.client("client", 1);
-            let (inside, members) = (client.clone(), cluster.clone());
-            let work = client.host().spawn(async move {
-                SimRuntime::sleep(Duration::from_secs(10)).await;
-                let first = members.leader().expect("somebody leads by now");
-                members.kill(first);
-                let second = loop {
-                    SimRuntime::sleep(Duration::from_millis(20)).await;
-                    if let Some(leader) = members.leader().filter(|leader| *leader != first) {
-                        break leader;
-                    }
-                };
-                SimRuntime::sleep(Duration::from_millis(150)).await;
-                let next = members.members().find(|member| ![first, second].contains(member));
-                members.kill(next.expect("five members"));
-                let unhealthy = Err(Error::Unhealthy.message().to_owned());
-                // The addition must be refused: only three members run, and a cluster of six needs a quorum of four.
-                assert_eq!(add(&inside, second).await, unhealthy);
-            });
-            work.await.expect("the client finishes");
+        run_client(seed, ClusterConfig::with_members(5), async |cluster, client| {
+            SimRuntime::sleep(Duration::from_secs(10)).await;
+            let first = cluster.leader().expect("somebody leads by now");
+            cluster.kill(first);
+            let second = loop {
+                SimRuntime::sleep(Duration::from_millis(20)).await;
+                if let Some(leader) = cluster.leader().filter(|leader| *leader != first) {
+                    break leader;
+                }
+            };
+            SimRuntime::sleep(Duration::from_millis(150)).await;
+            let next = cluster.members().find(|member| ![first, second].contains(member));
+            cluster.kill(next.expect("five members"));
+            let unhealthy = Err(Error::Unhealthy.message().to_owned());
+            // The addition must be refused: only three members run, and a cluster of six needs a quorum of four.
+            assert_eq!(add(&client, second).await, unhealthy);
         });
     }
 }
@@ -127,23 +110,17 @@ where
     F: Future<Output = ()> + Send + 'static,
 {
     for seed in 0..6 {
-        sim::run(seed, move || async move {
-            let world = World::new(Trace::default(), NetworkOptions::default());
-            let mut config = ClusterConfig::default();
-            edit(&mut config.member);
-            let cluster = Cluster::boot(&world, &config);
-            let client = cluster.client("client", 1);
-            let inside = client.clone();
-            let work = client.host().spawn(async move {
-                while cluster.members().any(|member| cluster.look(member, 0).is_none()) {
-                    assert!(world.true_time() < 2 * LIMIT, "the members do not start");
-                    SimRuntime::sleep(Duration::from_millis(1)).await;
-                }
-                let put = PutRequest { key: "k".into(), ..PutRequest::default() };
-                connect(&inside, 1).await.kv().put(put).await.expect("the cluster serves");
-                test(world, cluster, inside).await;
-            });
-            work.await.expect("the client finishes");
+        let mut config = ClusterConfig::default();
+        edit(&mut config.member);
+        run_client(seed, config, async move |cluster, client| {
+            let world = cluster.world().clone();
+            while cluster.members().any(|member| cluster.look(member, 0).is_none()) {
+                assert!(world.true_time() < 2 * LIMIT, "the members do not start");
+                SimRuntime::sleep(Duration::from_millis(1)).await;
+            }
+            let put = PutRequest::new("k", "");
+            connect(&client, 1).await.kv().put(put).await.expect("the cluster serves");
+            test(world, cluster, client).await;
         });
     }
 }

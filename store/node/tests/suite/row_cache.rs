@@ -9,8 +9,7 @@ use detcd_node::runtime::{Disk, Runtime};
 use detcd_node::storage::{Identity, LastApplied, Options, Storage};
 use futures_util::future::BoxFuture;
 use openraft_rt::Watch;
-use sim::network::NetworkOptions;
-use sim::{SimRuntime, Trace, World, run};
+use sim::{SimRuntime, World, run};
 
 const BUDGET: usize = 1 << 20;
 /// Small enough that the storage caches the rows of a read.
@@ -38,7 +37,7 @@ fn open<R: Runtime>(disk: Arc<dyn Disk>, options: Options) -> BoxFuture<'static,
 /// The allocated bytes of a storage after it has written `rows` rows, and after it has read them back.
 fn live_bytes(row_cache_bytes: usize, rows: usize, value_bytes: usize) -> [u64; 2] {
     run(1, move || async move {
-        let world = World::new(Trace::default(), NetworkOptions::default());
+        let world = World::default();
         world.measure_memory();
         let host = world.host("member", "10.0.0.1");
         let disk: Arc<dyn Disk> = Arc::new(host.disk().mount());

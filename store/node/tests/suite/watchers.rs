@@ -5,13 +5,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{PutRequest, WatchCreateRequest, WatchRequest, WatchResponse};
 use detcd_node::grpc::Channel;
 use futures_util::{StreamExt, stream};
 use openraft_rt::AsyncRuntime;
-use sim::network::NetworkOptions;
-use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, Trace, World, run};
+use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, World, run, run_client};
 use tonic::Streaming;
 
 type R = SimRuntime;
@@ -20,14 +18,12 @@ const SECOND: Duration = Duration::from_secs(1);
 const PUTS: i64 = 3;
 
 async fn client(host: &ClientHost) -> Client<Channel> {
-    let channel = host.connect(1, SECOND).await.expect("it listens");
-    Client::new(channel, http::Uri::from_static("http://member"))
+    host.api(1, SECOND).await.expect("it listens")
 }
 
 /// Opens a stream with `watchers` watchers, whose ids count from 0.
 async fn watch(client: &Client<Channel>, watchers: usize) -> Streaming<WatchResponse> {
-    let create = WatchCreateRequest { key: "k".into(), ..Default::default() };
-    let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let create = WatchRequest::from(WatchCreateRequest::key("k"));
     let requests = stream::iter(vec![create; watchers]).chain(stream::pending());
     let mut responses =
         client.watch().watch(requests).await.expect("the member serves").into_inner();
@@ -59,33 +55,25 @@ async fn listen(mut stream: Streaming<WatchResponse>, watchers: usize) {
 /// Opens `streams` streams with `watchers` watchers each, and checks that every watcher receives every put. At most 500
 /// streams share a connection.
 fn told(streams: usize, watchers: usize) {
-    run(1, move || async move {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let cluster = Cluster::boot(&world, &ClusterConfig { members: 1, ..Default::default() });
-        let host = cluster.client("client", 1);
+    run_client(1, ClusterConfig::with_members(1), async move |_, host| {
         R::sleep(5 * SECOND).await;
-        let inside = host.clone();
-        let task = host.host().spawn(async move {
-            let mut listening = Vec::new();
-            let mut shared = client(&inside).await;
-            for number in 0..streams {
-                if number % 500 == 499 {
-                    shared = client(&inside).await;
-                }
-                let opened = watch(&shared, watchers).await;
-                listening.push(R::spawn(listen(opened, watchers)));
+        let mut listening = Vec::new();
+        let mut shared = client(&host).await;
+        for number in 0..streams {
+            if number % 500 == 499 {
+                shared = client(&host).await;
             }
-            let client = client(&inside).await;
-            for _ in 0..PUTS {
-                let put = PutRequest { key: "k".into(), ..Default::default() };
-                client.kv().put(put).await.expect("the member serves");
-            }
-            for listener in listening {
-                let told = R::timeout(60 * SECOND, listener).await;
-                told.expect("all events arrive in time").expect("the task completes");
-            }
-        });
-        task.await.expect("the task completes");
+            let opened = watch(&shared, watchers).await;
+            listening.push(R::spawn(listen(opened, watchers)));
+        }
+        let client = client(&host).await;
+        for _ in 0..PUTS {
+            client.kv().put(PutRequest::new("k", "")).await.expect("the member serves");
+        }
+        for listener in listening {
+            let told = R::timeout(60 * SECOND, listener).await;
+            told.expect("all events arrive in time").expect("the task completes");
+        }
     });
 }
 
@@ -103,9 +91,9 @@ fn thousands_of_streams_receive_every_event_in_order() {
 /// The caches are off, because they would share values with the watch queue and hide its size.
 fn live_bytes_with_silenced(watchers: usize) -> u64 {
     run(1, move || async move {
-        let world = World::new(Trace::default(), NetworkOptions::default());
+        let world = World::default();
         world.measure_memory();
-        let mut config = ClusterConfig { members: 1, ..Default::default() };
+        let mut config = ClusterConfig::with_members(1);
         let sizes = &mut config.member.sizes;
         (sizes.row_cache_bytes, sizes.page_cache_bytes, sizes.log_cache_bytes) = (0, 0, 0);
         let cluster = Cluster::boot(&world, &config);
@@ -121,8 +109,7 @@ fn live_bytes_with_silenced(watchers: usize) -> u64 {
                 [1, 1]
             );
             let mut kv = client(&inside).await.kv();
-            let value = vec![0; 50_000].into();
-            let put = PutRequest { key: "k".into(), value, ..Default::default() };
+            let put = PutRequest::new("k", vec![0; 50_000]);
             for _ in 0..400 {
                 kv.put(put.clone()).await.expect("the member serves");
             }

@@ -193,7 +193,7 @@ mod tests {
     const TTL: Duration = Duration::from_secs(1);
 
     fn get(cache: &Cache, key: usize, now: Instant) -> Result<Bytes, Ticket> {
-        let request = RangeRequest { key: key.to_string().into(), ..RangeRequest::default() };
+        let request = RangeRequest::key(key.to_string());
         cache.get(&Caller::default(), &request, now)
     }
 
@@ -201,8 +201,7 @@ mod tests {
     fn a_write_invalidates_a_pending_read_and_cached_reads_expire() {
         let (cache, now) = (Cache::new(TTL), Instant::now());
         let tickets = [1, 2].map(|key| get(&cache, key, now).unwrap_err());
-        let put = PutRequest { key: "1".into(), ..PutRequest::default() };
-        drop(cache.change(methods::PUT, &encode(&put)));
+        drop(cache.change(methods::PUT, &encode(&PutRequest::new("1", ""))));
         for ticket in tickets {
             cache.fill(ticket, b"old");
         }

@@ -21,8 +21,7 @@ const PROBE_LIMIT: Duration = Duration::from_secs(5);
 
 /// Health-checks the member with a linearizable read. A rejection for missing credentials counts as healthy.
 pub(super) async fn probe(link: Arc<Link>) -> Result<(), Failure> {
-    let request =
-        RangeRequest { key: "health".into(), count_only: true, ..RangeRequest::default() };
+    let request = RangeRequest { count_only: true, ..RangeRequest::key("health") };
     let caller = Caller::WITH_LEADER;
     let answer =
         timeout(PROBE_LIMIT, link.calls.unary(methods::RANGE, &caller, encode(&request))).await;

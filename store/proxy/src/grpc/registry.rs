@@ -47,9 +47,8 @@ impl Registry {
     pub(super) async fn members(&self, caller: &Caller) -> pb::MemberListResponse {
         let mut found = pb::RangeResponse::default();
         if let Some(prefix) = &self.prefix {
-            let (key, range_end) = (format!("{prefix}/").into(), format!("{prefix}0").into());
-            let request =
-                pb::RangeRequest { key, range_end, serializable: true, ..Default::default() };
+            let children = pb::RangeRequest::between(format!("{prefix}/"), format!("{prefix}0"));
+            let request = pb::RangeRequest { serializable: true, ..children };
             found = self.upstream.ask(methods::RANGE, caller, &request).await.unwrap_or_default();
         }
         let mut members: Vec<_> = found.kvs.iter().filter_map(|kv| parse(&kv.value)).collect();
@@ -105,12 +104,10 @@ impl Registry {
         // Stored before the put, so that a proxy that stops during the put still revokes the lease.
         *lease = Some(id);
         let metadata = json!({ "name": self.name }).to_string();
-        let value = json!({ "Op": 0, "Addr": address, "Metadata": metadata }).to_string().into();
+        let value = json!({ "Op": 0, "Addr": address, "Metadata": metadata }).to_string();
         let put = pb::PutRequest {
-            key: format!("{prefix}/{address}").into(),
-            value,
             lease: id,
-            ..Default::default()
+            ..pb::PutRequest::new(format!("{prefix}/{address}"), value)
         };
         upstream.ask::<()>(methods::PUT, caller, &put).await.inspect_err(|_| *lease = None)?;
         tracing::info!(address, ttl = self.ttl, "registered session with lease");

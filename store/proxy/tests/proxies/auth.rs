@@ -16,26 +16,14 @@ async fn responses_are_not_shared_between_auth_tokens() {
     let mut auth = nobody.client.auth();
     nobody.grant(1).await;
     for name in ["root", "guest"] {
-        auth.user_add(AuthUserAddRequest {
-            name: name.into(),
-            password: "p".into(),
-            ..Default::default()
-        })
-        .await
-        .unwrap();
+        auth.user_add(AuthUserAddRequest::new(name, "p")).await.unwrap();
     }
-    auth.user_grant_role(AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() })
-        .await
-        .unwrap();
+    let grant = AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() };
+    auth.user_grant_role(grant).await.unwrap();
     nobody.cached().await.unwrap();
     auth.auth_enable(AuthEnableRequest {}).await.unwrap();
-    let mut log_in = async |name: &str| {
-        let answer = auth
-            .authenticate(AuthenticateRequest { name: name.into(), password: "p".into() })
-            .await;
-        User { client: nobody.client.clone(), token: Some(answer.unwrap().into_inner().token) }
-    };
-    let (root, again, guest) = (log_in("root").await, log_in("root").await, log_in("guest").await);
+    let root = nobody.log_in("root").await;
+    let (again, guest) = (nobody.log_in("root").await, nobody.log_in("guest").await);
     root.cached().await.unwrap();
     let mut watches = [root.watch(0).await, root.watch(0).await, again.watch(0).await];
     until_own_metric(&proxy, "watchers_coalescing", 1).await;
@@ -69,22 +57,13 @@ async fn a_deleted_user_loses_shared_watches_and_cached_reads() {
     let (_other, direct) = grpc_proxy(&member.address, "--cache-ttl=0").await;
     let mut auth = direct.client.auth();
     for name in ["root", "guest"] {
-        let add =
-            AuthUserAddRequest { name: name.into(), password: "p".into(), ..Default::default() };
-        auth.user_add(add).await.unwrap();
+        auth.user_add(AuthUserAddRequest::new(name, "p")).await.unwrap();
         let grant = AuthUserGrantRoleRequest { user: name.into(), role: "root".into() };
         auth.user_grant_role(grant).await.unwrap();
     }
     auth.auth_enable(AuthEnableRequest {}).await.unwrap();
-    let mut log_in = async |name: &str| {
-        let answer =
-            auth.authenticate(AuthenticateRequest { name: name.into(), password: "p".into() });
-        User {
-            client: nobody.client.clone(),
-            token: Some(answer.await.unwrap().into_inner().token),
-        }
-    };
-    let (root, guest) = (log_in("root").await, log_in("guest").await);
+    let (root, guest) = (direct.log_in("root").await, direct.log_in("guest").await);
+    let guest = User { client: nobody.client, ..guest };
     guest.cached().await.unwrap();
     let watches = [guest.watch(0).await, guest.watch(0).await];
     until_own_metric(&proxy, "watchers_coalescing", 1).await;

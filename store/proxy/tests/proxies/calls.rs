@@ -6,7 +6,7 @@ use tonic::Code;
 
 use crate::daemon::eventually;
 use crate::relay::Relay;
-use crate::user::{User, everything, put};
+use crate::user::User;
 use crate::world::{Member, grpc_proxy, page, until_own_metric};
 
 async fn members(user: &User) -> Vec<String> {
@@ -26,7 +26,7 @@ async fn calls_streams_and_errors_are_forwarded_within_the_limits() {
         bytes += part.blob.len();
     }
     assert_eq!(bytes % 4096, 32, "whole pages and a SHA-256");
-    let future = user.range(RangeRequest { revision: 9, ..everything() }).await.unwrap_err();
+    let future = user.range(RangeRequest { revision: 9, ..RangeRequest::all() }).await.unwrap_err();
     assert_eq!(Error::from_status(&future).unwrap().code(), future.code());
     let large = "v".repeat(100_000);
     assert_eq!(user.put("a", &large).await.unwrap_err().code(), Code::ResourceExhausted);
@@ -58,7 +58,7 @@ async fn after_a_lost_answer_a_read_is_repeated_but_not_a_write() {
     assert_eq!(user.all().await.unwrap(), "a=marked");
     assert!(first.has_lost_answer());
     second.lose_answer_with("marked");
-    let lost = user.client.kv().put(PutRequest { prev_kv: true, ..put("a", "") }).await;
+    let lost = user.client.kv().put(PutRequest { prev_kv: true, ..PutRequest::new("a", "") }).await;
     assert_eq!(lost.unwrap_err().code(), Code::Unavailable);
     assert_eq!(user.put("a", "").await.unwrap(), 4);
 }
@@ -88,20 +88,12 @@ async fn serializable_reads_are_cached_until_a_write_through_the_proxy() {
     assert_eq!(uncached.cached().await.unwrap(), "a=1");
     assert_eq!(user.cached().await.unwrap(), "");
     user.grant(1).await;
-    let request = Some(request_op::Request::RequestPut(PutRequest { lease: 1, ..put("b", "2") }));
-    user.client
-        .kv()
-        .txn(TxnRequest { success: vec![RequestOp { request }], ..Default::default() })
-        .await
-        .unwrap();
+    let success = vec![PutRequest { lease: 1, ..PutRequest::new("b", "2") }.into()];
+    user.client.kv().txn(TxnRequest { success, ..Default::default() }).await.unwrap();
     assert_eq!(user.cached().await.unwrap(), "a=1 b=2");
     user.client.lease().lease_revoke(LeaseRevokeRequest { id: 1 }).await.unwrap();
     assert_eq!(user.cached().await.unwrap(), "a=1");
-    user.client
-        .kv()
-        .delete_range(DeleteRangeRequest { key: "a".into(), ..Default::default() })
-        .await
-        .unwrap();
+    user.client.kv().delete_range(DeleteRangeRequest::key("a")).await.unwrap();
     assert_eq!(user.cached().await.unwrap(), "");
     for (name, value) in [("cache_hits", 1), ("cache_misses", 4), ("cache_keys", 1)] {
         until_own_metric(&proxy, name, value).await;
@@ -134,7 +126,8 @@ async fn registered_proxies_are_the_member_list() {
     let both = async || (members(&user).await == ["one", "two"]).then_some(());
     eventually("both register", both).await;
     eventually("the lease of the first is revoked", async || {
-        let id = user.client.kv().range(everything()).await.unwrap().into_inner().kvs[0].lease;
+        let id =
+            user.client.kv().range(RangeRequest::all()).await.unwrap().into_inner().kvs[0].lease;
         user.client.lease().lease_revoke(LeaseRevokeRequest { id }).await.ok()
     })
     .await;

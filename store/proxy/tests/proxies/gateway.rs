@@ -30,12 +30,8 @@ async fn endpoints_take_turns_and_failed_ones_wait_for_the_retry_delay() {
         let answers = async || {
             let mut names = Vec::new();
             for _ in 0..4 {
-                TcpStream::connect(&gateway.address)
-                    .await
-                    .unwrap()
-                    .read_to_end(&mut names)
-                    .await
-                    .unwrap();
+                let mut stream = TcpStream::connect(&gateway.address).await.unwrap();
+                stream.read_to_end(&mut names).await.unwrap();
             }
             names.sort_unstable();
             String::from_utf8(names).unwrap()

@@ -5,7 +5,6 @@ use detcd_api::v3electionpb::{CampaignRequest, LeaderRequest, ProclaimRequest, R
 use detcd_api::v3lockpb::{LockRequest, UnlockRequest};
 use tonic::Code;
 
-use crate::user::{everything, put};
 use crate::world::{Member, grpc_proxy};
 
 #[tokio::test]
@@ -16,7 +15,7 @@ async fn keys_outside_the_namespace_are_out_of_reach() {
     let mut watch = user.watch(0).await;
     user.grant(1).await;
     for (user, key) in [(&outside, "a"), (&outside, "n0"), (&user, "k")] {
-        user.client.kv().put(PutRequest { lease: 1, ..put(key, "v") }).await.unwrap();
+        user.client.kv().put(PutRequest { lease: 1, ..PutRequest::new(key, "v") }).await.unwrap();
     }
     assert_eq!(outside.all().await.unwrap(), "a=v n/k=v n0=v");
     assert_eq!(user.all().await.unwrap(), "k=v");
@@ -25,9 +24,8 @@ async fn keys_outside_the_namespace_are_out_of_reach() {
     let refused = user.client.kv().delete_range(keyless).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert_eq!(watch.next().await.unwrap().events[0].kv.as_ref().unwrap().key, "k");
-    let part =
-        user.client.kv().range_stream(everything()).await.unwrap().into_inner().message().await;
-    let kvs = part.unwrap().unwrap().range_response.unwrap().kvs;
+    let mut parts = user.client.kv().range_stream(RangeRequest::all()).await.unwrap().into_inner();
+    let kvs = parts.message().await.unwrap().unwrap().range_response.unwrap().kvs;
     assert_eq!(kvs[0].key, "k");
     let lease =
         user.client.lease().lease_time_to_live(LeaseTimeToLiveRequest { id: 1, keys: true }).await;
@@ -38,14 +36,13 @@ async fn keys_outside_the_namespace_are_out_of_reach() {
         target_union: Some(compare::TargetUnion::Version(1)),
         ..Default::default()
     };
-    let txn = |request| TxnRequest {
+    let txn = |request: RequestOp| TxnRequest {
         compare: vec![exists.clone()],
-        success: vec![RequestOp { request: Some(request) }],
+        success: vec![request],
         failure: Vec::new(),
     };
     let delete = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: true };
-    let nested =
-        txn(request_op::Request::RequestTxn(txn(request_op::Request::RequestDeleteRange(delete))));
+    let nested = txn(txn(delete.into()).into());
     let answer = format!("{:?}", user.client.kv().txn(nested).await.unwrap());
     assert!(answer.contains(&format!("prev_kvs: {kvs:?}")), "{answer}");
     assert_eq!(outside.all().await.unwrap(), "a=v n0=v");

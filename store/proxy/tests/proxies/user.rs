@@ -3,8 +3,7 @@
 use detcd_api::Client;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::*;
-use detcd_node::grpc::{self, Channel, KeepAlive};
-use detcd_node::runtime::tokio::{TcpNetwork, TokioRuntime};
+use detcd_node::grpc::Channel;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Status, Streaming};
@@ -16,27 +15,13 @@ pub(crate) struct User {
     pub(crate) token: Option<String>,
 }
 
-pub(crate) fn put(key: &str, value: &str) -> PutRequest {
-    PutRequest { key: key.to_owned().into(), value: value.to_owned().into(), ..Default::default() }
-}
-
-pub(crate) fn everything() -> RangeRequest {
-    RangeRequest { key: "\0".into(), range_end: "\0".into(), ..Default::default() }
-}
-
 pub(crate) fn watch_from(start_revision: i64) -> WatchCreateRequest {
     WatchCreateRequest { range_end: "\0".into(), start_revision, ..Default::default() }
 }
 
 impl User {
     pub(crate) async fn at(address: &str) -> Self {
-        let keep_alive = KeepAlive { interval: PATIENCE, timeout: PATIENCE, while_idle: false };
-        let channel =
-            grpc::connect::<TokioRuntime>(&TcpNetwork, address, keep_alive).await.unwrap();
-        Self {
-            client: Client::new(channel, format!("http://{address}").parse().unwrap()),
-            token: None,
-        }
+        Self { client: detcd_embed::connect(address).await.unwrap(), token: None }
     }
 
     pub(crate) fn request<T>(&self, message: T) -> Request<T> {
@@ -47,9 +32,17 @@ impl User {
         request
     }
 
+    /// Another user of the same connection, who has logged in with the password `p`.
+    pub(crate) async fn log_in(&self, name: &str) -> Self {
+        let request = AuthenticateRequest { name: name.into(), password: "p".into() };
+        let token = self.client.auth().authenticate(request).await.unwrap().into_inner().token;
+        Self { client: self.client.clone(), token: Some(token) }
+    }
+
     /// Returns the revision.
     pub(crate) async fn put(&self, key: &str, value: &str) -> Result<i64, Status> {
-        let answer = self.client.kv().put(self.request(put(key, value))).await?;
+        let put = PutRequest::new(key.to_owned(), value.to_owned());
+        let answer = self.client.kv().put(self.request(put)).await?;
         Ok(answer.into_inner().header.unwrap().revision)
     }
 
@@ -61,11 +54,11 @@ impl User {
     }
 
     pub(crate) async fn all(&self) -> Result<String, Status> {
-        self.range(everything()).await
+        self.range(RangeRequest::all()).await
     }
 
     pub(crate) async fn cached(&self) -> Result<String, Status> {
-        self.range(RangeRequest { serializable: true, ..everything() }).await
+        self.range(RangeRequest { serializable: true, ..RangeRequest::all() }).await
     }
 
     pub(crate) async fn grant(&self, id: i64) {
@@ -75,11 +68,8 @@ impl User {
     /// Sends a keep-alive for each of `ids` on one stream, and returns the TTLs from the responses.
     pub(crate) async fn renew(&self, ids: Vec<i64>) -> Result<Vec<i64>, Status> {
         let requests: Vec<_> = ids.into_iter().map(|id| LeaseKeepAliveRequest { id }).collect();
-        let mut answers = self
-            .client
-            .lease()
-            .lease_keep_alive(self.request(tokio_stream::iter(requests)))
-            .await?;
+        let requests = self.request(tokio_stream::iter(requests));
+        let mut answers = self.client.lease().lease_keep_alive(requests).await?;
         let mut ttls = Vec::new();
         while let Some(answer) = answers.get_mut().message().await? {
             ttls.push(answer.ttl);

@@ -3,21 +3,20 @@
 use std::sync::Arc;
 
 use detcd_node::config::Config;
-use detcd_node::node::Environment;
-use detcd_node::observer::NoObserver;
-use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork};
+use detcd_node::runtime::tokio::DirectoryDisk;
 use detcd_proxy::Proxy;
 use detcd_proxy::flags::{Command, Exit};
+use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::daemon::{Scratch, eventually, free_port};
+use crate::daemon::{eventually, free_port};
 use crate::user::User;
 
 pub(crate) struct Member {
     pub(crate) address: String,
     _node: detcd_embed::Member,
-    _folder: Scratch,
+    _folder: TempDir,
 }
 
 impl Member {
@@ -26,7 +25,7 @@ impl Member {
     }
 
     pub(crate) async fn with(scheme: &str, config: Config) -> Self {
-        let (address, folder) = (format!("127.0.0.1:{}", free_port()), Scratch::new());
+        let (address, folder) = (format!("127.0.0.1:{}", free_port()), TempDir::new().unwrap());
         let urls = vec![format!("{scheme}://{address}")];
         let config = Config {
             listen_client_urls: urls.clone(),
@@ -35,13 +34,7 @@ impl Member {
             ..config
         };
         let disk = Arc::new(DirectoryDisk::open(folder.path()).unwrap());
-        let environment =
-            Environment { network: Arc::new(TcpNetwork), disk, observer: Arc::new(NoObserver) };
-        Self {
-            address,
-            _node: detcd_embed::start(config, environment).await.unwrap(),
-            _folder: folder,
-        }
+        Self { address, _node: detcd_embed::start_on(config, disk).await.unwrap(), _folder: folder }
     }
 
     pub(crate) async fn user(&self) -> User {

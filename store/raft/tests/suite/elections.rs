@@ -4,14 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use openraft_rt::{AsyncRuntime, Instant};
-use sim::network::NetworkOptions;
-use sim::{Cluster, ClusterConfig, SimInstant, SimRuntime, Trace, World, run};
+use sim::{Cluster, ClusterConfig, SimInstant, SimRuntime, World, run};
 
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn boot(members: usize) -> Cluster {
-    let world = World::new(Trace::default(), NetworkOptions::default());
-    Cluster::boot(&world, &ClusterConfig { members, ..ClusterConfig::default() })
+    Cluster::boot(&World::default(), &ClusterConfig::with_members(members))
 }
 
 /// A cluster of three members and its leader.

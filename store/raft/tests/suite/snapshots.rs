@@ -2,20 +2,17 @@
 
 use std::time::Duration;
 
-use detcd_api::Client;
 use detcd_api::etcdserverpb::{CompactionRequest, PutRequest};
 use detcd_config::Config;
 use openraft_rt::AsyncRuntime;
-use sim::network::NetworkOptions;
-use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, Trace, World, run};
+use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, World, run};
 
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Overwrites one key with about 10 MB in 10 s, and compacts its history after each write.
 async fn overwrite(client: ClientHost, member: usize) {
-    let channel = client.connect(member, SECOND).await.expect("the member listens");
-    let mut kv = Client::new(channel, http::Uri::from_static("http://member")).kv();
-    let put = PutRequest { key: "k".into(), value: vec![0; 50_000].into(), ..Default::default() };
+    let mut kv = client.api(member, SECOND).await.expect("the member listens").kv();
+    let put = PutRequest::new("k", vec![0; 50_000]);
     for _ in 0..200 {
         let response = kv.put(put.clone()).await.expect("the member serves").into_inner();
         let revision = response.header.expect("responses have a header").revision;
@@ -38,10 +35,9 @@ fn the_leaders_database_does_not_grow_while_a_silent_follower_needs_a_snapshot()
 }
 
 async fn write_without_a_follower() {
-    let world = World::new(Trace::default(), NetworkOptions::default());
     let defaults = ClusterConfig::default();
     let member = Config { snapshot_count: 10, snapshot_catchup_entries: 2, ..defaults.member };
-    let cluster = Cluster::boot(&world, &ClusterConfig { member, ..defaults });
+    let cluster = Cluster::boot(&World::default(), &ClusterConfig { member, ..defaults });
     SimRuntime::sleep(5 * SECOND).await;
     let leader = cluster.leader().expect("a healthy cluster elects a leader");
     let (silent, follower) = (leader % 3 + 1, (leader + 1) % 3 + 1);

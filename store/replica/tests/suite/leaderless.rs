@@ -4,7 +4,6 @@
 
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{
     MemberListRequest, PutRequest, RangeRequest, StatusRequest, WatchCreateRequest, WatchRequest,
 };
@@ -12,8 +11,7 @@ use detcd_api::{Client, Error};
 use detcd_transport::Channel;
 use futures_util::{StreamExt, stream};
 use openraft_rt::{AsyncRuntime, Instant};
-use sim::network::NetworkOptions;
-use sim::{ClientHost, Cluster, ClusterConfig, SimInstant, SimRuntime, Trace, World, run};
+use sim::{ClientHost, Cluster, ClusterConfig, SimInstant, SimRuntime, run_client};
 use tonic::{Code, Request, Status};
 
 type R = SimRuntime;
@@ -31,8 +29,8 @@ fn requiring_leader<T>(message: T) -> Request<T> {
 
 async fn client(host: &ClientHost, member: usize) -> Client<Channel> {
     loop {
-        if let Ok(channel) = host.connect(member, LIMIT).await {
-            return Client::new(channel, http::Uri::from_static("http://member"));
+        if let Ok(client) = host.api(member, LIMIT).await {
+            return client;
         }
         R::sleep(SECOND / 10).await;
     }
@@ -41,7 +39,7 @@ async fn client(host: &ClientHost, member: usize) -> Client<Channel> {
 /// Waits until the cluster acknowledges a write.
 async fn until_led(host: &ClientHost) {
     loop {
-        let put = PutRequest { key: "begun".into(), ..Default::default() };
+        let put = PutRequest::new("begun", "");
         let client = client(host, 1).await;
         if matches!(R::timeout(LIMIT, client.kv().put(put)).await, Ok(Ok(_))) {
             return;
@@ -64,137 +62,94 @@ fn assert_no_leader(status: &Status) {
     assert_eq!(status.message(), "etcdserver: no leader");
 }
 
-/// Starts three members and cuts all links between them. Returns the cluster, a client that still reaches all members,
-/// and the former leader.
-async fn torn_apart(seed: u64) -> (Cluster, ClientHost, usize) {
-    let world = World::new(Trace::default(), NetworkOptions::default());
-    let cluster = Cluster::boot(&world, &ClusterConfig::default());
-    let host = cluster.client("client", seed as usize);
-    let inside = host.clone();
-    host.host().spawn(async move { until_led(&inside).await }).await.expect("it runs");
+/// Waits for a leader, and cuts all links between the three members. Clients still reach all members. Returns the
+/// former leader.
+async fn tear_apart(cluster: &Cluster, host: &ClientHost) -> usize {
+    until_led(host).await;
     let leader = cluster.leader().expect("somebody leads after a write");
     cluster.partition(&[vec![1], vec![2], vec![3]]);
     // etcd's members forget their leader after one to two election timeouts.
     R::sleep(2 * ELECTION_TIMEOUT).await;
-    (cluster, host, leader)
+    leader
 }
 
 #[test]
 fn without_a_leader_hasleader_requests_fail_at_once_and_other_requests_soon() {
-    run(1, || async {
-        let (cluster, host, leader) = torn_apart(1).await;
-        let members: Vec<usize> = cluster.members().collect();
-        let inside = host.clone();
-        let asking = host.host().spawn(async move {
-            for member in members {
-                let client = client(&inside, member).await;
-                let put = || PutRequest { key: "k".into(), ..Default::default() };
-                let range = || RangeRequest { key: "k".into(), ..Default::default() };
-                for asking in [0, 1] {
-                    let (mut kv, leads) = (client.kv(), member == leader);
-                    let (status, took) = match asking {
-                        0 => refused(kv.put(requiring_leader(put()))).await,
-                        _ => refused(kv.range(requiring_leader(range()))).await,
-                    };
-                    assert_no_leader(&status);
-                    assert!(took < SECOND / 2, "member {member} ({leads}) needed {took:?}");
-                }
-                for asking in [0, 1] {
-                    let mut kv = client.kv();
-                    let (status, took) = match asking {
-                        0 => refused(kv.put(put())).await,
-                        _ => refused(kv.range(range())).await,
-                    };
-                    assert_no_leader(&status);
-                    assert!(took < 3 * ELECTION_TIMEOUT, "member {member} needed {took:?}");
-                }
-                // A linearizable member list needs a leader, and a local one does not (G68).
-                let mut cluster = client.cluster();
-                let agreed = MemberListRequest { linearizable: true };
-                assert_no_leader(&refused(cluster.member_list(agreed)).await.0);
-                let local = MemberListRequest { linearizable: false };
-                let list = cluster.member_list(local).await.expect("local reads need no leader");
-                assert_eq!(list.into_inner().members.len(), 3);
-                let local = RangeRequest { serializable: true, ..range() };
-                let read = client.kv().range(local).await.expect("local reads need no leader");
-                assert_eq!(read.into_inner().count, 0);
-                let status = client.maintenance().status(StatusRequest {}).await;
-                let status = status.expect("a status request needs no leader").into_inner();
-                assert_eq!(
-                    (status.leader, status.errors),
-                    (0, vec!["etcdserver: no leader".into()])
-                );
+    run_client(1, ClusterConfig::default(), async |cluster, host| {
+        let leader = tear_apart(&cluster, &host).await;
+        for member in cluster.members() {
+            let client = client(&host, member).await;
+            let put = || PutRequest::new("k", "");
+            let range = || RangeRequest::key("k");
+            let (mut kv, leads) = (client.kv(), member == leader);
+            for (status, took) in [
+                refused(kv.put(requiring_leader(put()))).await,
+                refused(kv.range(requiring_leader(range()))).await,
+            ] {
+                assert_no_leader(&status);
+                assert!(took < SECOND / 2, "member {member} ({leads}) needed {took:?}");
             }
-        });
-        asking.await.expect("the task completes");
+            for (status, took) in [refused(kv.put(put())).await, refused(kv.range(range())).await] {
+                assert_no_leader(&status);
+                assert!(took < 3 * ELECTION_TIMEOUT, "member {member} needed {took:?}");
+            }
+            // A linearizable member list needs a leader, and a local one does not (G68).
+            let mut cluster = client.cluster();
+            let agreed = MemberListRequest { linearizable: true };
+            assert_no_leader(&refused(cluster.member_list(agreed)).await.0);
+            let local = MemberListRequest { linearizable: false };
+            let list = cluster.member_list(local).await.expect("local reads need no leader");
+            assert_eq!(list.into_inner().members.len(), 3);
+            let local = RangeRequest { serializable: true, ..range() };
+            let read = client.kv().range(local).await.expect("local reads need no leader");
+            assert_eq!(read.into_inner().count, 0);
+            let status = client.maintenance().status(StatusRequest {}).await;
+            let status = status.expect("a status request needs no leader").into_inner();
+            assert_eq!((status.leader, status.errors), (0, vec!["etcdserver: no leader".into()]));
+        }
         cluster.heal_all();
-        let inside = host.clone();
-        let healed = host.host().spawn(async move { until_led(&inside).await });
-        R::timeout(20 * SECOND, healed).await.expect("it heals").expect("the task completes");
+        R::timeout(20 * SECOND, until_led(&host)).await.expect("it heals");
     });
 }
 
 #[test]
 fn a_watch_that_requires_a_leader_ends_without_one_and_others_stay() {
-    run(2, || async {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let cluster = Cluster::boot(&world, &ClusterConfig::default());
-        let host = cluster.client("client", 1);
-        let (inside, torn) = (host.clone(), cluster.clone());
-        let watching = host.host().spawn(async move {
-            until_led(&inside).await;
-            let client = client(&inside, 2).await;
-            let create = WatchCreateRequest { key: "k".into(), ..Default::default() };
-            let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-            let requests = || stream::iter([create.clone()]).chain(stream::pending());
-            let mut watch = client.watch();
-            let strict = watch.watch(requiring_leader(requests())).await.expect("a leader exists");
-            let (mut strict, begin) = (strict.into_inner(), SimInstant::now());
-            let calm = watch.watch(requests()).await.expect("a leader exists");
-            let mut calm = calm.into_inner();
-            assert!(
-                strict.message().await.expect("a leader exists").expect("it is created").created
-            );
-            assert!(calm.message().await.expect("a leader exists").expect("it is created").created);
-            torn.partition(&[vec![1], vec![2], vec![3]]);
-            let ended = R::timeout(30 * SECOND, strict.message()).await.expect("it is told");
-            assert_no_leader(&ended.expect_err("nobody leads"));
-            let took = begin.elapsed();
-            assert!(took >= 3 * ELECTION_TIMEOUT && took < 7 * ELECTION_TIMEOUT, "{took:?}");
-            assert!(R::timeout(5 * SECOND, calm.message()).await.is_err(), "the plain watch ended");
-            let refused = refused(client.watch().watch(requiring_leader(requests()))).await;
-            assert_no_leader(&refused.0);
-            torn.heal_all();
-            until_led(&inside).await;
-            let again = client.watch().watch(requiring_leader(requests())).await;
-            again.expect("a leader exists again");
-        });
-        watching.await.expect("the task completes");
+    run_client(2, ClusterConfig::default(), async |cluster, host| {
+        until_led(&host).await;
+        let client = client(&host, 2).await;
+        let create = WatchRequest::from(WatchCreateRequest::key("k"));
+        let requests = || stream::iter([create.clone()]).chain(stream::pending());
+        let mut watch = client.watch();
+        let strict = watch.watch(requiring_leader(requests())).await.expect("a leader exists");
+        let (mut strict, begin) = (strict.into_inner(), SimInstant::now());
+        let calm = watch.watch(requests()).await.expect("a leader exists");
+        let mut calm = calm.into_inner();
+        assert!(strict.message().await.expect("a leader exists").expect("it is created").created);
+        assert!(calm.message().await.expect("a leader exists").expect("it is created").created);
+        cluster.partition(&[vec![1], vec![2], vec![3]]);
+        let ended = R::timeout(30 * SECOND, strict.message()).await.expect("it is told");
+        assert_no_leader(&ended.expect_err("nobody leads"));
+        let took = begin.elapsed();
+        assert!(took >= 3 * ELECTION_TIMEOUT && took < 7 * ELECTION_TIMEOUT, "{took:?}");
+        assert!(R::timeout(5 * SECOND, calm.message()).await.is_err(), "the plain watch ended");
+        let refused = refused(client.watch().watch(requiring_leader(requests()))).await;
+        assert_no_leader(&refused.0);
+        cluster.heal_all();
+        until_led(&host).await;
+        let again = client.watch().watch(requiring_leader(requests())).await;
+        again.expect("a leader exists again");
     });
 }
 
 #[test]
 fn a_put_to_an_isolated_leader_fails_within_the_request_timeout() {
-    run(3, || async {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let cluster = Cluster::boot(&world, &ClusterConfig::default());
-        let host = cluster.client("client", 1);
-        let inside = host.clone();
-        host.host().spawn(async move { until_led(&inside).await }).await.expect("it runs");
+    run_client(3, ClusterConfig::default(), async |cluster, host| {
+        until_led(&host).await;
         let leader = cluster.leader().expect("somebody leads after a write");
-        let inside = host.clone();
-        let others: Vec<usize> = cluster.members().filter(|member| *member != leader).collect();
         // The leader is isolated and does not know it yet.
-        for other in others {
-            cluster.cut(leader, other);
-            cluster.cut(other, leader);
-        }
-        let asking = host.host().spawn(async move {
-            let client = client(&inside, leader).await;
-            let put = PutRequest { key: "k".into(), ..Default::default() };
-            refused(client.kv().put(put)).await
-        });
-        let (status, took) = asking.await.expect("the task completes");
+        cluster.isolate(leader);
+        let mut kv = client(&host, leader).await.kv();
+        let (status, took) = refused(kv.put(PutRequest::new("k", ""))).await;
         assert_eq!(status.code(), Code::Unavailable);
         // The request timeout is 5 s plus two election timeouts (G18). The extra half second is tolerance.
         assert!(took <= 7 * SECOND + SECOND / 2, "{took:?}");
@@ -210,59 +165,47 @@ fn a_put_to_an_isolated_leader_fails_within_the_request_timeout() {
 
 /// Returns the leader ID and the errors from a member's status. The ID is 0 if the member knows no leader.
 async fn status(client: &ClientHost, member: usize) -> (u64, Vec<String>) {
-    let channel = client.connect(member, LIMIT).await.expect("clients reach everybody");
-    let mut upkeep = Client::new(channel, http::Uri::from_static("http://member")).maintenance();
-    let status = upkeep.status(StatusRequest {}).await.expect("a member answers for itself");
+    let mut maintenance =
+        client.api(member, LIMIT).await.expect("clients reach everybody").maintenance();
+    let status = maintenance.status(StatusRequest {}).await.expect("a member answers for itself");
     let status = status.into_inner();
     (status.leader, status.errors)
 }
 
 #[test]
 fn an_isolated_member_reports_no_leader() {
-    run(3, || async {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let cluster = Cluster::boot(&world, &ClusterConfig::default());
-        let client = cluster.client("client", 1);
-        let (inside, members) = (client.clone(), cluster.clone());
-        let work = client.host().spawn(async move {
-            R::sleep(Duration::from_secs(3)).await;
-            let leader = members.leader().expect("somebody leads by now");
-            let id = members.id(leader).expect("it has joined");
-            for member in 1..=3 {
-                assert_eq!(status(&inside, member).await, (id, vec![]), "member {member}");
-            }
-            members.partition(&[vec![1], vec![2], vec![3]]);
-            // Waits for two election timeouts and some time for messages in transit.
-            R::sleep(Duration::from_millis(2_500)).await;
-            for member in 1..=3 {
-                let expected = (0, vec![Error::NoLeader.message().to_owned()]);
-                assert_eq!(status(&inside, member).await, expected, "member {member}");
-            }
-            members.heal_all();
-            R::sleep(Duration::from_secs(10)).await;
-            for member in 1..=3 {
-                assert_ne!(status(&inside, member).await.0, 0, "member {member}");
-            }
-        });
-        work.await.expect("the client finishes");
+    run_client(3, ClusterConfig::default(), async |cluster, host| {
+        R::sleep(Duration::from_secs(3)).await;
+        let leader = cluster.leader().expect("somebody leads by now");
+        let id = cluster.id(leader).expect("it has joined");
+        for member in 1..=3 {
+            assert_eq!(status(&host, member).await, (id, vec![]), "member {member}");
+        }
+        cluster.partition(&[vec![1], vec![2], vec![3]]);
+        // Waits for two election timeouts and some time for messages in transit.
+        R::sleep(Duration::from_millis(2_500)).await;
+        for member in 1..=3 {
+            let expected = (0, vec![Error::NoLeader.message().to_owned()]);
+            assert_eq!(status(&host, member).await, expected, "member {member}");
+        }
+        cluster.heal_all();
+        R::sleep(Duration::from_secs(10)).await;
+        for member in 1..=3 {
+            assert_ne!(status(&host, member).await.0, 0, "member {member}");
+        }
     });
 }
 
 #[test]
 fn a_restarted_follower_reports_no_leader_before_it_hears_from_one() {
-    run(4, || async {
-        let (cluster, host, leader) = torn_apart(4).await;
+    run_client(4, ClusterConfig::default(), async |cluster, host| {
+        let leader = tear_apart(&cluster, &host).await;
         let follower = leader % 3 + 1;
         cluster.kill(follower);
         cluster.restart(follower);
-        let inside = host.clone();
-        let asking = host.host().spawn(async move {
-            let begin = SimInstant::now();
-            let status =
-                client(&inside, follower).await.maintenance().status(StatusRequest {}).await;
-            assert!(begin.elapsed() < ELECTION_TIMEOUT, "the stored leader has timed out already");
-            status.expect("the member serves").into_inner().leader
-        });
-        assert_eq!(asking.await.expect("the task completes"), 0);
+        let begin = SimInstant::now();
+        let status = client(&host, follower).await.maintenance().status(StatusRequest {}).await;
+        assert!(begin.elapsed() < ELECTION_TIMEOUT, "the stored leader has timed out already");
+        assert_eq!(status.expect("the member serves").into_inner().leader, 0);
     });
 }

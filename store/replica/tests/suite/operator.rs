@@ -4,12 +4,10 @@ use std::time::Duration;
 
 use detcd_api::Client;
 use detcd_api::etcdserverpb::{MemberAddRequest, MoveLeaderRequest, PutRequest, RangeRequest};
-use detcd_config::Config;
 use detcd_raft::observer::Observation;
 use detcd_transport::Channel;
 use openraft_rt::AsyncRuntime;
-use sim::network::NetworkOptions;
-use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, Trace, World};
+use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, run_client};
 
 const LIMIT: Duration = Duration::from_secs(3);
 
@@ -25,20 +23,11 @@ pub(crate) fn operate<F>(
 ) where
     F: Future<Output = ()> + Send + 'static,
 {
-    sim::run(seed, move || async move {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let defaults = ClusterConfig::default();
-        let member = Config {
-            strict_reconfig_check: false,
-            snapshot_count: 40,
-            snapshot_catchup_entries: 5,
-            ..defaults.member.clone()
-        };
-        let cluster = Cluster::boot(&world, &ClusterConfig { members, member, ..defaults });
-        let client = cluster.client("operator", 1);
-        let work = client.host().spawn(test(Operator { cluster, client: client.clone() }));
-        work.await.expect("the test passes");
-    });
+    let mut config = ClusterConfig::with_members(members);
+    config.member.strict_reconfig_check = false;
+    config.member.snapshot_count = 40;
+    config.member.snapshot_catchup_entries = 5;
+    run_client(seed, config, |cluster, client| test(Operator { cluster, client }));
 }
 
 pub(crate) struct Operator {
@@ -48,21 +37,19 @@ pub(crate) struct Operator {
 
 impl Operator {
     async fn connect(&self, member: usize) -> Option<Client<Channel>> {
-        let channel = self.client.connect(member, LIMIT).await.ok()?;
-        Some(Client::new(channel, http::Uri::from_static("http://member")))
+        self.client.api(member, LIMIT).await.ok()
     }
 
     /// Whether the member acknowledges the write.
     pub(crate) async fn put(&self, member: usize, key: &str) -> bool {
         let Some(client) = self.connect(member).await else { return false };
-        let request = PutRequest { key: key.to_owned().into(), ..PutRequest::default() };
+        let request = PutRequest::new(key.to_owned(), "");
         SimRuntime::timeout(LIMIT, client.kv().put(request)).await.is_ok_and(|put| put.is_ok())
     }
 
     /// Reads all keys linearizably.
     pub(crate) async fn keys(&self, member: usize) -> Vec<String> {
-        let request =
-            RangeRequest { key: "\0".into(), range_end: "\0".into(), ..Default::default() };
+        let request = RangeRequest::all();
         let client =
             self.connect(member).await.unwrap_or_else(|| panic!("member {member} is down"));
         let read = client.kv().range(request).await.expect("the member serves").into_inner();

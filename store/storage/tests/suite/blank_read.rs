@@ -16,8 +16,7 @@ fn a_blank_page_in_any_read_of_a_commit_does_not_abort_the_process() {
     let commit = async |reads| {
         let disk = TestDisk::new();
         let member = open_beside(&disk, options, Some(u64::MAX)).await.unwrap();
-        stage(&member.storage, &history[..50]);
-        member.storage.flush().await.unwrap();
+        member.commit(&history[..50]).await;
         disk.blank_read_after(reads);
         stage(&member.storage, &history[50..]);
         let flushed = member.storage.flush().await;

@@ -10,15 +10,7 @@ use detcd_testing::rng::Rng;
 use detcd_testing::task::run;
 
 use super::model::{Model, Step, history_with_compaction, large_history, stage, steps_to};
-use super::world::{Member, open};
-
-/// Opens a storage and makes the changes of `steps` durable.
-async fn member_with(disk: &TestDisk, steps: &[Step]) -> Member {
-    let member = open(disk).await.unwrap();
-    stage(&member.storage, steps);
-    member.storage.flush().await.unwrap();
-    member
-}
+use super::world::{member_with, open};
 
 /// Removes all rows except the newest 5 percent, and makes the removal durable.
 async fn remove_most(storage: &Storage<TokioRuntime>, model: &mut Model) {
@@ -52,128 +44,115 @@ async fn defragment_beside(
     (defragmenting.await, steps.len())
 }
 
-#[test]
-fn unused_space_is_given_back() {
-    run(async {
-        let history = large_history(&mut Rng(50), 800);
-        let disk = TestDisk::new();
-        let member = member_with(&disk, &history).await;
-        let mut model = history[799].after.clone();
-        remove_most(&member.storage, &mut model).await;
-        let (before, used) = member.storage.size();
-        member.storage.defragment().await.unwrap();
-        let (after, still_used) = member.storage.size();
-        assert_eq!(still_used, used);
-        assert!(after * 5 < before, "{before} bytes became {after}");
-        // A redb file is never smaller than one megabyte.
-        assert!(after < 2 * used + 1_100_000, "{after} bytes for {used}");
-        assert_eq!(disk.bytes("state.redb").len() as u64, after);
-        assert_eq!(disk.names(), ["state.redb"]);
-        assert_eq!(Model::of(&member.storage).await, model);
-        // After a restart, the new file still has the last applied log position and all data.
-        member.storage.stop().await;
-        let member = open(&disk).await.unwrap();
-        assert_eq!(member.recovered.mark.as_ref(), Some(&history[799].last_applied));
-        assert_eq!(Model::of(&member.storage).await, model);
-    });
+#[tokio::test]
+async fn unused_space_is_given_back() {
+    let history = large_history(&mut Rng(50), 800);
+    let disk = TestDisk::new();
+    let member = member_with(&disk, &history).await;
+    let mut model = history[799].after.clone();
+    remove_most(&member.storage, &mut model).await;
+    let (before, used) = member.storage.size();
+    member.storage.defragment().await.unwrap();
+    let (after, still_used) = member.storage.size();
+    assert_eq!(still_used, used);
+    assert!(after * 5 < before, "{before} bytes became {after}");
+    // A redb file is never smaller than one megabyte.
+    assert!(after < 2 * used + 1_100_000, "{after} bytes for {used}");
+    assert_eq!(disk.bytes("state.redb").len() as u64, after);
+    assert_eq!(disk.names(), ["state.redb"]);
+    assert_eq!(Model::of(&member.storage).await, model);
+    // After a restart, the new file still has the last applied log position and all data.
+    member.storage.stop().await;
+    let member = open(&disk).await.unwrap();
+    assert_eq!(member.recovered.mark.as_ref(), Some(&history[799].last_applied));
+    assert_eq!(Model::of(&member.storage).await, model);
 }
 
-#[test]
-fn defragmenting_an_empty_database_succeeds() {
-    run(async {
-        let disk = TestDisk::new();
-        let member = open(&disk).await.unwrap();
-        member.storage.defragment().await.unwrap();
-        assert_eq!(disk.names(), ["state.redb"]);
-        member.storage.stop().await;
-        assert!(matches!(member.storage.defragment().await, Err(Error::Stopped)));
-    });
+#[tokio::test]
+async fn defragmenting_an_empty_database_succeeds() {
+    let disk = TestDisk::new();
+    let member = open(&disk).await.unwrap();
+    member.storage.defragment().await.unwrap();
+    assert_eq!(disk.names(), ["state.redb"]);
+    member.storage.stop().await;
+    assert!(matches!(member.storage.defragment().await, Err(Error::Stopped)));
 }
 
-#[test]
-fn defragmentation_keeps_concurrent_writes_and_removals() {
-    run(async {
-        for seed in 0..6 {
-            let mut history = large_history(&mut Rng(seed), 500);
-            super::model::compact(&mut history, &mut Rng(seed), 300);
-            let begun = history.len() - 200;
-            let disk = TestDisk::new();
-            let member = member_with(&disk, &history[..begun]).await;
-            let (result, staged) = defragment_beside(&member.storage, &history[begun..]).await;
-            result.unwrap();
-            assert!(staged > 3, "only {staged} steps were written during the defragmentation");
-            stage(&member.storage, &history[begun + staged..]);
-            member.storage.flush().await.unwrap();
-            let last = history.last().unwrap();
-            assert_eq!(Model::of(&member.storage).await, last.after);
-            for (revision, row) in &last.after.rows {
-                assert_eq!(member.storage.read(*revision).unwrap().as_ref(), Some(row));
+#[tokio::test]
+async fn defragmentation_keeps_concurrent_writes_and_removals() {
+    for seed in 0..6 {
+        let mut history = large_history(&mut Rng(seed), 500);
+        super::model::compact(&mut history, &mut Rng(seed), 300);
+        let begun = history.len() - 200;
+        let disk = TestDisk::new();
+        let member = member_with(&disk, &history[..begun]).await;
+        let (result, staged) = defragment_beside(&member.storage, &history[begun..]).await;
+        result.unwrap();
+        assert!(staged > 3, "only {staged} steps were written during the defragmentation");
+        member.commit(&history[begun + staged..]).await;
+        let last = history.last().unwrap();
+        assert_eq!(Model::of(&member.storage).await, last.after);
+        for (revision, row) in &last.after.rows {
+            assert_eq!(member.storage.read(*revision).unwrap().as_ref(), Some(row));
+        }
+        member.storage.stop().await;
+        let member = open(&disk).await.unwrap();
+        member.assert_recovered(last).await;
+    }
+}
+
+#[tokio::test]
+async fn concurrent_defragmentations_succeed_and_open_readers_finish() {
+    let history = history_with_compaction(&mut Rng(52), 40);
+    let disk = TestDisk::new();
+    let member = member_with(&disk, &history[..30]).await;
+    let mut pinned = member.storage.pinned().await.unwrap();
+    let all = tokio::join!(
+        member.storage.defragment(),
+        member.storage.defragment(),
+        member.storage.defragment(),
+    );
+    assert!(matches!(all, (Ok(()), Ok(()), Ok(()))), "{all:?}");
+    let rows = pinned.rows(ChunkSize { rows: usize::MAX, bytes: usize::MAX }).await.unwrap();
+    assert!(rows.unwrap_or_else(Vec::new).into_iter().eq(history[29].after.rows.clone()));
+    member.commit(&history[30..]).await;
+    assert_eq!(Model::of(&member.storage).await, history.last().unwrap().after);
+}
+
+#[tokio::test]
+async fn a_snapshot_installed_during_defragmentation_is_kept() {
+    let history = large_history(&mut Rng(53), 400);
+    let source = member_with(&TestDisk::new(), &history).await;
+    for waits in 0..12 {
+        let disk = TestDisk::new();
+        let member = member_with(&disk, &history[..300]).await;
+        let install = async {
+            let mut reader = source.storage.snapshot().await.unwrap();
+            let mut writer = member.storage.install().await.unwrap();
+            while let Some(chunk) = reader.next_chunk(200_000).await.unwrap() {
+                writer.write(chunk).await.unwrap();
             }
-            member.storage.stop().await;
-            let member = open(&disk).await.unwrap();
-            assert_eq!(member.recovered.mark.as_ref(), Some(&last.last_applied));
-            assert_eq!(Model::of(&member.storage).await, last.after);
-        }
-    });
-}
-
-#[test]
-fn concurrent_defragmentations_succeed_and_open_readers_finish() {
-    run(async {
-        let history = history_with_compaction(&mut Rng(52), 40);
-        let disk = TestDisk::new();
-        let member = member_with(&disk, &history[..30]).await;
-        let mut pinned = member.storage.pinned().await.unwrap();
-        let all = tokio::join!(
-            member.storage.defragment(),
-            member.storage.defragment(),
-            member.storage.defragment(),
-        );
-        assert!(matches!(all, (Ok(()), Ok(()), Ok(()))), "{all:?}");
-        let rows = pinned.rows(ChunkSize { rows: usize::MAX, bytes: usize::MAX }).await.unwrap();
-        assert!(rows.unwrap_or_else(Vec::new).into_iter().eq(history[29].after.rows.clone()));
-        stage(&member.storage, &history[30..]);
-        member.storage.flush().await.unwrap();
-        assert_eq!(Model::of(&member.storage).await, history.last().unwrap().after);
-    });
-}
-
-#[test]
-fn a_snapshot_installed_during_defragmentation_is_kept() {
-    run(async {
-        let history = large_history(&mut Rng(53), 400);
-        let source = member_with(&TestDisk::new(), &history).await;
-        for waits in 0..12 {
-            let disk = TestDisk::new();
-            let member = member_with(&disk, &history[..300]).await;
-            let install = async {
-                let mut reader = source.storage.snapshot().await.unwrap();
-                let mut writer = member.storage.install().await.unwrap();
-                while let Some(chunk) = reader.next_chunk(200_000).await.unwrap() {
-                    writer.write(chunk).await.unwrap();
-                }
-                writer.finish().await
-            };
-            let defragment = async {
-                for _ in 0..waits {
-                    member
-                        .storage
-                        .scan(Revision::default(), Revision { main: 9, sub: 0 }, 1, 1)
-                        .await
-                        .unwrap();
-                }
-                member.storage.defragment().await
-            };
-            let (installed, defragmented) = tokio::join!(install, defragment);
-            assert_eq!(installed.unwrap(), history[399].last_applied);
-            defragmented.unwrap();
-            assert_eq!(Model::of(&member.storage).await, history[399].after);
-            member.storage.stop().await;
-            let member = open(&disk).await.unwrap();
-            assert_eq!(Model::of(&member.storage).await, history[399].after);
-            assert_eq!(disk.names(), ["state.redb"]);
-        }
-    });
+            writer.finish().await
+        };
+        let defragment = async {
+            for _ in 0..waits {
+                member
+                    .storage
+                    .scan(Revision::default(), Revision { main: 9, sub: 0 }, 1, 1)
+                    .await
+                    .unwrap();
+            }
+            member.storage.defragment().await
+        };
+        let (installed, defragmented) = tokio::join!(install, defragment);
+        assert_eq!(installed.unwrap(), history[399].last_applied);
+        defragmented.unwrap();
+        assert_eq!(Model::of(&member.storage).await, history[399].after);
+        member.storage.stop().await;
+        let member = open(&disk).await.unwrap();
+        assert_eq!(Model::of(&member.storage).await, history[399].after);
+        assert_eq!(disk.names(), ["state.redb"]);
+    }
 }
 
 #[test]
@@ -275,23 +254,21 @@ fn a_failed_sync_during_defragmentation_is_fatal_but_loses_no_data() {
     assert!(failed > 3, "{failed}");
 }
 
-#[test]
-fn a_cancelled_defragmentation_keeps_the_data_and_can_be_repeated() {
-    run(async {
-        let history = large_history(&mut Rng(57), 300);
-        let disk = TestDisk::new();
-        let member = member_with(&disk, &history).await;
-        for polls in 0..8 {
-            {
-                let mut attempt = pin!(member.storage.defragment());
-                for _ in 0..polls {
-                    let flushed = member.storage.flush();
-                    tokio::select! { biased; _ = &mut attempt => {} _ = flushed => {} }
-                }
+#[tokio::test]
+async fn a_cancelled_defragmentation_keeps_the_data_and_can_be_repeated() {
+    let history = large_history(&mut Rng(57), 300);
+    let disk = TestDisk::new();
+    let member = member_with(&disk, &history).await;
+    for polls in 0..8 {
+        {
+            let mut attempt = pin!(member.storage.defragment());
+            for _ in 0..polls {
+                let flushed = member.storage.flush();
+                tokio::select! { biased; _ = &mut attempt => {} _ = flushed => {} }
             }
-            assert_eq!(Model::of(&member.storage).await, history[299].after);
         }
-        member.storage.defragment().await.unwrap();
-        assert_eq!(disk.names(), ["state.redb"]);
-    });
+        assert_eq!(Model::of(&member.storage).await, history[299].after);
+    }
+    member.storage.defragment().await.unwrap();
+    assert_eq!(disk.names(), ["state.redb"]);
 }

@@ -11,59 +11,50 @@ use detcd_testing::task::run;
 use openraft_rt::{AsyncRuntime, Watch};
 
 use super::model::{Model, history, stage};
-use super::world::{IDENTITY, OPTIONS, open, open_beside};
+use super::world::{IDENTITY, OPTIONS, member_with, open, open_beside};
 
-#[test]
-fn a_failed_sync_is_fatal_and_not_retried() {
-    run(async {
-        let history = history(&mut Rng(20), 20);
-        let disk = TestDisk::new();
-        let member = open(&disk).await.unwrap();
-        stage(&member.storage, &history[..10]);
-        member.storage.flush().await.unwrap();
-        disk.fail_sync_at(disk.syncs());
-        stage(&member.storage, &history[10..]);
-        assert!(matches!(member.storage.flush().await, Err(Error::Failed(_))));
-        let Error::Failed(reason) = member.storage.failed().await else { panic!() };
-        assert!(reason.contains("state.redb"), "{reason}");
-        assert!(reason.contains("the disk is broken"), "{reason}");
-        let syncs = disk.syncs();
-        assert!(matches!(member.storage.flush().await, Err(Error::Failed(_))));
-        assert!(matches!(member.storage.fetch(vec![]).await, Err(Error::Failed(_))));
-        assert!(matches!(member.storage.snapshot().await, Err(Error::Failed(_))));
-        assert!(matches!(member.storage.install().await, Err(Error::Failed(_))));
-        member.storage.room().await;
-        member.storage.stop().await;
-        assert_eq!(disk.syncs(), syncs);
-        assert_eq!(member.storage.durable().as_ref(), Some(&history[9].last_applied));
-        let disk = disk.lose_power(&mut Rng(20));
-        let member = open(&disk).await.unwrap();
-        assert_eq!(member.recovered.mark.as_ref(), Some(&history[9].last_applied));
-        assert_eq!(Model::of(&member.storage).await, history[9].after);
-    });
+#[tokio::test]
+async fn a_failed_sync_is_fatal_and_not_retried() {
+    let history = history(&mut Rng(20), 20);
+    let disk = TestDisk::new();
+    let member = member_with(&disk, &history[..10]).await;
+    disk.fail_sync_at(disk.syncs());
+    stage(&member.storage, &history[10..]);
+    assert!(matches!(member.storage.flush().await, Err(Error::Failed(_))));
+    let Error::Failed(reason) = member.storage.failed().await else { panic!() };
+    assert!(reason.contains("state.redb"), "{reason}");
+    assert!(reason.contains("the disk is broken"), "{reason}");
+    let syncs = disk.syncs();
+    assert!(matches!(member.storage.flush().await, Err(Error::Failed(_))));
+    assert!(matches!(member.storage.fetch(vec![]).await, Err(Error::Failed(_))));
+    assert!(matches!(member.storage.snapshot().await, Err(Error::Failed(_))));
+    assert!(matches!(member.storage.install().await, Err(Error::Failed(_))));
+    member.storage.room().await;
+    member.storage.stop().await;
+    assert_eq!(disk.syncs(), syncs);
+    assert_eq!(member.storage.durable().as_ref(), Some(&history[9].last_applied));
+    let disk = disk.lose_power(&mut Rng(20));
+    let member = open(&disk).await.unwrap();
+    member.assert_recovered(&history[9]).await;
 }
 
-#[test]
-fn a_waiting_flush_fails_if_the_log_is_dropped() {
-    run(async {
-        let history = history(&mut Rng(21), 3);
-        let member = open_beside(&TestDisk::new(), OPTIONS, None).await.unwrap();
-        stage(&member.storage, &history);
-        drop(member.log);
-        assert!(matches!(member.storage.flush().await, Err(Error::Failed(_))));
-    });
+#[tokio::test]
+async fn a_waiting_flush_fails_if_the_log_is_dropped() {
+    let history = history(&mut Rng(21), 3);
+    let member = open_beside(&TestDisk::new(), OPTIONS, None).await.unwrap();
+    stage(&member.storage, &history);
+    drop(member.log);
+    assert!(matches!(member.storage.flush().await, Err(Error::Failed(_))));
 }
 
-#[test]
-fn an_empty_state_has_nothing_to_flush() {
-    run(async {
-        let member = open(&TestDisk::new()).await.unwrap();
-        assert!(matches!(member.storage.flush().await, Err(Error::Empty)));
-        assert!(matches!(member.storage.snapshot().await, Err(Error::Empty)));
-        member.storage.stop().await;
-        assert!(matches!(member.storage.flush().await, Err(Error::Stopped)));
-        member.storage.stop().await;
-    });
+#[tokio::test]
+async fn an_empty_state_has_nothing_to_flush() {
+    let member = open(&TestDisk::new()).await.unwrap();
+    assert!(matches!(member.storage.flush().await, Err(Error::Empty)));
+    assert!(matches!(member.storage.snapshot().await, Err(Error::Empty)));
+    member.storage.stop().await;
+    assert!(matches!(member.storage.flush().await, Err(Error::Stopped)));
+    member.storage.stop().await;
 }
 
 /// Opens the file as the member `identity`, which must fail, and returns the error.
@@ -76,22 +67,18 @@ async fn open_as(disk: &TestDisk, identity: Identity) -> Error {
     }
 }
 
-#[test]
-fn the_state_of_another_member_or_cluster_is_refused_and_left_alone() {
-    run(async {
-        let history = history(&mut Rng(22), 5);
-        let disk = TestDisk::new();
-        let member = open(&disk).await.unwrap();
-        stage(&member.storage, &history);
-        member.storage.flush().await.unwrap();
-        member.storage.stop().await;
-        let error = open_as(&disk, Identity { member_id: 9, ..IDENTITY }).await;
-        assert_eq!(error.to_string(), "state.redb: belongs to member 11, this is member 9");
-        let error = open_as(&disk, Identity { cluster_id: 9, ..IDENTITY }).await;
-        assert_eq!(error.to_string(), "state.redb: belongs to cluster c1, not to cluster 9");
-        let member = open(&disk).await.unwrap();
-        assert_eq!(Model::of(&member.storage).await, history[4].after);
-    });
+#[tokio::test]
+async fn the_state_of_another_member_or_cluster_is_refused_and_left_alone() {
+    let history = history(&mut Rng(22), 5);
+    let disk = TestDisk::new();
+    let member = member_with(&disk, &history).await;
+    member.storage.stop().await;
+    let error = open_as(&disk, Identity { member_id: 9, ..IDENTITY }).await;
+    assert_eq!(error.to_string(), "state.redb: belongs to member 11, this is member 9");
+    let error = open_as(&disk, Identity { cluster_id: 9, ..IDENTITY }).await;
+    assert_eq!(error.to_string(), "state.redb: belongs to cluster c1, not to cluster 9");
+    let member = open(&disk).await.unwrap();
+    assert_eq!(Model::of(&member.storage).await, history[4].after);
 }
 
 #[test]
@@ -106,17 +93,15 @@ fn a_file_that_is_no_database_is_refused_and_left_alone() {
     }
 }
 
-#[test]
-fn opening_removes_only_temporary_database_files() {
-    run(async {
-        let disk = TestDisk::new();
-        for name in ["state.redb.new-3", "state.redb.new-", "state.redb.new-x", "other"] {
-            disk.put(name, b"bytes");
-        }
-        let member = open(&disk).await.unwrap();
-        assert_eq!(member.recovered.removed, ["state.redb.new-3"]);
-        assert_eq!(disk.names(), ["other", "state.redb", "state.redb.new-", "state.redb.new-x"]);
-    });
+#[tokio::test]
+async fn opening_removes_only_temporary_database_files() {
+    let disk = TestDisk::new();
+    for name in ["state.redb.new-3", "state.redb.new-", "state.redb.new-x", "other"] {
+        disk.put(name, b"bytes");
+    }
+    let member = open(&disk).await.unwrap();
+    assert_eq!(member.recovered.removed, ["state.redb.new-3"]);
+    assert_eq!(disk.names(), ["other", "state.redb", "state.redb.new-", "state.redb.new-x"]);
 }
 
 #[test]
@@ -124,9 +109,7 @@ fn a_flipped_bit_is_noticed_or_harmless() {
     let history = history(&mut Rng(23), 40);
     let disk = TestDisk::new();
     run(async {
-        let member = open(&disk).await.unwrap();
-        stage(&member.storage, &history);
-        member.storage.flush().await.unwrap();
+        let member = member_with(&disk, &history).await;
         member.storage.stop().await;
     });
     let bytes = disk.bytes("state.redb");
@@ -153,20 +136,15 @@ fn a_flipped_bit_is_noticed_or_harmless() {
     assert!(noticed > 0);
 }
 
-#[test]
-fn a_missing_row_is_fatal() {
-    run(async {
-        let history = history(&mut Rng(22), 10);
-        let member = open(&TestDisk::new()).await.unwrap();
-        stage(&member.storage, &history);
-        let mut revisions: Vec<_> = history[9].after.rows.keys().copied().collect();
-        assert_eq!(
-            member.storage.fetch_all(revisions.clone()).await.unwrap(),
-            history[9].after.rows
-        );
-        revisions.push(Revision { main: i64::MAX, sub: 0 });
-        let error = member.storage.fetch_all(revisions).await.unwrap_err();
-        assert!(error.to_string().contains("1 of"), "{error}");
-        assert!(matches!(member.storage.flush().await, Err(Error::Failed(_))));
-    });
+#[tokio::test]
+async fn a_missing_row_is_fatal() {
+    let history = history(&mut Rng(22), 10);
+    let member = open(&TestDisk::new()).await.unwrap();
+    stage(&member.storage, &history);
+    let mut revisions: Vec<_> = history[9].after.rows.keys().copied().collect();
+    assert_eq!(member.storage.fetch_all(revisions.clone()).await.unwrap(), history[9].after.rows);
+    revisions.push(Revision { main: i64::MAX, sub: 0 });
+    let error = member.storage.fetch_all(revisions).await.unwrap_err();
+    assert!(error.to_string().contains("1 of"), "{error}");
+    assert!(matches!(member.storage.flush().await, Err(Error::Failed(_))));
 }

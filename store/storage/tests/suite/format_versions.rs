@@ -7,12 +7,11 @@ use std::sync::Arc;
 use detcd_storage::Error;
 use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
-use detcd_testing::task::run;
 use redb::backends::InMemoryBackend;
 use redb::{Database, ReadableTable, StorageBackend, Table, TableDefinition};
 
-use super::model::{Model, history, stage};
-use super::world::open;
+use super::model::{Model, history};
+use super::world::{member_with, open};
 
 const FILE: &str = "state.redb";
 const ABOUT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("about");
@@ -84,44 +83,36 @@ fn format_of(file: &[u8]) -> (u32, bool) {
     found
 }
 
-#[test]
-fn a_format_1_file_stays_usable_and_defragmentation_adds_the_checksum() {
-    run(async {
-        let history = history(&mut Rng(70), 40);
-        let disk = TestDisk::new();
-        let member = open(&disk).await.unwrap();
-        stage(&member.storage, &history[..20]);
-        member.storage.flush().await.unwrap();
-        member.storage.stop().await;
-        disk.put(FILE, &as_first(&disk.bytes(FILE)));
+#[tokio::test]
+async fn a_format_1_file_stays_usable_and_defragmentation_adds_the_checksum() {
+    let history = history(&mut Rng(70), 40);
+    let disk = TestDisk::new();
+    let member = member_with(&disk, &history[..20]).await;
+    member.storage.stop().await;
+    disk.put(FILE, &as_first(&disk.bytes(FILE)));
 
-        let member = open(&disk).await.unwrap();
-        assert_eq!(member.recovered.mark.as_ref(), Some(&history[19].last_applied));
-        assert_eq!(Model::of(&member.storage).await, history[19].after);
-        stage(&member.storage, &history[20..]);
-        member.storage.flush().await.unwrap();
-        member.storage.stop().await;
-        assert_eq!(format_of(&disk.bytes(FILE)), (1, false));
+    let member = open(&disk).await.unwrap();
+    member.assert_recovered(&history[19]).await;
+    member.commit(&history[20..]).await;
+    member.storage.stop().await;
+    assert_eq!(format_of(&disk.bytes(FILE)), (1, false));
 
-        let member = open(&disk).await.unwrap();
-        assert_eq!(Model::of(&member.storage).await, history[39].after);
-        member.storage.defragment().await.unwrap();
-        member.storage.stop().await;
-        assert_eq!(format_of(&disk.bytes(FILE)), (2, true));
+    let member = open(&disk).await.unwrap();
+    assert_eq!(Model::of(&member.storage).await, history[39].after);
+    member.storage.defragment().await.unwrap();
+    member.storage.stop().await;
+    assert_eq!(format_of(&disk.bytes(FILE)), (2, true));
 
-        let member = open(&disk).await.unwrap();
-        assert_eq!(Model::of(&member.storage).await, history[39].after);
-    });
+    let member = open(&disk).await.unwrap();
+    assert_eq!(Model::of(&member.storage).await, history[39].after);
 }
 
-#[test]
-fn a_format_that_is_not_known_yet_is_refused() {
-    run(async {
-        let disk = TestDisk::new();
-        open(&disk).await.unwrap().storage.stop().await;
-        disk.put(FILE, &changed(&disk.bytes(FILE), |about| set_format(about, 3)));
-        let refused = open(&disk).await.err();
-        assert!(matches!(refused, Some(Error::NewerFormat { .. })), "{refused:?}");
-        assert_eq!(format_of(&disk.bytes(FILE)), (3, true));
-    });
+#[tokio::test]
+async fn a_format_that_is_not_known_yet_is_refused() {
+    let disk = TestDisk::new();
+    open(&disk).await.unwrap().storage.stop().await;
+    disk.put(FILE, &changed(&disk.bytes(FILE), |about| set_format(about, 3)));
+    let refused = open(&disk).await.err();
+    assert!(matches!(refused, Some(Error::NewerFormat { .. })), "{refused:?}");
+    assert_eq!(format_of(&disk.bytes(FILE)), (3, true));
 }

@@ -8,7 +8,7 @@ use detcd_testing::rng::Rng;
 use detcd_testing::task::run;
 
 use super::model::{Model, Step, history, stage, steps_to};
-use super::world::{Member, OPTIONS, open, open_beside, spawn_flush};
+use super::world::{OPTIONS, member_with, open, open_beside, spawn_flush};
 
 async fn chunks(reader: &mut SnapshotReader<TokioRuntime>, bytes_max: usize) -> Vec<Bytes> {
     let mut chunks = Vec::new();
@@ -30,14 +30,6 @@ async fn install(
     writer.finish().await
 }
 
-/// Opens a storage and makes the changes of `steps` durable.
-async fn member_with(disk: &TestDisk, steps: &[Step]) -> Member {
-    let member = open(disk).await.unwrap();
-    stage(&member.storage, steps);
-    member.storage.flush().await.unwrap();
-    member
-}
-
 /// Returns the chunks of a snapshot of the state after `steps`.
 async fn snapshot_of(steps: &[Step], bytes_max: usize) -> Vec<Bytes> {
     let member = member_with(&TestDisk::new(), steps).await;
@@ -46,145 +38,129 @@ async fn snapshot_of(steps: &[Step], bytes_max: usize) -> Vec<Bytes> {
     chunks(&mut reader, bytes_max).await
 }
 
-#[test]
-fn an_installed_snapshot_equals_its_source() {
-    run(async {
-        let history = history(&mut Rng(30), 50);
-        for bytes_max in [1, 100, 4_096, usize::MAX] {
-            let steps = if bytes_max == 1 { &history[..3] } else { &history[..40] };
-            let chunks = snapshot_of(steps, bytes_max).await;
-            let disk = TestDisk::new();
-            let member = member_with(&disk, &history[..2]).await;
-            let last_applied = install(&member.storage, chunks).await.unwrap();
-            let source = steps.last().unwrap();
-            assert_eq!(last_applied, source.last_applied);
-            assert_eq!(member.storage.durable().as_ref(), Some(&last_applied));
-            assert_eq!(Model::of(&member.storage).await, source.after);
-            // Changes after the snapshot are kept, even after a restart.
-            stage(&member.storage, &history[40..]);
-            member.storage.flush().await.unwrap();
-            member.storage.stop().await;
-            assert_eq!(disk.names(), ["state.redb"]);
-            let member = open(&disk).await.unwrap();
-            assert_eq!(member.recovered.mark.as_ref(), Some(&history[49].last_applied));
-            if steps.len() == 40 {
-                assert_eq!(Model::of(&member.storage).await, history[49].after);
-            }
-        }
-    });
-}
-
-#[test]
-fn a_snapshot_does_not_change_while_staging_goes_on() {
-    run(async {
-        let history = history(&mut Rng(31), 60);
-        let source = member_with(&TestDisk::new(), &history[..30]).await;
-        // These changes are only in memory, not flushed yet. The snapshot must include them.
-        stage(&source.storage, &history[30..32]);
-        let mut reader = source.storage.snapshot().await.unwrap();
-        assert_eq!(reader.last_applied(), &history[31].last_applied);
-        let mut chunks = Vec::new();
-        let mut rest = history[32..].chunks(3);
-        while let Some(chunk) = reader.next_chunk(2_000).await.unwrap() {
-            chunks.push(chunk);
-            if let Some(steps) = rest.next() {
-                stage(&source.storage, steps);
-                source.storage.flush().await.unwrap();
-            }
-        }
-        let member = open(&TestDisk::new()).await.unwrap();
-        assert_eq!(install(&member.storage, chunks).await.unwrap(), history[31].last_applied);
-        assert_eq!(Model::of(&member.storage).await, history[31].after);
-    });
-}
-
-#[test]
-fn readers_of_the_old_state_finish_after_it_was_replaced() {
-    run(async {
-        let history = history(&mut Rng(32), 40);
-        let member = member_with(&TestDisk::new(), &history[..20]).await;
-        let mut old = member.storage.snapshot().await.unwrap();
-        // These changes are never flushed. Installing the snapshot must discard them.
-        stage(&member.storage, &history[20..22]);
-        let new = snapshot_of(&history, 5_000).await;
-        install(&member.storage, new).await.unwrap();
-        let revision = *history[21].after.rows.keys().next().unwrap();
-        let expected = history[39].after.rows.get(&revision).cloned();
-        assert_eq!(member.storage.read(revision).unwrap(), expected);
-        let chunks = chunks(&mut old, 3_000).await;
-        drop(old);
-        let copy = open(&TestDisk::new()).await.unwrap();
-        assert_eq!(install(&copy.storage, chunks).await.unwrap(), history[19].last_applied);
-        assert_eq!(Model::of(&copy.storage).await, history[19].after);
-        assert_eq!(Model::of(&member.storage).await, history[39].after);
-    });
-}
-
-#[test]
-fn a_flush_that_waits_is_satisfied_by_a_newer_snapshot() {
-    run(async {
-        let history = history(&mut Rng(33), 20);
-        let new = snapshot_of(&history, 5_000).await;
+#[tokio::test]
+async fn an_installed_snapshot_equals_its_source() {
+    let history = history(&mut Rng(30), 50);
+    for bytes_max in [1, 100, 4_096, usize::MAX] {
+        let steps = if bytes_max == 1 { &history[..3] } else { &history[..40] };
+        let chunks = snapshot_of(steps, bytes_max).await;
         let disk = TestDisk::new();
-        let member = open_beside(&disk, OPTIONS, None).await.unwrap();
-        stage(&member.storage, &history[..10]);
-        let flush = spawn_flush(&member.storage);
-        tokio::task::yield_now().await;
-        install(&member.storage, new).await.unwrap();
-        assert_eq!(flush.await.unwrap().unwrap(), history[19].last_applied);
-    });
-}
-
-#[test]
-fn a_snapshot_older_than_the_state_is_refused() {
-    run(async {
-        let history = history(&mut Rng(34), 20);
-        let old = snapshot_of(&history[..10], 5_000).await;
-        let member = member_with(&TestDisk::new(), &history[..12]).await;
-        let error = install(&member.storage, old).await.unwrap_err();
-        assert!(matches!(error, Error::Snapshot(SnapshotError::Behind { .. })), "{error}");
-        stage(&member.storage, &history[12..]);
-        member.storage.flush().await.unwrap();
-        assert_eq!(Model::of(&member.storage).await, history[19].after);
-    });
-}
-
-#[test]
-fn a_damaged_snapshot_is_refused_and_changes_nothing() {
-    run(async {
-        let history = history(&mut Rng(35), 25);
-        let whole = snapshot_of(&history, usize::MAX).await.concat();
-        let disk = TestDisk::new();
-        let member = member_with(&disk, &history[..5]).await;
-        let mut rng = Rng(35);
-        for round in 0..60 {
-            let mut bytes = whole.clone();
-            match round % 3 {
-                0 => bytes.truncate(rng.below(whole.len() as u64) as usize),
-                1 => {
-                    let at = rng.below(whole.len() as u64) as usize;
-                    bytes[at] ^= 1 << rng.below(8);
-                }
-                _ => bytes.push(4),
-            }
-            let mut writer = member.storage.install().await.unwrap();
-            let error = match writer.write(bytes.into()).await {
-                Err(error) => {
-                    writer.abort().await.unwrap();
-                    error
-                }
-                Ok(()) => writer.finish().await.unwrap_err(),
-            };
-            assert!(matches!(error, Error::Snapshot(_)), "{error}");
-        }
-        assert_eq!(Model::of(&member.storage).await, history[4].after);
-        stage(&member.storage, &history[5..]);
-        member.storage.flush().await.unwrap();
+        let member = member_with(&disk, &history[..2]).await;
+        let last_applied = install(&member.storage, chunks).await.unwrap();
+        let source = steps.last().unwrap();
+        assert_eq!(last_applied, source.last_applied);
+        assert_eq!(member.storage.durable().as_ref(), Some(&last_applied));
+        assert_eq!(Model::of(&member.storage).await, source.after);
+        // Changes after the snapshot are kept, even after a restart.
+        member.commit(&history[40..]).await;
         member.storage.stop().await;
-        let member = open(&disk).await.unwrap();
         assert_eq!(disk.names(), ["state.redb"]);
-        assert_eq!(Model::of(&member.storage).await, history[24].after);
-    });
+        let member = open(&disk).await.unwrap();
+        assert_eq!(member.recovered.mark.as_ref(), Some(&history[49].last_applied));
+        if steps.len() == 40 {
+            assert_eq!(Model::of(&member.storage).await, history[49].after);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_snapshot_does_not_change_while_staging_goes_on() {
+    let history = history(&mut Rng(31), 60);
+    let source = member_with(&TestDisk::new(), &history[..30]).await;
+    // These changes are only in memory, not flushed yet. The snapshot must include them.
+    stage(&source.storage, &history[30..32]);
+    let mut reader = source.storage.snapshot().await.unwrap();
+    assert_eq!(reader.last_applied(), &history[31].last_applied);
+    let mut chunks = Vec::new();
+    let mut rest = history[32..].chunks(3);
+    while let Some(chunk) = reader.next_chunk(2_000).await.unwrap() {
+        chunks.push(chunk);
+        if let Some(steps) = rest.next() {
+            source.commit(steps).await;
+        }
+    }
+    let member = open(&TestDisk::new()).await.unwrap();
+    assert_eq!(install(&member.storage, chunks).await.unwrap(), history[31].last_applied);
+    assert_eq!(Model::of(&member.storage).await, history[31].after);
+}
+
+#[tokio::test]
+async fn readers_of_the_old_state_finish_after_it_was_replaced() {
+    let history = history(&mut Rng(32), 40);
+    let member = member_with(&TestDisk::new(), &history[..20]).await;
+    let mut old = member.storage.snapshot().await.unwrap();
+    // These changes are never flushed. Installing the snapshot must discard them.
+    stage(&member.storage, &history[20..22]);
+    let new = snapshot_of(&history, 5_000).await;
+    install(&member.storage, new).await.unwrap();
+    let revision = *history[21].after.rows.keys().next().unwrap();
+    let expected = history[39].after.rows.get(&revision).cloned();
+    assert_eq!(member.storage.read(revision).unwrap(), expected);
+    let chunks = chunks(&mut old, 3_000).await;
+    drop(old);
+    let copy = open(&TestDisk::new()).await.unwrap();
+    assert_eq!(install(&copy.storage, chunks).await.unwrap(), history[19].last_applied);
+    assert_eq!(Model::of(&copy.storage).await, history[19].after);
+    assert_eq!(Model::of(&member.storage).await, history[39].after);
+}
+
+#[tokio::test]
+async fn a_flush_that_waits_is_satisfied_by_a_newer_snapshot() {
+    let history = history(&mut Rng(33), 20);
+    let new = snapshot_of(&history, 5_000).await;
+    let disk = TestDisk::new();
+    let member = open_beside(&disk, OPTIONS, None).await.unwrap();
+    stage(&member.storage, &history[..10]);
+    let flush = spawn_flush(&member.storage);
+    tokio::task::yield_now().await;
+    install(&member.storage, new).await.unwrap();
+    assert_eq!(flush.await.unwrap().unwrap(), history[19].last_applied);
+}
+
+#[tokio::test]
+async fn a_snapshot_older_than_the_state_is_refused() {
+    let history = history(&mut Rng(34), 20);
+    let old = snapshot_of(&history[..10], 5_000).await;
+    let member = member_with(&TestDisk::new(), &history[..12]).await;
+    let error = install(&member.storage, old).await.unwrap_err();
+    assert!(matches!(error, Error::Snapshot(SnapshotError::Behind { .. })), "{error}");
+    member.commit(&history[12..]).await;
+    assert_eq!(Model::of(&member.storage).await, history[19].after);
+}
+
+#[tokio::test]
+async fn a_damaged_snapshot_is_refused_and_changes_nothing() {
+    let history = history(&mut Rng(35), 25);
+    let whole = snapshot_of(&history, usize::MAX).await.concat();
+    let disk = TestDisk::new();
+    let member = member_with(&disk, &history[..5]).await;
+    let mut rng = Rng(35);
+    for round in 0..60 {
+        let mut bytes = whole.clone();
+        match round % 3 {
+            0 => bytes.truncate(rng.below(whole.len() as u64) as usize),
+            1 => {
+                let at = rng.below(whole.len() as u64) as usize;
+                bytes[at] ^= 1 << rng.below(8);
+            }
+            _ => bytes.push(4),
+        }
+        let mut writer = member.storage.install().await.unwrap();
+        let error = match writer.write(bytes.into()).await {
+            Err(error) => {
+                writer.abort().await.unwrap();
+                error
+            }
+            Ok(()) => writer.finish().await.unwrap_err(),
+        };
+        assert!(matches!(error, Error::Snapshot(_)), "{error}");
+    }
+    assert_eq!(Model::of(&member.storage).await, history[4].after);
+    member.commit(&history[5..]).await;
+    member.storage.stop().await;
+    let member = open(&disk).await.unwrap();
+    assert_eq!(disk.names(), ["state.redb"]);
+    assert_eq!(Model::of(&member.storage).await, history[24].after);
 }
 
 #[test]
@@ -211,33 +187,30 @@ fn installing_a_snapshot_fails_on_a_full_disk_and_can_be_retried() {
             }
             disk.leave_room(None);
             assert_eq!(Model::of(&member.storage).await, history[29].after);
-            stage(&member.storage, &history[30..]);
-            member.storage.flush().await.unwrap();
+            member.commit(&history[30..]).await;
         });
     }
     assert!(refused > 3 && installed > 3, "{refused} refused, {installed} installed");
 }
 
-#[test]
-fn an_abandoned_transfer_is_removed_when_the_next_begins() {
-    run(async {
-        let history = history(&mut Rng(37), 10);
-        let chunks = snapshot_of(&history, 2_000).await;
-        let disk = TestDisk::new();
-        let member = open(&disk).await.unwrap();
-        let mut abandoned = member.storage.install().await.unwrap();
-        abandoned.write(chunks[0].clone()).await.unwrap();
-        let beside = member.storage.install().await.unwrap();
-        assert_eq!(disk.names(), ["state.redb", "state.redb.new-1", "state.redb.new-2"]);
-        drop(abandoned);
-        let third = member.storage.install().await.unwrap();
-        assert_eq!(disk.names(), ["state.redb", "state.redb.new-2", "state.redb.new-3"]);
-        beside.abort().await.unwrap();
-        drop(third);
-        install(&member.storage, chunks).await.unwrap();
-        assert_eq!(disk.names(), ["state.redb"]);
-        assert_eq!(Model::of(&member.storage).await, history[9].after);
-    });
+#[tokio::test]
+async fn an_abandoned_transfer_is_removed_when_the_next_begins() {
+    let history = history(&mut Rng(37), 10);
+    let chunks = snapshot_of(&history, 2_000).await;
+    let disk = TestDisk::new();
+    let member = open(&disk).await.unwrap();
+    let mut abandoned = member.storage.install().await.unwrap();
+    abandoned.write(chunks[0].clone()).await.unwrap();
+    let beside = member.storage.install().await.unwrap();
+    assert_eq!(disk.names(), ["state.redb", "state.redb.new-1", "state.redb.new-2"]);
+    drop(abandoned);
+    let third = member.storage.install().await.unwrap();
+    assert_eq!(disk.names(), ["state.redb", "state.redb.new-2", "state.redb.new-3"]);
+    beside.abort().await.unwrap();
+    drop(third);
+    install(&member.storage, chunks).await.unwrap();
+    assert_eq!(disk.names(), ["state.redb"]);
+    assert_eq!(Model::of(&member.storage).await, history[9].after);
 }
 
 #[test]

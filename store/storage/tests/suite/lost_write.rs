@@ -24,8 +24,7 @@ fn commits(history: &[Step], steps: usize) -> Vec<(Vec<u8>, Vec<u8>)> {
         let mut commits = Vec::new();
         for steps in history.chunks(steps) {
             let before = disk.bytes(FILE);
-            stage(&member.storage, steps);
-            member.storage.flush().await.unwrap();
+            member.commit(steps).await;
             commits.push((before, disk.bytes(FILE)));
         }
         std::mem::forget(member.storage);

@@ -86,63 +86,55 @@ fn power_loss_at_any_operation_leaves_a_consistent_state() {
     assert!(seen.len() > 5, "power was lost at {} different states only", seen.len());
 }
 
-#[test]
-fn a_commit_never_covers_more_than_the_log() {
-    run(async {
-        let history = history(&mut Rng(2), 12);
-        let disk = TestDisk::new();
-        let member = open_beside(&disk, OPTIONS, None).await.unwrap();
-        stage(&member.storage, &history);
-        let flush = spawn_flush(&member.storage);
-        let middle = &history[6].last_applied;
-        member.log.reach(middle.position.index);
-        while member.storage.durable().as_ref() != Some(middle) {
-            assert_eq!(member.storage.durable(), None);
-            tokio::task::yield_now().await;
-        }
-        assert!(!flush.is_finished());
-        assert_eq!(Model::of(&member.storage).await, history[6].after);
-        // After a restart, the state also contains no changes beyond the durable end of the log.
-        let disk = disk.lose_power(&mut Rng(2));
-        let member = open(&disk).await.unwrap();
-        assert_eq!(member.recovered.mark.as_ref(), Some(middle));
-        assert_eq!(Model::of(&member.storage).await, history[6].after);
-        flush.abort();
-    });
+#[tokio::test]
+async fn a_commit_never_covers_more_than_the_log() {
+    let history = history(&mut Rng(2), 12);
+    let disk = TestDisk::new();
+    let member = open_beside(&disk, OPTIONS, None).await.unwrap();
+    stage(&member.storage, &history);
+    let flush = spawn_flush(&member.storage);
+    let middle = &history[6].last_applied;
+    member.log.reach(middle.position.index);
+    while member.storage.durable().as_ref() != Some(middle) {
+        assert_eq!(member.storage.durable(), None);
+        tokio::task::yield_now().await;
+    }
+    assert!(!flush.is_finished());
+    assert_eq!(Model::of(&member.storage).await, history[6].after);
+    // After a restart, the state also contains no changes beyond the durable end of the log.
+    let disk = disk.lose_power(&mut Rng(2));
+    let member = open(&disk).await.unwrap();
+    assert_eq!(member.recovered.mark.as_ref(), Some(middle));
+    assert_eq!(Model::of(&member.storage).await, history[6].after);
+    flush.abort();
 }
 
-#[test]
-fn stopping_commits_only_up_to_the_durable_log_index() {
-    run(async {
-        let history = history(&mut Rng(3), 12);
-        let disk = TestDisk::new();
-        let member = open_beside(&disk, OPTIONS, Some(history[4].last_applied.position.index))
-            .await
-            .unwrap();
-        assert!(member.recovered.created);
-        stage(&member.storage, &history);
-        member.storage.stop().await;
-        let member = open(&disk).await.unwrap();
-        assert!(!member.recovered.created);
-        assert_eq!(member.recovered.mark.as_ref(), Some(&history[4].last_applied));
-        assert_eq!(Model::of(&member.storage).await, history[4].after);
-    });
+#[tokio::test]
+async fn stopping_commits_only_up_to_the_durable_log_index() {
+    let history = history(&mut Rng(3), 12);
+    let disk = TestDisk::new();
+    let member =
+        open_beside(&disk, OPTIONS, Some(history[4].last_applied.position.index)).await.unwrap();
+    assert!(member.recovered.created);
+    stage(&member.storage, &history);
+    member.storage.stop().await;
+    let member = open(&disk).await.unwrap();
+    assert!(!member.recovered.created);
+    member.assert_recovered(&history[4]).await;
 }
 
-#[test]
-fn a_commit_does_not_cover_the_first_entry_before_the_log_does() {
+#[tokio::test]
+async fn a_commit_does_not_cover_the_first_entry_before_the_log_does() {
     // Index 0 is a real entry, so an empty log (`None`) must not be treated as durable up to index 0.
-    run(async {
-        let last_applied = LastApplied::default();
-        assert_eq!(last_applied.position.index, 0);
-        let member = open_beside(&TestDisk::new(), OPTIONS, None).await.unwrap();
-        member.storage.stage(last_applied.clone(), Vec::new());
-        let flush = spawn_flush(&member.storage);
-        for _ in 0..100 {
-            tokio::task::yield_now().await;
-            assert_eq!(member.storage.durable(), None);
-        }
-        member.log.reach(0);
-        assert_eq!(flush.await.unwrap().unwrap(), last_applied);
-    });
+    let last_applied = LastApplied::default();
+    assert_eq!(last_applied.position.index, 0);
+    let member = open_beside(&TestDisk::new(), OPTIONS, None).await.unwrap();
+    member.storage.stage(last_applied.clone(), Vec::new());
+    let flush = spawn_flush(&member.storage);
+    for _ in 0..100 {
+        tokio::task::yield_now().await;
+        assert_eq!(member.storage.durable(), None);
+    }
+    member.log.reach(0);
+    assert_eq!(flush.await.unwrap().unwrap(), last_applied);
 }

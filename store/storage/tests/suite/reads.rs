@@ -8,11 +8,10 @@ use detcd_runtime::tokio::TokioRuntime;
 use detcd_storage::{Options, Storage};
 use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
-use detcd_testing::task::run;
 use openraft_rt::AsyncRuntime;
 
 use super::model::{Model, Step, history, stage};
-use super::world::{OPTIONS, SIZES, open, open_beside, spawn_flush};
+use super::world::{OPTIONS, SIZES, member_with, open, open_beside, spawn_flush};
 
 const END: Revision = Revision { main: i64::MAX, sub: 0 };
 
@@ -60,122 +59,106 @@ async fn check(storage: &Storage<TokioRuntime>, history: &[Step], model: &Model)
     }
 }
 
-#[test]
-fn every_way_to_read_merges_staged_and_durable_rows() {
-    run(async {
-        let history = history(&mut Rng(10), 60);
-        let member = open(&TestDisk::new()).await.unwrap();
-        for (number, step) in history.iter().enumerate() {
-            stage(&member.storage, std::slice::from_ref(step));
-            if number % 10 == 4 {
-                member.storage.flush().await.unwrap();
-            }
-            if number % 4 == 0 {
-                check(&member.storage, &history[..=number], &step.after).await;
-            }
+#[tokio::test]
+async fn every_way_to_read_merges_staged_and_durable_rows() {
+    let history = history(&mut Rng(10), 60);
+    let member = open(&TestDisk::new()).await.unwrap();
+    for (number, step) in history.iter().enumerate() {
+        stage(&member.storage, std::slice::from_ref(step));
+        if number % 10 == 4 {
+            member.storage.flush().await.unwrap();
         }
-    });
+        if number % 4 == 0 {
+            check(&member.storage, &history[..=number], &step.after).await;
+        }
+    }
 }
 
-#[test]
-fn rows_being_written_stay_readable_and_staging_goes_on() {
-    run(async {
-        let history = history(&mut Rng(11), 40);
-        let disk = TestDisk::new();
-        let member = open(&disk).await.unwrap();
-        stage(&member.storage, &history[..10]);
-        member.storage.flush().await.unwrap();
-        disk.hold_syncs();
-        stage(&member.storage, &history[10..20]);
-        let flush = spawn_flush(&member.storage);
-        let operations = disk.operations();
-        while disk.operations() < operations + 2 {
-            assert!(!flush.is_finished());
-            tokio::task::yield_now().await;
-        }
-        for number in 20..40 {
-            stage(&member.storage, &history[number..=number]);
-            check(&member.storage, &history[..=number], &history[number].after).await;
-        }
+#[tokio::test]
+async fn rows_being_written_stay_readable_and_staging_goes_on() {
+    let history = history(&mut Rng(11), 40);
+    let disk = TestDisk::new();
+    let member = member_with(&disk, &history[..10]).await;
+    disk.hold_syncs();
+    stage(&member.storage, &history[10..20]);
+    let flush = spawn_flush(&member.storage);
+    let operations = disk.operations();
+    while disk.operations() < operations + 2 {
         assert!(!flush.is_finished());
-        assert_eq!(member.storage.durable().as_ref(), Some(&history[9].last_applied));
-        disk.release_syncs();
-        assert_eq!(flush.await.unwrap().unwrap(), history[19].last_applied);
-        assert_eq!(Model::of(&member.storage).await, history[19].after);
-        check(&member.storage, &history, &history[39].after).await;
-    });
+        tokio::task::yield_now().await;
+    }
+    for number in 20..40 {
+        stage(&member.storage, &history[number..=number]);
+        check(&member.storage, &history[..=number], &history[number].after).await;
+    }
+    assert!(!flush.is_finished());
+    assert_eq!(member.storage.durable().as_ref(), Some(&history[9].last_applied));
+    disk.release_syncs();
+    assert_eq!(flush.await.unwrap().unwrap(), history[19].last_applied);
+    assert_eq!(Model::of(&member.storage).await, history[19].after);
+    check(&member.storage, &history, &history[39].after).await;
 }
 
-#[test]
-fn rows_in_memory_are_read_without_the_disk() {
-    run(async {
-        let history = history(&mut Rng(12), 10);
-        let disk = TestDisk::new();
-        let member = open(&disk).await.unwrap();
-        stage(&member.storage, &history);
-        let operations = disk.operations();
-        for (revision, row) in &history[9].after.rows {
-            assert_eq!(member.storage.cached(*revision).as_ref(), Some(row));
-        }
-        let revisions = revisions(&history);
-        assert_eq!(member.storage.fetch(revisions).await.unwrap(), history[9].after.rows);
-        assert_eq!(disk.operations(), operations);
-    });
-}
-
-#[test]
-fn a_row_read_once_is_cached() {
-    run(async {
-        let history = history(&mut Rng(13), 10);
-        let disk = TestDisk::new();
-        let member = open(&disk).await.unwrap();
-        stage(&member.storage, &history);
-        member.storage.flush().await.unwrap();
-        member.storage.stop().await;
-        let member = open(&disk).await.unwrap();
-        let (revision, row) = history[9].after.rows.first_key_value().unwrap();
-        assert_eq!(member.storage.cached(*revision), None);
-        assert_eq!(member.storage.read(*revision).unwrap().as_ref(), Some(row));
+#[tokio::test]
+async fn rows_in_memory_are_read_without_the_disk() {
+    let history = history(&mut Rng(12), 10);
+    let disk = TestDisk::new();
+    let member = open(&disk).await.unwrap();
+    stage(&member.storage, &history);
+    let operations = disk.operations();
+    for (revision, row) in &history[9].after.rows {
         assert_eq!(member.storage.cached(*revision).as_ref(), Some(row));
-    });
+    }
+    let revisions = revisions(&history);
+    assert_eq!(member.storage.fetch(revisions).await.unwrap(), history[9].after.rows);
+    assert_eq!(disk.operations(), operations);
 }
 
-#[test]
-fn room_blocks_while_pending_bytes_is_exceeded() {
-    run(async {
-        let history = history(&mut Rng(14), 40);
-        let disk = TestDisk::new();
-        let options = Options { sizes: Sizes { pending_bytes: 10_000, ..SIZES }, ..OPTIONS };
-        let member = open_beside(&disk, options, None).await.unwrap();
-        member.storage.room().await;
-        stage(&member.storage, &history);
-        let room = TokioRuntime::spawn({
-            let storage = member.storage.clone();
-            async move { storage.room().await }
-        });
-        for _ in 0..100 {
-            tokio::task::yield_now().await;
-        }
-        assert!(!room.is_finished());
-        // `pending_bytes` is exceeded, so the storage flushes by itself as soon as the log is durable.
-        member.log.reach(u64::MAX);
-        room.await.unwrap();
-        assert_eq!(member.storage.durable().as_ref(), Some(&history[39].last_applied));
-    });
+#[tokio::test]
+async fn a_row_read_once_is_cached() {
+    let history = history(&mut Rng(13), 10);
+    let disk = TestDisk::new();
+    let member = member_with(&disk, &history).await;
+    member.storage.stop().await;
+    let member = open(&disk).await.unwrap();
+    let (revision, row) = history[9].after.rows.first_key_value().unwrap();
+    assert_eq!(member.storage.cached(*revision), None);
+    assert_eq!(member.storage.read(*revision).unwrap().as_ref(), Some(row));
+    assert_eq!(member.storage.cached(*revision).as_ref(), Some(row));
 }
 
-#[test]
-fn reaching_flush_changes_triggers_a_commit() {
-    run(async {
-        let history = history(&mut Rng(15), 20);
-        let options = Options { sizes: Sizes { flush_changes: 10, ..SIZES }, ..OPTIONS };
-        let member = open_beside(&TestDisk::new(), options, Some(u64::MAX)).await.unwrap();
-        stage(&member.storage, &history);
-        while member.storage.durable().as_ref() != Some(&history[19].last_applied) {
-            tokio::task::yield_now().await;
-        }
-        let (total, in_use) = member.storage.size();
-        assert!(in_use > 1_000, "{in_use}");
-        assert!(total > in_use, "{total}");
+#[tokio::test]
+async fn room_blocks_while_pending_bytes_is_exceeded() {
+    let history = history(&mut Rng(14), 40);
+    let disk = TestDisk::new();
+    let options = Options { sizes: Sizes { pending_bytes: 10_000, ..SIZES }, ..OPTIONS };
+    let member = open_beside(&disk, options, None).await.unwrap();
+    member.storage.room().await;
+    stage(&member.storage, &history);
+    let room = TokioRuntime::spawn({
+        let storage = member.storage.clone();
+        async move { storage.room().await }
     });
+    for _ in 0..100 {
+        tokio::task::yield_now().await;
+    }
+    assert!(!room.is_finished());
+    // `pending_bytes` is exceeded, so the storage flushes by itself as soon as the log is durable.
+    member.log.reach(u64::MAX);
+    room.await.unwrap();
+    assert_eq!(member.storage.durable().as_ref(), Some(&history[39].last_applied));
+}
+
+#[tokio::test]
+async fn reaching_flush_changes_triggers_a_commit() {
+    let history = history(&mut Rng(15), 20);
+    let options = Options { sizes: Sizes { flush_changes: 10, ..SIZES }, ..OPTIONS };
+    let member = open_beside(&TestDisk::new(), options, Some(u64::MAX)).await.unwrap();
+    stage(&member.storage, &history);
+    while member.storage.durable().as_ref() != Some(&history[19].last_applied) {
+        tokio::task::yield_now().await;
+    }
+    let (total, in_use) = member.storage.size();
+    assert!(in_use > 1_000, "{in_use}");
+    assert!(total > in_use, "{total}");
 }

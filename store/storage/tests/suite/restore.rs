@@ -8,7 +8,6 @@ use detcd_runtime::tokio::TokioRuntime;
 use detcd_storage::{LastApplied, Position, Storage};
 use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
-use detcd_testing::task::run;
 
 use super::world::open;
 
@@ -42,35 +41,33 @@ fn portrait(machine: &Machine) -> (i64, i64, u64, usize, usize) {
     (machine.revision(), machine.compact_revision(), machine.digest(), keys, members)
 }
 
-#[test]
-fn a_restored_machine_goes_on_as_if_it_had_never_stopped() {
-    run(async {
-        let disk = TestDisk::new();
-        let mut member = open(&disk).await.unwrap();
-        let mut machine = member.storage.restore().await.unwrap();
-        assert_eq!(portrait(&machine), portrait(&Machine::new()));
-        let (mut rng, mut dice) = (Rng(40), Rng(41));
-        let mut restarts = 0;
-        for index in 1..=300 {
-            let command = command(&mut rng, index);
-            let applied = machine.apply(&Requester::Anonymous, &command, &Stored(&member.storage));
-            member.storage.stage(last_applied(index), applied.changes);
-            while machine.compaction_pending() && dice.below(3) > 0 {
-                member.storage.stage(last_applied(index), machine.compact_step(2, None));
-            }
-            if dice.below(10) == 0 {
-                assert_eq!(member.storage.flush().await.unwrap(), last_applied(index));
-                let before = portrait(&machine);
-                if dice.below(2) == 0 {
-                    member.storage.stop().await;
-                }
-                member = open(&disk.lose_power(&mut dice)).await.unwrap();
-                assert_eq!(member.recovered.mark, Some(last_applied(index)));
-                machine = member.storage.restore().await.unwrap();
-                assert_eq!(portrait(&machine), before);
-                restarts += 1;
-            }
+#[tokio::test]
+async fn a_restored_machine_goes_on_as_if_it_had_never_stopped() {
+    let disk = TestDisk::new();
+    let mut member = open(&disk).await.unwrap();
+    let mut machine = member.storage.restore().await.unwrap();
+    assert_eq!(portrait(&machine), portrait(&Machine::new()));
+    let (mut rng, mut dice) = (Rng(40), Rng(41));
+    let mut restarts = 0;
+    for index in 1..=300 {
+        let command = command(&mut rng, index);
+        let applied = machine.apply(&Requester::Anonymous, &command, &Stored(&member.storage));
+        member.storage.stage(last_applied(index), applied.changes);
+        while machine.compaction_pending() && dice.below(3) > 0 {
+            member.storage.stage(last_applied(index), machine.compact_step(2, None));
         }
-        assert!(restarts > 10, "{restarts}");
-    });
+        if dice.below(10) == 0 {
+            assert_eq!(member.storage.flush().await.unwrap(), last_applied(index));
+            let before = portrait(&machine);
+            if dice.below(2) == 0 {
+                member.storage.stop().await;
+            }
+            member = open(&disk.lose_power(&mut dice)).await.unwrap();
+            assert_eq!(member.recovered.mark, Some(last_applied(index)));
+            machine = member.storage.restore().await.unwrap();
+            assert_eq!(portrait(&machine), before);
+            restarts += 1;
+        }
+    }
+    assert!(restarts > 10, "{restarts}");
 }

@@ -9,6 +9,8 @@ use detcd_storage::{Error, Identity, LastApplied, Options, Recovered, Storage};
 use detcd_testing::disk::TestDisk;
 use openraft_rt::{AsyncRuntime, Watch, WatchSender};
 
+use super::model::{Model, Step, stage};
+
 pub(crate) const IDENTITY: Identity = Identity { cluster_id: 0xc1, member_id: 0x11 };
 
 /// With these options, the storage flushes only on request.
@@ -38,6 +40,20 @@ pub(crate) struct Member {
     pub(crate) log: Log,
 }
 
+impl Member {
+    /// Makes the changes of `steps` durable.
+    pub(crate) async fn commit(&self, steps: &[Step]) {
+        stage(&self.storage, steps);
+        self.storage.flush().await.unwrap();
+    }
+
+    /// Asserts that the storage was opened with the state after `step`.
+    pub(crate) async fn assert_recovered(&self, step: &Step) {
+        assert_eq!(self.recovered.mark.as_ref(), Some(&step.last_applied));
+        assert_eq!(Model::of(&self.storage).await, step.after);
+    }
+}
+
 /// A fake write-ahead log, which only reports its durable index to the storage.
 #[derive(Clone)]
 pub(crate) struct Log(Sender);
@@ -65,6 +81,13 @@ pub(crate) async fn open_beside(
 /// Opens the storage on `disk`. Its fake log reports every index as durable, so commits never wait for the log.
 pub(crate) async fn open(disk: &TestDisk) -> Result<Member, Error> {
     open_beside(disk, OPTIONS, Some(u64::MAX)).await
+}
+
+/// Opens a storage and makes the changes of `steps` durable.
+pub(crate) async fn member_with(disk: &TestDisk, steps: &[Step]) -> Member {
+    let member = open(disk).await.unwrap();
+    member.commit(steps).await;
+    member
 }
 
 pub(crate) fn spawn_flush(

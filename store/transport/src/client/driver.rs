@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use detcd_runtime::{Connection, Runtime};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use detcd_runtime::{Connection, Runtime, forward_writes};
+use tokio::io::{AsyncRead, ReadBuf};
 
 use super::{KeepAliveTimer, State};
 
@@ -66,15 +66,15 @@ impl<R: Runtime> Drop for Driver<R> {
 }
 
 /// A byte stream that sets a flag whenever data arrives.
-pub(super) struct Listened {
-    stream: Connection,
+pub(super) struct Listened<C = Connection> {
+    connection: C,
     heard: Arc<AtomicBool>,
 }
 
 /// Wraps a stream. The returned flag is set whenever data arrives.
-pub(super) fn listened(stream: Connection) -> (Listened, Arc<AtomicBool>) {
+pub(super) fn listened(connection: Connection) -> (Listened, Arc<AtomicBool>) {
     let heard = Arc::<AtomicBool>::default();
-    (Listened { stream, heard: Arc::clone(&heard) }, heard)
+    (Listened { connection, heard: Arc::clone(&heard) }, heard)
 }
 
 impl AsyncRead for Listened {
@@ -84,7 +84,7 @@ impl AsyncRead for Listened {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
-        let read = Pin::new(&mut self.stream).poll_read(task, buffer);
+        let read = Pin::new(&mut self.connection).poll_read(task, buffer);
         if buffer.filled().len() > before {
             self.heard.store(true, Ordering::Relaxed);
         }
@@ -92,32 +92,4 @@ impl AsyncRead for Listened {
     }
 }
 
-impl AsyncWrite for Listened {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        task: &mut Context<'_>,
-        data: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(task, data)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(task)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(task)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        task: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(task, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-}
+forward_writes!(Listened);

@@ -3,14 +3,12 @@
 
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{
     LeaseKeepAliveRequest, RangeRequest, WatchCreateRequest, WatchRequest,
 };
 use detcd_runtime::{Connection, Network};
 use openraft_rt::AsyncRuntime;
-use sim::network::NetworkOptions;
-use sim::{Cluster, ClusterConfig, SimRuntime, Trace, World, run};
+use sim::{ClusterConfig, SimRuntime, run_client};
 use tokio::io::AsyncWriteExt;
 
 use crate::http2::{PREFACE, frame, headers, headers_to, message, read_until};
@@ -31,8 +29,7 @@ async fn connect(network: &dyn Network, port: u16) -> Connection {
     // The setting 4 is INITIAL_WINDOW_SIZE.
     let settings = frame(SETTINGS, 0, 0, &[0, 4, 0x7f, 0xff, 0xff, 0xff]);
     let window = frame(WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
-    let create = WatchCreateRequest { key: "k".into(), ..Default::default() };
-    let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let create = WatchRequest::from(WatchCreateRequest::key("k"));
     let watch = [headers(1), frame(DATA, 0, 1, &message(&create))].concat();
     let opening = [&PREFACE[..], &settings, &window, &watch].concat();
     connection.write_all(&opening).await.expect("it is open");
@@ -49,28 +46,23 @@ where
     F: Future<Output = T> + Send + 'static,
     T: Send + 'static,
 {
-    run(1, move || async move {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let cluster = Cluster::boot(&world, &ClusterConfig { members: 1, ..Default::default() });
-        let host = cluster.client("client", 1).host().clone();
+    run_client(1, ClusterConfig::with_members(1), async move |_, host| {
         R::sleep(Duration::from_secs(5)).await;
-        let inside = host.clone();
-        let running = host.spawn(async move {
-            let connection = connect(&inside.network(), port).await;
-            client(connection).await
-        });
-        running.await.expect("the task completes")
+        client(connect(&host.host().network(), port).await).await
     })
+}
+
+/// The frames of a complete call of `Range`.
+fn range(stream: u32) -> Vec<u8> {
+    let read = frame(DATA, END_STREAM, stream, &message(&RangeRequest::key("k")));
+    [headers_to(stream, "/etcdserverpb.KV/Range"), read].concat()
 }
 
 /// The frames of `calls` requests that are cancelled at once. The first request uses stream 3.
 fn cancelled(calls: u32) -> Vec<u8> {
     let call = |number| {
         let stream = 3 + 2 * number;
-        let read = message(&RangeRequest { key: "k".into(), ..Default::default() });
-        let headers = headers_to(stream, "/etcdserverpb.KV/Range");
-        let reset = frame(RST_STREAM, 0, stream, &8_u32.to_be_bytes());
-        [headers, frame(DATA, END_STREAM, stream, &read), reset].concat()
+        [range(stream), frame(RST_STREAM, 0, stream, &8_u32.to_be_bytes())].concat()
     };
     (0..calls).flat_map(call).collect()
 }
@@ -81,10 +73,7 @@ fn thousands_of_requests_may_be_cancelled_at_once() {
         const CALLS: u32 = 10_000;
         connection.write_all(&cancelled(CALLS)).await.expect("it is open");
         let last = 3 + 2 * CALLS;
-        let read = message(&RangeRequest { key: "k".into(), ..Default::default() });
-        let headers = headers_to(last, "/etcdserverpb.KV/Range");
-        let call = [headers, frame(DATA, END_STREAM, last, &read)].concat();
-        connection.write_all(&call).await.expect("it is open");
+        connection.write_all(&range(last)).await.expect("it is open");
         let answered = |_, flags, stream, _: &_| stream == last && flags & END_STREAM != 0;
         assert!(read_until(&mut connection, answered).await, "the connection was closed");
     });

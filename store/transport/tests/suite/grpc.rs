@@ -1,14 +1,15 @@
 //! The real gRPC stack over simulated connections.
 
-use std::future::ready;
+use std::future::{Ready, ready};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use detcd_api::codec::Codec;
 use detcd_api::etcdserverpb as rpc;
 use detcd_api::etcdserverpb::kv_client::KvClient;
-use detcd_api::etcdserverpb::kv_server::{Kv, KvServer};
 use detcd_api::etcdserverpb::watch_client::WatchClient;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::watch_server::{Watch, WatchServer};
@@ -20,6 +21,7 @@ use sim::network::{LinkOptions, NetworkOptions};
 use sim::trace::Digest;
 use sim::{Host, SimRuntime, Surroundings, Trace, World, run};
 use tokio::sync::oneshot;
+use tonic::server::{Grpc, UnaryService};
 use tonic::{Request, Response, Status, Streaming};
 
 type R = SimRuntime;
@@ -29,50 +31,18 @@ const SECOND: Duration = Duration::from_secs(1);
 const SERVED: Duration = Duration::from_secs(100);
 const KEEP_ALIVE: KeepAlive = KeepAlive { interval: SECOND, timeout: SECOND, while_idle: true };
 
-/// A KV service that counts puts and returns the count as the revision.
-#[derive(Default)]
-struct Counter(AtomicI64);
+/// Counts puts and returns the count as the revision.
+#[derive(Clone, Default)]
+struct Counter(Arc<AtomicI64>);
 
-#[tonic::async_trait]
-impl Kv for Counter {
-    async fn put(&self, _: Request<rpc::PutRequest>) -> Result<Response<rpc::PutResponse>, Status> {
+impl UnaryService<rpc::PutRequest> for Counter {
+    type Response = rpc::PutResponse;
+    type Future = Ready<Result<Response<rpc::PutResponse>, Status>>;
+
+    fn call(&mut self, _: Request<rpc::PutRequest>) -> Self::Future {
         let revision = self.0.fetch_add(1, Ordering::Relaxed) + 1;
         let header = Some(rpc::ResponseHeader { revision, ..Default::default() });
-        Ok(Response::new(rpc::PutResponse { header, ..Default::default() }))
-    }
-
-    async fn range(
-        &self,
-        _: Request<rpc::RangeRequest>,
-    ) -> Result<Response<rpc::RangeResponse>, Status> {
-        Err(Status::unimplemented("range"))
-    }
-
-    type RangeStreamStream = BoxStream<'static, Result<rpc::RangeStreamResponse, Status>>;
-
-    async fn range_stream(
-        &self,
-        _: Request<rpc::RangeRequest>,
-    ) -> Result<Response<Self::RangeStreamStream>, Status> {
-        Err(Status::unimplemented("range"))
-    }
-
-    async fn delete_range(
-        &self,
-        _: Request<rpc::DeleteRangeRequest>,
-    ) -> Result<Response<rpc::DeleteRangeResponse>, Status> {
-        Err(Status::unimplemented("delete"))
-    }
-
-    async fn txn(&self, _: Request<rpc::TxnRequest>) -> Result<Response<rpc::TxnResponse>, Status> {
-        Err(Status::unimplemented("txn"))
-    }
-
-    async fn compact(
-        &self,
-        _: Request<rpc::CompactionRequest>,
-    ) -> Result<Response<rpc::CompactionResponse>, Status> {
-        Err(Status::unimplemented("compact"))
+        ready(Ok(Response::new(rpc::PutResponse { header, ..Default::default() })))
     }
 }
 
@@ -98,8 +68,12 @@ impl Watch for Echo {
 }
 
 async fn serve(around: Surroundings) {
+    let counter = Counter::default();
+    let put = |request: axum::extract::Request| async move {
+        Grpc::new(Codec::default()).unary(counter, request).await
+    };
     let router = axum::Router::new()
-        .route_service("/etcdserverpb.KV/{*method}", KvServer::new(Counter::default()))
+        .route("/etcdserverpb.KV/Put", axum::routing::post(put))
         .route_service("/etcdserverpb.Watch/{*method}", WatchServer::new(Echo));
     let network = around.network;
     let (options, tasks) = (ServerOptions::default(), Tasks::<R>::default());
@@ -129,39 +103,41 @@ async fn put(client: &mut KvClient<transport::Channel>, value_bytes: usize) -> R
     Ok(response.into_inner().header.expect("it was set").revision)
 }
 
-fn world(trace: &Trace) -> (World, Host, Host) {
-    let link = LinkOptions { loss_per_million: 5_000, ..LinkOptions::default() };
-    let options = NetworkOptions { link, ..NetworkOptions::default() };
-    let world = World::new(trace.clone(), options);
-    let (server, client) = (world.host("server", "10.0.0.1"), world.host("client", "10.0.0.2"));
-    server.start(serve);
-    (world, server, client)
+/// Starts the server on a lossy network, and runs `test` on a client's machine. Passes the world, the server's machine
+/// and the client's. Returns the run's digest.
+fn with_server<F>(seed: u64, test: fn(World, Host, Host) -> F) -> Digest
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    run(seed, move || async move {
+        let link = LinkOptions { loss_per_million: 5_000, ..LinkOptions::default() };
+        let world =
+            World::new(Trace::default(), NetworkOptions { link, ..NetworkOptions::default() });
+        let (server, client) = (world.host("server", "10.0.0.1"), world.host("client", "10.0.0.2"));
+        server.start(serve);
+        R::sleep(SECOND).await;
+        let task = client.spawn(test(world.clone(), server, client.clone()));
+        task.await.expect("the task completes");
+        world.trace().digest()
+    })
 }
 
 /// Sends concurrent puts, some larger than any flow-control window, and returns the run's digest.
 fn puts(seed: u64) -> Digest {
-    run(seed, || async {
-        let trace = Trace::default();
-        let (_world, _server, client) = world(&trace);
-        R::sleep(SECOND).await;
-        let host = client.clone();
-        let task = client.spawn(async move {
-            let shared = connect(&host).await;
-            let tasks = (0..50).map(|number| {
-                let mut shared = shared.clone();
-                R::spawn(async move {
-                    for round in 0..5 {
-                        put(&mut shared, (number * round) << 12).await.expect("nothing is wrong");
-                    }
-                })
-            });
-            for task in tasks.collect::<Vec<_>>() {
-                task.await.expect("the task completes");
-            }
-            put(&mut shared.clone(), 0).await.expect("nothing is wrong")
+    with_server(seed, |_, _, host| async move {
+        let shared = connect(&host).await;
+        let tasks = (0..50).map(|number| {
+            let mut shared = shared.clone();
+            R::spawn(async move {
+                for round in 0..5 {
+                    put(&mut shared, (number * round) << 12).await.expect("nothing is wrong");
+                }
+            })
         });
-        assert_eq!(task.await.expect("the task completes"), 251);
-        trace.digest()
+        for task in tasks.collect::<Vec<_>>() {
+            task.await.expect("the task completes");
+        }
+        assert_eq!(put(&mut shared.clone(), 0).await.expect("nothing is wrong"), 251);
     })
 }
 
@@ -174,40 +150,28 @@ fn concurrent_and_large_requests_are_answered_the_same_in_every_run() {
 
 #[test]
 fn a_connection_to_a_vanished_server_is_given_up_by_its_keep_alive() {
-    run(1, || async {
-        let (_world, server, client) = world(&Trace::default());
+    with_server(1, |_world, server, host| async move {
+        let mut connection = connect(&host).await;
+        put(&mut connection, 10).await.expect("nothing is wrong");
+        server.power_loss();
+        let failed = R::timeout(5 * SECOND, put(&mut connection, 10)).await;
+        failed.expect("the request ends in time").expect_err("the server is down");
+        server.restart();
         R::sleep(SECOND).await;
-        let host = client.clone();
-        let task = client.spawn(async move {
-            let mut connection = connect(&host).await;
-            put(&mut connection, 10).await.expect("nothing is wrong");
-            server.power_loss();
-            let failed = R::timeout(5 * SECOND, put(&mut connection, 10)).await;
-            failed.expect("the request ends in time").expect_err("the server is down");
-            server.restart();
-            R::sleep(SECOND).await;
-            put(&mut connect(&host).await, 10).await.expect("it is back")
-        });
-        assert_eq!(task.await.expect("the task completes"), 1);
+        assert_eq!(put(&mut connect(&host).await, 10).await.expect("it is back"), 1);
     });
 }
 
 #[test]
 fn a_request_and_its_answer_are_one_segment_each() {
-    run(1, || async {
-        let (world, _server, client) = world(&Trace::default());
-        R::sleep(SECOND).await;
-        let host = client.clone();
-        let task = client.spawn(async move {
-            let mut connection = connect(&host).await;
+    with_server(1, |world, _server, host| async move {
+        let mut connection = connect(&host).await;
+        put(&mut connection, 10).await.expect("nothing is wrong");
+        let before = world.network().counters().segments;
+        for _ in 0..100 {
             put(&mut connection, 10).await.expect("nothing is wrong");
-            let before = world.network().counters().segments;
-            for _ in 0..100 {
-                put(&mut connection, 10).await.expect("nothing is wrong");
-            }
-            world.network().counters().segments - before
-        });
-        assert_eq!(task.await.expect("the task completes"), 200);
+        }
+        assert_eq!(world.network().counters().segments - before, 200);
     });
 }
 
@@ -232,10 +196,7 @@ fn requests(creations: usize, asks_for_progress: bool) -> (Requests, oneshot::Re
 impl stream::Stream for Requests {
     type Item = rpc::WatchRequest;
 
-    fn poll_next(
-        mut self: Pin<&mut Self>,
-        task: &mut Context<'_>,
-    ) -> Poll<Option<rpc::WatchRequest>> {
+    fn poll_next(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         self.left.poll_next_unpin(task)
     }
 }
@@ -259,63 +220,45 @@ async fn streamed(host: &Host, asks_for_progress: bool, read_max: usize) -> (usi
 
 #[test]
 fn the_request_stream_is_dropped_when_the_response_ends_or_is_dropped() {
-    run(1, || async {
-        let (_world, _server, client) = world(&Trace::default());
-        R::sleep(SECOND).await;
-        let host = client.clone();
-        let task = client.spawn(async move {
-            assert_eq!(streamed(&host, true, usize::MAX).await, (3, true));
-            assert_eq!(streamed(&host, false, 2).await, (2, true));
-        });
-        task.await.expect("the task completes");
+    with_server(1, |_world, _server, host| async move {
+        assert_eq!(streamed(&host, true, usize::MAX).await, (3, true));
+        assert_eq!(streamed(&host, false, 2).await, (2, true));
     });
 }
 
 #[test]
 fn keep_alive_pings_are_sent_only_during_requests() {
-    run(1, || async {
-        let (_world, server, client) = world(&Trace::default());
-        R::sleep(SECOND).await;
-        let host = client.clone();
-        let task = client.spawn(async move {
-            let options = KeepAlive { while_idle: false, ..KEEP_ALIVE };
-            let channel = channel(&host, options).await;
-            let mut connection = KvClient::with_origin(channel.clone(), origin());
-            put(&mut connection, 10).await.expect("nothing is wrong");
-            server.power_loss();
-            R::sleep(60 * SECOND).await;
-            assert!(!channel.is_closed());
-            let failed = R::timeout(5 * SECOND, put(&mut connection, 10)).await;
-            let status = failed.expect("the request ends in time").expect_err("the server is down");
-            assert!(status.message().contains("no answer to a ping"), "{status}");
-            assert!(channel.is_closed());
-        });
-        task.await.expect("the task completes");
+    with_server(1, |_world, server, host| async move {
+        let options = KeepAlive { while_idle: false, ..KEEP_ALIVE };
+        let channel = channel(&host, options).await;
+        let mut connection = KvClient::with_origin(channel.clone(), origin());
+        put(&mut connection, 10).await.expect("nothing is wrong");
+        server.power_loss();
+        R::sleep(60 * SECOND).await;
+        assert!(!channel.is_closed());
+        let failed = R::timeout(5 * SECOND, put(&mut connection, 10)).await;
+        let status = failed.expect("the request ends in time").expect_err("the server is down");
+        assert!(status.message().contains("no answer to a ping"), "{status}");
+        assert!(channel.is_closed());
     });
 }
 
 #[test]
 fn a_draining_connection_counts_as_closed_but_keeps_its_open_streams() {
-    run(1, || async {
-        let (_world, _server, client) = world(&Trace::default());
-        R::sleep(SECOND).await;
-        let host = client.clone();
-        let task = client.spawn(async move {
-            let channel = channel(&host, KEEP_ALIVE).await;
-            let mut watcher = WatchClient::with_origin(channel.clone(), origin());
-            let mut connection = KvClient::with_origin(channel.clone(), origin());
-            let (requests, _dropped) = requests(1, false);
-            let mut answers = watcher.watch(requests).await.expect("it is served").into_inner();
-            answers.next().await.expect("it is answered").expect("nothing is wrong");
-            R::sleep(SERVED - 10 * SECOND).await;
-            put(&mut connection, 10).await.expect("nothing is wrong");
-            assert!(!channel.is_closed());
-            R::sleep(20 * SECOND).await;
-            put(&mut connection, 10).await.expect_err("the server has sent GOAWAY");
-            assert!(channel.is_closed());
-            let more = R::timeout(SECOND, answers.next()).await;
-            assert!(more.is_err(), "the watch goes on: {more:?}");
-        });
-        task.await.expect("the task completes");
+    with_server(1, |_world, _server, host| async move {
+        let channel = channel(&host, KEEP_ALIVE).await;
+        let mut watcher = WatchClient::with_origin(channel.clone(), origin());
+        let mut connection = KvClient::with_origin(channel.clone(), origin());
+        let (requests, _dropped) = requests(1, false);
+        let mut answers = watcher.watch(requests).await.expect("it is served").into_inner();
+        answers.next().await.expect("it is answered").expect("nothing is wrong");
+        R::sleep(SERVED - 10 * SECOND).await;
+        put(&mut connection, 10).await.expect("nothing is wrong");
+        assert!(!channel.is_closed());
+        R::sleep(20 * SECOND).await;
+        put(&mut connection, 10).await.expect_err("the server has sent GOAWAY");
+        assert!(channel.is_closed());
+        let more = R::timeout(SECOND, answers.next()).await;
+        assert!(more.is_err(), "the watch goes on: {more:?}");
     });
 }

@@ -10,8 +10,7 @@ use detcd_runtime::tasks::Tasks;
 use detcd_runtime::{Connection, Network};
 use detcd_transport::{self as transport, Handler, KeepAlive, Server, ServerOptions};
 use openraft_rt::{AsyncRuntime, Instant};
-use sim::network::NetworkOptions;
-use sim::{Cluster, ClusterConfig, Host, SimInstant, SimRuntime, Surroundings, Trace, World, run};
+use sim::{Cluster, ClusterConfig, Host, SimInstant, SimRuntime, Surroundings, World, run};
 use tokio::io::AsyncWriteExt;
 
 use crate::http2::{PREFACE, SETTINGS, has_ended, headers};
@@ -44,8 +43,8 @@ async fn join(host: &Host, address: &str, number: usize) -> Connection {
 #[test]
 fn thousands_of_idle_connections_delay_no_client_and_are_closed() {
     run(1, || async {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let cluster = Cluster::boot(&world, &ClusterConfig { members: 1, ..Default::default() });
+        let world = World::default();
+        let cluster = Cluster::boot(&world, &ClusterConfig::with_members(1));
         let (crowd, user) = (cluster.client("crowd", 1), cluster.client("user", 2));
         R::sleep(5 * SECOND).await;
         let silent = crowd.clone();
@@ -59,18 +58,11 @@ fn thousands_of_idle_connections_delay_no_client_and_are_closed() {
         let mut held = held.await.expect("the task completes");
         let asking = user.clone();
         let served = user.host().spawn(async move {
-            let channel = asking.connect(1, LIMIT).await.expect("there is room");
-            let client = Client::new(channel, http::Uri::from_static("http://member"));
+            let mut kv = asking.api(1, LIMIT).await.expect("there is room").kv();
             let begin = SimInstant::now();
             for number in 0..20 {
-                let key = format!("k{number}").into();
-                client
-                    .kv()
-                    .put(PutRequest { key, ..Default::default() })
-                    .await
-                    .expect("the member serves");
-                let read = RangeRequest { key: "k0".into(), ..Default::default() };
-                client.kv().range(read).await.expect("the member serves");
+                kv.put(PutRequest::new(format!("k{number}"), "")).await.expect("the member serves");
+                kv.range(RangeRequest::key("k0")).await.expect("the member serves");
             }
             begin.elapsed()
         });
@@ -97,10 +89,8 @@ async fn serve_few(around: Surroundings, requests: Arc<AtomicUsize>) {
     let options = ServerOptions { connections_max: 3, ..ServerOptions::default() };
     let network = around.network;
     let count = move || {
-        let requests = requests.clone();
-        async move {
-            requests.fetch_add(1, Ordering::SeqCst);
-        }
+        requests.fetch_add(1, Ordering::SeqCst);
+        std::future::ready(())
     };
     let (router, tasks) = (axum::Router::new().fallback(count), Tasks::<R>::default());
     let server = Server::new(Handler::new(router), options);
@@ -111,7 +101,7 @@ async fn serve_few(around: Surroundings, requests: Arc<AtomicUsize>) {
 #[test]
 fn unused_connections_are_evicted_at_the_connection_limit() {
     run(2, || async {
-        let world = World::new(Trace::default(), NetworkOptions::default());
+        let world = World::default();
         let (server, client) = (world.host("server", "10.0.0.1"), world.host("client", "10.0.0.2"));
         let requests = Arc::new(AtomicUsize::new(0));
         let counted = requests.clone();

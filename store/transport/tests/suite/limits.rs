@@ -9,8 +9,7 @@ use detcd_api::etcdserverpb::PutRequest;
 use detcd_runtime::tasks::Tasks;
 use detcd_transport::{self as transport, Handler, KeepAlive, Server, ServerOptions};
 use openraft_rt::AsyncRuntime;
-use sim::network::NetworkOptions;
-use sim::{SimRuntime, Surroundings, Trace, World, run};
+use sim::{SimRuntime, Surroundings, World, run};
 
 type R = SimRuntime;
 
@@ -44,7 +43,7 @@ async fn serve(around: Surroundings, most: Arc<AtomicUsize>) {
 #[test]
 fn g94_no_more_streams_than_allowed_run_at_once() {
     run(1, || async {
-        let world = World::new(Trace::default(), NetworkOptions::default());
+        let world = World::default();
         let (server, host) = (world.host("server", "10.0.0.1"), world.host("client", "10.0.0.2"));
         let most = Arc::new(AtomicUsize::new(0));
         let counted = most.clone();

@@ -3,15 +3,13 @@
 use std::time::Duration;
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{PutRequest, RangeRequest, WatchCreateRequest, WatchRequest};
 use detcd_runtime::Network;
 use detcd_transport::Channel;
 use futures_util::{StreamExt, stream};
 use http_body_util::{BodyExt, Full};
 use openraft_rt::AsyncRuntime;
-use sim::network::NetworkOptions;
-use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, Trace, World, run};
+use sim::{ClusterConfig, SimRuntime, run_client};
 use tokio::io::AsyncWriteExt;
 use tonic::Code;
 use tonic::body::Body;
@@ -25,22 +23,6 @@ const SECOND: Duration = Duration::from_secs(1);
 
 fn api(channel: &Channel) -> Client<Channel> {
     Client::new(channel.clone(), http::Uri::from_static("http://member"))
-}
-
-/// Runs `task` on a client of a cluster with one member.
-fn with_member<F, T>(task: F) -> T
-where
-    F: FnOnce(ClientHost) -> futures_util::future::BoxFuture<'static, T> + Send + 'static,
-    T: Send + 'static,
-{
-    run(1, move || async move {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        let cluster = Cluster::boot(&world, &ClusterConfig { members: 1, ..Default::default() });
-        let client = cluster.client("client", 1);
-        R::sleep(5 * SECOND).await;
-        let inside = client.clone();
-        client.host().spawn(async move { task(inside).await }).await.expect("the task completes")
-    })
 }
 
 /// Sends `body` as it is and returns the gRPC status of the response.
@@ -72,51 +54,41 @@ fn message(compressed: u8, length: u32, content: &[u8]) -> Vec<u8> {
 
 #[test]
 fn a_malformed_message_ends_its_stream_and_no_other() {
-    with_member(|host| {
-        Box::pin(async move {
-            let channel = host.connect(1, SECOND).await.expect("it listens");
-            let create = WatchCreateRequest { key: "k".into(), ..Default::default() };
-            let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-            let requests = stream::iter([create]).chain(stream::pending());
-            let mut watch = api(&channel)
-                .watch()
-                .watch(requests)
-                .await
-                .expect("the member serves")
-                .into_inner();
-            assert!(
-                watch.message().await.expect("the stream works").expect("it is created").created
-            );
-            let malformed = [
-                ("no protobuf", Code::Internal, message(0, 3, &[0xff; 3])),
-                ("a length inside that is too long", Code::Internal, message(0, 3, &[0x0a, 9, 1])),
-                ("less than was promised", Code::Internal, message(0, 10, &[0; 3])),
-                ("half a header", Code::Internal, vec![0, 0]),
-                ("nothing", Code::Unknown, Vec::new()),
-                ("compressed by nobody knows what", Code::Internal, message(1, 2, &[0; 2])),
-                ("an unknown form", Code::Internal, message(7, 2, &[0; 2])),
-                ("4 GiB", Code::ResourceExhausted, message(0, u32::MAX, &[0; 9])),
-            ];
-            for path in ["/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range", "/etcdserverpb.KV/Txn"] {
-                for (what, code, body) in &malformed {
-                    assert_eq!(send(&channel, path, body.clone()).await, *code, "{what} to {path}");
-                }
+    run_client(1, ClusterConfig::with_members(1), async |_, host| {
+        R::sleep(5 * SECOND).await;
+        let channel = host.connect(1, SECOND).await.expect("it listens");
+        let create = WatchRequest::from(WatchCreateRequest::key("k"));
+        let requests = stream::iter([create]).chain(stream::pending());
+        let mut watch =
+            api(&channel).watch().watch(requests).await.expect("the member serves").into_inner();
+        assert!(watch.message().await.expect("the stream works").expect("it is created").created);
+        let malformed = [
+            ("no protobuf", Code::Internal, message(0, 3, &[0xff; 3])),
+            ("a length inside that is too long", Code::Internal, message(0, 3, &[0x0a, 9, 1])),
+            ("less than was promised", Code::Internal, message(0, 10, &[0; 3])),
+            ("half a header", Code::Internal, vec![0, 0]),
+            ("nothing", Code::Unknown, Vec::new()),
+            ("compressed by nobody knows what", Code::Internal, message(1, 2, &[0; 2])),
+            ("an unknown form", Code::Internal, message(7, 2, &[0; 2])),
+            ("4 GiB", Code::ResourceExhausted, message(0, u32::MAX, &[0; 9])),
+        ];
+        for path in ["/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range", "/etcdserverpb.KV/Txn"] {
+            for (what, code, body) in &malformed {
+                assert_eq!(send(&channel, path, body.clone()).await, *code, "{what} to {path}");
             }
-            for path in ["/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"] {
-                let code = send(&channel, path, message(0, 3, &[0xff; 3])).await;
-                assert_eq!(code, Code::Internal, "{path}");
-            }
-            for path in ["/etcdserverpb.KV/Nothing", "/nobody.Knows/It", "/nothing"] {
-                let unknown = send(&channel, path, message(0, 0, &[])).await;
-                assert_eq!(unknown, Code::Unimplemented, "{path}");
-            }
-            // The malformed requests all used this connection. A put and the open watch must still work on it.
-            let put = PutRequest { key: "k".into(), ..Default::default() };
-            api(&channel).kv().put(put).await.expect("the member serves");
-            let told =
-                watch.message().await.expect("the stream works").expect("the stream is open");
-            assert_eq!(told.events.len(), 1);
-        })
+        }
+        for path in ["/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"] {
+            let code = send(&channel, path, message(0, 3, &[0xff; 3])).await;
+            assert_eq!(code, Code::Internal, "{path}");
+        }
+        for path in ["/etcdserverpb.KV/Nothing", "/nobody.Knows/It", "/nothing"] {
+            let unknown = send(&channel, path, message(0, 0, &[])).await;
+            assert_eq!(unknown, Code::Unimplemented, "{path}");
+        }
+        // The malformed requests all used this connection. A put and the open watch must still work on it.
+        api(&channel).kv().put(PutRequest::new("k", "")).await.expect("the member serves");
+        let told = watch.message().await.expect("the stream works").expect("the stream is open");
+        assert_eq!(told.events.len(), 1);
     });
 }
 
@@ -148,24 +120,22 @@ fn nonsense() -> Vec<(&'static str, Vec<u8>)> {
 
 #[test]
 fn a_malformed_frame_ends_its_connection_and_no_other() {
-    with_member(|host| {
-        Box::pin(async move {
-            let channel = host.connect(1, SECOND).await.expect("it listens");
-            for (what, bytes) in nonsense() {
-                let network = host.host().network();
-                let mut connection = network.connect("10.0.0.1:2379").await.expect("it listens");
-                let opening = [&PREFACE[..], &SETTINGS, &bytes].concat();
-                connection.write_all(&opening).await.expect("it is open");
-                assert!(has_ended(&mut connection).await, "{what} was accepted");
-                let read = RangeRequest { key: "k".into(), ..Default::default() };
-                api(&channel).kv().range(read).await.expect("others are served");
-            }
-            // Frames of unknown types are ignored, because later versions may add types.
+    run_client(1, ClusterConfig::with_members(1), async |_, host| {
+        R::sleep(5 * SECOND).await;
+        let channel = host.connect(1, SECOND).await.expect("it listens");
+        for (what, bytes) in nonsense() {
             let network = host.host().network();
             let mut connection = network.connect("10.0.0.1:2379").await.expect("it listens");
-            let unknown = [&PREFACE[..], &SETTINGS, &frame(0xfa, 0xff, 9, b"new")].concat();
-            connection.write_all(&unknown).await.expect("it is open");
-            assert!(!has_ended(&mut connection).await, "an unknown frame closed the connection");
-        })
+            let opening = [&PREFACE[..], &SETTINGS, &bytes].concat();
+            connection.write_all(&opening).await.expect("it is open");
+            assert!(has_ended(&mut connection).await, "{what} was accepted");
+            api(&channel).kv().range(RangeRequest::key("k")).await.expect("others are served");
+        }
+        // Frames of unknown types are ignored, because later versions may add types.
+        let network = host.host().network();
+        let mut connection = network.connect("10.0.0.1:2379").await.expect("it listens");
+        let unknown = [&PREFACE[..], &SETTINGS, &frame(0xfa, 0xff, 9, b"new")].concat();
+        connection.write_all(&unknown).await.expect("it is open");
+        assert!(!has_ended(&mut connection).await, "an unknown frame closed the connection");
     });
 }

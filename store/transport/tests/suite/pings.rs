@@ -5,8 +5,7 @@ use std::time::Duration;
 use detcd_config::Config;
 use detcd_runtime::Network;
 use openraft_rt::AsyncRuntime;
-use sim::network::NetworkOptions;
-use sim::{Cluster, ClusterConfig, Host, SimRuntime, Trace, World, run};
+use sim::{ClusterConfig, Host, SimRuntime, run_client};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::http2::{PREFACE, SETTINGS, frame, headers};
@@ -46,17 +45,12 @@ async fn ping(host: &Host, distance: Duration, has_stream: bool) -> (Option<usiz
 }
 
 fn pinging(distance: Duration, has_stream: bool) -> (Option<usize>, Vec<u8>) {
-    run(1, move || async move {
-        let world = World::new(Trace::default(), NetworkOptions::default());
-        // By default, the member allows one ping every 5 s, as etcd does. Pings that are sent at this interval may
-        // arrive too early, because the simulated latency varies.
-        let config = ClusterConfig { members: 1, member: Config::default(), ..Default::default() };
-        let cluster = Cluster::boot(&world, &config);
-        let client = cluster.client("client", 1);
+    // By default, the member allows one ping every 5 s, as etcd does. Pings that are sent at this interval may
+    // arrive too early, because the simulated latency varies.
+    let config = ClusterConfig { members: 1, member: Config::default(), ..Default::default() };
+    run_client(1, config, async move |_, client| {
         R::sleep(5 * SECOND).await;
-        let host = client.host().clone();
-        let task = client.host().spawn(async move { ping(&host, distance, has_stream).await });
-        task.await.expect("the task completes")
+        ping(client.host(), distance, has_stream).await
     })
 }
 

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use detcd_runtime::tokio::TokioRuntime;
 use detcd_testing::disk::TestDisk;
-use detcd_testing::task::run;
 use detcd_wal::{Damage, Error, Identity, Log, Options, Refusal};
 
 use super::model::Model;
@@ -65,48 +64,44 @@ fn assert_corrupt(outcome: Result<Model, Error>, name: &str, at: usize) {
     }
 }
 
-#[test]
-fn every_prefix_of_a_log_is_recovered_or_refused() {
-    run(async {
-        let (files, states) = sample().await;
-        for which in 0..files.len() {
-            let (name, bytes) = &files[which];
-            let all = frames(bytes);
-            for length in 0..=bytes.len() {
-                let mut cut = files[..=which].to_vec();
-                cut[which].1.truncate(length);
-                let outcome = recovered(&cut).await;
-                if length < HEADER_BYTES {
-                    assert_corrupt(outcome, name, 0);
-                } else if length < all[0].end {
-                    assert_corrupt(outcome, name, HEADER_BYTES);
-                } else {
-                    let whole = all.iter().filter(|frame| frame.end <= length).count() - 1;
-                    let expected = &states[frames_before(&files, which) + whole];
-                    assert_eq!(&outcome.unwrap(), expected, "{name} cut to {length}");
-                }
+#[tokio::test]
+async fn every_prefix_of_a_log_is_recovered_or_refused() {
+    let (files, states) = sample().await;
+    for which in 0..files.len() {
+        let (name, bytes) = &files[which];
+        let all = frames(bytes);
+        for length in 0..=bytes.len() {
+            let mut cut = files[..=which].to_vec();
+            cut[which].1.truncate(length);
+            let outcome = recovered(&cut).await;
+            if length < HEADER_BYTES {
+                assert_corrupt(outcome, name, 0);
+            } else if length < all[0].end {
+                assert_corrupt(outcome, name, HEADER_BYTES);
+            } else {
+                let whole = all.iter().filter(|frame| frame.end <= length).count() - 1;
+                let expected = &states[frames_before(&files, which) + whole];
+                assert_eq!(&outcome.unwrap(), expected, "{name} cut to {length}");
             }
         }
-    });
+    }
 }
 
-#[test]
-fn every_flipped_bit_is_refused_or_in_the_tail() {
-    run(async {
-        let (files, states) = sample().await;
-        for which in 0..files.len() {
-            let (name, bytes) = &files[which];
-            let all = frames(bytes);
-            for byte in 0..bytes.len() {
-                for bit in 0..8 {
-                    let mut flipped = files.clone();
-                    flipped[which].1[byte] ^= 1 << bit;
-                    let outcome = recovered(&flipped).await;
-                    judge(outcome, &files, &states, (which, byte), &all, name);
-                }
+#[tokio::test]
+async fn every_flipped_bit_is_refused_or_in_the_tail() {
+    let (files, states) = sample().await;
+    for which in 0..files.len() {
+        let (name, bytes) = &files[which];
+        let all = frames(bytes);
+        for byte in 0..bytes.len() {
+            for bit in 0..8 {
+                let mut flipped = files.clone();
+                flipped[which].1[byte] ^= 1 << bit;
+                let outcome = recovered(&flipped).await;
+                judge(outcome, &files, &states, (which, byte), &all, name);
             }
         }
-    });
+    }
 }
 
 fn judge(
@@ -135,178 +130,155 @@ fn judge(
     }
 }
 
-#[test]
-fn a_frame_in_the_place_of_another_is_refused() {
-    run(async {
-        let (files, _) = sample().await;
-        let (name, bytes) = &files[0];
-        let all = frames(bytes);
-        // Frames 1 and 3 store the same vote and have the same length. Copying one over the other must still be
-        // detected.
-        let (from, to) = (all[1], all[3]);
-        assert_eq!(from.end - from.offset, to.end - to.offset);
-        let mut misdirected = files.clone();
-        misdirected[0].1[to.offset..to.end].copy_from_slice(&bytes[from.offset..from.end]);
-        assert_corrupt(recovered(&misdirected).await, name, to.offset);
-    });
+#[tokio::test]
+async fn a_frame_in_the_place_of_another_is_refused() {
+    let (files, _) = sample().await;
+    let (name, bytes) = &files[0];
+    let all = frames(bytes);
+    // Frames 1 and 3 store the same vote and have the same length. Copying one over the other must still be
+    // detected.
+    let (from, to) = (all[1], all[3]);
+    assert_eq!(from.end - from.offset, to.end - to.offset);
+    let mut misdirected = files.clone();
+    misdirected[0].1[to.offset..to.end].copy_from_slice(&bytes[from.offset..from.end]);
+    assert_corrupt(recovered(&misdirected).await, name, to.offset);
 }
 
-#[test]
-fn a_lost_write_before_the_tail_is_reported_as_corruption() {
-    run(async {
-        let (files, _) = sample().await;
-        let (name, bytes) = files.last().unwrap();
-        let lost = frames(bytes)[1];
-        let mut holed = files.clone();
-        holed.last_mut().unwrap().1[lost.offset..lost.end].fill(0);
-        assert_corrupt(recovered(&holed).await, name, lost.offset);
-    });
+#[tokio::test]
+async fn a_lost_write_before_the_tail_is_reported_as_corruption() {
+    let (files, _) = sample().await;
+    let (name, bytes) = files.last().unwrap();
+    let lost = frames(bytes)[1];
+    let mut holed = files.clone();
+    holed.last_mut().unwrap().1[lost.offset..lost.end].fill(0);
+    assert_corrupt(recovered(&holed).await, name, lost.offset);
 }
 
-#[test]
-fn a_missing_segment_is_named() {
-    run(async {
-        let (files, _) = sample().await;
-        let without = |which: usize| {
-            let mut files = files.clone();
-            files.remove(which);
-            files
-        };
-        let missing = |outcome| match outcome {
-            Err(Error::Missing { sequence }) => sequence,
-            other => panic!("{other:?}"),
-        };
-        assert_eq!(missing(recovered(&without(0)).await), 1);
-        assert_eq!(missing(recovered(&without(1)).await), 2);
-    });
+#[tokio::test]
+async fn a_missing_segment_is_named() {
+    let (files, _) = sample().await;
+    let without = |which: usize| {
+        let mut files = files.clone();
+        files.remove(which);
+        files
+    };
+    let missing = |outcome| match outcome {
+        Err(Error::Missing { sequence }) => sequence,
+        other => panic!("{other:?}"),
+    };
+    assert_eq!(missing(recovered(&without(0)).await), 1);
+    assert_eq!(missing(recovered(&without(1)).await), 2);
 }
 
-#[test]
-fn a_segment_under_another_name_is_refused() {
-    run(async {
-        let (mut files, _) = sample().await;
-        let name = "wal-0000000000000001-0000000000000001.log".to_owned();
-        files[0].0.clone_from(&name);
-        assert!(matches!(
-            recovered(&files).await,
-            Err(Error::Corrupt { segment, damage: Damage::Name, .. }) if segment == name
-        ));
-    });
+#[tokio::test]
+async fn a_segment_under_another_name_is_refused() {
+    let (mut files, _) = sample().await;
+    let name = "wal-0000000000000001-0000000000000001.log".to_owned();
+    files[0].0.clone_from(&name);
+    assert!(matches!(
+        recovered(&files).await,
+        Err(Error::Corrupt { segment, damage: Damage::Name, .. }) if segment == name
+    ));
 }
 
-#[test]
-fn an_unknown_version_or_frame_kind_is_refused_without_changing_files() {
-    run(async {
-        let (files, _) = sample().await;
-        // A successful open removes temporary files. A failed open must leave them in place.
-        let tmp = "wal-0000000000000009-0000000000000009.log.tmp".to_owned();
+#[tokio::test]
+async fn an_unknown_version_or_frame_kind_is_refused_without_changing_files() {
+    let (files, _) = sample().await;
+    // A successful open removes temporary files. A failed open must leave them in place.
+    let tmp = "wal-0000000000000009-0000000000000009.log.tmp".to_owned();
 
-        let mut newer = files.clone();
-        newer[0].1[8] = 2;
-        let crc = crc32c::crc32c(&newer[0].1[..HEADER_BYTES - 4]);
-        newer[0].1[HEADER_BYTES - 4..HEADER_BYTES].copy_from_slice(&crc.to_le_bytes());
-        let mut unknown = files.clone();
-        forge(&mut unknown.last_mut().unwrap().1, 99, b"from the future");
+    let mut newer = files.clone();
+    newer[0].1[8] = 2;
+    let crc = crc32c::crc32c(&newer[0].1[..HEADER_BYTES - 4]);
+    newer[0].1[HEADER_BYTES - 4..HEADER_BYTES].copy_from_slice(&crc.to_le_bytes());
+    let mut unknown = files.clone();
+    forge(&mut unknown.last_mut().unwrap().1, 99, b"from the future");
 
-        for (mut files, is_newer) in [(newer, true), (unknown, false)] {
-            files.push((tmp.clone(), b"half".to_vec()));
-            let disk = disk_of(&files);
-            match open(&disk).await {
-                Err(Error::Version { found: 2, supported: 1, .. }) => assert!(is_newer),
-                Err(Error::Kind { kind: 99, .. }) => assert!(!is_newer),
-                other => panic!("{other:?}"),
-            }
-            files.sort();
-            assert_eq!(self::files(&disk), files);
-        }
-    });
-}
-
-#[test]
-fn a_log_of_another_member_is_left_alone() {
-    run(async {
-        let (files, _) = sample().await;
-        for (cluster_id, member_id) in [(0xc2, IDENTITY.member_id), (IDENTITY.cluster_id, 0x12)] {
-            let disk = disk_of(&files);
-            let other = Identity { cluster_id, member_id };
-            let opened =
-                Log::<TokioRuntime>::open(Arc::new(disk.clone()), other, Options::default()).await;
-            let error = opened.expect_err("another member's log is refused").to_string();
-            let name = &files[0].0;
-            assert_eq!(
-                error,
-                format!(
-                    "write-ahead log segment {name} belongs to member 11 of cluster c1, \
-                     not to member {member_id:x} of cluster {cluster_id:x}"
-                )
-            );
-            assert_eq!(self::files(&disk), files);
-        }
-    });
-}
-
-#[test]
-fn recovery_refuses_a_gap_between_entry_indexes() {
-    run(async {
-        let (mut files, _) = sample().await;
-        let (name, bytes) = files.last_mut().unwrap();
-        let end = frames(bytes).last().unwrap().end;
-        let position: Vec<u8> = [2_u64, 3, 9].into_iter().flat_map(u64::to_le_bytes).collect();
-        forge(bytes, 2, &position);
-        let name = name.clone();
-        match recovered(&files).await {
-            Err(Error::Corrupt { segment, offset, damage }) => {
-                assert_eq!((segment, offset), (name, end as u64));
-                assert_eq!(damage, Damage::Order(Refusal::Gap { expected: 8, found: 9 }));
-            }
-            other => panic!("{other:?}"),
-        }
-    });
-}
-
-#[test]
-fn a_frame_with_the_wrong_previous_checksum_is_ignored() {
-    run(async {
-        let (files, states) = sample().await;
-        for stale in [false, true] {
-            let mut files = files.clone();
-            let bytes = &mut files.last_mut().unwrap().1;
-            let behind = frames(bytes).last().unwrap().crc ^ u32::from(stale);
-            forge_behind(bytes, behind, 3, b"another vote");
-            let vote = recovered(&files).await.unwrap().vote;
-            let kept = states.last().unwrap().vote.clone();
-            assert_eq!(vote, if stale { kept } else { Some(text("another vote")) });
-        }
-    });
-}
-
-#[test]
-fn a_second_checkpoint_is_refused() {
-    run(async {
-        let (mut files, _) = sample().await;
-        forge(&mut files.last_mut().unwrap().1, CHECKPOINT, &[0, 0, 0, 0]);
-        assert!(matches!(
-            recovered(&files).await,
-            Err(Error::Corrupt { damage: Damage::Content, .. })
-        ));
-    });
-}
-
-#[test]
-fn reading_detects_an_entry_corrupted_after_opening() {
-    run(async {
-        let (files, _) = sample().await;
+    for (mut files, is_newer) in [(newer, true), (unknown, false)] {
+        files.push((tmp.clone(), b"half".to_vec()));
         let disk = disk_of(&files);
-        let (log, _) = open(&disk).await.unwrap();
-        let rotten = frames(&files[0].1)[2];
-        let handle = detcd_runtime::Disk::open(&disk, &files[0].0, false).unwrap();
-        handle.write_at(rotten.end as u64 - 20, b"rot").unwrap();
-        match log.read(0..2, usize::MAX).await {
-            Err(Error::Corrupt { segment, offset, damage: Damage::Entry }) => {
-                assert_eq!((&segment, offset), (&files[0].0, rotten.offset as u64));
-            }
+        match open(&disk).await {
+            Err(Error::Version { found: 2, supported: 1, .. }) => assert!(is_newer),
+            Err(Error::Kind { kind: 99, .. }) => assert!(!is_newer),
             other => panic!("{other:?}"),
         }
-        assert_eq!(log.read(7..8, 0).await.unwrap()[0].position, at(2, 7));
-    });
+        files.sort();
+        assert_eq!(self::files(&disk), files);
+    }
+}
+
+#[tokio::test]
+async fn a_log_of_another_member_is_left_alone() {
+    let (files, _) = sample().await;
+    for (cluster_id, member_id) in [(0xc2, IDENTITY.member_id), (IDENTITY.cluster_id, 0x12)] {
+        let disk = disk_of(&files);
+        let other = Identity { cluster_id, member_id };
+        let opened =
+            Log::<TokioRuntime>::open(Arc::new(disk.clone()), other, Options::default()).await;
+        let error = opened.expect_err("another member's log is refused").to_string();
+        let name = &files[0].0;
+        assert_eq!(
+            error,
+            format!(
+                "write-ahead log segment {name} belongs to member 11 of cluster c1, \
+                 not to member {member_id:x} of cluster {cluster_id:x}"
+            )
+        );
+        assert_eq!(self::files(&disk), files);
+    }
+}
+
+#[tokio::test]
+async fn recovery_refuses_a_gap_between_entry_indexes() {
+    let (mut files, _) = sample().await;
+    let (name, bytes) = files.last_mut().unwrap();
+    let end = frames(bytes).last().unwrap().end;
+    let position: Vec<u8> = [2_u64, 3, 9].into_iter().flat_map(u64::to_le_bytes).collect();
+    forge(bytes, 2, &position);
+    let name = name.clone();
+    match recovered(&files).await {
+        Err(Error::Corrupt { segment, offset, damage }) => {
+            assert_eq!((segment, offset), (name, end as u64));
+            assert_eq!(damage, Damage::Order(Refusal::Gap { expected: 8, found: 9 }));
+        }
+        other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn a_frame_with_the_wrong_previous_checksum_is_ignored() {
+    let (files, states) = sample().await;
+    for stale in [false, true] {
+        let mut files = files.clone();
+        let bytes = &mut files.last_mut().unwrap().1;
+        let behind = frames(bytes).last().unwrap().crc ^ u32::from(stale);
+        forge_behind(bytes, behind, 3, b"another vote");
+        let vote = recovered(&files).await.unwrap().vote;
+        let kept = states.last().unwrap().vote.clone();
+        assert_eq!(vote, if stale { kept } else { Some(text("another vote")) });
+    }
+}
+
+#[tokio::test]
+async fn a_second_checkpoint_is_refused() {
+    let (mut files, _) = sample().await;
+    forge(&mut files.last_mut().unwrap().1, CHECKPOINT, &[0, 0, 0, 0]);
+    assert!(matches!(recovered(&files).await, Err(Error::Corrupt { damage: Damage::Content, .. })));
+}
+
+#[tokio::test]
+async fn reading_detects_an_entry_corrupted_after_opening() {
+    let (files, _) = sample().await;
+    let disk = disk_of(&files);
+    let (log, _) = open(&disk).await.unwrap();
+    let rotten = frames(&files[0].1)[2];
+    let handle = detcd_runtime::Disk::open(&disk, &files[0].0, false).unwrap();
+    handle.write_at(rotten.end as u64 - 20, b"rot").unwrap();
+    match log.read(0..2, usize::MAX).await {
+        Err(Error::Corrupt { segment, offset, damage: Damage::Entry }) => {
+            assert_eq!((&segment, offset), (&files[0].0, rotten.offset as u64));
+        }
+        other => panic!("{other:?}"),
+    }
+    assert_eq!(log.read(7..8, 0).await.unwrap()[0].position, at(2, 7));
 }

@@ -101,17 +101,28 @@ impl Promise {
     }
 }
 
-/// Injects a power loss at disk operation `operation`, and sometimes another during recovery. Checks that acknowledged
-/// data has survived. Then repeats this with more requests, to check that data lost earlier does not reappear. Returns
-/// whether the first power loss happened.
-async fn live_and_die(seed: u64, operation: u64) -> bool {
-    let mut rng = Rng(seed);
+/// Sends random requests to a log whose disk fails from operation `operation` on.
+async fn live_until(seed: u64, operation: u64) -> (TestDisk, Promise) {
     let disk = TestDisk::new();
     disk.lose_power_at(operation);
     let mut promise = Promise::of(&Model::default());
     if let Ok((log, _)) = open(&disk).await {
-        promise.ask(&log, &mut rng, 25).await;
+        promise.ask(&log, &mut Rng(seed), 25).await;
     }
+    (disk, promise)
+}
+
+async fn recover(disk: &TestDisk, story: &str) -> (TestLog, Model) {
+    let (log, recovered) = open(disk).await.unwrap_or_else(|error| panic!("{story}: {error}"));
+    let found = Model::of(&log, &recovered).await;
+    (log, found)
+}
+
+/// Injects a power loss at disk operation `operation`, and sometimes another during recovery. Checks that acknowledged
+/// data has survived. Then repeats this with more requests, to check that data lost earlier does not reappear. Returns
+/// whether the first power loss happened.
+async fn live_and_die(seed: u64, operation: u64) -> bool {
+    let (disk, promise) = live_until(seed, operation).await;
     let died = disk.operations() > operation;
 
     let mut fate = Rng(seed ^ operation.wrapping_mul(0x5851_f42d_4c95_7f2d));
@@ -120,40 +131,31 @@ async fn live_and_die(seed: u64, operation: u64) -> bool {
     drop(open(&disk).await);
     disk = disk.lose_power(&mut fate);
     let story = format!("seed {seed}, power lost at operation {operation}");
-    let (log, recovered) = open(&disk).await.unwrap_or_else(|error| panic!("{story}: {error}"));
-    let found = Model::of(&log, &recovered).await;
+    let (log, found) = recover(&disk, &story).await;
     promise.check(&found, &story);
 
     // Data that a recovery has reported must survive an immediate power loss.
     drop(log);
     disk = disk.lose_power(&mut fate);
-    let (log, recovered) = open(&disk).await.unwrap_or_else(|error| panic!("{story}: {error}"));
-    assert_eq!(Model::of(&log, &recovered).await, found, "{story}: reported and then lost");
+    let (log, again) = recover(&disk, &story).await;
+    assert_eq!(again, found, "{story}: reported and then lost");
 
     let mut promise = Promise::of(&found);
     promise.ask(&log, &mut fate, 8).await;
     disk = disk.lose_power(&mut fate);
-    let (log, recovered) = open(&disk).await.unwrap_or_else(|error| panic!("{story}: {error}"));
-    promise.check(&Model::of(&log, &recovered).await, &story);
+    promise.check(&recover(&disk, &story).await.1, &story);
     died
 }
 
 /// Uses a disk that fails from operation `operation` on, and then restarts the process without a power loss. Checks
 /// that the data found by this restart survives a later power loss. Returns whether an operation failed.
 async fn live_and_restart(seed: u64, operation: u64) -> bool {
-    let mut rng = Rng(seed);
-    let disk = TestDisk::new();
-    disk.lose_power_at(operation);
-    let mut promise = Promise::of(&Model::default());
-    if let Ok((log, _)) = open(&disk).await {
-        promise.ask(&log, &mut rng, 25).await;
-    }
+    let (disk, promise) = live_until(seed, operation).await;
     let refused = disk.operations() > operation;
     disk.lose_power_at(u64::MAX);
 
     let story = format!("seed {seed}, disk refused from operation {operation}");
-    let (log, recovered) = open(&disk).await.unwrap_or_else(|error| panic!("{story}: {error}"));
-    let found = Model::of(&log, &recovered).await;
+    let (log, found) = recover(&disk, &story).await;
     promise.check(&found, &story);
 
     let mut fate = Rng(seed ^ operation.wrapping_mul(0x5851_f42d_4c95_7f2d));
@@ -161,8 +163,7 @@ async fn live_and_restart(seed: u64, operation: u64) -> bool {
     let count = fate.below(4) as usize;
     promise.ask(&log, &mut fate, count).await;
     let disk = disk.lose_power(&mut fate);
-    let (log, recovered) = open(&disk).await.unwrap_or_else(|error| panic!("{story}: {error}"));
-    promise.check(&Model::of(&log, &recovered).await, &story);
+    promise.check(&recover(&disk, &story).await.1, &story);
     refused
 }
 

@@ -151,22 +151,6 @@ pub(crate) fn files(disk: &TestDisk) -> Vec<(String, Vec<u8>)> {
     disk.names().into_iter().map(|name| (name.clone(), disk.bytes(&name))).collect()
 }
 
-/// Blocks all syncs until this guard is dropped, which also happens if the test panics.
-pub(crate) struct HeldSyncs(TestDisk);
-
-impl HeldSyncs {
-    pub(crate) fn of(disk: &TestDisk) -> Self {
-        disk.hold_syncs();
-        Self(disk.clone())
-    }
-}
-
-impl Drop for HeldSyncs {
-    fn drop(&mut self) {
-        self.0.release_syncs();
-    }
-}
-
 pub(crate) fn text(bytes: &'static str) -> Bytes {
     Bytes::from_static(bytes.as_bytes())
 }

@@ -21,13 +21,10 @@ async fn g45_events_of_a_revision_share_a_response_in_the_order_of_the_request()
     let mut client = world.watch(everything()).await;
     world.put("a", "0");
     world.apply(&[("c", Some("1")), ("a", None), ("b", Some("2"))]);
+    let responses = client.rest().await;
     let told: Vec<_> =
-        client.rest().await.iter().map(|one| (revision(one), words(&one.events))).collect();
-    let expected = [(2, vec!["2 a=0"]), (3, vec!["3 c=1", "3 -a", "3 b=2"])];
-    assert_eq!(told.len(), expected.len());
-    for (told, expected) in told.iter().zip(expected) {
-        assert_eq!((told.0, told.1.iter().map(String::as_str).collect()), expected);
-    }
+        responses.iter().map(|one| (revision(one), words(&one.events).join(", "))).collect();
+    assert_eq!(told, [(2, "2 a=0".to_owned()), (3, "3 c=1, 3 -a, 3 b=2".to_owned())]);
 }
 
 #[tokio::test]
@@ -53,8 +50,7 @@ async fn g45_overlapping_watchers_each_get_their_own_response() {
     }
     client.rest().await;
     world.put("b", "1");
-    let told: Vec<_> = client.rest().await.iter().map(|response| response.watch_id).collect();
-    assert_eq!(told, [0, 1, 2, 3]);
+    assert_eq!(client.watch_ids().await, [0, 1, 2, 3]);
 }
 
 #[tokio::test]
@@ -91,9 +87,7 @@ async fn g46_previous_value_is_the_one_before_and_none_for_a_creation() {
 #[tokio::test]
 async fn g46_previous_value_is_left_out_where_it_is_compacted() {
     let world = World::new();
-    for value in ["1", "2", "3", "4"] {
-        world.put("a", value);
-    }
+    world.put_each("a", &["1", "2", "3", "4"]);
     world.history.compact(4);
     let mut client = world.watch(from(4, with_prev_kv(key("a")))).await;
     assert_eq!(words(&client.events().await), ["4 a=3", "5 a=4 (3)"]);

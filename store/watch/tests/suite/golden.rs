@@ -10,9 +10,7 @@ use super::world::{World, from, key, range, revision, word};
 /// `a` and `b`, a deletion of `a`, and another put of `a`.
 fn world() -> World {
     let world = World::new();
-    for value in ["0", "1", "2", "3"] {
-        world.put("a", value);
-    }
+    world.put_each("a", &["0", "1", "2", "3"]);
     world.apply(&[("a", Some("x")), ("b", Some("y"))]);
     world.delete("a");
     assert_eq!(world.put("a", "new"), 8);

@@ -19,6 +19,7 @@ pub(crate) struct MemoryHistory {
     gate: Arc<Semaphore>,
 }
 
+#[derive(Default)]
 struct State {
     /// The events of each revision. The first element belongs to revision 2.
     revisions: Vec<Vec<Event>>,
@@ -31,14 +32,7 @@ struct State {
 
 impl MemoryHistory {
     pub(crate) fn new() -> Arc<Self> {
-        let state = State {
-            revisions: Vec::new(),
-            rows: BTreeMap::new(),
-            live: BTreeMap::new(),
-            compact_revision: -1,
-            stopped: false,
-            reads: 0,
-        };
+        let state = State { compact_revision: -1, ..State::default() };
         Arc::new(Self { state: Mutex::new(state), gate: Arc::new(Semaphore::new(1)) })
     }
 

@@ -15,9 +15,7 @@ fn numbers(range: std::ops::RangeInclusive<i64>) -> Vec<String> {
 }
 
 async fn put_many(world: &World, count: usize) {
-    for _ in 0..count {
-        world.put("a", "v");
-    }
+    world.put_each("a", &vec!["v"; count]);
     settle().await;
 }
 
@@ -51,12 +49,8 @@ async fn g53_slow_watcher_does_not_hold_up_another_client() {
     let mut quick = world.watch(key("a")).await;
     for revision in 2..=200 {
         world.put("a", "v");
-        assert_eq!(words(&client_event(&mut quick).await), numbers(revision..=revision));
+        assert_eq!(words(&quick.next().await.events), numbers(revision..=revision));
     }
-}
-
-async fn client_event(client: &mut Client) -> Vec<detcd_api::mvccpb::Event> {
-    client.next().await.events
 }
 
 #[tokio::test]
@@ -341,6 +335,5 @@ async fn range_watchers_come_and_go_without_disturbing_each_other() {
     client.cancel(2);
     client.rest().await;
     world.put("a", "v");
-    let told: Vec<_> = client.rest().await.iter().map(|response| response.watch_id).collect();
-    assert_eq!(told, [0, 3, 4, 5]);
+    assert_eq!(client.watch_ids().await, [0, 3, 4, 5]);
 }

@@ -7,6 +7,8 @@ use tonic::{Code, Status};
 
 use super::world::{World, everything, from, key, range, require_leader, revision, settle, words};
 
+const DUPLICATE_ID: &str = "mvcc: duplicate watch ID provided on the WatchStream";
+
 fn with_id(watch_id: i64, request: WatchCreateRequest) -> WatchCreateRequest {
     WatchCreateRequest { watch_id, ..request }
 }
@@ -27,8 +29,11 @@ async fn g38_server_counts_ids_from_zero_and_skips_those_in_use() {
     }
     client.cancel(0);
     client.create(key("a"));
-    let ids: Vec<_> = client.rest().await.iter().map(|response| response.watch_id).collect();
-    assert_eq!(ids, [0, 1, 2, 3, 0, 4], "created 0, 1, 2, 3, cancelled 0, created 4");
+    assert_eq!(
+        client.watch_ids().await,
+        [0, 1, 2, 3, 0, 4],
+        "created 0, 1, 2, 3, cancelled 0, created 4"
+    );
 }
 
 #[tokio::test]
@@ -48,8 +53,7 @@ async fn g38_id_in_use_is_refused_and_its_watcher_goes_on() {
     client.create(with_id(5, key("a")));
     client.create(with_id(5, key("b")));
     client.next().await;
-    let refused = client.next().await;
-    assert_eq!(refusal(&refused), "mvcc: duplicate watch ID provided on the WatchStream");
+    assert_eq!(refusal(&client.next().await), DUPLICATE_ID);
     world.apply(&[("a", Some("1")), ("b", Some("2"))]);
     let response = client.next().await;
     assert_eq!((response.watch_id, words(&response.events)), (5, vec!["2 a=1".to_owned()]));
@@ -124,9 +128,7 @@ async fn g41_start_zero_means_from_now_on() {
 async fn g41_start_in_the_future_waits_for_its_revision() {
     let world = World::new();
     let mut client = world.watch(from(4, key("a"))).await;
-    for value in ["2", "3", "4", "5"] {
-        world.put("a", value);
-    }
+    world.put_each("a", &["2", "3", "4", "5"]);
     assert_eq!(words(&client.events().await), ["4 a=4", "5 a=5"]);
 }
 
@@ -150,9 +152,7 @@ async fn g41_negative_start_is_refused_as_compacted() {
 #[tokio::test]
 async fn g42_start_before_the_compacted_revision_is_created_then_cancelled() {
     let world = World::new();
-    for _ in 0..4 {
-        world.put("a", "1");
-    }
+    world.put_each("a", &["1"; 4]);
     world.history.compact(4);
     let mut client = world.watch(from(3, key("a"))).await;
     let canceled = client.next().await;
@@ -168,15 +168,12 @@ async fn g42_start_before_the_compacted_revision_is_created_then_cancelled() {
 #[tokio::test]
 async fn g42_id_of_a_watcher_that_a_compaction_ended_is_free_once_it_is_cancelled() {
     let world = World::new();
-    for _ in 0..4 {
-        world.put("a", "1");
-    }
+    world.put_each("a", &["1"; 4]);
     world.history.compact(4);
     let mut client = world.watch(with_id(5, from(3, key("a")))).await;
     assert_eq!(client.next().await.compact_revision, 4);
     client.create(with_id(5, key("a")));
-    let refused = client.next().await;
-    assert_eq!(refusal(&refused), "mvcc: duplicate watch ID provided on the WatchStream");
+    assert_eq!(refusal(&client.next().await), DUPLICATE_ID);
     client.cancel(5);
     let canceled = client.next().await;
     assert!(canceled.canceled && canceled.watch_id == 5, "{canceled:?}");
@@ -191,9 +188,7 @@ async fn g42_id_of_a_watcher_that_a_compaction_ended_is_free_once_it_is_cancelle
 #[tokio::test]
 async fn g42_start_at_the_compacted_revision_is_served() {
     let world = World::new();
-    for value in ["2", "3", "4", "5"] {
-        world.put("a", value);
-    }
+    world.put_each("a", &["2", "3", "4", "5"]);
     world.history.compact(4);
     let mut client = world.watch(from(4, key("a"))).await;
     assert_eq!(words(&client.events().await), ["4 a=4", "5 a=5"]);
@@ -246,8 +241,7 @@ async fn g51_cancel_ends_one_watcher_and_no_other() {
     let canceled: Vec<_> = canceled.map(|one| (one.watch_id, revision(&one))).collect();
     assert_eq!(canceled, [(7, 2)]);
     world.put("a", "2");
-    let told: Vec<_> = client.rest().await.iter().map(|response| response.watch_id).collect();
-    assert_eq!(told, [0, 8]);
+    assert_eq!(client.watch_ids().await, [0, 8]);
 }
 
 #[tokio::test]
@@ -394,9 +388,7 @@ async fn revoked_watchers_end_after_their_queued_events_and_free_their_ids() {
 async fn a_lagging_watcher_is_revoked_too() {
     let world = World::with(Limits { queue_bytes_max: 1, ..Limits::default() });
     let mut client = world.watch(key("a")).await;
-    for value in ["queued", "missed"] {
-        world.put("a", value);
-    }
+    world.put_each("a", &["queued", "missed"]);
     assert_eq!(world.hub.counts().unsynced, 1);
     world.hub.revoke(|_, _| Err(Error::PermissionDenied));
     world.put("a", "secret");

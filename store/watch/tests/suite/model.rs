@@ -6,7 +6,7 @@ use bytes::Bytes;
 use detcd_api::etcdserverpb::{WatchCreateRequest, WatchResponse};
 use detcd_api::mvccpb;
 use detcd_machine::{Event, EventKind};
-use detcd_watch::Limits;
+use detcd_watch::{History, Limits};
 use proptest::prelude::*;
 
 use super::world::{Client, World, revision, settle};
@@ -179,7 +179,6 @@ impl Run {
     }
 
     fn compact(&self, percent: i64) {
-        use detcd_watch::History;
         let history = &self.world.history;
         let revision = history.revision() * percent / 100;
         if revision > history.compact_revision() {
@@ -197,17 +196,15 @@ impl Run {
         let current = self.world.hub.revision();
         let (first, last) = (first.min(last), first.max(last));
         let range_end = match last {
-            _ if first == last => Bytes::new(),
-            3 => Bytes::from_static(b"\0"),
-            _ => Bytes::from_static(KEYS[last].as_bytes()),
+            _ if first == last => "",
+            3 => "\0",
+            _ => KEYS[last],
         };
         let request = WatchCreateRequest {
-            key: Bytes::from_static(KEYS[first].as_bytes()),
-            range_end,
             start_revision: start.map_or(0, |distance| (current + distance).max(1)),
             filters,
             prev_kv: first == 0,
-            ..Default::default()
+            ..WatchCreateRequest::between(KEYS[first], range_end)
         };
         let listener = &mut self.listeners[client];
         listener.asked.push(request.clone());
@@ -322,7 +319,6 @@ impl Heard {
     }
 
     fn assert_complete(&self, world: &World) {
-        use detcd_watch::History;
         let heard = self.brief();
         let to = match self.ended {
             None => world.history.revision(),
@@ -340,7 +336,6 @@ impl Heard {
     }
 
     fn assert_previous(&self, event: &mvccpb::Event, world: &World) {
-        use detcd_watch::History;
         let kv = event.kv.as_ref().unwrap();
         let earlier = world.history.all(1, kv.mod_revision - 1);
         let before =

@@ -171,9 +171,7 @@ async fn g50_stream_without_watchers_or_with_a_future_one_gets_no_answer() {
     client.next().await;
     client.request_progress();
     assert!(client.rest().await.is_empty());
-    for _ in 0..4 {
-        world.put("a", "1");
-    }
+    world.put_each("a", &["1"; 4]);
     assert_eq!(client.events().await.len(), 1, "no late answer among the events");
     client.request_progress();
     assert_eq!(client.next().await.watch_id, -1);
@@ -184,9 +182,7 @@ async fn g50_full_queue_delays_progress_until_all_events_are_sent() {
     let world =
         World::with(Limits { queue_bytes_max: 300, batch_revisions_max: 2, ..Limits::default() });
     let mut client = world.watch(everything()).await;
-    for _ in 0..200 {
-        world.put("a", "1");
-    }
+    world.put_each("a", &["1"; 200]);
     client.request_progress();
     settle().await;
     assert_eq!(world.hub.counts().unsynced, 1);

@@ -53,6 +53,12 @@ impl World {
         self.apply(&[(key, Some(value))])
     }
 
+    pub(crate) fn put_each(&self, key: &str, values: &[&str]) {
+        for value in values {
+            self.put(key, value);
+        }
+    }
+
     pub(crate) fn delete(&self, key: &str) -> i64 {
         self.apply(&[(key, None)])
     }
@@ -225,6 +231,11 @@ impl Client {
         }
     }
 
+    /// Reads responses until no more arrive, and returns their watch ids.
+    pub(crate) async fn watch_ids(&mut self) -> Vec<i64> {
+        self.rest().await.iter().map(|response| response.watch_id).collect()
+    }
+
     /// Reads responses until no more arrive, and returns their events.
     pub(crate) async fn events(&mut self) -> Vec<mvccpb::Event> {
         self.rest().await.into_iter().flat_map(|response| response.events).collect()
@@ -242,11 +253,11 @@ pub(crate) async fn settle() {
 
 /// A watch request for one key.
 pub(crate) fn key(key: &'static str) -> WatchCreateRequest {
-    WatchCreateRequest { key: Bytes::from_static(key.as_bytes()), ..Default::default() }
+    WatchCreateRequest::key(key)
 }
 
 pub(crate) fn range(first: &'static str, end: &'static str) -> WatchCreateRequest {
-    WatchCreateRequest { range_end: Bytes::from_static(end.as_bytes()), ..key(first) }
+    WatchCreateRequest::between(first, end)
 }
 
 pub(crate) fn everything() -> WatchCreateRequest {

@@ -6,7 +6,6 @@
 use std::io;
 use std::sync::Arc;
 
-use detcd_config::Config;
 use detcd_data_dir::takeover::{self, Folders, TakenOver, TakeoverError};
 use detcd_embed as embed;
 use detcd_node::node::Environment;
@@ -43,12 +42,6 @@ const ETCD_3_7: Files = Files {
     leases: [7_795_909_771_376_564_743, 7_795_909_771_376_564_751, 7_795_909_771_376_564_896],
 };
 
-impl Files {
-    fn folders(&self) -> Folders {
-        folders(self.database, self.log)
-    }
-}
-
 fn folders(database: &[u8], log: &[u8]) -> Folders {
     let (snap, wal) = (TestDisk::new(), TestDisk::new());
     if !database.is_empty() {
@@ -78,6 +71,10 @@ async fn stage(disk: &TestDisk, folders: Folders) -> Result<TakenOver, TakeoverE
     takeover::stage::<TokioRuntime>(Arc::new(disk.clone()), folders, 2).await
 }
 
+fn finish(disk: &TestDisk) -> Result<(), impl std::error::Error + use<>> {
+    takeover::publish(disk).and_then(|()| takeover::conclude(disk))
+}
+
 /// Starts a member on `disk`, and checks that it has the state of `files`.
 async fn check(disk: &TestDisk, files: &Files) {
     let environment = Environment {
@@ -85,12 +82,7 @@ async fn check(disk: &TestDisk, files: &Files) {
         disk: Arc::new(disk.clone()),
         observer: Arc::new(NoObserver),
     };
-    let config = Config {
-        listen_client_urls: vec!["http://127.0.0.1:0".to_owned()],
-        listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],
-        ..Config::default()
-    };
-    let node = embed::start(config, environment).await.unwrap();
+    let node = embed::start(embed::on_free_ports(), environment).await.unwrap();
     let replica = node.replica();
     replica.read_barrier().await.unwrap();
     let header = replica.header();
@@ -116,40 +108,36 @@ async fn check(disk: &TestDisk, files: &Files) {
 #[tokio::test]
 async fn the_state_of_a_killed_etcd_is_complete() {
     let disk = TestDisk::new();
-    let taken = stage(&disk, ETCD_3_7.folders()).await.unwrap();
+    let taken = stage(&disk, folders(ETCD_3_7.database, ETCD_3_7.log)).await.unwrap();
     assert!(taken.entries > 30, "{taken:?}: the log must be ahead of the database");
-    takeover::publish(&disk).unwrap();
-    takeover::conclude(&disk).unwrap();
+    finish(&disk).unwrap();
     check(&disk, &ETCD_3_7).await;
 }
 
 #[tokio::test]
 async fn power_loss_leaves_nothing_or_a_complete_state() {
     let whole = TestDisk::new();
-    stage(&whole, ETCD_3_7.folders()).await.unwrap();
-    takeover::publish(&whole).unwrap();
-    takeover::conclude(&whole).unwrap();
+    stage(&whole, folders(ETCD_3_7.database, ETCD_3_7.log)).await.unwrap();
+    finish(&whole).unwrap();
     let (names, operations) = (whole.names(), whole.operations());
     let mut seen = [0, 0, 0];
     for operation in 0..=operations {
         let disk = TestDisk::new();
         disk.lose_power_at(operation);
-        let staged = stage(&disk, ETCD_3_7.folders()).await.is_ok();
-        let finished = takeover::publish(&disk).and_then(|()| takeover::conclude(&disk));
+        let staged = stage(&disk, folders(ETCD_3_7.database, ETCD_3_7.log)).await.is_ok();
+        let finished = finish(&disk);
         let disk = disk.lose_power(&mut Rng(operation));
         if takeover::is_staged(&disk).unwrap() {
             seen[0] += 1;
-            takeover::publish(&disk).unwrap();
-            takeover::conclude(&disk).unwrap();
+            finish(&disk).unwrap();
         } else if disk.names().iter().any(|name| names.contains(name)) {
             seen[1] += 1;
             assert!(staged, "{operation}: {:?}", disk.names());
         } else {
             seen[2] += 1;
             assert!(finished.is_err());
-            stage(&disk, ETCD_3_7.folders()).await.unwrap();
-            takeover::publish(&disk).unwrap();
-            takeover::conclude(&disk).unwrap();
+            stage(&disk, folders(ETCD_3_7.database, ETCD_3_7.log)).await.unwrap();
+            finish(&disk).unwrap();
         }
         assert_eq!(disk.names(), names, "{operation}");
         if operation % 16 == 0 {

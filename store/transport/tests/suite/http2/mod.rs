@@ -1,7 +1,5 @@
 //! Builds and reads single HTTP/2 frames, so that tests can send traffic that no HTTP/2 library would produce.
 
-#![allow(dead_code, reason = "no test program uses everything")]
-
 use std::time::Duration;
 
 use detcd_runtime::Connection;
