@@ -7,8 +7,7 @@ use detcd_api::Client;
 use detcd_api::etcdserverpb::PutRequest;
 use detcd_node::grpc::Channel;
 use openraft_rt::AsyncRuntime;
-use sim::network::NetworkOptions;
-use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, Trace, World};
+use sim::{ClientHost, ClusterConfig, SimRuntime, run_client};
 
 use crate::process::cpu_time;
 
@@ -56,36 +55,26 @@ const LIMIT: Duration = Duration::from_secs(2);
 pub fn run(simulation: Simulation) -> Speed {
     // All clocks inside the run are simulated, including std's, so real time is measured outside.
     let cpu = || cpu_time(&[std::process::id()]).unwrap_or_default();
+    let config = ClusterConfig::with_members(simulation.members);
     let (begin, cpu_before) = (Instant::now(), cpu());
-    let (answered, simulated) = sim::run(simulation.seed, move || measure(simulation));
+    let (answered, simulated) =
+        run_client(simulation.seed, config, async move |cluster, client| {
+            let connections = boot(&client, simulation.members).await;
+            (put_all(simulation, &connections).await, cluster.world().true_time())
+        });
     let (wall, cpu) = (begin.elapsed(), cpu().saturating_sub(cpu_before));
     Speed { simulation, answered, simulated, wall, cpu }
-}
-
-async fn measure(simulation: Simulation) -> (u64, Duration) {
-    let world = World::new(Trace::default(), NetworkOptions::default());
-    let config = ClusterConfig { members: simulation.members, ..ClusterConfig::default() };
-    let cluster = Cluster::boot(&world, &config);
-    let client = cluster.client("client", 1);
-    let inside = client.clone();
-    let work = client.host().spawn(async move {
-        let connections = boot(&inside, simulation.members).await;
-        put_all(simulation, &connections).await
-    });
-    let answered = work.await.expect("the client does not panic");
-    (answered, world.true_time())
 }
 
 /// Connects to one member after another. Retries each member until it answers a put.
 async fn boot(client: &ClientHost, members: usize) -> Vec<Client<Channel>> {
     let mut connections = Vec::new();
     while connections.len() < members {
-        if let Ok(channel) = client.connect(connections.len() + 1, LIMIT).await {
-            let connection = Client::new(channel, http::Uri::from_static("http://member"));
-            if put(&connection, 0).await {
-                connections.push(connection);
-                continue;
-            }
+        if let Ok(connection) = client.api(connections.len() + 1, LIMIT).await
+            && put(&connection, 0).await
+        {
+            connections.push(connection);
+            continue;
         }
         SimRuntime::sleep(Duration::from_millis(50)).await;
     }
@@ -98,26 +87,18 @@ async fn put_all(simulation: Simulation, connections: &[Client<Channel>]) -> u64
     let pause = 1_000_000u64.checked_div(simulation.rate).map(Duration::from_micros);
     for number in 0..simulation.puts {
         let member = usize::try_from(number % members).expect("members are few");
-        let connection = &connections[member];
-        match pause {
-            None => answered += u64::from(put(connection, number).await),
-            // The timer starts before the put, so that the put's latency does not lower the rate.
-            Some(pause) => {
-                let rest = SimRuntime::sleep(pause);
-                answered += u64::from(put(connection, number).await);
-                rest.await;
-            }
+        // The timer starts before the put, so that the put's latency does not lower the rate.
+        let rest = pause.map(SimRuntime::sleep);
+        answered += u64::from(put(&connections[member], number).await);
+        if let Some(rest) = rest {
+            rest.await;
         }
     }
     answered
 }
 
 async fn put(connection: &Client<Channel>, number: u64) -> bool {
-    let request = PutRequest {
-        key: format!("k{:03}", number % 1000).into(),
-        value: number.to_string().into(),
-        ..PutRequest::default()
-    };
+    let request = PutRequest::new(format!("k{:03}", number % 1000), number.to_string());
     let mut kv = connection.kv();
     matches!(SimRuntime::timeout(LIMIT, kv.put(request)).await, Ok(Ok(_)))
 }

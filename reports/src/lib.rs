@@ -30,7 +30,9 @@ pub use self::html::{failure_page, html_document, index_page};
 pub use self::junit::junit;
 pub use self::ledger::Ledger;
 pub use self::merge::{MergeError, merge};
-pub use self::record::{Campaign, Counts, Coverage, Finding, Floor, Run, Scenario, Verdict, When};
+pub use self::record::{
+    Campaign, Counts, Coverage, Finding, Floor, Run, Scenario, Verdict, When, micros,
+};
 pub use self::results::{Origin, Results, ResultsError, ResultsWriter};
 pub use self::shard::{Shard, ShardError};
 pub use self::skipped_steps::{SparedSteps, spared_steps};

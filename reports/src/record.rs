@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::AddAssign;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -10,12 +11,15 @@ use crate::ledger::Ledger;
 use crate::story::Story;
 
 /// The result of a run, from best to worst.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
     /// All guarantees held, and the run contained enough operations.
     Pass,
     /// No violation was found, but the run contained too few operations or faults to count as a pass.
+    #[default]
     Inconclusive,
     /// The test program itself failed, so the run says nothing about the store.
     HarnessError,
@@ -71,16 +75,12 @@ pub struct Counts {
     pub expired_leases: u64,
     pub locks: u64,
     /// Responses to maintenance requests.
-    #[serde(default)]
     pub upkeep: u64,
     /// Writes refused for lack of space.
-    #[serde(default)]
     pub no_space: u64,
     /// Members that stopped or failed to start because of disk errors.
-    #[serde(default)]
     pub stops: u64,
     /// Automatic compactions.
-    #[serde(default)]
     pub compactions: u64,
 }
 
@@ -130,7 +130,7 @@ pub struct Coverage {
 }
 
 /// The results of one invocation of a test command.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Campaign {
     pub title: String,
     /// The command that repeats the campaign.
@@ -199,7 +199,7 @@ fn total<'a>(runs: impl Iterator<Item = &'a Run>) -> Counts {
     })
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Run {
     pub seed: u64,
     pub verdict: Verdict,
@@ -253,6 +253,11 @@ impl Finding {
         let checker = checker.to_owned();
         Self { checker, rule: String::new(), message, details: Vec::new(), when: None }
     }
+}
+
+/// Converts a time to microseconds, the unit of all records.
+pub fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// The time span of a finding, in microseconds on the simulator's global clock.

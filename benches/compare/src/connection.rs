@@ -92,13 +92,13 @@ impl Connection {
 
     /// Returns the revision of the put.
     pub(crate) async fn put(&self, key: Bytes, value: Bytes) -> Result<i64> {
-        let request = PutRequest { key, value, ..PutRequest::default() };
+        let request = PutRequest::new(key, value);
         let response: PutResponse = self.unary(method!("KV/Put"), &request).await?;
         Ok(response.header.unwrap_or_default().revision)
     }
 
     pub(crate) async fn get(&self, key: Bytes) -> Result<RangeResponse> {
-        self.range(&RangeRequest { key, ..RangeRequest::default() }).await
+        self.range(&RangeRequest::key(key)).await
     }
 
     pub(crate) async fn range(&self, request: &RangeRequest) -> Result<RangeResponse> {

@@ -1,8 +1,6 @@
 //! Numbered keys whose values can be computed again, so that verifying a store needs no copy of its data.
 
 use bytes::Bytes;
-use detcd_api::etcdserverpb::compare::{CompareTarget, TargetUnion};
-use detcd_api::etcdserverpb::request_op::Request;
 use detcd_api::etcdserverpb::{Compare, PutRequest, RangeRequest, RequestOp, TxnRequest};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -64,7 +62,7 @@ impl Dataset {
 
     /// A request for the keys from the number `first` to the end of the dataset.
     pub(crate) fn range_from(&self, first: u64) -> RangeRequest {
-        RangeRequest { key: self.key(first), range_end: self.key(self.keys), ..Default::default() }
+        RangeRequest::between(self.key(first), self.key(self.keys))
     }
 
     /// Splits the shuffled keys into groups of `size`, and returns a transaction that writes the group `index`.
@@ -140,19 +138,12 @@ fn digits(mut number: u64) -> [u8; DIGITS] {
 }
 
 pub(crate) fn put(key: Bytes, value: Bytes) -> RequestOp {
-    let put = PutRequest { key, value, ..PutRequest::default() };
-    RequestOp { request: Some(Request::RequestPut(put)) }
+    PutRequest::new(key, value).into()
 }
 
 /// A transaction that executes `write` if `key` has the given mod revision, and reads `key` if not.
 pub(crate) fn if_unchanged(key: Bytes, mod_revision: i64, write: RequestOp) -> TxnRequest {
-    let compare = Compare {
-        key: key.clone(),
-        target: CompareTarget::Mod.into(),
-        target_union: Some(TargetUnion::ModRevision(mod_revision)),
-        ..Compare::default()
-    };
-    let read = Request::RequestRange(RangeRequest { key, ..RangeRequest::default() });
-    let failure = vec![RequestOp { request: Some(read) }];
+    let compare = Compare::modified_at(key.clone(), mod_revision);
+    let failure = vec![RangeRequest::key(key).into()];
     TxnRequest { compare: vec![compare], success: vec![write], failure }
 }

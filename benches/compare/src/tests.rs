@@ -5,10 +5,7 @@ use std::sync::Arc;
 
 use detcd_api::etcdserverpb::{RangeRequest, WatchCreateRequest};
 use detcd_embed::Member;
-use detcd_node::config::Config;
-use detcd_node::node::Environment;
-use detcd_node::observer::NoObserver;
-use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork};
+use detcd_node::runtime::tokio::DirectoryDisk;
 
 use crate::connection::Connection;
 use crate::dataset::Dataset;
@@ -24,17 +21,8 @@ fn assert_fails(result: Result<()>, expected: &str) {
 }
 
 async fn start_member(folder: &Path) -> Member {
-    let environment = Environment {
-        network: Arc::new(TcpNetwork),
-        disk: Arc::new(DirectoryDisk::open(folder).unwrap()),
-        observer: Arc::new(NoObserver),
-    };
-    let config = Config {
-        listen_client_urls: vec!["http://127.0.0.1:0".to_owned()],
-        listen_peer_urls: vec!["http://127.0.0.1:0".to_owned()],
-        ..Config::default()
-    };
-    let node = detcd_embed::start(config, environment).await.unwrap();
+    let disk = Arc::new(DirectoryDisk::open(folder).unwrap());
+    let node = detcd_embed::start_on(detcd_embed::on_free_ports(), disk).await.unwrap();
     node.replica().read_barrier().await.unwrap();
     node
 }
@@ -60,7 +48,7 @@ async fn wrong_values_missing_keys_skipped_revisions_and_errors_are_detected() {
     assert_fails(client.put("".into(), "".into()).await.map(drop), "key is not provided");
 
     // The put to the key "other" makes the watcher see a gap in the revisions, as a lost event would.
-    let request = WatchCreateRequest { key: "watched".into(), ..Default::default() };
+    let request = WatchCreateRequest::key("watched");
     let mut stream = WatchStream::open(&client, [request], revision + 1).await.unwrap();
     for key in ["other", "watched"] {
         client.put(key.into(), "".into()).await.unwrap();

@@ -2,7 +2,9 @@
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
+
+use launcher::Process;
 
 /// Shell helpers: `eventually CMD` retries until CMD succeeds and prints its final output; `not CMD` inverts the exit
 /// status.
@@ -80,7 +82,7 @@ impl Etcdctl {
         let output = File::create(file).expect("the file can be created");
         let script = format!("exec \"$BINARY\" {arguments}");
         let mut shell = self.shell(&script, endpoint);
-        let child = shell.stdout(output).stderr(Stdio::inherit()).spawn();
+        let child = Process::spawn(shell.stdout(output).stderr(Stdio::inherit()));
         Running { child: child.expect("there is a shell"), output: file.to_owned() }
     }
 }
@@ -88,7 +90,7 @@ impl Etcdctl {
 /// An `etcdctl` process in the background, which is killed when this value is dropped.
 #[derive(Debug)]
 pub struct Running {
-    child: Child,
+    child: Process,
     output: PathBuf,
 }
 
@@ -99,12 +101,5 @@ impl Running {
 
     pub fn runs(&mut self) -> bool {
         self.child.try_wait().expect("the child's status can be read").is_none()
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

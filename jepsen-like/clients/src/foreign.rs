@@ -25,6 +25,14 @@ pub async fn connect(addresses: &[String]) -> Result<etcd_client::Client, etcd_c
     etcd_client::Client::connect(addresses, Some(options)).await
 }
 
+/// The text of the server's error. Panics if the error has another source.
+pub fn message(error: etcd_client::Error) -> String {
+    match error {
+        etcd_client::Error::GRpcStatus(status) => status.message().to_owned(),
+        other => panic!("not from the server: {other}"),
+    }
+}
+
 fn row(kv: &KeyValue) -> Result<Row, String> {
     Ok(Row {
         key: kv.key_str().map_err(words)?.to_owned(),

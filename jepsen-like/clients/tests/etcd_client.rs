@@ -1,10 +1,10 @@
 //! Tests real members with the independent `etcd-client` crate.
 
 use clients::daemon::{Cluster, eventually};
-use clients::foreign::{Foreign, cluster, connect};
+use clients::foreign::{Foreign, cluster, connect, message};
 use clients::{daemon_binary, load};
 use etcd_client::{
-    Client, CompactionOptions, Compare, CompareOp, DeleteOptions, Error, EventType, GetOptions,
+    Client, CompactionOptions, Compare, CompareOp, DeleteOptions, EventType, GetOptions,
     PutOptions, SortOrder, SortTarget, Txn, TxnOp, TxnOpResponse, WatchOptions,
 };
 
@@ -13,13 +13,6 @@ async fn with_clusters(test: impl AsyncFn(&Cluster, Client)) {
     for size in [1, 3] {
         let (cluster, client) = cluster(size).await;
         test(&cluster, client).await;
-    }
-}
-
-fn message(error: Error) -> String {
-    match error {
-        Error::GRpcStatus(status) => status.message().to_owned(),
-        other => panic!("not from the server: {other}"),
     }
 }
 

@@ -3,19 +3,12 @@
 use std::time::Duration;
 
 use clients::daemon::eventually;
-use clients::foreign::{cluster, connect};
+use clients::foreign::{cluster, connect, message};
 use etcd_client::{
-    AlarmAction, AlarmOptions, AlarmType, Client, ConnectOptions, Error, GetOptions,
-    LeaseGrantOptions, LeaseTimeToLiveOptions, LockOptions, MemberAddOptions, Permission,
-    ProclaimOptions, PutOptions, ResignOptions, RoleRevokePermissionOptions,
+    AlarmAction, AlarmOptions, AlarmType, Client, ConnectOptions, GetOptions, LeaseGrantOptions,
+    LeaseTimeToLiveOptions, LockOptions, MemberAddOptions, Permission, ProclaimOptions, PutOptions,
+    ResignOptions, RoleRevokePermissionOptions,
 };
-
-fn message(error: Error) -> String {
-    match error {
-        Error::GRpcStatus(status) => status.message().to_owned(),
-        other => panic!("not from the server: {other}"),
-    }
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leases_are_granted_renewed_queried_and_revoked() {

@@ -117,10 +117,7 @@ impl Pair {
 
     /// The last log line of each server, etcd first.
     pub fn last_log_lines(&self) -> [String; 2] {
-        [&self.etcd, &self.detcd].map(|session| {
-            let log = session.log();
-            let lines: Vec<&str> = log.lines().rev().take(1).collect();
-            lines.into_iter().rev().collect::<Vec<_>>().join("\n")
-        })
+        [&self.etcd, &self.detcd]
+            .map(|session| session.log().lines().last().unwrap_or_default().to_owned())
     }
 }

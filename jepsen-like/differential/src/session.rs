@@ -95,7 +95,7 @@ impl Session {
     }
 
     async fn learn(&mut self) -> Result<(), Status> {
-        let answer = self.client.kv().range(probe()).await?.into_inner();
+        let answer = self.client.kv().range(RangeRequest::key("probe")).await?.into_inner();
         self.known.revision = answer.header.map_or(0, |header| header.revision);
         Ok(())
     }
@@ -107,9 +107,7 @@ impl Session {
         }
         self.disarm().await?;
         self.revoke().await?;
-        let everything =
-            DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), ..Default::default() };
-        self.client.kv().delete_range(everything).await?;
+        self.client.kv().delete_range(DeleteRangeRequest::all()).await?;
         self.learn().await
     }
 
@@ -149,8 +147,7 @@ impl Session {
     /// Writes a key until the store reaches this revision.
     pub async fn advance(&mut self, revision: i64) -> Result<(), Status> {
         while self.known.revision < revision {
-            let put = PutRequest { key: "pad".into(), ..Default::default() };
-            self.client.kv().put(put).await?;
+            self.client.kv().put(PutRequest::new("pad", "")).await?;
             self.learn().await?;
         }
         Ok(())
@@ -166,7 +163,7 @@ async fn serving(server: &Server) -> io::Result<Client<Channel>> {
     let serving = async {
         loop {
             if let Ok(client) = client(&server.address).await
-                && serves(client.kv().range(probe()).await.map(|_| ()))
+                && serves(client.kv().range(RangeRequest::key("probe")).await.map(|_| ()))
             {
                 return client;
             }
@@ -175,10 +172,6 @@ async fn serving(server: &Server) -> io::Result<Client<Channel>> {
     };
     let served = tokio::time::timeout(START_TIMEOUT, serving).await;
     served.map_err(|_| io::Error::other(format!("the server is not ready:\n{}", server.log())))
-}
-
-fn probe() -> RangeRequest {
-    RangeRequest { key: "probe".into(), ..Default::default() }
 }
 
 async fn client(address: &str) -> io::Result<Client<Channel>> {

@@ -48,8 +48,7 @@ pub async fn run(
     // etcd sends the stream's response headers only with its first message, so opening the stream would block. Create
     // and cancel a dummy watcher to trigger that message.
     let cancel = WatchCancelRequest { watch_id: PROBE_WATCH_ID };
-    let first =
-        WatchCreateRequest { key: "first".into(), watch_id: PROBE_WATCH_ID, ..Default::default() };
+    let first = WatchCreateRequest { watch_id: PROBE_WATCH_ID, ..WatchCreateRequest::key("first") };
     for request in [RequestUnion::CreateRequest(first), RequestUnion::CancelRequest(cancel)] {
         let request = WatchRequest { request_union: Some(request) };
         requests

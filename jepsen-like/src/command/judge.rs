@@ -3,13 +3,12 @@
 use std::fs::File;
 use std::io::{self, BufWriter};
 use std::path::Path;
-use std::time::Duration;
 
 use jepsen_like::checker::Verdict;
 use jepsen_like::finding;
 use jepsen_like::history::Writer;
 use jepsen_like::workload::Round;
-use reports::{Finding, When};
+use reports::{Finding, When, micros};
 
 /// Checkers whose inconclusive verdict on a round is ignored. `convergence` and `raft` need internal events that real
 /// servers do not report. `validity` demands a minimum of load, which is checked for the whole run instead.
@@ -60,10 +59,6 @@ fn save(round: &Round, file: &Path) -> io::Result<()> {
     let mut writer = Writer::new(BufWriter::new(File::create(file)?));
     writer.write_all(&round.history)?;
     writer.finish().map(drop)
-}
-
-fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::time::Duration;
 
 use reports::{
-    Bar, Campaign, Counts, Finding, Lane, LaneGroup, Mark, Scenario, Story, Timeline, Tone, Verdict,
+    Bar, Campaign, Counts, Finding, Lane, LaneGroup, Mark, Scenario, Story, Timeline, Tone,
+    Verdict, grouped, micros,
 };
 
 use super::arguments::Settings;
@@ -27,7 +27,7 @@ pub(super) fn write(settings: &Settings, ran: &Ran) -> io::Result<Verdict> {
     for run in campaign.runs() {
         print_findings(run);
     }
-    let operations = reports::grouped(ran.operations);
+    let operations = grouped(ran.operations);
     say(&format!("{}: {operations} requests; {}", campaign.verdict, written.index.display()));
     Ok(campaign.verdict)
 }
@@ -89,17 +89,12 @@ fn record(settings: &Settings, ran: &Ran) -> Campaign {
             faults: ran.faults.len() as u64,
             ..Counts::default()
         },
-        simulated_us: 0,
         wall_us: micros(ran.length),
-        digest: String::new(),
         replay: command.clone(),
         findings,
+        story: Some(story(settings, ran, &struck)),
         struck,
-        reached: BTreeMap::new(),
-        spared: BTreeMap::new(),
-        repeats: None,
-        ledger: None,
-        story: Some(story(settings, ran)),
+        ..reports::Run::default()
     };
     let server = settings.server.title();
     let mut about = format!("{} processes of {server} on one machine", settings.members);
@@ -110,14 +105,11 @@ fn record(settings: &Settings, ran: &Ran) -> Campaign {
     Campaign {
         title: title.to_owned(),
         command,
-        commit: None,
-        program: None,
         verdict,
         wall_us: micros(ran.length),
         jobs: 1,
-        floors: Vec::new(),
-        coverage: Vec::new(),
         scenarios: vec![Scenario { name: "real-cluster".to_owned(), about, runs: vec![run] }],
+        ..Campaign::default()
     }
 }
 
@@ -154,7 +146,7 @@ fn quoted(text: &str) -> String {
     }
 }
 
-fn story(settings: &Settings, ran: &Ran) -> Story {
+fn story(settings: &Settings, ran: &Ran, struck: &BTreeMap<String, u64>) -> Story {
     let end_us = micros(ran.length);
     let mut lanes = vec![Lane {
         group: LaneGroup::Finding,
@@ -170,23 +162,11 @@ fn story(settings: &Settings, ran: &Ran) -> Story {
     }
     Story {
         timeline: Timeline { end_us, lanes },
-        statistics: ran.faults.iter().fold(BTreeMap::new(), count).into_iter().map(text).collect(),
+        statistics: struck.iter().map(|(kind, count)| (kind.clone(), grouped(*count))).collect(),
         charts: ran.samples.charts(&settings.limits),
         script: settings.script.clone(),
         ..Story::default()
     }
-}
-
-fn count(
-    mut counts: BTreeMap<&'static str, u64>,
-    injected: &Injected,
-) -> BTreeMap<&'static str, u64> {
-    *counts.entry(injected.fault.kind()).or_default() += 1;
-    counts
-}
-
-fn text((kind, count): (&'static str, u64)) -> (String, String) {
-    (kind.to_owned(), reports::grouped(count))
 }
 
 fn mark(finding: &Finding) -> Option<Mark> {
@@ -206,8 +186,4 @@ fn lane<'a>(group: LaneGroup, name: String, faults: impl Iterator<Item = &'a Inj
         title: injected.fault.to_string(),
     };
     Lane { group, name, bars: faults.map(bar).collect(), marks: Vec::new() }
-}
-
-fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }

@@ -248,13 +248,12 @@ impl Run<'_> {
     }
 
     fn report_incident(&mut self, message: String, details: Vec<String>) {
-        let at = u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX);
         let rule =
             "A member with a working disk runs until SIGTERM, and then ends in time.".to_owned();
         self.add(Finding {
             rule,
             details,
-            when: Some(When::at(at)),
+            when: Some(When::at(reports::micros(self.started.elapsed()))),
             ..Finding::new("process", message)
         });
     }

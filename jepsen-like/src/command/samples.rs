@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use reports::{Chart, ChartLine};
+use reports::{Chart, ChartLine, micros};
 
 use super::resource_limits::Limits;
 use crate::cluster::{Cluster, Usage};
@@ -111,7 +111,6 @@ impl Samples {
     pub(super) fn charts(&self, limits: &Limits) -> Vec<Chart> {
         let line = |resource, member| {
             let points = self.series(resource, member).into_iter();
-            let micros = |at: Duration| u64::try_from(at.as_micros()).unwrap_or(u64::MAX);
             ChartLine {
                 name: format!("member {member}"),
                 points: points.map(|(at, value)| (micros(at), value)).collect(),

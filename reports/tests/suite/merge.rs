@@ -10,13 +10,8 @@ use reports::{
 
 fn run(seed: u64, digest: &str) -> Run {
     let verdict = if seed == 3 { Verdict::Violation } else { Verdict::Pass };
-    let finding = |_| Finding {
-        checker: "durability".to_owned(),
-        rule: "A rule.".into(),
-        message: "lost".to_owned(),
-        details: Vec::new(),
-        when: None,
-    };
+    let finding =
+        |_| Finding { rule: "A rule.".into(), ..Finding::new("durability", "lost".into()) };
     Run {
         seed,
         verdict,
@@ -26,15 +21,13 @@ fn run(seed: u64, digest: &str) -> Run {
         digest: digest.to_owned(),
         replay: format!("replay {seed}"),
         findings: (verdict == Verdict::Violation).then_some(()).map(finding).into_iter().collect(),
-        struck: Default::default(),
-        reached: Default::default(),
         spared: [("kill".to_owned(), [(format!("member {seed} was down"), 2)].into())].into(),
         repeats: (seed == 4).then_some(true),
         ledger: Some(Ledger {
             counts: [("kills".to_owned(), seed + 1)].into(),
             ..Ledger::default()
         }),
-        story: None,
+        ..Run::default()
     }
 }
 

@@ -55,7 +55,6 @@ fn story() -> Story {
         profile: Some("dev".into()),
         left_out: vec!["<watches> without a lane (3)".into()],
         plot: plot(),
-        members_then: None,
         members: Table {
             columns: vec!["member".into(), "term".into()],
             rows: vec![vec!["1".into(), "4".into()], vec!["2 <x>".into(), "4".into()]],
@@ -65,12 +64,9 @@ fn story() -> Story {
             rows: vec![vec!["disks keep <all>".into(), "always".into(), "1 lost".into()]],
         },
         statistics: vec![("operations".into(), "3".into())],
-        charts: Vec::new(),
-        shrink_command: None,
-        shrunk: None,
-        sections: Vec::new(),
         script: "members 3\nat 2s partition {1} {2 3}\n".into(),
         log: vec!["2.100 client 1 put a".into()],
+        ..Story::default()
     }
 }
 
@@ -112,15 +108,13 @@ fn campaign() -> Campaign {
                 when: None,
             }],
         },
-        struck: Default::default(),
-        reached: Default::default(),
         spared: [("kill".into(), [(format!("<member> {seed} was down"), seed + 1)].into())].into(),
-        repeats: None,
         ledger: (seed < 3).then(|| Ledger {
             counts: [("kills <all>".to_owned(), 2_000 + seed)].into(),
             limits: [("ppm".to_owned(), 50 + seed)].into(),
         }),
         story,
+        ..Run::default()
     };
     Campaign {
         title: "scripted".into(),
@@ -148,6 +142,20 @@ fn campaign() -> Campaign {
     }
 }
 
+/// The HTML page and the text page of the run that has a violation.
+fn failure_pages(campaign: &Campaign) -> (String, String) {
+    let scenario = &campaign.scenarios[0];
+    let run = &scenario.runs[1];
+    (failure_page(campaign, scenario, run), failure_text(campaign, scenario, run))
+}
+
+#[track_caller]
+fn assert_contains(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "{part:?} is missing in\n{text}");
+    }
+}
+
 /// Asserts that all elements are closed in the right order.
 fn assert_balanced(page: &str) {
     let mut open: Vec<&str> = Vec::new();
@@ -169,13 +177,7 @@ fn assert_balanced(page: &str) {
 #[test]
 fn every_page_is_well_formed_and_needs_no_network() {
     let campaign = campaign();
-    let scenario = &campaign.scenarios[0];
-    let pages = [
-        index_page(&campaign),
-        failure_page(&campaign, scenario, &scenario.runs[1]),
-        junit(&campaign),
-    ];
-    for page in pages {
+    for page in [index_page(&campaign), failure_pages(&campaign).0, junit(&campaign)] {
         assert_balanced(&page);
         let outside = page.replace("http://www.w3.org/2000/svg", "");
         assert!(!outside.contains("http"), "a page refers to the outside");
@@ -202,9 +204,7 @@ fn unreached_coverage_items_are_listed_first() {
 
 #[test]
 fn the_page_of_a_failure_leads_with_verdict_and_replay() {
-    let campaign = campaign();
-    let scenario = &campaign.scenarios[0];
-    let page = failure_page(&campaign, scenario, &scenario.runs[1]);
+    let (page, _) = failure_pages(&campaign());
     let place = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text} is missing"));
     let order = [
         "get(k3) returned revision 167 &lt; 168 &amp; more",
@@ -222,9 +222,7 @@ fn the_page_of_a_failure_leads_with_verdict_and_replay() {
 
 #[test]
 fn the_text_report_contains_verdict_replay_events_and_members() {
-    let campaign = campaign();
-    let scenario = &campaign.scenarios[0];
-    let text = failure_text(&campaign, scenario, &scenario.runs[1]);
+    let (_, text) = failure_pages(&campaign());
     let plot = [
         "     time   client 1              member 1 (leader of term  faults",
         "                                  1)",
@@ -234,16 +232,17 @@ fn the_text_report_contains_verdict_replay_events_and_members() {
         "  (7 other events near it are left out)",
     ];
     assert!(text.contains(&plot.join("\n")), "the table of events differs in\n{text}");
-    for part in [
-        "VIOLATION",
-        "program: commit abc123, dev profile, fingerprint 00<ff",
-        "replay: cargo sim",
-        "member  term",
-        "2 <x>   4",
-        "members 3",
-    ] {
-        assert!(text.contains(part), "{part:?} is missing in\n{text}");
-    }
+    assert_contains(
+        &text,
+        &[
+            "VIOLATION",
+            "program: commit abc123, dev profile, fingerprint 00<ff",
+            "replay: cargo sim",
+            "member  term",
+            "2 <x>   4",
+            "members 3",
+        ],
+    );
 }
 
 #[test]
@@ -278,7 +277,6 @@ fn records_survive_json() {
 /// Faults that overlap in one lane are drawn in separate rows, so that all are visible.
 #[test]
 fn overlapping_faults_are_drawn_in_separate_rows() {
-    let mut campaign = campaign();
     let bar = |from_us, to_us, text: &str| Bar {
         from_us,
         to_us: Some(to_us),
@@ -292,8 +290,7 @@ fn overlapping_faults_are_drawn_in_separate_rows() {
     story.timeline.lanes[0].bars =
         vec![bar(second, 9 * second, "cut one"), bar(2 * second, 8 * second, "cut two")];
     story.timeline.lanes[0].bars.extend((0..9).map(|_| bar(3 * second, 4 * second, "delay")));
-    campaign.scenarios[0].runs[1].story = Some(story);
-    let page = failure_page(&campaign, &campaign.scenarios[0], &campaign.scenarios[0].runs[1]);
+    let (page, _) = pages_with(story);
     let top = |text: &str| {
         let end = page.find(&format!("<title>{text}")).expect("the bar is drawn");
         let (_, rest) = page[..end].rsplit_once(" y=\"").expect("the bar has a y coordinate");
@@ -339,32 +336,14 @@ fn reports_show_the_time_of_a_finding() {
     let lane =
         Lane { group: LaneGroup::Finding, name: "found".into(), bars: vec![found], marks: vec![] };
     story.timeline.lanes.insert(0, lane);
-    let scenario = &campaign.scenarios[0];
-    let (run, old) = (&scenario.runs[1], &scenario.runs[2]);
-    let page = failure_page(&campaign, scenario, run);
+    let (page, text) = failure_pages(&campaign);
     assert_balanced(&page);
-    let text = failure_text(&campaign, scenario, run);
-    for (out, parts) in [
-        (
-            &page,
-            [
-                "from 2.000 s on, noticed at 5.010 s",
-                "Members at 5.010 s, at the time of the finding",
-            ],
-        ),
-        (
-            &text,
-            [
-                "from 2.000 s on, noticed at 5.010 s",
-                "members at 5.010 s, at the time of the finding",
-            ],
-        ),
-    ] {
-        for part in parts {
-            assert!(out.contains(part), "{part:?} is missing in\n{out}");
-        }
-    }
+    let when = "from 2.000 s on, noticed at 5.010 s";
+    assert_contains(&page, &[when, "Members at 5.010 s, at the time of the finding"]);
+    assert_contains(&text, &[when, "members at 5.010 s, at the time of the finding"]);
     assert!(page.contains(">found</text>") && page.contains("availability: nobody serves"));
+    let scenario = &campaign.scenarios[0];
+    let old = &scenario.runs[2];
     assert!(!failure_text(&campaign, scenario, old).contains("noticed"));
     // Records from older versions lack the field `when` and must still be readable.
     let json = serde_json::to_string(&old.findings).unwrap();
@@ -382,17 +361,18 @@ fn the_index_sums_up_which_steps_did_nothing() {
          <td class=\"number\">3</td><td class=\"number\">7</td>"
     ));
     let text = index_text(&campaign);
-    for part in [
-        "scripted: VIOLATION",
-        "commit abc123\nprogram 00<ff\n",
-        "crashes  1        2         TOO FEW",
-        "stale-read  VIOLATION  4      4,936",
-        "state  two <leaders>  never  0",
-        "  step  why                  runs  times\n  kill  <member> N was down  3     7\n",
-        "stale-read seed 3: harness error",
-    ] {
-        assert!(text.contains(part), "{part:?} is missing in\n{text}");
-    }
+    assert_contains(
+        &text,
+        &[
+            "scripted: VIOLATION",
+            "commit abc123\nprogram 00<ff\n",
+            "crashes  1        2         TOO FEW",
+            "stale-read  VIOLATION  4      4,936",
+            "state  two <leaders>  never  0",
+            "  step  why                  runs  times\n  kill  <member> N was down  3     7\n",
+            "stale-read seed 3: harness error",
+        ],
+    );
     campaign.scenarios[0].runs.iter_mut().for_each(|run| run.spared.clear());
     assert!(!index_page(&campaign).contains("did nothing"));
     assert!(!index_text(&campaign).contains("did nothing"));
@@ -414,17 +394,13 @@ fn a_truncated_failure_list_keeps_runs_with_a_page() {
 #[test]
 fn a_failure_page_states_the_broken_rule_and_folds_later_findings() {
     let mut campaign = campaign();
-    let render = |campaign: &Campaign| {
-        let scenario = &campaign.scenarios[0];
-        failure_page(campaign, scenario, &scenario.runs[1])
-    };
-    assert!(!render(&campaign).contains("<details"), "a single finding is not folded");
+    assert!(!failure_pages(&campaign).0.contains("<details"), "a single finding is not folded");
 
     let findings = &mut campaign.scenarios[0].runs[1].findings;
     findings[0].rule = "Reads are <never> stale.".into();
     findings.push(Finding::new("watch", "an event is missing".into()));
     findings.push(Finding::new("convergence", "the digests differ".into()));
-    let page = render(&campaign);
+    let page = failure_pages(&campaign).0;
     assert_balanced(&page);
 
     let (before, rest) = page.split_once("<details>").expect("later findings are folded");
@@ -451,9 +427,10 @@ fn a_text_page_omits_later_findings_and_says_where_they_are() {
     for count in ["omitted: 1 later finding,", "omitted: 2 later findings,"] {
         run.findings.push(Finding::new("watch", "an event is missing".into()));
         let text = failure_text(&campaign, scenario, &run);
-        for part in ["get(k3) returned revision 167", count, "HTML page or campaign.json"] {
-            assert!(text.contains(part), "{part:?} is missing in\n{text}");
-        }
+        assert_contains(
+            &text,
+            &["get(k3) returned revision 167", count, "HTML page or campaign.json"],
+        );
         assert!(!text.contains("an event is missing"), "{text}");
     }
 
@@ -476,10 +453,9 @@ fn a_text_page_shows_independent_findings() {
 
 /// The HTML page and the text page of a failed run with this story.
 fn pages_with(story: Story) -> (String, String) {
-    let campaign = campaign();
-    let scenario = &campaign.scenarios[0];
-    let run = Run { story: Some(story), ..scenario.runs[1].clone() };
-    (failure_page(&campaign, scenario, &run), failure_text(&campaign, scenario, &run))
+    let mut campaign = campaign();
+    campaign.scenarios[0].runs[1].story = Some(story);
+    failure_pages(&campaign)
 }
 
 #[test]

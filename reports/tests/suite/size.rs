@@ -1,8 +1,8 @@
 //! The pages of very large runs stay small.
 
 use reports::{
-    Bar, Campaign, Counts, Finding, Lane, LaneGroup, Mark, Plot, PlotRow, Run, Scenario, Shrunk,
-    Story, Table, Timeline, Tone, Verdict, failure_page,
+    Bar, Campaign, Finding, Lane, LaneGroup, Mark, Plot, PlotRow, Run, Scenario, Shrunk, Story,
+    Table, Timeline, Tone, Verdict, failure_page,
 };
 
 /// The maximum size of the page of a failed run.
@@ -66,17 +66,11 @@ fn large_run() -> Run {
     Run {
         seed: 1,
         verdict: Verdict::Violation,
-        counts: Counts::default(),
         simulated_us: END_US,
         wall_us: 1,
         digest: "00ff/12".into(),
         replay: format!("cargo sim -- run large --seed 1 {}", long_text(100_000)),
         findings: (0..50).map(finding).collect(),
-        struck: Default::default(),
-        reached: Default::default(),
-        spared: Default::default(),
-        repeats: None,
-        ledger: None,
         story: Some(Story {
             timeline: Timeline { end_us: END_US, lanes: lanes.collect() },
             focus: Some((END_US / 2 - 5_000_000, END_US / 2 + 5_000_000)),
@@ -87,12 +81,9 @@ fn large_run() -> Run {
             },
             profile: Some("dev".into()),
             left_out: vec![long_text(4_000); 3],
-            members_then: None,
             members: table(200),
             ledger: table(200),
             statistics: vec![("name".into(), long_text(9_000)); 200],
-            charts: Vec::new(),
-            shrink_command: None,
             shrunk: Some(Shrunk {
                 script: long_text(100_000),
                 seed: 1,
@@ -110,7 +101,9 @@ fn large_run() -> Run {
             ],
             script: long_text(2_000_000),
             log: vec![long_text(5_000); 10_000],
+            ..Story::default()
         }),
+        ..Run::default()
     }
 }
 
@@ -120,13 +113,10 @@ fn page_of(run: &Run) -> String {
         title: "large".into(),
         command: "cargo sim".into(),
         commit: Some(long_text(100_000)),
-        program: None,
         verdict: run.verdict,
         wall_us: 1,
         jobs: 1,
-        floors: vec![],
-        coverage: vec![],
-        scenarios: vec![],
+        ..Campaign::default()
     };
     failure_page(&campaign, &scenario, run)
 }

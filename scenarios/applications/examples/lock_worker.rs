@@ -7,10 +7,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use detcd_sim::client::Client;
-use detcd_sim::client::api::etcdserverpb::compare::{CompareTarget, TargetUnion};
-use detcd_sim::client::api::etcdserverpb::request_op::Request;
 use detcd_sim::client::api::etcdserverpb::{
-    Compare, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
+    Compare, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest, TxnRequest,
 };
 use detcd_sim::{Machine, Outcome, Simulation};
 use tokio::time::{sleep, timeout};
@@ -48,13 +46,14 @@ async fn issue(machine: &Machine<Invoices>, client: &Client, is_fenced: bool) ->
     let lease = client.lease().lease_grant(LeaseGrantRequest { ttl: 2, id: 0 }).await?;
     let lease = lease.into_inner().id;
     let lock = PutRequest { key: "lock".into(), lease, ..Default::default() };
-    let locked = client.kv().txn(put_if(Some(lock_created_at(0)), lock)).await?.into_inner();
+    let locked =
+        client.kv().txn(put_if(Some(Compare::created_at("lock", 0)), lock)).await?.into_inner();
     if !locked.succeeded {
         return Ok(());
     }
     let token = locked.header.unwrap_or_default().revision;
 
-    let last = client.kv().range(RangeRequest { key: "last".into(), ..Default::default() }).await?;
+    let last = client.kv().range(RangeRequest::key("last")).await?;
     let number = match last.into_inner().kvs.first() {
         Some(last) => str::from_utf8(&last.value)?.parse::<u64>()? + 1,
         None => 1,
@@ -63,9 +62,8 @@ async fn issue(machine: &Machine<Invoices>, client: &Client, is_fenced: bool) ->
     sleep(Duration::from_millis(500)).await;
 
     // With fencing, the write succeeds only if this worker still holds the lock.
-    let fence = is_fenced.then(|| lock_created_at(token));
-    let value = number.to_string().into();
-    let put = PutRequest { key: "last".into(), value, ..Default::default() };
+    let fence = is_fenced.then(|| Compare::created_at("lock", token));
+    let put = PutRequest::new("last", number.to_string());
     if client.kv().txn(put_if(fence, put)).await?.into_inner().succeeded {
         machine.event(format!("issues invoice {number}"));
         machine.update(|it| {
@@ -79,18 +77,8 @@ async fn issue(machine: &Machine<Invoices>, client: &Client, is_fenced: bool) ->
     Ok(())
 }
 
-/// A condition that the key `lock` has this create revision. Revision 0 means that the key does not exist.
-fn lock_created_at(revision: i64) -> Compare {
-    Compare {
-        key: "lock".into(),
-        target: CompareTarget::Create.into(),
-        target_union: Some(TargetUnion::CreateRevision(revision)),
-        ..Default::default()
-    }
-}
-
 fn put_if(condition: Option<Compare>, put: PutRequest) -> TxnRequest {
-    let success = vec![RequestOp { request: Some(Request::RequestPut(put)) }];
+    let success = vec![put.into()];
     TxnRequest { compare: condition.into_iter().collect(), success, failure: Vec::new() }
 }
 

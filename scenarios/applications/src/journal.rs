@@ -3,10 +3,9 @@
 use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use jepsen_like::checker::Violation;
-use reports::{Finding, When};
+use reports::{Finding, When, micros};
 use sim::World;
 
 use crate::failure::FailureKind;
@@ -76,10 +75,6 @@ impl Journal {
     pub(crate) fn entries(&self) -> MutexGuard<'_, Entries> {
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-pub(crate) fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// Shortens the text and blanks its control characters, which a terminal would execute.

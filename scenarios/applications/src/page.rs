@@ -7,13 +7,14 @@ use std::time::Duration;
 use std::{env, fs};
 
 use reports::{
-    Bar, Campaign, Lane, LaneGroup, Mark, Plot, PlotRow, Run, Scenario, Tone, Verdict, seconds,
+    Bar, Campaign, Lane, LaneGroup, Mark, Plot, PlotRow, Run, Scenario, Tone, Verdict, micros,
+    seconds,
 };
 use scenarios::campaign::{self, Details};
 use scenarios::run::Judged;
 
 use crate::failure::{self, Failure, FailureKind};
-use crate::journal::{Event, Problem, micros};
+use crate::journal::{Event, Problem};
 use crate::run::Record;
 use crate::simulation::Settings;
 
@@ -173,13 +174,10 @@ fn campaign_of(settings: &Settings, run: Run) -> Campaign {
     Campaign {
         title: name.clone(),
         command: run.replay.clone(),
-        commit: None,
-        program: None,
         verdict: run.verdict,
         wall_us: run.wall_us,
         jobs: 1,
-        floors: Vec::new(),
-        coverage: Vec::new(),
         scenarios: vec![Scenario { name: name.clone(), about, runs: vec![run] }],
+        ..Campaign::default()
     }
 }

@@ -11,8 +11,7 @@ use jepsen_like::checker::{Report, Statistics, Verdict};
 use openraft_rt::AsyncRuntime;
 use reports::Finding;
 use scenarios::run::{self, Options, Ran};
-use sim::network::NetworkOptions;
-use sim::{SimRuntime, Trace, World};
+use sim::{SimRuntime, World};
 
 use crate::checks::CheckedState;
 use crate::failure::FailureKind;
@@ -58,7 +57,7 @@ pub(crate) fn simulate<S: Default + Debug + Send + 'static>(
 ) -> Record {
     sim::run(seed, move || async move {
         options.panics.iter().for_each(|panics| panics.enter());
-        let world = World::new(Trace::default(), NetworkOptions::default());
+        let world = World::default();
         let _log = env::var("DETCD_SIM_LOG").map(|it| sim::log::to_stderr(world.trace(), &it));
         let store = run::Run::boot(world.clone(), script.cluster.clone(), &options);
         let journal = Journal::new(&world);

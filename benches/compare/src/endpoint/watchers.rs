@@ -6,7 +6,6 @@ use std::cell::RefCell;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 use futures_util::future::try_join_all;
 
@@ -116,8 +115,7 @@ async fn measure(shape: Watchers, endpoint: &str, pids: &[u32]) -> Result<Measur
 
 /// Unlike a `WatchStream`, this stream accepts gaps between revisions, because a running server may have other writers.
 async fn open(connection: Connection, watchers: usize) -> Result<Call> {
-    let create = WatchCreateRequest { key: KEY.into(), ..Default::default() };
-    let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let create = WatchRequest::from(WatchCreateRequest::key(KEY));
     let mut stream = connection.stream(method!("Watch/Watch")).await?;
     (0..watchers).try_for_each(|_| stream.send(&create))?;
     let mut created = 0;

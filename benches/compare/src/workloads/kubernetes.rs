@@ -6,7 +6,6 @@
 use std::cell::Cell;
 
 use bytes::Bytes;
-use detcd_api::etcdserverpb::request_op::Request;
 use detcd_api::etcdserverpb::{DeleteRangeRequest, RangeRequest, RequestOp, WatchCreateRequest};
 
 use crate::connection::Connection;
@@ -66,10 +65,8 @@ pub(super) async fn run(servers: &Servers, flags: &CompareFlags, round: u64) -> 
     let mut clients: Vec<_> =
         (0..CLIENTS).map(|at| Client::new(connection.clone(), &format!("{round}-{at}"))).collect();
     let watch = WatchCreateRequest {
-        key: "/registry/".into(),
-        range_end: "/registry0".into(),
         prev_kv: true,
-        ..WatchCreateRequest::default()
+        ..WatchCreateRequest::between("/registry/", "/registry0")
     };
     let first_revision = connection.revision().await? + 1;
     let mut watcher = WatchStream::open(&connection, [watch], first_revision).await?;
@@ -133,9 +130,8 @@ impl Client {
             }
             Operation::List => self.list_pods().await,
             Operation::Delete => {
-                let delete = DeleteRangeRequest { key: pod.key.clone(), ..Default::default() };
-                let request = Some(Request::RequestDeleteRange(delete));
-                pod.change(&self.connection, RequestOp { request }).await?;
+                let delete = DeleteRangeRequest::key(pod.key.clone());
+                pod.change(&self.connection, delete.into()).await?;
                 self.pods.pop();
                 Ok(())
             }
@@ -144,10 +140,8 @@ impl Client {
 
     async fn list_pods(&self) -> Result<()> {
         let request = RangeRequest {
-            key: format!("{}/", self.namespace).into(),
-            range_end: format!("{}0", self.namespace).into(),
             limit: LIST_LIMIT as i64,
-            ..RangeRequest::default()
+            ..RangeRequest::between(format!("{}/", self.namespace), format!("{}0", self.namespace))
         };
         let kvs = self.connection.range(&request).await?.kvs;
         let found = kvs.iter().map(|kv| (&kv.key, &kv.value, kv.mod_revision));

@@ -68,7 +68,7 @@ pub(super) async fn idle(servers: &Servers, streams: u64, watchers: u64) -> Resu
     let endpoint = &servers.endpoints()[0];
     let writer = Connection::open(endpoint).await?;
     let next_revision = writer.revision().await? + 1;
-    let request = WatchCreateRequest { key: KEY.into(), ..WatchCreateRequest::default() };
+    let request = WatchCreateRequest::key(KEY);
     let meter = Meter::start(servers.pids())?;
     let mut open = Vec::new();
     for first in (0..streams).step_by(IDLE_STREAMS_PER_CONNECTION as usize) {

@@ -10,7 +10,7 @@ use crate::symbol::Symbol;
 /// versions.
 pub(super) fn range(draw: &mut Draw) -> RangeRequest {
     let (key, range_end) = keys(draw);
-    let mut request = RangeRequest { key, range_end, ..Default::default() };
+    let mut request = RangeRequest::between(key, range_end);
     if draw.chance(40) {
         request.limit = draw.one(&[0, 1, 2, 3, 5, -1, i64::MAX, i64::MIN, 1 << 40]);
     }

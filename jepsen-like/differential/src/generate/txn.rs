@@ -99,7 +99,7 @@ fn large(draw: &mut Draw) -> TxnRequest {
         2 => request.failure = (0..count).map(|_| op(draw, 0, Writes::ReadOnly)).collect(),
         _ => {
             let inner = TxnRequest { success: vec![read(); count], ..Default::default() };
-            request.success = vec![RequestOp { request: Some(Op::RequestTxn(inner)) }];
+            request.success = vec![inner.into()];
         }
     }
     request

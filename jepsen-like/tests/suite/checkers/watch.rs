@@ -230,23 +230,22 @@ fn a_second_confirmation_is_reported() {
     begin().watch_all(1, 0, 5).breaks(CHECKER, "CREATED_FIRST", &["confirmed twice"]);
 }
 
+fn created_with_prev_kv() -> WatchRecord {
+    WatchRecord::Created {
+        key: "a".into(),
+        range_end: "".into(),
+        start_revision: 4,
+        prev_kv: true,
+        progress_notify: false,
+        filters: Vec::new(),
+        fragment: false,
+        revision: 5,
+    }
+}
+
 fn with_prev_kv(prev_kv: Option<jepsen_like::history::KeyValue>) -> Story {
     let event = KvEvent { prev_kv, ..a4() };
-    begin()
-        .watch(
-            2,
-            WatchRecord::Created {
-                key: "a".into(),
-                range_end: "".into(),
-                start_revision: 4,
-                prev_kv: true,
-                progress_notify: false,
-                filters: Vec::new(),
-                fragment: false,
-                revision: 5,
-            },
-        )
-        .events(2, 5, vec![event])
+    begin().watch(2, created_with_prev_kv()).events(2, 5, vec![event])
 }
 
 #[test]
@@ -271,19 +270,7 @@ fn prev_kv_may_be_missing_after_compaction() {
     let event = KvEvent { prev_kv: None, ..a4() };
     begin()
         .ok(compact(4), compacted(5))
-        .watch(
-            2,
-            WatchRecord::Created {
-                key: "a".into(),
-                range_end: "".into(),
-                start_revision: 4,
-                prev_kv: true,
-                progress_notify: false,
-                filters: Vec::new(),
-                fragment: false,
-                revision: 5,
-            },
-        )
+        .watch(2, created_with_prev_kv())
         .events(2, 5, vec![event])
         .is_legal();
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use detcd_client::api::etcdserverpb::watch_request::RequestUnion;
 use detcd_client::api::etcdserverpb::{self as rpc, WatchCreateRequest, WatchRequest};
 use detcd_client::api::v3lockpb::{LockRequest, UnlockRequest};
 use futures_util::{StreamExt, stream};
@@ -18,8 +17,7 @@ use crate::{FailureKind, Machine, Outcome, Simulation, page, script};
 /// Uses each recorded service once. All rounds write the same value.
 async fn round(machine: &Machine<()>, takes_a_lock: bool) -> Outcome {
     let (client, key) = (machine.client(), || "k".into());
-    let create = WatchCreateRequest { key: key(), ..Default::default() };
-    let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let create = WatchRequest::from(WatchCreateRequest::key(key()));
     let mut watch = client.watch().watch(stream::iter([create]).chain(stream::pending())).await?;
     watch.get_mut().message().await?;
     let grant = client.lease().lease_grant(rpc::LeaseGrantRequest { ttl: 2, id: 0 }).await?;
@@ -33,8 +31,8 @@ async fn round(machine: &Machine<()>, takes_a_lock: bool) -> Outcome {
     let put = rpc::PutRequest { key: key(), value: "v".into(), lease, ..Default::default() };
     client.kv().put(put).await?;
     watch.get_mut().message().await?;
-    client.kv().range(rpc::RangeRequest { key: key(), ..Default::default() }).await?;
-    client.kv().delete_range(rpc::DeleteRangeRequest { key: key(), ..Default::default() }).await?;
+    client.kv().range(rpc::RangeRequest::key(key())).await?;
+    client.kv().delete_range(rpc::DeleteRangeRequest::key(key())).await?;
     Ok(())
 }
 

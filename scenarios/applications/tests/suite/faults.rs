@@ -94,7 +94,7 @@ fn a_client_leaves_a_member_that_is_down_silent_or_cut_off() {
                     })?;
                 let mut kv = channel.client().kv();
                 while !machine.faults_are_over() {
-                    let put = kv.put(PutRequest { key: "k".into(), ..Default::default() });
+                    let put = kv.put(PutRequest::new("k", ""));
                     if let Ok(Ok(response)) = timeout(Duration::from_millis(500), put).await {
                         let member = response.into_inner().header.unwrap().member_id;
                         machine.update(|members| members.insert(member));

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use detcd_sim::client::Client;
-use detcd_sim::client::api::etcdserverpb::request_op::Request;
 use detcd_sim::client::api::etcdserverpb::{
     CompactionRequest, Compare, LeaseGrantRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest,
     PutRequest, RequestOp, StatusRequest, TxnRequest,
@@ -27,20 +26,14 @@ fn leased(lease: i64) -> PutRequest {
     PutRequest { key: lease.to_string().into(), lease, ..Default::default() }
 }
 
-fn put(request: PutRequest) -> RequestOp {
-    RequestOp { request: Some(Request::RequestPut(request)) }
-}
-
 #[test]
 fn a_lease_id_is_used_again() {
     passes("same-id", |client| async move {
         for ttl in [5, 9] {
             client.lease().lease_grant(LeaseGrantRequest { ttl, id: -7 }).await?;
             client.lease().lease_grant(LeaseGrantRequest { ttl, id: -7 }).await.unwrap_err();
-            client
-                .lease()
-                .lease_time_to_live(LeaseTimeToLiveRequest { id: -7, keys: true })
-                .await?;
+            let request = LeaseTimeToLiveRequest { id: -7, keys: true };
+            client.lease().lease_time_to_live(request).await?;
             client.lease().lease_revoke(LeaseRevokeRequest { id: -7 }).await?;
         }
         Ok(())
@@ -53,7 +46,7 @@ fn one_transaction_attaches_keys_to_two_leases() {
         for id in [1, 2] {
             client.lease().lease_grant(LeaseGrantRequest { ttl: 9, id }).await?;
         }
-        let success = vec![put(leased(1)), put(leased(2))];
+        let success = vec![leased(1).into(), leased(2).into()];
         client.kv().txn(TxnRequest { success, ..Default::default() }).await?;
         for id in [1, 2] {
             client.lease().lease_revoke(LeaseRevokeRequest { id }).await?;
@@ -68,11 +61,8 @@ fn no_recorded_response_shows_the_revision_of_an_expiry() {
         client.lease().lease_grant(LeaseGrantRequest { ttl: 2, id: 1 }).await?;
         client.kv().put(leased(1)).await?;
         sleep(Duration::from_secs(4)).await;
-        client
-            .kv()
-            .put(PutRequest { ignore_value: true, lease: 0, ..leased(1) })
-            .await
-            .unwrap_err();
+        let put = PutRequest { ignore_value: true, lease: 0, ..leased(1) };
+        client.kv().put(put).await.unwrap_err();
         let status = client.maintenance().status(StatusRequest {}).await?;
         let revision = status.into_inner().header.unwrap().revision;
         client.kv().compact(CompactionRequest { revision, physical: false }).await?;
@@ -88,7 +78,7 @@ fn a_transaction_is_malformed() {
         client.kv().put(leased(0)).await?;
         for (result, target) in [(9, 0), (9, 3), (0, 9), (1, 9)] {
             let compare = vec![Compare { key: "0".into(), result, target, ..Default::default() }];
-            let success = vec![put(leased(0))];
+            let success = vec![leased(0).into()];
             client.kv().txn(TxnRequest { compare, success, ..Default::default() }).await?;
         }
         Ok(())

@@ -12,6 +12,11 @@ async fn candidate(machine: Machine<Log>) -> Outcome {
     Ok(program(&machine).elect("scheduler", machine.name()).await?)
 }
 
+async fn standby(machine: Machine<Log>) -> Outcome {
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    candidate(machine).await
+}
+
 fn observed(log: &Log) -> impl Iterator<Item = &Leader> {
     log.events().filter_map(|event| match event {
         Event::Leader(leader) => leader.as_ref(),
@@ -42,10 +47,7 @@ fn an_election_survives_random_faults() {
 fn a_paused_leader_learns_that_it_is_deposed() {
     scripted("paused-leader", 5, "at 400ms pause first for 4s")
         .program("first", candidate)
-        .program("standby", |machine| async {
-            tokio::time::sleep(Duration::from_millis(500)).await;
-            candidate(machine).await
-        })
+        .program("standby", standby)
         .always("counts are fenced", Log::counts_are_fenced)
         .eventually("the leader is deposed", |log| log.of("first").contains(&&Event::Lost))
         .eventually("the standby works", |log| {
@@ -62,10 +64,7 @@ fn an_isolated_leader_stops_before_the_standby_starts() {
     };
     scripted("isolated-leader", 5, "at 1s isolate first for 4s")
         .program("first", candidate)
-        .program("standby", |machine| async {
-            tokio::time::sleep(Duration::from_millis(500)).await;
-            candidate(machine).await
-        })
+        .program("standby", standby)
         .always("one process leads", move |log| has_stopped(log) || !is_elected(log))
         .eventually("the standby leads", is_elected)
         .run();
@@ -83,8 +82,7 @@ fn a_standby_takes_over_when_the_key_of_the_leader_is_deleted() {
             tokio::spawn(candidate(machine));
             let work = async {
                 tokio::time::sleep(Duration::from_millis(500)).await;
-                let (key, range_end) = ("scheduler/".into(), "scheduler0".into());
-                let all = DeleteRangeRequest { key, range_end, prev_kv: false };
+                let all = DeleteRangeRequest::between("scheduler/", "scheduler0");
                 assert_eq!(client.kv().delete_range(all).await.unwrap().into_inner().deleted, 2);
                 std::future::pending().await
             };

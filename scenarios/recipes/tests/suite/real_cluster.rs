@@ -2,22 +2,19 @@
 
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
-use std::path::{Path, PathBuf};
-use std::process::{self, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::{Arc, mpsc};
+use std::thread;
 use std::time::{Duration, Instant};
-use std::{fs, thread};
 
 use detcd_client::{Channel, Client, Stream};
 use detcd_embed::Member;
 use detcd_node::config::{ClusterState, Config};
-use detcd_node::node::Environment;
-use detcd_node::observer::NoObserver;
-use detcd_node::runtime::tokio::{DirectoryDisk, TcpNetwork};
+use detcd_node::runtime::tokio::DirectoryDisk;
 use detcd_recipes::api::etcdserverpb::{MemberAddRequest, MemberListRequest};
 use detcd_recipes::config::Subscription;
 use detcd_recipes::lock::Lock;
-use launcher::{Process, Signal};
+use launcher::{Folder, Process, Signal};
 use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
@@ -35,7 +32,7 @@ struct Cluster {
     members: Vec<Member>,
     client_urls: [String; 4],
     peer_urls: [String; 4],
-    folder: PathBuf,
+    folder: Folder,
     runtime: Runtime,
 }
 
@@ -43,9 +40,7 @@ impl Cluster {
     /// Starts the members 0 and 1.
     fn start() -> Self {
         let runtime = Runtime::new().unwrap();
-        let folder =
-            Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("recipes-{}", process::id()));
-        _ = fs::remove_dir_all(&folder);
+        let folder = Folder::create(env!("CARGO_TARGET_TMPDIR").as_ref(), "recipes").unwrap();
         // Finds free ports on 127.0.0.2. Outgoing connections use 127.0.0.1, so they cannot take these ports before the
         // members bind them.
         let reserve = |()| [(); 4].map(|()| TcpListener::bind("127.0.0.2:0").unwrap());
@@ -79,9 +74,8 @@ impl Cluster {
             strict_reconfig_check: false,
             ..Config::default()
         };
-        let disk = Arc::new(DirectoryDisk::open(&self.folder.join(&config.name)).unwrap());
-        let (network, observer) = (Arc::new(TcpNetwork), Arc::new(NoObserver));
-        let member = detcd_embed::start(config, Environment { network, disk, observer });
+        let disk = Arc::new(DirectoryDisk::open(&self.folder.path().join(&config.name)).unwrap());
+        let member = detcd_embed::start_on(config, disk);
         self.runtime.spawn(async { member.await.unwrap() })
     }
 
@@ -143,7 +137,6 @@ impl Drop for Cluster {
         while !self.members.is_empty() {
             self.stop_first_member();
         }
-        _ = fs::remove_dir_all(&self.folder);
     }
 }
 

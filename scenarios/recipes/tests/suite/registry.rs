@@ -14,6 +14,11 @@ async fn balancer(machine: Machine<Log>) -> Outcome {
     Ok(program(&machine).discover("web").await?)
 }
 
+async fn long_lived(machine: Machine<Log>) -> Outcome {
+    let program = Program { ttl: Duration::from_secs(10), ..program(&machine) };
+    Ok(program.register("web", machine.name()).await?)
+}
+
 fn lists(event: &Event, expected: &[&str]) -> bool {
     matches!(event, Event::Addresses(addresses) if addresses.iter().eq(expected))
 }
@@ -46,10 +51,7 @@ fn a_registry_survives_random_faults() {
 #[test]
 fn instances_stay_registered_while_the_leader_is_cut_off() {
     scripted("stable-registry", 14, "at 2s partition minority leader")
-        .programs("web", 5, |machine| async move {
-            let program = Program { ttl: Duration::from_secs(10), ..program(&machine) };
-            Ok(program.register("web", machine.name()).await?)
-        })
+        .programs("web", 5, long_lived)
         .always("no instance loses its entry", |log| !log.has_loss())
         .eventually("all have registered once", |log| log.0.len() == 5)
         .run();
@@ -58,10 +60,7 @@ fn instances_stay_registered_while_the_leader_is_cut_off() {
 #[test]
 fn instances_stay_listed_through_an_outage_that_is_longer_than_the_ttl() {
     scripted("registry-outage", 26, "at 1s kill all\nat 12s restart all")
-        .programs("web", 2, |machine| async move {
-            let program = Program { ttl: Duration::from_secs(10), ..program(&machine) };
-            Ok(program.register("web", machine.name()).await?)
-        })
+        .programs("web", 2, long_lived)
         .program("balancer", |machine| async {
             tokio::time::sleep(Duration::from_millis(700)).await;
             balancer(machine).await
@@ -81,8 +80,7 @@ fn entries_are_where_the_console_looks() {
         .program("web", |machine| async move {
             let client = machine.client();
             let _entry = Registration::new(&client, "web", "a:80", TTL).await?;
-            let (key, range_end) = ("/services/web/".into(), "/services/web0".into());
-            let range = RangeRequest { key, range_end, ..Default::default() };
+            let range = RangeRequest::between("/services/web/", "/services/web0");
             let found = client.kv().range(range).await?.into_inner().kvs;
             machine.update(|is_found| *is_found = found.iter().any(|it| it.value == "a:80"));
             Ok(())
