@@ -32,6 +32,7 @@ impl<R: Runtime> PeerService<R> {
             .try_lock()
             .map_err(|_| Status::resource_exhausted("a snapshot is being received already"))?;
         let sender = header.vote.as_ref().map_or(0, |vote| vote.node_id);
+        member.replica.peers().note_established(sender);
         let meters = member.replica.peer_meters().clone();
         let receiving = async {
             let writer = receive(member, &header, chunk, chunks, meters.of(sender)).await?;
