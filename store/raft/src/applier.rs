@@ -287,6 +287,7 @@ impl<R: Runtime> RaftSnapshotBuilder<TypeConfig<R>> for Applier<R> {
     /// Nothing is copied: the durable database is the snapshot. openraft purges its log up to the returned index, so
     /// this must be the flushed index and not the applied one.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot<R>> {
+        self.log_store.transfers().ended::<R>().await;
         let begin = R::Instant::now();
         let last_applied = self.state.storage().flush().await.map_err(fatal)?;
         self.state.storage().meter().built_snapshot(begin.elapsed());

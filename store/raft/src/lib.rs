@@ -38,6 +38,7 @@ mod revocable;
 mod revoke_watchers;
 mod runtime;
 mod send_snapshot;
+mod snapshot_transfers;
 mod stream_pool;
 mod unavailable;
 

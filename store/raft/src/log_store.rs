@@ -16,6 +16,7 @@ use prost::Message;
 use tokio::sync::oneshot;
 
 use super::effective_membership::EffectiveMembership;
+use super::snapshot_transfers::SnapshotTransfers;
 use super::{Entry, LogId, MemberNode, Membership, RaftVote, StoredMembership, TypeConfig, codec};
 use crate::observer::{Observation, Observer, Vote};
 
@@ -41,6 +42,7 @@ pub struct LogStore<R: Runtime> {
 struct Shared<R: Runtime> {
     vote: Option<RaftVote>,
     committed: Option<LogId>,
+    transfers: SnapshotTransfers,
     /// The newest entries, without gaps, up to the end of the log.
     recent: VecDeque<Entry<R>>,
     recent_bytes: usize,
@@ -67,6 +69,7 @@ impl<R: Runtime> LogStore<R> {
         let shared = Shared {
             vote,
             committed,
+            transfers: SnapshotTransfers::default(),
             recent: VecDeque::new(),
             recent_bytes: 0,
             effective: EffectiveMembership::default(),
@@ -86,6 +89,10 @@ impl<R: Runtime> LogStore<R> {
 
     pub(crate) fn term(&self) -> u64 {
         self.shared().vote.map_or(0, |vote| vote.leader_id.term)
+    }
+
+    pub(super) fn transfers(&self) -> SnapshotTransfers {
+        self.shared().transfers.clone()
     }
 
     /// Sets the last committed membership and the effective membership at startup.

@@ -34,7 +34,7 @@ use super::pending_votes::PendingVotes;
 use super::plausibility::{Flaw, check_reported_vote};
 use super::responses::{Acknowledged, Responses};
 use super::revocable::lend;
-use super::send_snapshot::snapshot_chunks;
+use super::snapshot_transfers::SnapshotTransfers;
 use super::stream_pool::AppendStream;
 use super::{MemberNode, RaftVote, Snapshot, TypeConfig, codec};
 
@@ -75,7 +75,8 @@ impl<R: Runtime> Links<R> {
         Self { peers, log, log_store: None, acknowledged, pending_votes, outages, limits }
     }
 
-    /// Lets the links stop replicating as soon as `log_store` has a later term.
+    /// Lets the links stop replicating as soon as `log_store` has a later term, and delay its purges while they send
+    /// a snapshot.
     #[must_use]
     pub fn ending_with_term_of(self, log_store: LogStore<R>) -> Self {
         Self { log_store: Some(log_store), ..self }
@@ -93,6 +94,7 @@ impl<R: Runtime> Links<R> {
             acknowledged: self.acknowledged.clone(),
             pending_votes: self.pending_votes.clone(),
             outages: self.outages.clone(),
+            transfers: self.log_store.as_ref().map(LogStore::transfers).unwrap_or_default(),
             target,
             node: node.clone(),
             purpose,
@@ -123,12 +125,13 @@ impl<R: Runtime> RaftNetworkFactory<C<R>> for Links<R> {
 
 /// Sends openraft's requests to one other member.
 pub struct Link<R: Runtime> {
-    peers: Peers<R>,
+    pub(super) peers: Peers<R>,
     log: wal::Log<R>,
     acknowledged: Acknowledged,
     pending_votes: PendingVotes,
     outages: OutageLog<<R as AsyncRuntime>::Instant>,
-    target: u64,
+    pub(super) transfers: SnapshotTransfers,
+    pub(super) target: u64,
     node: MemberNode,
     purpose: Purpose,
     limits: Limits,
@@ -138,7 +141,7 @@ pub struct Link<R: Runtime> {
     term: Option<Term<R>>,
 }
 
-fn unreachable<R: Runtime>(error: impl ToString) -> Unreachable<C<R>> {
+pub(super) fn unreachable<R: Runtime>(error: impl ToString) -> Unreachable<C<R>> {
     Unreachable::from_string(error.to_string())
 }
 
@@ -157,7 +160,7 @@ fn malformed<R: Runtime>(what: impl ToString) -> RPCError<C<R>> {
 }
 
 impl<R: Runtime> Link<R> {
-    async fn client(
+    pub(super) async fn client(
         &self,
         purpose: Purpose,
     ) -> Result<peer::peer_client::PeerClient<detcd_transport::Channel>, Unreachable<C<R>>> {
@@ -170,7 +173,11 @@ impl<R: Runtime> Link<R> {
     }
 
     /// Checks the vote in the response to a request of `term`.
-    fn reported_vote(&self, vote: Option<peer::Vote>, term: u64) -> Result<RaftVote, Flaw> {
+    pub(super) fn reported_vote(
+        &self,
+        vote: Option<peer::Vote>,
+        term: u64,
+    ) -> Result<RaftVote, Flaw> {
         let vote = vote.ok_or("a response without a vote")?;
         check_reported_vote(vote, self.peers.member_id(), term)?;
         Ok(codec::vote_from_peer(vote))
@@ -492,30 +499,7 @@ impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<C<R>>, StreamingError<C<R>>> {
-        let SnapshotData::Local(reader) = snapshot.snapshot else {
-            return Err(unreachable::<R>("only a snapshot of the local database is sent").into());
-        };
-        let header = peer::SnapshotHeader {
-            vote: Some(codec::vote_to_peer(&vote)),
-            meta: Some(codec::snapshot_meta_to_peer(&snapshot.meta)),
-            cluster_id: self.peers.cluster_id(),
-            recipient: self.target,
-        };
-        let sending = async {
-            // An open reader keeps the database from reusing pages, and connecting to a silent member takes seconds.
-            // Without any connection to the member, this attempt only connects. openraft retries with a new reader.
-            let reader = self.peers.is_connected(self.target).then_some(reader);
-            let mut client = self.client(Purpose::Snapshot).await?;
-            let reader = reader.ok_or_else(|| unreachable::<R>("the member has just connected"))?;
-            let chunks = snapshot_chunks(header, *reader);
-            let reply = client.snapshot(chunks).await.map_err(unreachable::<R>)?.into_inner();
-            tracing::info!(
-                "remote-peer-id" = format!("{:x}", self.target),
-                "sent database snapshot"
-            );
-            let reported = self.reported_vote(reply.vote, vote.leader_id.term);
-            Ok(SnapshotResponse::new(reported.map_err(unreachable::<R>)?))
-        };
+        let sending = self.send_snapshot(vote, snapshot);
         let sending = self.peers.meters().sent_snapshots.measure::<R, _, _>(self.target, sending);
         match R::select2(Box::pin(cancel), Box::pin(sending)).await {
             Select2::First(closed) => Err(closed.into()),

@@ -6,11 +6,48 @@ use detcd_runtime::Runtime;
 use detcd_storage::SnapshotReader;
 use futures_util::Stream;
 use futures_util::stream::unfold;
+use openraft::errors::Unreachable;
+use openraft::raft::SnapshotResponse;
+
+use super::applier::SnapshotData;
+use super::network::{Link, unreachable};
+use super::peers::Purpose;
+use super::{RaftVote, Snapshot, TypeConfig, codec};
 
 const SNAPSHOT_CHUNK_BYTES_MAX: usize = 256 << 10;
 
+impl<R: Runtime> Link<R> {
+    /// Returns when the member has installed the snapshot or has refused it.
+    pub(super) async fn send_snapshot(
+        &self,
+        vote: RaftVote,
+        snapshot: Snapshot<R>,
+    ) -> Result<SnapshotResponse<TypeConfig<R>>, Unreachable<TypeConfig<R>>> {
+        let SnapshotData::Local(reader) = snapshot.snapshot else {
+            return Err(unreachable::<R>("only a snapshot of the local database is sent"));
+        };
+        let header = peer::SnapshotHeader {
+            vote: Some(codec::vote_to_peer(&vote)),
+            meta: Some(codec::snapshot_meta_to_peer(&snapshot.meta)),
+            cluster_id: self.peers.cluster_id(),
+            recipient: self.target,
+        };
+        // An open reader keeps the database from reusing pages, and connecting to a silent member takes seconds.
+        // Without any connection to the member, this attempt only connects. openraft retries with a new reader.
+        let reader = self.peers.is_connected(self.target).then_some(reader);
+        let _transfer = reader.is_some().then(|| self.transfers.begin());
+        let mut client = self.client(Purpose::Snapshot).await?;
+        let reader = reader.ok_or_else(|| unreachable::<R>("the member has just connected"))?;
+        let chunks = snapshot_chunks(header, *reader);
+        let reply = client.snapshot(chunks).await.map_err(unreachable::<R>)?.into_inner();
+        tracing::info!("remote-peer-id" = format!("{:x}", self.target), "sent database snapshot");
+        let reported = self.reported_vote(reply.vote, vote.leader_id.term);
+        Ok(SnapshotResponse::new(reported.map_err(unreachable::<R>)?))
+    }
+}
+
 /// Streams a snapshot as chunks, each with its offset and checksum. The first chunk also carries `header`.
-pub(super) fn snapshot_chunks<R: Runtime>(
+fn snapshot_chunks<R: Runtime>(
     header: peer::SnapshotHeader,
     reader: SnapshotReader<R>,
 ) -> impl Stream<Item = peer::SnapshotChunk> + Send + 'static {

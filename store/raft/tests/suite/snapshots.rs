@@ -1,10 +1,11 @@
-//! Snapshots that the leader cannot deliver.
+//! Snapshots that the leader delivers slowly, or cannot deliver.
 
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::{CompactionRequest, PutRequest};
 use detcd_config::Config;
 use openraft_rt::AsyncRuntime;
+use sim::network::LinkOptions;
 use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, World, run};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -22,6 +23,16 @@ async fn overwrite(client: ClientHost, member: usize) {
     }
 }
 
+/// Returns the cluster and its leader.
+async fn cluster_with_short_log() -> (Cluster, usize) {
+    let defaults = ClusterConfig::default();
+    let member = Config { snapshot_count: 10, snapshot_catchup_entries: 2, ..defaults.member };
+    let cluster = Cluster::boot(&World::default(), &ClusterConfig { member, ..defaults });
+    SimRuntime::sleep(5 * SECOND).await;
+    let leader = cluster.leader().expect("a healthy cluster elects a leader");
+    (cluster, leader)
+}
+
 fn database_bytes(cluster: &Cluster, member: usize) -> usize {
     let database = cluster.files(member).into_iter().find(|file| file.name == "state.redb");
     database.and_then(|file| file.current).expect("the member has a database")
@@ -35,11 +46,7 @@ fn the_leaders_database_does_not_grow_while_a_silent_follower_needs_a_snapshot()
 }
 
 async fn write_without_a_follower() {
-    let defaults = ClusterConfig::default();
-    let member = Config { snapshot_count: 10, snapshot_catchup_entries: 2, ..defaults.member };
-    let cluster = Cluster::boot(&World::default(), &ClusterConfig { member, ..defaults });
-    SimRuntime::sleep(5 * SECOND).await;
-    let leader = cluster.leader().expect("a healthy cluster elects a leader");
+    let (cluster, leader) = cluster_with_short_log().await;
     let (silent, follower) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     cluster.isolate(silent);
 
@@ -60,4 +67,32 @@ async fn write_without_a_follower() {
     assert_eq!(cluster.observed().snapshots_installed(), 1);
     let revision = |member| cluster.look(member, 0).expect("the member runs").revision;
     assert_eq!(revision(silent), revision(leader));
+}
+
+#[test]
+fn one_slow_snapshot_lets_a_follower_catch_up_under_load() {
+    run(1, || async {
+        let (cluster, leader) = cluster_with_short_log().await;
+        let follower = leader % 3 + 1;
+        cluster.kill(follower);
+        let (from, to) = (cluster.host(leader).id(), cluster.host(follower).id());
+        let thin = LinkOptions { bandwidth: Some(1_000_000), ..LinkOptions::default() };
+        cluster.world().network().set_link(from, to, thin);
+
+        let client = cluster.client("client", 1);
+        let mut kv = client.api(leader, SECOND).await.expect("the member listens").kv();
+        for number in 0..100 {
+            let put = PutRequest::new(format!("large {number}"), vec![1; 40_000]);
+            kv.put(put).await.expect("the member serves");
+        }
+        cluster.restart(follower);
+        // The transfer takes about 4 s. In that time, the leader writes enough entries for several purges.
+        for _ in 0..600 {
+            kv.put(PutRequest::new("small", "")).await.expect("the member serves");
+            SimRuntime::sleep(SECOND / 50).await;
+        }
+        let status = |member| cluster.observed().status(member);
+        assert_eq!(status(follower).snapshots_installed, 1);
+        assert_eq!(status(follower).revision, status(leader).revision);
+    });
 }
