@@ -174,8 +174,8 @@ impl<R: Runtime> Storage<R> {
 
     async fn remove_unfinished(&self) -> Result<(), Error> {
         self.work(|shared| {
-            let installing = shared.state().installing.clone();
-            open::remove_unfinished(&*shared.disk, |name| installing.contains(name)).map(drop)
+            let is_in_use = |name: &str| shared.state().installing.contains(name);
+            open::remove_unfinished(&*shared.disk, is_in_use).map(drop)
         })
         .await
     }

@@ -1,5 +1,6 @@
 //! Opens the state when a member starts.
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 
 use detcd_runtime::Disk;
@@ -65,6 +66,8 @@ pub(super) fn owner(disk: &dyn Disk) -> Result<Identity, Error> {
 }
 
 /// Removes temporary database files that are not in use, and returns their names.
+///
+/// Other threads create, publish and remove such files meanwhile. So `is_in_use` must not answer from an earlier copy.
 pub(super) fn remove_unfinished(
     disk: &dyn Disk,
     is_in_use: impl Fn(&str) -> bool,
@@ -72,7 +75,10 @@ pub(super) fn remove_unfinished(
     let mut removed = list(disk)?;
     removed.retain(|name| is_new_name(name) && !is_in_use(name));
     for name in &removed {
-        disk.remove(name).map_err(io_error(name, "remove the unfinished file"))?;
+        match disk.remove(name) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            removed => removed.map_err(io_error(name, "remove the unfinished file"))?,
+        }
     }
     if !removed.is_empty() {
         disk.sync_dir().map_err(io_error(STATE_FILE, "sync the directory"))?;

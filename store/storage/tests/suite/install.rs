@@ -31,7 +31,7 @@ async fn install(
 }
 
 /// Returns the chunks of a snapshot of the state after `steps`.
-async fn snapshot_of(steps: &[Step], bytes_max: usize) -> Vec<Bytes> {
+pub(crate) async fn snapshot_of(steps: &[Step], bytes_max: usize) -> Vec<Bytes> {
     let member = member_with(&TestDisk::new(), steps).await;
     let mut reader = member.storage.snapshot().await.unwrap();
     assert_eq!(reader.last_applied(), &steps.last().unwrap().last_applied);

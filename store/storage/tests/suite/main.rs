@@ -13,4 +13,5 @@ mod model;
 mod power_loss;
 mod reads;
 mod restore;
+mod unfinished_files;
 mod world;
