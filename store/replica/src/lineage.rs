@@ -1,15 +1,35 @@
 //! Lets the first leader complete the cluster's [`Lineage`].
 
+use std::time::Duration;
+
 use detcd_machine::{Command, Requester};
 use detcd_raft::caller::Caller;
 use detcd_raft::leader_ops::LeaderError;
 use detcd_raft::{Proposal, leads};
 use detcd_runtime::Runtime;
-use detcd_state::Lineage;
+use detcd_state::{Lineage, State};
 use futures_util::future::join_all;
 use openraft_rt::WatchReceiver;
 
 use crate::Replica;
+use crate::leader_tracker::LeaderTracker;
+
+const POLL: Duration = Duration::from_millis(2);
+
+/// Makes a leader propose the names of members only after the lineage. Clients are served once a quorum has published
+/// its names, so no write is acknowledged before peers can tell this cluster from another one with its id.
+pub(crate) async fn precede<R: Runtime>(
+    command: &Command,
+    leadership: &LeaderTracker<R>,
+    state: &State<R>,
+) {
+    while matches!(command, Command::SetMember(_))
+        && leadership.is_leader()
+        && !state.cluster_history().lineage.is_founded()
+    {
+        Box::pin(R::sleep(POLL)).await;
+    }
+}
 
 /// Runs until the lineage is founded. A cluster of an earlier release gets its lineage after the upgrade.
 pub(crate) async fn found<R: Runtime>(replica: &Replica<R>) {

@@ -10,6 +10,7 @@ use detcd_state::{Answer, State};
 
 use crate::forwarder::Forwarder;
 use crate::leader_tracker::{Idempotent, Leader, LeaderTracker};
+use crate::lineage;
 use crate::meter::{Pending, ReplicaMeter};
 
 pub(crate) struct Proposals<R: Runtime> {
@@ -43,7 +44,10 @@ impl<R: Runtime> Proposals<R> {
         let proposal = &Proposal::new(by, command);
         let proposing = self.leadership.ask_leader(Idempotent::No, |leader| async move {
             match leader {
-                Leader::This => self.local.propose(proposal.clone()).await,
+                Leader::This => {
+                    lineage::precede(command, &self.leadership, &self.state).await;
+                    self.local.propose(proposal.clone()).await
+                }
                 Leader::Other(leader) => self.forwarder.forward(leader, command, proposal).await,
             }
         });

@@ -159,7 +159,9 @@ impl<R: Runtime> PeerService<R> {
         let member = self.admit_counted(caller, addresses, &request)?;
         let proposal = Proposal::from_bytes(&request.command);
         // An undecodable command must not enter the log, because it could not be applied.
-        proposal.decoded().map_err(malformed)?;
+        let (_, command) = proposal.decoded().map_err(malformed)?;
+        let replica = &member.replica.inner;
+        crate::lineage::precede(command, &replica.leadership, &replica.state).await;
         let reply = match member.local.propose(proposal).await {
             Ok(reply) => {
                 let answer = reply.answer.ok_or_else(|| missing("a command's answer"))?;

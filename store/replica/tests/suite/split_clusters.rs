@@ -5,6 +5,10 @@ use std::time::Duration;
 
 use detcd_data_dir::restore::{Draft, restore_log};
 use detcd_etcd_format::SnapshotContent;
+use detcd_machine::Command;
+use detcd_raft::codec::decode_command;
+use detcd_raft::observer::Observation;
+use detcd_state::Lineage;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
@@ -238,4 +242,26 @@ fn a_lone_founder_serves_within_half_a_second() {
         SimRuntime::sleep(Duration::from_millis(200)).await;
         assert!(operator.put(1, "a restart does not wait for peers").await);
     });
+}
+
+#[test]
+fn a_new_cluster_has_its_lineage_before_it_serves() {
+    for seed in 0..5 {
+        operate(seed, 3, |operator| async move {
+            // The leader waits for the silent member before it proposes the lineage.
+            operator.cluster.isolate(3);
+            while !operator.put(1, "first").await {
+                SimRuntime::sleep(Duration::from_millis(10)).await;
+            }
+            let records = operator.cluster.observed().records_from(0);
+            let first = records.into_iter().find_map(|record| match record.observation {
+                Observation::Applied { command, .. } => match decode_command(command) {
+                    Ok((_, Command::SetMember(attributes))) => Some(attributes),
+                    _ => None,
+                },
+                _ => None,
+            });
+            assert!(Lineage::from_attributes(&first.unwrap()).is_some_and(|it| it.is_founded()));
+        });
+    }
 }
