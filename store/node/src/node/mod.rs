@@ -197,8 +197,9 @@ impl<R: Runtime> Node<R> {
             tracing::warn!(%error, "raft did not stop cleanly");
         }
         self.tasks.end(TASKS_LIMIT).await;
-        self.storage.stop().await;
+        // The database commits only entries that are durable in the log. The next start would apply the others again.
         self.log.stop().await;
+        self.storage.stop().await;
     }
 }
 
