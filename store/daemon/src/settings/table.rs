@@ -81,6 +81,7 @@ const fn fixed(default: &'static str, reason: &'static str) -> Effect {
     Effect::Fixed { default, reason }
 }
 
+const CHECKPOINTS: &str = "the remaining times of leases are always stored";
 const NO_FEATURE: &str = "detcd has no such feature";
 
 pub(super) static FLAGS: &[Flag] = &[
@@ -527,8 +528,8 @@ pub(super) static FLAGS: &[Flag] = &[
         field!(compact_hash_check),
         "Former name of the feature CompactHashCheck.",
     ),
-    Flag("experimental-enable-lease-checkpoint", fixed("false", NO_FEATURE), ""),
-    Flag("experimental-enable-lease-checkpoint-persist", fixed("false", NO_FEATURE), ""),
+    Flag("experimental-enable-lease-checkpoint", fixed("true", CHECKPOINTS), ""),
+    Flag("experimental-enable-lease-checkpoint-persist", fixed("true", CHECKPOINTS), ""),
     Flag("experimental-txn-mode-write-with-shared-buffer", ignored("true"), ""),
     Flag("experimental-stop-grpc-service-on-defrag", fixed("false", NO_FEATURE), ""),
     Flag(

@@ -350,7 +350,7 @@ fn flags_that_detcd_does_not_need_change_nothing() {
         --config=a --force --max-result-buffer=1 --max-retry-attempts=1 --peer-heartbeat-interval=1 \
         --peer-election-timeout=1 --retry-interval=1 --snapshot -v -vv";
     let with_warning = "--memory-mlock --socket-reuse-port --pre-vote=false --enable-v2 \
-        --experimental-enable-lease-checkpoint --experimental-enable-lease-checkpoint-persist \
+        --experimental-enable-lease-checkpoint=false --experimental-enable-lease-checkpoint-persist=false \
         --experimental-stop-grpc-service-on-defrag";
     for (arguments, warnings) in [(silent, 0), (with_warning, 1)] {
         for argument in words(arguments) {
