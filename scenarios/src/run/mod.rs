@@ -21,6 +21,7 @@ mod selection;
 mod shared;
 mod step_counts;
 mod steps;
+mod triggers;
 
 pub use self::checks::judge::{Judged, doubts, judge, options as checker_options};
 pub(crate) use self::checks::properties::rule_of;

@@ -120,6 +120,10 @@ impl Selector {
         self.names.lock().insert(name.to_owned(), member);
     }
 
+    pub(super) fn forget(&self, name: &str) {
+        self.names.lock().remove(name);
+    }
+
     /// All pairs of a member from `one` and a different member from `other`.
     pub(super) async fn pairs(
         &self,

@@ -38,7 +38,7 @@ pub struct Steps {
 impl Steps {
     /// Executes every step at its time, counted from now, and returns after the duration of the plan.
     pub async fn run(mut self, plan: &Plan) {
-        let start = self.world.true_time();
+        let mut start = self.world.true_time();
         let settled = start + settling_time(&plan.cluster);
         let mut is_calm = true;
         for Moment { at, step, mut dice } in moments(&self.world.streams(), &plan.steps) {
@@ -50,8 +50,14 @@ impl Steps {
             self.members.steps.begin_step();
             let before = self.members.log.count();
             self.perform(&step.action, &mut dice).await;
-            let has_hit = self.members.log.count() > before && !step.action.is_told_later();
+            let is_waiting = matches!(step.action, Action::Await { .. });
+            let has_hit =
+                self.members.log.count() > before && !step.action.is_told_later() && !is_waiting;
             self.members.steps.end_step(&step.action, has_hit);
+            if is_waiting {
+                // Later steps keep their distances from this one.
+                start = self.world.true_time().saturating_sub(at);
+            }
         }
         self.sleep_until(start + plan.duration).await;
         if is_calm {
@@ -80,6 +86,9 @@ impl Steps {
             Action::Fill(puts) => self.fill(*puts),
             Action::Empty => self.empty(),
             Action::Remember(who, name) => self.remember(who, name, dice).await,
+            Action::Await { trigger, name, within } => {
+                self.await_event(*trigger, name, *within).await
+            }
             Action::Serves { probe, via, within } => {
                 self.serves(*probe, via.as_ref(), *within, dice).await
             }

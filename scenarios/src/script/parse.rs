@@ -9,6 +9,7 @@ use super::settings::REQUEST_BYTES_MAX;
 use crate::plan::{ClusterPlan, Counter, Floor, Plan, Workload};
 use crate::step::{
     Action, LinkFault, MachineFault, MembershipChange, OtherKind, Probe, Reload, Step, StepKind,
+    Trigger,
 };
 
 /// The maximum number of requests or leases that one step may create. The run's history keeps all of them in memory.
@@ -167,13 +168,18 @@ impl Parser {
             }
             OtherKind::Fill => Action::Fill(requests(line)?),
             OtherKind::Empty => Action::Empty,
-            OtherKind::Remember => self.remember(line)?,
+            OtherKind::Remember => Action::Remember(self.scope().one(line)?, self.name(line)?),
             OtherKind::Check => self.serves(line)?,
+            OtherKind::Await => {
+                let (trigger, name) = (Trigger::parse(line)?, self.name(line)?);
+                line.expect("within")?;
+                Action::Await { trigger, name, within: line.duration()? }
+            }
         })
     }
 
-    fn remember(&mut self, line: &mut Cursor<'_>) -> Parsed<Action> {
-        let who = self.scope().one(line)?;
+    /// Parses and defines a name, such as `as old`.
+    fn name(&mut self, line: &mut Cursor<'_>) -> Parsed<String> {
         line.expect("as")?;
         let name = line.word("a name")?;
         let letters = name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '-');
@@ -181,7 +187,7 @@ impl Parser {
             return line.error(format!("`{name}` cannot be a name"));
         }
         self.names.insert(name.to_owned());
-        Ok(Action::Remember(who, name.to_owned()))
+        Ok(name.to_owned())
     }
 
     fn serves(&self, line: &mut Cursor<'_>) -> Parsed<Action> {

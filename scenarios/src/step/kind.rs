@@ -33,6 +33,7 @@ named! {
         Empty = "empty",
         Remember = "remember",
         Check = "check",
+        Await = "await",
     }
 }
 

@@ -8,6 +8,7 @@ mod machine_fault;
 mod maintenance;
 mod membership_change;
 mod reload;
+mod trigger;
 
 use std::fmt::{self, Display, Formatter};
 use std::ops::RangeInclusive;
@@ -23,6 +24,7 @@ pub use self::machine_fault::{Damage, MachineFault, MachineFaultKind};
 pub use self::maintenance::{Maintenance, Maintenance as Upkeep};
 pub use self::membership_change::{MembershipChange, MembershipChangeKind};
 pub use self::reload::Reload;
+pub use self::trigger::Trigger;
 
 /// The number of parallel client sessions that a `grant` step uses to grant its leases.
 pub const GRANTERS: usize = 40;
@@ -76,6 +78,13 @@ pub enum Action {
     /// Gives a member a name. Later steps can use the name to select the same member, for example after another member
     /// became leader.
     Remember(Who, String),
+    /// Waits for an event inside any member, and gives that member a name. The wait delays all later steps.
+    Await {
+        trigger: Trigger,
+        name: String,
+        /// The longest wait. Afterwards, the name selects no member.
+        within: Duration,
+    },
     /// Checks that a request succeeds in time despite all faults.
     Serves {
         probe: Probe,
@@ -119,6 +128,7 @@ impl Action {
             Self::Fill(_) => OtherKind::Fill,
             Self::Empty => OtherKind::Empty,
             Self::Remember(..) => OtherKind::Remember,
+            Self::Await { .. } => OtherKind::Await,
             Self::Serves { .. } => OtherKind::Check,
         })
     }
@@ -194,6 +204,9 @@ impl Display for Action {
                 write!(out, "{kind} {leases} leases for {}", Span(*ttl))
             }
             Self::Remember(who, name) => write!(out, "{kind} {who} as {name}"),
+            Self::Await { trigger, name, within } => {
+                write!(out, "{kind} {} as {name} within {}", trigger.name(), Span(*within))
+            }
             Self::Serves { probe, via, within } => {
                 let reads = if *probe == Probe::Read { " reads" } else { "" };
                 let through = via.as_ref().map_or(String::new(), |via| format!(" through {via}"));

@@ -171,6 +171,11 @@ pub(crate) fn lease_change(command: &[u8]) -> Option<(LeaseId, LeaseChange)> {
     }
 }
 
+pub(crate) fn is_compaction(command: &[u8]) -> bool {
+    peer::Command::decode(command)
+        .is_ok_and(|it| matches!(it.command, Some(Command::Compaction(_))))
+}
+
 /// If the command is an automatic compaction by the leader, returns its revision.
 pub(crate) fn automatic_compaction(command: &[u8]) -> Option<i64> {
     let command = peer::Command::decode(command).ok()?;

@@ -10,7 +10,9 @@ pub use jepsen_like::workload::{
     Tally, Tasks, User, Version, Wanted, Watcher, burst, fill, grant_many, set_up,
 };
 
-pub(crate) use self::commands::{automatic_compaction, commands, lease_change, proposed};
+pub(crate) use self::commands::{
+    automatic_compaction, commands, is_compaction, lease_change, proposed,
+};
 pub use self::machine::Machine;
 pub use self::snapshot_restore::restore_saved;
 

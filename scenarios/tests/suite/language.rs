@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use scenarios::plan::{Counter, Mix};
 use scenarios::script::{parse, selection_words, setting_words};
-use scenarios::step::StepKind;
+use scenarios::step::{StepKind, Trigger};
 use sim::disk::Call;
 
 fn root() -> PathBuf {
@@ -105,6 +105,7 @@ fn counters_mixes_and_disk_calls_are_listed() {
     let page = page();
     let names = Counter::ALL.map(Counter::name).into_iter();
     let names = names.chain(Mix::NAMED.map(|(name, _)| name)).chain(Call::ALL.map(Call::name));
+    let names = names.chain(Trigger::ALL.iter().map(|trigger| trigger.name()));
     let steps = StepKind::all().map(StepKind::name).filter(|name| *name != "check");
     for name in names.chain(steps) {
         assert!(page.contains(&format!("`{name}`")), "`{name}` is missing");

@@ -16,3 +16,4 @@ mod scoreboard;
 mod selections;
 mod slow_failover;
 mod snapshot_on_full_disk;
+mod triggers;

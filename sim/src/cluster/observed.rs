@@ -1,6 +1,8 @@
 //! Collects the events that members report (observations), in chronological order.
 
+use std::future::poll_fn;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -79,6 +81,8 @@ struct Inner {
     statuses: Vec<Status>,
     terms_with_leader: std::collections::BTreeSet<u64>,
     tolerates_violations: bool,
+    /// The tasks that wait for the next record.
+    waiting: Vec<Waker>,
 }
 
 impl Observed {
@@ -106,6 +110,21 @@ impl Observed {
     pub fn look_from<T>(&self, skip: usize, look: impl FnOnce(&[Record]) -> T) -> T {
         let inner = self.inner();
         look(inner.records.get(skip..).unwrap_or_default())
+    }
+
+    /// Waits for the next observation that `is_wanted` accepts. Returns at the simulated time of that observation.
+    pub async fn next(&self, is_wanted: impl Fn(&Record) -> bool) -> Record {
+        let mut seen = self.inner().records.len();
+        poll_fn(|task| {
+            let mut inner = self.inner();
+            if let Some(record) = inner.records[seen..].iter().find(|record| is_wanted(record)) {
+                return Poll::Ready(record.clone());
+            }
+            seen = inner.records.len();
+            inner.waiting.push(task.waker().clone());
+            Poll::Pending
+        })
+        .await
     }
 
     pub fn status(&self, member: usize) -> Status {
@@ -180,6 +199,7 @@ impl Observed {
         let witness = disk.and_then(|disk| look(disk, has_lost_disk, &observation));
         update(&mut inner.statuses[member - 1], &observation);
         inner.records.push(Record { time, member, incarnation, observation, witness });
+        inner.waiting.drain(..).for_each(Waker::wake);
     }
 
     fn trace(&self, member: usize, observation: &Observation) {
