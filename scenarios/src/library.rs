@@ -146,6 +146,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("watches-on-a-cut-off-leader"),
     script!("leases-expire-on-skewed-clocks"),
     script!("leases-while-one-member-grows"),
+    script!("clean-stop"),
 ];
 
 pub fn all() -> Result<Vec<Plan>, (&'static str, ParseErrors)> {

@@ -34,6 +34,7 @@ named! {
         MisdirectWrite = "misdirect-write",
         Drift = "drift",
         StepClock = "step-clock",
+        ShutDown = "shut-down",
     }
 }
 
@@ -45,6 +46,8 @@ named! {
 pub enum MachineFault {
     /// The process ends. Its disk keeps all written data.
     Kill,
+    /// The process gets SIGTERM. The step ends when the process has ended.
+    ShutDown,
     /// The machine loses power. Unsynced data may be lost.
     PowerLoss,
     /// The machine loses power during a disk operation. Any part of the operation may have taken effect.
@@ -120,6 +123,7 @@ impl MachineFaultKind {
     pub fn harm(self) -> Harm {
         match self {
             Self::Kill
+            | Self::ShutDown
             | Self::PowerLoss
             | Self::PowerLossInWrite
             | Self::PowerLossIn
@@ -140,6 +144,7 @@ impl MachineFault {
     pub fn kind(&self) -> MachineFaultKind {
         match self {
             Self::Kill => MachineFaultKind::Kill,
+            Self::ShutDown => MachineFaultKind::ShutDown,
             Self::PowerLoss => MachineFaultKind::PowerLoss,
             Self::PowerLossInWrite => MachineFaultKind::PowerLossInWrite,
             Self::PowerLossIn { .. } => MachineFaultKind::PowerLossIn,
@@ -182,6 +187,7 @@ impl MachineFault {
     pub(crate) fn parse(kind: MachineFaultKind, line: &mut Cursor<'_>) -> Parsed<Self> {
         Ok(match kind {
             MachineFaultKind::Kill => Self::Kill,
+            MachineFaultKind::ShutDown => Self::ShutDown,
             MachineFaultKind::PowerLoss => Self::PowerLoss,
             MachineFaultKind::PowerLossInWrite => Self::PowerLossInWrite,
             MachineFaultKind::PowerLossIn => {
@@ -226,7 +232,11 @@ impl MachineFault {
     pub(super) fn print(&self, who: &Who, out: &mut Formatter<'_>) -> fmt::Result {
         write!(out, "{} {who}", self.kind().name())?;
         match self {
-            Self::Kill | Self::PowerLoss | Self::PowerLossInWrite | Self::LoseDisk => Ok(()),
+            Self::Kill
+            | Self::ShutDown
+            | Self::PowerLoss
+            | Self::PowerLossInWrite
+            | Self::LoseDisk => Ok(()),
             Self::Pause { lasting } | Self::FillDisk { lasting } => {
                 write!(out, " for {}", Span(*lasting))
             }

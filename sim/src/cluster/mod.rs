@@ -19,7 +19,8 @@ use std::time::Duration;
 use detcd_node::config::Config;
 use detcd_node::inspect;
 use detcd_node::node::{self, Ending, Environment};
-use openraft_rt::AsyncRuntime;
+use detcd_node::stop::Stop;
+use openraft_rt::{AsyncRuntime, Select2};
 
 use crate::network::Farewell;
 use crate::process::{Hardware, Host, Surroundings, World};
@@ -230,6 +231,12 @@ impl Cluster {
         self.host(member).kill(Farewell::Closed);
     }
 
+    /// Asks a member to stop, as SIGTERM does. Returns false if the member is down or does not serve yet.
+    pub fn terminate(&self, member: usize) -> bool {
+        let access = self.live.access(member).filter(|_| self.is_up(member));
+        access.inspect(|access| access.terminate.stop()).is_some()
+    }
+
     /// Cuts the power of a member's machine. Unsynced writes may be lost, and peers are not notified.
     pub fn power_loss(&self, member: usize) {
         self.observed.ended(member);
@@ -326,13 +333,24 @@ impl Cluster {
                     match node::start::<SimRuntime>(settings.now(), environment).await {
                         Ok(node) => {
                             let (window, reloader) = (node.window(), node.reloader());
-                            let _lit = live.shine(member, Access { window, reloader, settings });
-                            match node.ended().await {
-                                Ending::Failed(reason) => observed.failed(member, &reason),
-                                Ending::Removed => {
+                            let terminate = Stop::default();
+                            let access =
+                                Access { window, reloader, settings, terminate: terminate.clone() };
+                            let _lit = live.shine(member, access);
+                            let ended = SimRuntime::select2(
+                                Box::pin(node.ended()),
+                                Box::pin(terminate.stopped()),
+                            )
+                            .await;
+                            match ended {
+                                Select2::First(Ending::Failed(reason)) => {
+                                    observed.failed(member, &reason)
+                                }
+                                Select2::First(Ending::Removed) => {
                                     observed.removed(member);
                                     node.stop().await;
                                 }
+                                Select2::Second(()) => node.stop().await,
                             }
                         }
                         Err(error) if settings.is_worth_another_start(&error) => {

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use detcd_node::inspect::Inspector;
 use detcd_node::node::Reloader;
+use detcd_node::stop::Stop;
 
 use super::membership::Settings;
 use crate::runtime::SimRuntime;
@@ -14,6 +15,8 @@ pub(super) struct Access {
     pub(super) window: Inspector<SimRuntime>,
     pub(super) reloader: Reloader<SimRuntime>,
     pub(super) settings: Settings,
+    /// Asks the process to stop, as SIGTERM does.
+    pub(super) terminate: Stop,
 }
 
 /// The handles for inspecting members, by member number. Each entry also holds the number of the process that

@@ -49,6 +49,11 @@ impl AllowedStops {
         }
     }
 
+    /// Whether any fault has given the member a permission that no stop has consumed.
+    pub(crate) fn concerns(&self, member: usize) -> bool {
+        self.0.iter().any(|excuse| excuse.member == member)
+    }
+
     /// Returns whether the member was allowed to stop at `at`. A single-use permission is consumed only if no
     /// time-limited permission applies, because a member with a full disk and a failing read may stop twice.
     pub(crate) fn take(&mut self, member: usize, at: Duration) -> bool {

@@ -29,12 +29,15 @@ pub enum Outage {
     DiskLoss,
     /// The process still exists and continues later.
     Paused,
+    /// The process stopped on request.
+    ShutDown,
 }
 
 impl Display for Outage {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         match self {
             Self::Killed => out.write_str("killed"),
+            Self::ShutDown => out.write_str("shut down"),
             Self::PowerLoss => out.write_str("power lost"),
             Self::PowerLossInCall { call } => write!(out, "power lost in {call}"),
             Self::DiskLoss => out.write_str("disk lost"),

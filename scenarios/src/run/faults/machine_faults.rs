@@ -41,6 +41,7 @@ impl Steps {
             match fault {
                 _ if fault.is_zero() && members.steps.skips_zero(slot(fault, member)) => {}
                 MachineFault::Kill => members.processes.kill(member),
+                MachineFault::ShutDown => self.shut_down(member).await,
                 MachineFault::PowerLoss => members.processes.power_loss(member),
                 MachineFault::PowerLossInWrite => {
                     losing_power.extend(power_loss_in_write::arm_power_loss(members, member, dice));

@@ -11,3 +11,4 @@ pub(super) mod machine_faults;
 pub(super) mod misdirected_writes;
 pub(super) mod partitions;
 pub(super) mod power_loss_in_write;
+pub(super) mod shutdown;
