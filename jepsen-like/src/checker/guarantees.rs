@@ -140,6 +140,16 @@ pub const GUARANTEES: &[(&str, &[Guarantee])] = &[
     ("hashes", &[("SAME_HASH", "Members report the same hash for the same part of the history.")]),
     ("snapshots", &[("SAME_STATE", "A snapshot contains the committed state at its revision.")]),
     (
+        "local_state",
+        &[
+            ("APPLIED_FIRST", "A member acknowledges a write only after it has applied the write."),
+            (
+                "FRESH_SNAPSHOT",
+                "A snapshot contains all that its member had applied before the request.",
+            ),
+        ],
+    ),
+    (
         "alarms",
         &[
             ("REFUSED_WHILE_ACTIVE", "Requests that an active alarm forbids are refused."),

@@ -11,6 +11,7 @@
 //! | [`validity`] | enough happened for a pass to count |
 //! | [`hashes`] | members report the same hash for the same part of the history |
 //! | [`snapshots`] | a snapshot contains the committed state at its revision |
+//! | [`local_state`] | a member's responses and snapshots agree with the entries that it has applied |
 //! | [`alarms`] | an active alarm blocks exactly the requests that it forbids |
 //! | [`access`] | a request is admitted exactly if its user has the permission |
 //! | [`lease`] | a lease lives as long as promised, and its end deletes its keys |
@@ -33,6 +34,7 @@ mod guarantees;
 pub mod hashes;
 pub mod lease;
 pub mod linearizability;
+pub mod local_state;
 pub mod lock;
 pub mod online;
 mod options;
@@ -66,6 +68,7 @@ pub fn check(history: &History, options: &Options) -> Report {
         ("raft", raft::check(history)),
         ("election", election::check(history, committed)),
         ("snapshots", snapshots::check(history, committed)),
+        ("local_state", local_state::check(history, &operations)),
         ("alarms", alarms::check(history, &operations)),
         ("validity", validity::check(history, &operations, options)),
     ]);

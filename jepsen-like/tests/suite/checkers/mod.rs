@@ -10,6 +10,7 @@ mod durability_and_convergence;
 mod election;
 mod guarantees;
 mod lease;
+mod local_state;
 mod lock;
 mod maintenance_and_access;
 mod membership;

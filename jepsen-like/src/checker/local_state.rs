@@ -1,0 +1,80 @@
+//! A member answers from its own applied state. It acknowledges a write only after it has applied that write, so its
+//! later serializable reads and its snapshots contain the write.
+//!
+//! Only simulated members report what they have applied. Other members are not judged.
+
+use std::collections::HashMap;
+
+use super::{Findings, Verdict, Violation};
+use crate::history::{
+    Event, History, MaintenanceRecord, MemberId, Micros, Operation, Operations, Outcome, Response,
+    Seconds,
+};
+
+const CHECKER: &str = "local_state";
+
+/// The revisions of each member with their times, in chronological order. A restart can lower the revision.
+struct Timelines(HashMap<MemberId, Vec<(Micros, i64)>>);
+
+impl Timelines {
+    fn of(history: &History) -> Self {
+        let mut members: HashMap<MemberId, Vec<_>> = HashMap::new();
+        for event in &history.events {
+            if let Event::Applied(applied) = event {
+                members.entry(applied.member).or_default().push((applied.time, applied.revision));
+            }
+        }
+        members.values_mut().for_each(|timeline| timeline.sort_by_key(|(time, _)| *time));
+        Self(members)
+    }
+
+    /// The revisions that `member` had between two times. Empty if it had reported none by then.
+    fn between(&self, member: MemberId, from: Micros, to: Micros) -> impl Iterator<Item = i64> {
+        let timeline = self.0.get(&member).map_or(&[][..], Vec::as_slice);
+        let after = |time| timeline.partition_point(|(at, _)| *at <= time);
+        let during = timeline.get(after(from).saturating_sub(1)..after(to)).unwrap_or_default();
+        during.iter().map(|(_, revision)| *revision)
+    }
+}
+
+pub fn check(history: &History, operations: &Operations<'_>) -> Verdict {
+    let timelines = Timelines::of(history);
+    let mut findings = Findings::default();
+    let early =
+        operations.list.iter().filter_map(|operation| answered_early(operation, &timelines));
+    let outdated = history.events.iter().filter_map(|event| outdated_snapshot(event, &timelines));
+    early.chain(outdated).for_each(|violation| findings.add(violation));
+    findings.verdict()
+}
+
+fn answered_early(operation: &Operation<'_>, timelines: &Timelines) -> Option<Violation> {
+    let Operation { op, member, call, end, outcome, .. } = *operation;
+    let Outcome::Ok(response @ (Response::Put(_) | Response::DeleteRange(_) | Response::Txn(_))) =
+        outcome
+    else {
+        return None;
+    };
+    let (end, revision) = (end?, response.header().revision);
+    let applied =
+        timelines.between(member, call, end).max().filter(|applied| *applied < revision)?;
+    let text = format!(
+        "member {member} answered operation {op} with revision {revision} at {}, but had applied only \
+         revision {applied}",
+        Seconds(end)
+    );
+    Some(Violation::new(CHECKER, "APPLIED_FIRST", text).at(op, end))
+}
+
+fn outdated_snapshot(event: &Event, timelines: &Timelines) -> Option<Violation> {
+    let Event::Upkeep(line) = event else { return None };
+    let MaintenanceRecord::Snapshot { revision, .. } = line.record else { return None };
+    let applied = timelines.between(line.member, line.called, line.time).min();
+    let applied = applied.filter(|applied| *applied > revision)?;
+    let text = format!(
+        "a snapshot of member {} has revision {revision}, although the member had applied revision \
+         {applied} when the snapshot was requested at {}",
+        line.member,
+        Seconds(line.called)
+    );
+    Some(Violation::new(CHECKER, "FRESH_SNAPSHOT", text).at(None, line.time))
+}
