@@ -88,7 +88,10 @@ impl Liveness {
             SimRuntime::sleep(settling_time(&plan.cluster)).await;
         }
         let from = self.world.true_time();
-        SimRuntime::sleep(timeout * CALM).await;
+        if plan.workload.users == 0 {
+            self.progress_notification(slack).await;
+        }
+        self.world.until((from + timeout * CALM).max(self.world.true_time())).await;
         let until = self.world.true_time() + timeout * CALM;
         while self.world.true_time() < until {
             for member in self.members.serving() {

@@ -63,6 +63,8 @@ impl Liveness {
             self.step_deadline() + plan.cluster.speeds.slack() * self.awaited_writes(progress);
         self.watches(progress, deadline, plan.cluster.speeds.bandwidth.is_some()).await;
         self.final_reads().await;
+        let Some(()) = self.automatic_compaction(plan).await else { return };
+        let Some(()) = self.physical_compaction(plan).await else { return };
         // Members with damaged disks need not serve, but they must replicate the log while they run.
         let running = || self.members.all().filter(|member| self.members.is_up(*member)).collect();
         if self.converge(running, self.step_deadline()).await.is_some() {

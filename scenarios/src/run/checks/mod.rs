@@ -1,6 +1,7 @@
 //! The checks of a run that need no history checker, and its verdict.
 
 pub(super) mod allowed_stops;
+pub(super) mod background_work;
 pub(super) mod final_membership;
 pub(super) mod findings;
 pub(super) mod healthy_cluster;

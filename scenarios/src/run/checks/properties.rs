@@ -9,6 +9,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "growth" => {
             "A healed cluster overwrites the same keys without growing in memory or on disk."
         }
+        "liveness: compaction" => "A healed cluster completes its compactions.",
         "liveness: convergence" => "Healed members reach the same state.",
         "liveness: discovery" => "Founders find each other once the discovery service works.",
         "liveness: healthy cluster serves" => {
@@ -18,6 +19,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "liveness: leader is kept" => "A cluster without faults keeps its leader.",
         "liveness: leases" => "A lease that nobody renews expires.",
         "liveness: membership" => "A healed cluster completes its membership change.",
+        "liveness: progress" => "A watch that asked for progress notifications gets them.",
         "liveness: quorum" => "A healed quorum serves without the other members.",
         "liveness: removal" => "A removed member stops.",
         "liveness: service" => "Every healed member serves requests.",
@@ -28,6 +30,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "membership" => "The member list reflects every acknowledged membership change.",
         "move-leader" => "After an acknowledged leadership transfer, the chosen member is leader.",
         "reload" => "A member accepts valid settings and refuses invalid ones.",
+        "retention" => "Automatic compaction keeps the history of its period.",
         "undetected damage" => "A member detects damaged data before it uses that data.",
         _ => return None,
     })

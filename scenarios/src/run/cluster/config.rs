@@ -20,6 +20,9 @@ const SIGNED_TOKENS_ONE_IN: u64 = 3;
 /// The lifetime of a token. It is short enough that some tokens expire during use.
 const SIGNED_TOKENS_TTL: Duration = Duration::from_secs(30);
 
+/// `--watch-progress-notify-interval`.
+pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+
 /// The settings for signed tokens. The algorithm uses no randomness, so runs stay deterministic.
 fn signed_tokens() -> AuthToken {
     AuthToken::Jwt(JwtOptions {
@@ -59,7 +62,7 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     let intervals = FLUSH_INTERVALS_MS.len() as u64;
     let choice = usize::try_from(flush.below(intervals)).unwrap_or(0);
     config.member.flush_interval = Duration::from_millis(FLUSH_INTERVALS_MS[choice]);
-    config.member.watch_progress_notify_interval = Duration::from_secs(2);
+    config.member.watch_progress_notify_interval = PROGRESS_INTERVAL;
     let tokens = world.streams().draw(Stream::Fault, Key::of("signed tokens"));
     if tokens.below(SIGNED_TOKENS_ONE_IN) == 0 {
         config.member.auth_token = signed_tokens();

@@ -1,0 +1,125 @@
+//! Checks the work that members do without a request, or after their response: compactions and progress notifications.
+//!
+//! If that work never happens, every response is still correct, so the history shows nothing.
+
+use std::time::Duration;
+
+use detcd_api::Client;
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest};
+use detcd_node::observer::Observation;
+use futures_util::{StreamExt, stream};
+use jepsen_like::history::{CompactRequest, Request};
+use jepsen_like::workload::{WINDOW_BYTES, World};
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
+
+use super::findings::seconds;
+use super::liveness::Liveness;
+use crate::plan::Plan;
+use crate::run::cluster::config::PROGRESS_INTERVAL;
+use crate::step::Action;
+use crate::workload::automatic_compaction;
+
+const POLL: Duration = Duration::from_millis(100);
+/// A run does not wait for an automatic compaction with a longer period.
+const PERIOD_MAX: Duration = Duration::from_secs(10);
+/// With small chunks, the removal of a longer history would take most of a run's CPU time.
+const REVISIONS_MAX: i64 = 1_000;
+
+impl Liveness {
+    /// Checks that automatic compaction keeps the history of its period, and removes older history.
+    pub(super) async fn automatic_compaction(&self, plan: &Plan) -> Option<()> {
+        let period = plan.cluster.auto_compaction;
+        let is_reloaded = plan.steps.iter().any(|step| matches!(step.action, Action::Reload(..)));
+        if period.is_zero() || period > PERIOD_MAX || is_reloaded {
+            return Some(());
+        }
+        self.check_retention(period.div_f64(1.0 + plan.fastest_drift_ppm() as f64 / 1e6));
+        let newest = self.session.recorder().knowledge(|known| known.revision);
+        let deadline = self.step_deadline() + 3 * period;
+        let compacted =
+            || Some(self.members.cluster.look(self.members.leader()?, 0)?.compact_revision);
+        while compacted().is_none_or(|compacted| compacted < newest) {
+            if self.world.true_time() >= deadline {
+                return self
+                    .missed("liveness: compaction", format!("revision {newest} is not compacted"));
+            }
+            self.restart();
+            SimRuntime::sleep(POLL).await;
+        }
+        Some(())
+    }
+
+    fn check_retention(&self, period: Duration) {
+        let mut created: Vec<(i64, Duration)> = Vec::new();
+        for record in self.members.records() {
+            let Observation::Applied { revision, command, .. } = &record.observation else {
+                continue;
+            };
+            if created.last().is_none_or(|(newest, _)| newest < revision) {
+                created.push((*revision, record.time));
+            }
+            // A compaction to revision 1 removes nothing.
+            let Some(compacted) = automatic_compaction(command).filter(|it| *it > 1) else {
+                continue;
+            };
+            let place = created.partition_point(|(revision, _)| *revision < compacted);
+            let age = created.get(place).map_or(Duration::ZERO, |(_, at)| record.time - *at);
+            if age < period {
+                let message =
+                    format!("revision {compacted} was compacted at the age of {}", seconds(age));
+                return self.findings.add_at(record.time, "retention", message);
+            }
+        }
+    }
+
+    /// Checks that a physical compaction is answered, which requires that the member has removed the old rows.
+    pub(super) async fn physical_compaction(&mut self, plan: &Plan) -> Option<()> {
+        let is_long = self.session.recorder().knowledge(|known| known.revision > REVISIONS_MAX);
+        if is_long || !plan.cluster.speeds.is_default() {
+            return Some(());
+        }
+        let deadline = self.step_deadline();
+        while self.world.true_time() < deadline {
+            let member = self.members.leader().unwrap_or(1);
+            // The write creates a revision that is not compacted yet.
+            self.serves(member, deadline).await?;
+            let revision = self.session.recorder().knowledge(|known| known.revision);
+            let request = Request::Compact(CompactRequest { revision, physical: true });
+            if self.session.call(member, request, self.limit).await.is_some() {
+                self.session
+                    .recorder()
+                    .knowledge(|known| known.compacted = known.compacted.max(revision));
+                return Some(());
+            }
+            SimRuntime::sleep(POLL).await;
+        }
+        self.missed("liveness: compaction", "a physical compaction is not answered".to_owned())
+    }
+
+    /// Checks that a watch without events gets a progress notification without asking. The watch has no token.
+    pub(super) async fn progress_notification(&self, slack: Duration) {
+        let Some(member) = self.members.leader() else { return };
+        let (begin, limit) = (self.world.true_time(), 3 * PROGRESS_INTERVAL + 2 * slack);
+        let watching = async {
+            let channel = self.session.machine().connect(member, limit, WINDOW_BYTES).await?;
+            let create = WatchCreateRequest {
+                key: "unused".into(),
+                progress_notify: true,
+                ..Default::default()
+            };
+            let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+            let mut client = Client::new(channel, http::Uri::from_static("http://member")).watch();
+            let opened = client.watch(stream::iter([request]).chain(stream::pending())).await;
+            let mut responses = opened.ok()?.into_inner();
+            responses.message().await.ok()?.filter(|first| first.created)?;
+            responses.message().await.ok()?.filter(|second| !second.canceled)
+        };
+        if !matches!(SimRuntime::timeout(limit, watching).await, Ok(Some(_))) {
+            let message =
+                format!("member {member} sent no progress notification within {}", seconds(limit));
+            self.findings.add_since(begin, "liveness: progress", message);
+        }
+    }
+}
