@@ -12,8 +12,9 @@ use tonic::Status;
 
 use super::login::{Caller, Login};
 use super::refusal::{End, end_of};
+use super::user_requests::user_request;
 use super::{Channel, Endpoints, Session, StopSign, World};
-use crate::history::{AccessRecord, Blob, PutRequest, RangeRequest, Refusal, Request, UserId};
+use crate::history::{AccessRecord, Refusal, UserId};
 
 /// Timeout for each request. After it, the outcome counts as unknown.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -21,6 +22,9 @@ const PATIENCE: Duration = Duration::from_secs(2);
 const CHANGE_PACE: Duration = Duration::from_millis(150);
 /// Maximum attempts per setup step. No faults are injected during setup.
 const ATTEMPTS_MAX: usize = 40;
+
+/// The user of the history whose permission a request for a foreign key needs. Nobody grants that permission.
+const NEVER_PERMITTED: UserId = 0;
 
 fn role(user: UserId) -> String {
     format!("role-{user}")
@@ -179,7 +183,7 @@ async fn change<C: Channel>(client: &Caller<C>, user: UserId, permits: bool) -> 
     }
 }
 
-/// A user that reads and writes its own key, with or without permission.
+/// A user that reads and writes its own key, with or without permission, and tries to reach other keys.
 #[derive(Debug)]
 pub struct User<W: World> {
     pub session: Session<W>,
@@ -200,15 +204,10 @@ impl<W: World> User<W> {
             }
             let recorder = self.session.recorder().clone();
             let op = recorder.new_op();
-            let key = Blob::from(key(self.number).as_str());
-            let request = match dice.percent(60) {
-                true => {
-                    let value = Blob::from(op.to_string().as_str());
-                    Request::Put(PutRequest { key, value, ..PutRequest::default() })
-                }
-                false => Request::Range(RangeRequest { key, ..RangeRequest::default() }),
-            };
-            recorder.access(AccessRecord::As { op, user: self.number });
+            let is_foreign = dice.percent(25);
+            let request = user_request(&key(self.number), is_foreign, op, &mut dice);
+            let user = if is_foreign { NEVER_PERMITTED } else { self.number };
+            recorder.access(AccessRecord::As { op, user });
             let member = self.members.pick(&mut dice);
             self.session.call_as(op, member, request, PATIENCE).await;
         }

@@ -6,10 +6,10 @@ use detcd_api::etcdserverpb::compare::TargetUnion;
 use detcd_api::mvccpb;
 
 use crate::history::{
-    Blob, CompactResponse, Compare, CompareResult, CompareTarget, DeleteRangeRequest,
-    DeleteRangeResponse, Header, KeyValue, KvEvent, KvEventKind, LeaseResponse, PutRequest,
-    PutResponse, RangeRequest, RangeResponse, RequestOp, ResponseOp, SortOrder, SortTarget,
-    TxnRequest, TxnResponse,
+    Blob, CompactRequest, CompactResponse, Compare, CompareResult, CompareTarget,
+    DeleteRangeRequest, DeleteRangeResponse, Header, KeyValue, KvEvent, KvEventKind, LeaseResponse,
+    PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp, ResponseOp, SortOrder,
+    SortTarget, TxnRequest, TxnResponse,
 };
 
 pub fn bytes(blob: &Blob) -> Bytes {
@@ -56,6 +56,10 @@ pub fn put(request: &PutRequest) -> rpc::PutRequest {
         ignore_value: request.ignore_value,
         ignore_lease: request.ignore_lease,
     }
+}
+
+pub(super) fn compaction(request: &CompactRequest) -> rpc::CompactionRequest {
+    rpc::CompactionRequest { revision: request.revision, physical: request.physical }
 }
 
 pub fn delete_range(request: &DeleteRangeRequest) -> rpc::DeleteRangeRequest {

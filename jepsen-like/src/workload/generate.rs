@@ -4,7 +4,7 @@ use super::{Knowledge, Mix};
 use crate::dice::Dice;
 use crate::history::{
     Blob, CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, KeyValue,
-    OpId, PutRequest, RangeRequest, Request, RequestOp, SortOrder, SortTarget, TxnRequest,
+    LeaseId, OpId, PutRequest, RangeRequest, Request, RequestOp, SortOrder, SortTarget, TxnRequest,
 };
 
 /// Maximum depth of nested transactions. This depth is enough to find bugs.
@@ -70,7 +70,15 @@ impl<'a> Generator<'a> {
         let ignore_value = self.dice.percent(2);
         let value = if ignore_value { Blob::default() } else { self.value() };
         let prev_kv = self.dice.percent(30);
-        PutRequest { key, value, prev_kv, ignore_value, ..PutRequest::default() }
+        let ignore_lease = self.dice.percent(5);
+        let lease = if !ignore_lease && self.dice.percent(15) { self.lease() } else { 0 };
+        PutRequest { key, value, lease, prev_kv, ignore_value, ignore_lease }
+    }
+
+    /// A recent lease of any client, which may have ended. 0 if no client has granted one.
+    fn lease(&mut self) -> LeaseId {
+        let leases = &self.knowledge.leases;
+        leases.get(self.dice.index(leases.len())).copied().unwrap_or(0)
     }
 
     fn delete_range(&mut self) -> DeleteRangeRequest {
@@ -258,7 +266,8 @@ impl<'a> Generator<'a> {
             1 => CompareTarget::Create(known.create_revision),
             2 => CompareTarget::Mod(known.mod_revision),
             3 => CompareTarget::Value(known.value.clone()),
-            _ => CompareTarget::Lease(0),
+            _ if self.dice.percent(70) => CompareTarget::Lease(known.lease),
+            _ => CompareTarget::Lease(self.lease()),
         }
     }
 }
@@ -277,6 +286,9 @@ pub(super) fn everything(serializable: bool, revision: i64) -> Request {
         ..RangeRequest::default()
     })
 }
+
+#[cfg(test)]
+mod field_coverage;
 
 #[cfg(test)]
 mod tests {

@@ -30,6 +30,7 @@ mod rounds;
 mod session;
 mod start_clients;
 mod stop;
+mod user_requests;
 mod version;
 mod watcher;
 mod world;

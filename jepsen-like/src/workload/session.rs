@@ -273,11 +273,7 @@ async fn send<C: Channel>(
         Request::Lease(request) => Response::Lease(lease_calls::lease(&client, request).await?),
         Request::Lock(request) => Response::Lock(lease_calls::lock(&client, request).await?),
         Request::Compact(request) => {
-            let request = detcd_api::etcdserverpb::CompactionRequest {
-                revision: request.revision,
-                physical: request.physical,
-            };
-            let response = client.kv().compact(request).await?;
+            let response = client.kv().compact(convert::compaction(request)).await?;
             Response::Compact(convert::compact_response(response.get_ref()))
         }
     })

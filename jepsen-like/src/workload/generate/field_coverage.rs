@@ -1,0 +1,87 @@
+//! Compares generated requests with the protobuf descriptors, so that a field of the API cannot stay untested.
+
+use std::collections::BTreeSet;
+
+use prost_reflect::{DescriptorPool, DynamicMessage, Kind, MessageDescriptor, Value};
+use sim_random::{Stream, Streams};
+
+use super::Generator;
+use crate::dice::Dice;
+use crate::history::Request;
+use crate::workload::{Knowledge, Mix, convert};
+
+/// Adds all fields of a message type and of the types inside it. An enum adds its values except the default.
+fn declared(message: &MessageDescriptor, names: &mut BTreeSet<String>) {
+    for field in message.fields() {
+        if !names.insert(field.full_name().to_owned()) {
+            continue;
+        }
+        match field.kind() {
+            Kind::Message(inner) => declared(&inner, names),
+            Kind::Enum(values) => {
+                let numbers = values.values().map(|value| value.number()).filter(|it| *it != 0);
+                names.extend(numbers.map(|number| format!("{}={number}", field.full_name())));
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Adds the fields and enum values that a message sets.
+fn drawn(message: &DynamicMessage, names: &mut BTreeSet<String>) {
+    for (field, value) in message.fields() {
+        names.insert(field.full_name().to_owned());
+        for value in value.as_list().unwrap_or(std::slice::from_ref(value)) {
+            match value {
+                Value::Message(inner) => drawn(inner, names),
+                Value::EnumNumber(number) => {
+                    _ = names.insert(format!("{}={number}", field.full_name()))
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+#[test]
+fn every_field_of_the_kv_service_is_drawn() {
+    let pool = DescriptorPool::decode(detcd_api::DESCRIPTORS).unwrap();
+    let service = pool.get_service_by_name("etcdserverpb.KV").unwrap();
+    let (mut all, mut seen) = (BTreeSet::new(), BTreeSet::new());
+    service.methods().for_each(|method| declared(&method.input(), &mut all));
+
+    let knowledge =
+        Knowledge { revision: 500, compacted: 300, leases: vec![7], ..Knowledge::default() };
+    for op in 1..=3_000 {
+        let dice = Dice::new(Streams::new(1).source(Stream::Workload, &format!("op {op}")));
+        let empty = |name| {
+            DynamicMessage::new(pool.get_message_by_name(&format!("etcdserverpb.{name}")).unwrap())
+        };
+        let mut message;
+        match Generator::new(dice, op, 8, &knowledge).request(&Mix::MIXED) {
+            Request::Range(range) => {
+                message = empty("RangeRequest");
+                message.transcode_from(&convert::range(&range)).unwrap();
+            }
+            Request::Put(put) => {
+                message = empty("PutRequest");
+                message.transcode_from(&convert::put(&put)).unwrap();
+            }
+            Request::DeleteRange(delete) => {
+                message = empty("DeleteRangeRequest");
+                message.transcode_from(&convert::delete_range(&delete)).unwrap();
+            }
+            Request::Txn(txn) => {
+                message = empty("TxnRequest");
+                message.transcode_from(&convert::txn(&txn)).unwrap();
+            }
+            Request::Compact(compact) => {
+                message = empty("CompactionRequest");
+                message.transcode_from(&convert::compaction(&compact)).unwrap();
+            }
+            Request::Lease(_) | Request::Lock(_) => unreachable!("a mix has only requests of KV"),
+        }
+        drawn(&message, &mut seen);
+    }
+    assert_eq!(all.difference(&seen).collect::<Vec<_>>(), [""; 0]);
+}
