@@ -57,6 +57,9 @@ pub struct ClusterPlan {
     /// The number of writes in each round of the growth check; 0 disables the check. At the end of a run, this check
     /// verifies that overwriting keys increases neither memory nor disk usage.
     pub overwrites: u64,
+    /// Whether the run ends without checking that the healed cluster keeps its leader. That check takes at least ten
+    /// election timeouts.
+    pub quick_end: bool,
 }
 
 impl Default for ClusterPlan {
@@ -76,6 +79,7 @@ impl Default for ClusterPlan {
             speeds: Speeds::default(),
             sizes: Sizes::default(),
             overwrites: 0,
+            quick_end: false,
         }
     }
 }

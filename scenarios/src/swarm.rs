@@ -4,16 +4,21 @@
 //! without the others. Sizes, timings and the workload are random too.
 //!
 //! This technique is known as swarm testing. The `run` module executes the plans.
+//!
+//! Most seeds get a short plan with little load, whose faults follow each other closely or wait for events. The other
+//! seeds get a long plan, for the states that only load and time produce.
 
 mod data_corruption;
 mod disk_calls;
 mod disk_loss;
+mod episodes;
 mod kind;
 mod large_values;
 mod maintenance;
 mod membership;
 mod misdirected_writes;
 mod schedule;
+mod short;
 mod small_limits;
 mod speeds;
 mod targets;
@@ -44,7 +49,19 @@ const CLOCK_OFFSETS: [Duration; 4] = [
     Duration::from_secs(600),
 ];
 
+/// A long plan takes about as much CPU time as eight short ones.
+const LONG_ONE_IN: u64 = 20;
+
 pub fn plan(seed: u64) -> Plan {
+    let streams = Streams::new(seed);
+    match Dice::new(source(&streams, "swarm length")).below(LONG_ONE_IN) {
+        0 => long_plan(seed),
+        _ => short::plan(&streams),
+    }
+}
+
+/// Draws a plan with thousands of requests, whose faults have random times.
+pub fn long_plan(seed: u64) -> Plan {
     let streams = Streams::new(seed);
     let dice = |name| Dice::new(source(&streams, name));
     let users = users(&mut dice("swarm users"));
@@ -182,12 +199,14 @@ mod tests {
 
     #[test]
     fn slow_machines_and_tiny_sizes_are_drawn_often() {
-        let plans: Vec<String> = (0..500).map(|seed| plan(seed).to_string()).collect();
+        let plans: Vec<String> = (0..1_500).map(|seed| plan(seed).to_string()).collect();
         let speeds = ["round-trip", "fsync", "bandwidth", "slow-members"];
         let sizes = ["chunk-rows", "cache-bytes", "segment-bytes", "checkpoint-interval"];
-        for setting in speeds.into_iter().chain(sizes).chain(["overwrites"]) {
+        for setting in
+            speeds.into_iter().chain(sizes).chain(["overwrites", "tls", "auto-compaction"])
+        {
             let count = plans.iter().filter(|plan| plan.contains(&format!("\n{setting} "))).count();
-            assert!(count >= 10, "{count} of 500 plans set {setting}");
+            assert!(count >= 10, "{count} of 1,500 plans set {setting}");
         }
     }
 

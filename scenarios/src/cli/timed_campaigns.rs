@@ -16,12 +16,13 @@ const ENDLESS: u64 = 1 << 40;
 /// The duration of `cargo sim` without a command: a minute, minus the time for the report.
 const QUICK: Duration = Duration::from_secs(55);
 
-/// Runs each scripted scenario with one seed, then random scenarios, for a minute in total.
+/// Runs scripted scenarios with one seed for a quarter of a minute, and random scenarios for the rest of the minute.
 pub(super) fn quick(common: &Common) -> Result<Verdict, CommandError> {
-    let until = Until { end: Some(Instant::now() + QUICK), at_least: 0 };
-    let once = |subject| Batch { subject, seeds: 0..1, until: Some(until) };
+    let start = Instant::now();
+    let until = |time| Until { end: Some(start + time), at_least: 0 };
+    let once = |subject| Batch { subject, seeds: 0..1, until: Some(until(QUICK / 4)) };
     let mut all: Vec<Batch> = campaign::scripted()?.into_iter().map(once).collect();
-    all.push(swarm(0, until));
+    all.push(swarm(0, until(QUICK)));
     let verdict = report(common, batches(common, "one minute", all), Screen::new())?;
     let sim = campaign::invocation();
     say(&format!(

@@ -47,6 +47,9 @@ impl Display for Plan {
         if cluster.overwrites > 0 {
             writeln!(out, "overwrites {}", cluster.overwrites)?;
         }
+        if cluster.quick_end {
+            writeln!(out, "quick-end yes")?;
+        }
         match Mix::NAMED.iter().find(|(_, mix)| *mix == workload.mix) {
             Some((name, _)) => writeln!(out, "workload {name}")?,
             None => {

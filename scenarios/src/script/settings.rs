@@ -68,6 +68,7 @@ const SETTINGS: &[&[&str]] = &[
     &["segment-bytes"],
     &["checkpoint-interval"],
     &["overwrites"],
+    &["quick-end"],
 ];
 
 /// The keywords of all settings.
@@ -87,6 +88,7 @@ impl Parser {
             "election-timeout" => cluster.election_timeout = line.duration()?,
             "quota" => cluster.quota = line.number()?,
             "auto-disarm" => cluster.auto_disarm = yes(line)?,
+            "quick-end" => cluster.quick_end = yes(line)?,
             "tls" => cluster.tls = yes(line)?,
             "discovery" => cluster.discovery = yes(line)?,
             "max-request-bytes" => {

@@ -139,8 +139,12 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
             plan.steps.iter_mut().for_each(|step| renumber(&mut step.action, members));
         })
     });
-    let changes: [fn(&mut ClusterPlan); 6] = [
-        |cluster| *cluster = ClusterPlan { members: cluster.members, ..ClusterPlan::default() },
+    let changes: [fn(&mut ClusterPlan); 7] = [
+        |cluster| {
+            let ClusterPlan { members, quick_end, .. } = *cluster;
+            *cluster = ClusterPlan { members, quick_end, ..ClusterPlan::default() };
+        },
+        |cluster| cluster.auto_compaction = Duration::ZERO,
         |cluster| cluster.overwrites = 0,
         |cluster| cluster.speeds = Default::default(),
         |cluster| cluster.sizes = Default::default(),

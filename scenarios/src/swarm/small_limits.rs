@@ -7,9 +7,10 @@ use crate::dice::Dice;
 use crate::sizes::Sizes;
 
 pub(super) fn draw(mut dice: Dice) -> Sizes {
-    if dice.below(3) > 0 {
-        return Sizes::default();
-    }
+    if dice.below(3) > 0 { Sizes::default() } else { sizes(&mut dice) }
+}
+
+pub(super) fn sizes(dice: &mut Dice) -> Sizes {
     let mut is_set = || dice.percent(60);
     let (rows, cache, segment, checkpoint) = (is_set(), is_set(), is_set(), is_set());
     Sizes {

@@ -1,4 +1,4 @@
-//! Tests determinism with TLS and discovery, which swarm plans never enable.
+//! Tests determinism with TLS and discovery.
 
 use reports::Verdict;
 use scenarios::library;

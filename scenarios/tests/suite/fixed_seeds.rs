@@ -3,6 +3,7 @@
 
 use reports::Verdict;
 use scenarios::campaign::{Details, Subject, run_one};
+use scenarios::swarm;
 
 #[test]
 fn seeds_that_failed_pass() {
@@ -11,7 +12,7 @@ fn seeds_that_failed_pass() {
         51_002_912, 52_002_312, 52_005_123, 52_005_805, 53_003_140, 53_004_039, 54_002_010,
         55_010_774, 55_017_338, 55_018_764, 56_015_394, 58_001_620,
     ] {
-        let run = run_one(&Subject::Swarm, seed, &Details::default());
+        let run = run_one(&Subject::Script(swarm::long_plan(seed)), seed, &Details::default());
         assert_eq!(run.verdict, Verdict::Pass, "seed {seed}: {:?}", run.findings);
     }
 }

@@ -47,7 +47,7 @@ fn the_durable_log_covers_the_reported_index_and_is_within_the_current_log() {
 
 #[test]
 fn a_late_moment_of_a_random_run_belongs_to_the_same_run() {
-    let (plan, seed) = (scenarios::swarm::plan(40_000_938), 40_000_938);
+    let (plan, seed) = (scenarios::swarm::long_plan(40_000_938), 40_000_938);
     let options = Options { is_recorded: true, ..Options::default() };
     let whole = simulate(&plan, seed, &options).recording.events;
     for seconds in [45, 60] {

@@ -69,7 +69,9 @@ impl Liveness {
         let running = || self.members.all().filter(|member| self.members.is_up(*member)).collect();
         if self.converge(running, self.step_deadline()).await.is_some() {
             self.bounded(plan).await;
-            self.calm(plan).await;
+            if !plan.cluster.quick_end {
+                self.calm(plan).await;
+            }
             if plan.cluster.overwrites > 0 {
                 self.stay_level(&plan.cluster).await;
             }

@@ -1,0 +1,225 @@
+//! Draws episodes: short sequences of steps that provoke an event in the cluster, and inject a fault at that event.
+//!
+//! Episodes are written in the scenario language, and parsed at the end.
+
+mod faults;
+mod operations;
+
+use std::time::Duration;
+
+use self::faults::Fault;
+use crate::dice::Dice;
+use crate::plan::{ClusterPlan, Step, Workload};
+use crate::script::parse;
+
+pub(super) struct Episodes {
+    dice: Dice,
+    members: usize,
+    has_leases: bool,
+    has_users: bool,
+    /// About the time of an election, in milliseconds.
+    election: u64,
+    /// The kinds of faults that this plan uses.
+    faults: Vec<Fault>,
+    /// The time of the next step, in milliseconds.
+    now: u64,
+    steps: Vec<(u64, String)>,
+    names: usize,
+    /// The number of voters if all changes so far succeed.
+    voters: usize,
+}
+
+type Episode = fn(&mut Episodes);
+
+/// Each episode with its weight, and whether it needs several members.
+const EPISODES: [(Episode, u64, bool); 11] = [
+    (Episodes::hit_busy_member, 12, false),
+    (Episodes::interrupt_elections, 20, true),
+    (Episodes::interrupt_catch_up, 14, true),
+    (Episodes::interrupt_start, 4, false),
+    (Episodes::change_membership, 10, false),
+    (Episodes::restart_in_turn, 3, false),
+    (Episodes::compact, 8, false),
+    (Episodes::flood_watchers, 4, false),
+    (Episodes::end_leases, 4, false),
+    (Episodes::mistime_clock, 3, false),
+    (Episodes::reload, 1, false),
+];
+
+impl Episodes {
+    /// Returns the steps of a few episodes, and the time that they need.
+    pub(super) fn draw(
+        mut dice: Dice,
+        cluster: &ClusterPlan,
+        workload: &Workload,
+    ) -> (Vec<Step>, Duration) {
+        let members = cluster.members;
+        let mut episodes = Self {
+            faults: Fault::subset(&mut dice, members),
+            members,
+            has_leases: workload.holders + workload.lockers + workload.electors > 0,
+            has_users: workload.users > 0,
+            election: (cluster.election_timeout + cluster.speeds.slack()).as_millis() as u64,
+            now: dice.between(100..=600),
+            steps: Vec::new(),
+            names: 0,
+            voters: members,
+            dice,
+        };
+        let weights = EPISODES
+            .map(|(_, weight, needs_peers)| if needs_peers && members == 1 { 0 } else { weight });
+        for _ in 0..episodes.dice.between(1..=3) {
+            EPISODES[episodes.dice.weighted(&weights)].0(&mut episodes);
+            episodes.wait(2);
+        }
+        // Any awaited event may fail to happen, and a run without a fault is inconclusive.
+        let last = episodes.remember(&["leader", "any"]);
+        episodes.crash(&last);
+        episodes.wait(2);
+        episodes.finish()
+    }
+
+    fn finish(mut self) -> (Vec<Step>, Duration) {
+        self.steps.sort_by_key(|(at, _)| *at);
+        let end = self.steps.last().map_or(0, |(at, _)| *at).max(self.now);
+        let lines: Vec<String> =
+            self.steps.iter().map(|(at, step)| format!("at {at}ms {step}")).collect();
+        let script = format!(
+            "# Episodes.\nmembers {}\nduration {end}ms\n{}",
+            self.members,
+            lines.join("\n")
+        );
+        let plan =
+            parse("episodes", &script).unwrap_or_else(|error| panic!("{error} in\n{script}"));
+        (plan.steps, plan.duration)
+    }
+
+    fn step(&mut self, text: impl Into<String>) {
+        self.later(0, text);
+    }
+
+    fn later(&mut self, millis: u64, text: impl Into<String>) {
+        self.steps.push((self.now + millis, text.into()));
+    }
+
+    /// Lets up to this many election times pass.
+    fn wait(&mut self, elections: u64) {
+        self.now += self.dice.between(1..=elections * self.election);
+    }
+
+    fn pick(&mut self, choices: &[&'static str]) -> &'static str {
+        self.dice.pick::<&str>(choices)
+    }
+
+    /// A new name: `a` to `z`, then `aa` to `zz`, and so on.
+    fn name(&mut self) -> String {
+        let (length, letter) = (1 + self.names / 26, self.names % 26);
+        self.names += 1;
+        "abcdefghijklmnopqrstuvwxyz"[letter..=letter].repeat(length)
+    }
+
+    /// Names the member of one of these selections.
+    fn remember(&mut self, selections: &[&'static str]) -> String {
+        let who = if self.members == 1 { "any" } else { self.pick(selections) };
+        let name = self.name();
+        self.step(format!("remember {who} as {name}"));
+        name
+    }
+
+    /// Waits for one of these events, and names its member.
+    fn at_event(&mut self, events: &[&'static str]) -> String {
+        let (event, name) = (self.pick(events), self.name());
+        self.step(format!("await {event} as {name} within {}ms", 3 * self.election));
+        if self.dice.percent(30) {
+            // A sync or a message may complete first.
+            self.now += self.dice.between(1..=10);
+        }
+        name
+    }
+
+    /// Injects a fault at one of these events. The fault usually hits the member of the event.
+    fn hit_at(&mut self, events: &[&'static str]) {
+        let mut name = self.at_event(events);
+        if self.dice.percent(30) {
+            name = self.remember(&["leader", "leader", "follower"]);
+        }
+        let lasting = self.any_time();
+        self.hit(&name, lasting);
+    }
+
+    fn hit_busy_member(&mut self) {
+        for _ in 0..self.dice.between(1..=3) {
+            self.maybe_write();
+            self.hit_at(&["append", "append", "commit", "read-round", "snapshot"]);
+            self.wait(3);
+        }
+    }
+
+    /// Takes out one leader or candidate after the other, so that the logs diverge.
+    fn interrupt_elections(&mut self) {
+        if self.dice.percent(20) {
+            self.step("move-leader follower");
+        } else {
+            let (leader, lasting) = (self.remember(&["leader"]), self.long_time());
+            self.hit(&leader, lasting);
+        }
+        for _ in 0..self.dice.between(1..=4) {
+            self.maybe_write();
+            let mut name = self.at_event(&["election", "election", "vote", "candidacy"]);
+            if self.dice.percent(35) {
+                self.maybe_write();
+                name = self.at_event(&["append", "commit", "truncation", "read-round"]);
+            }
+            let lasting = self.any_time();
+            self.hit(&name, lasting);
+            self.now += self.dice.between(0..=lasting);
+        }
+    }
+
+    /// Lets a member fall behind the leader's log, and disturbs its return.
+    fn interrupt_catch_up(&mut self) {
+        let behind = self.remember(&["follower", "follower", "leader"]);
+        let lasting = self.election * self.dice.between(3..=4);
+        self.hit(&behind, lasting);
+        self.maybe_write();
+        // openraft purges at least 64 entries at a time.
+        let puts = self.dice.between(70..=150);
+        self.later(self.election * 3 / 2, format!("burst {puts}"));
+        if self.dice.percent(30) {
+            self.later(lasting - 1, "compact");
+        }
+        if self.dice.percent(25) {
+            let leader = self.remember(&["leader"]);
+            self.now += lasting - 1;
+            self.crash(&leader);
+            self.now += 1;
+        } else {
+            self.now += lasting;
+        }
+        if self.dice.percent(30) {
+            for _ in 0..self.dice.between(1..=8) {
+                let after = self.dice.between(0..=self.election);
+                self.later(after, format!("defragment {behind}"));
+            }
+        }
+        match self.dice.weighted(&[45, 25, 30]) {
+            0 => self.hit_at(&["installation", "installation", "purge", "truncation"]),
+            1 => self.hit_disk_call(&behind),
+            _ => self.wait(2),
+        }
+    }
+
+    fn interrupt_start(&mut self) {
+        let name = self.remember(&["leader", "any"]);
+        self.now += self.crash(&name);
+        self.hit_at(&["start"]);
+    }
+
+    /// Sometimes sends a few writes at once, which the next fault may leave uncommitted.
+    fn maybe_write(&mut self) {
+        if self.dice.percent(40) {
+            let puts = self.dice.between(1..=12);
+            self.step(format!("burst {puts}"));
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! Draws the episodes that begin with an action of an operator or a client.
+
+use super::Episodes;
+
+/// A plan adds voters only up to this number, and removes them only above `VOTERS_MIN`.
+const VOTERS_MAX: usize = 6;
+const VOTERS_MIN: usize = 2;
+
+impl Episodes {
+    pub(super) fn change_membership(&mut self) {
+        if self.dice.percent(30) {
+            let (name, lasting) = (self.remember(&["leader", "follower"]), self.long_time());
+            self.hit(&name, lasting);
+            self.wait(2);
+        }
+        let who = self.pick(&["leader", "follower"]);
+        let adds = u64::from(self.voters < VOTERS_MAX);
+        let removes = u64::from(self.voters > VOTERS_MIN);
+        match self.dice.weighted(&[30 * adds, 25 * adds, 30 * removes, 15 * removes]) {
+            0 => {
+                self.voters += 1;
+                self.step("add-member");
+            }
+            1 => {
+                self.voters += 1;
+                self.add_and_promote();
+            }
+            2 => {
+                self.voters -= 1;
+                self.step(format!("remove-member {who}"));
+            }
+            _ => self.step(format!("replace-member {who}")),
+        }
+        if self.dice.percent(75) {
+            self.hit_at(&["joint-consensus"]);
+        }
+        self.wait(3);
+    }
+
+    fn add_and_promote(&mut self) {
+        self.step("add-learner");
+        self.now += self.long_time();
+        if self.dice.percent(50) {
+            let (name, lasting) =
+                (self.pick(&["learner", "followers except learner"]), self.long_time());
+            self.hit(name, lasting);
+            self.maybe_write();
+            self.wait(1);
+        }
+        self.step("promote learner");
+    }
+
+    /// A rolling restart. The operator does not always wait until a member has caught up.
+    pub(super) fn restart_in_turn(&mut self) {
+        for member in 1..=self.members {
+            self.step(format!("shut-down {member}"));
+            self.step(format!("restart {member}"));
+            self.wait(2);
+        }
+    }
+
+    pub(super) fn compact(&mut self) {
+        self.maybe_write();
+        self.wait(1);
+        if self.dice.percent(50) {
+            self.step("empty");
+            self.wait(1);
+        }
+        let keep = self.pick(&["0", "0", "1", "5"]);
+        self.step(format!("compact keep {keep}"));
+        if self.dice.percent(50) {
+            self.hit_at(&["compaction"]);
+        } else {
+            self.wait(3);
+            self.now += self.crash("all");
+        }
+    }
+
+    /// Writes more bytes than the queue of a watch stream holds.
+    pub(super) fn flood_watchers(&mut self) {
+        let (puts, bytes) = (self.dice.between(10..=60), self.dice.between(10_000..=40_000));
+        self.step(format!("burst {puts} of {bytes} bytes"));
+        self.wait(2);
+        if self.dice.percent(40) {
+            self.step("compact keep 1");
+        }
+    }
+
+    pub(super) fn end_leases(&mut self) {
+        if self.has_users {
+            return;
+        }
+        if !self.has_leases || self.dice.percent(30) {
+            let seconds = self.dice.between(1..=3);
+            self.step(format!("grant 40 leases for {seconds}s"));
+            self.now += 1_000 * seconds - 500;
+        }
+        self.hit_at(&["lease-end"]);
+    }
+
+    pub(super) fn mistime_clock(&mut self) {
+        let who = self.pick(&["leader", "leader", "any"]);
+        let step = match self.dice.percent(60) {
+            true => {
+                format!("step-clock {who} {}", self.pick(&["-3600000", "-1000", "1000", "3600000"]))
+            }
+            false => format!("drift {who} {}", self.pick(&["-100000", "100000"])),
+        };
+        self.step(step);
+        self.wait(4);
+    }
+
+    pub(super) fn reload(&mut self) {
+        let who = self.pick(&["all", "leader"]);
+        let settings = self.pick(&["quota 1000000000", "auto-compaction 1m", "quota 1 broken"]);
+        self.step(format!("reload {who} {settings}"));
+    }
+}

@@ -1,0 +1,96 @@
+//! Draws short plans: few clients, few keys, tiny limits and dense faults.
+
+use std::time::Duration;
+
+use sim::Streams;
+
+use super::episodes::Episodes;
+use super::{
+    ABOUT, NAME, Schedule, clock_offsets, data_corruption, disk_calls, disk_loss, maintenance,
+    misdirected_writes, small_limits, source, speeds, workload,
+};
+use crate::dice::Dice;
+use crate::plan::{Action, ClusterPlan, Counter, Floor, Plan, Step, Workload};
+
+/// The steps that long plans draw follow each other this many times faster here.
+const SPEED_UP: u32 = 2;
+
+pub(super) fn plan(streams: &Streams) -> Plan {
+    let dice = |name| Dice::new(source(streams, name));
+    let workload = clients(&mut dice("short workload"));
+    let mut cluster = cluster(&mut dice("short cluster"), &workload);
+    cluster.sizes = small_limits::sizes(&mut dice("short sizes"));
+    if dice("short slowness").percent(35) {
+        speeds::draw(dice("short speeds"), &mut cluster);
+    }
+    let (mut steps, duration) = Episodes::draw(dice("short episodes"), &cluster, &workload);
+    if steps.iter().any(|step| matches!(step.action, Action::Burst { bytes: 1.., .. })) {
+        // Watch responses above this size are split into fragments.
+        cluster.max_request_bytes = *dice("short requests").pick(&[0, 64 << 10]);
+    }
+
+    let (members, stretched) = (cluster.members, duration * SPEED_UP);
+    let mut timed = Vec::new();
+    if dice("short mixture").percent(35) {
+        timed.extend(Schedule::draw(dice("swarm schedule"), members, stretched));
+    }
+    timed.extend(disk_loss::draw(dice("swarm disk loss"), members, stretched));
+    timed.extend(data_corruption::draw(dice("swarm damage"), members, stretched));
+    timed.extend(misdirected_writes::draw(dice("swarm writes astray"), members, stretched));
+    timed.extend(disk_calls::draw(dice("swarm calls"), stretched));
+    timed.extend(maintenance::draw(dice("swarm upkeep"), members, stretched));
+    steps.extend(timed.into_iter().map(sped_up));
+    steps.sort_by_key(|step| *step.at.start());
+
+    let floors = vec![Floor { counter: Counter::Faults, at_least: 1 }];
+    let (name, about) = (NAME.to_owned(), ABOUT.to_owned());
+    Plan { name, about, cluster, workload, duration, steps, floors }
+}
+
+fn sped_up(step: Step) -> Step {
+    let at = Duration::from_millis((*step.at.start() / SPEED_UP).as_millis() as u64);
+    Step { at: at..=at, ..step }
+}
+
+fn cluster(dice: &mut Dice, workload: &Workload) -> ClusterPlan {
+    let members = [1, 3, 5][dice.weighted(&[14, 70, 16])];
+    // The growth check needs thousands of writes to notice a small leak. They are cheap only without replication.
+    let overwrites = match members {
+        1 if dice.percent(6) => 4_000,
+        _ if dice.percent(2) => 200,
+        _ => 0,
+    };
+    let period = dice.millis(300..=3_000);
+    ClusterPlan {
+        members,
+        snapshot_count: *dice.pick(&[1, 8, 20, 20, 100]),
+        election_timeout: Duration::from_millis(500),
+        auto_compaction: if dice.percent(15) && overwrites == 0 { period } else { Duration::ZERO },
+        clock_offsets: clock_offsets(dice, workload.users),
+        tls: dice.percent(3),
+        overwrites,
+        quick_end: dice.percent(90),
+        ..ClusterPlan::default()
+    }
+}
+
+fn clients(dice: &mut Dice) -> Workload {
+    let mut some = |percent, most| if dice.percent(percent) { 1 + dice.index(most) } else { 0 };
+    let (clients, watchers, slow_watchers) = (some(85, 3), some(85, 2), some(15, 3));
+    let users = some(12, 2) as u64;
+    // The checkers cannot see from the log whether a revocation was permitted, so users and leases exclude each other.
+    let mut with_leases = |percent, most| if users == 0 { some(percent, most) } else { 0 };
+    let (holders, lockers, electors) = (with_leases(30, 3), with_leases(10, 3), with_leases(8, 3));
+    Workload {
+        clients,
+        watchers,
+        slow_watchers,
+        users,
+        holders,
+        lockers,
+        electors,
+        keys: *dice.pick(&[1, 2, 4, 4, 12, 40]),
+        pace: Duration::from_millis(*dice.pick(&[20, 50, 100, 100, 250])),
+        ..workload(dice)
+    }
+}
