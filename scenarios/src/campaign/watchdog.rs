@@ -2,105 +2,97 @@
 //!
 //! A member that loops without yielding stops simulated time, and with it every deadline of the run. A thread cannot
 //! be ended from outside, so the watchdog names the run and ends the process. Earlier results are already saved.
+//!
+//! The watchdog counts CPU time, so a run that waits for a busy machine is not stuck.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use detcd_node::runtime::Runtime;
+use detcd_node::runtime::tokio::TokioRuntime;
+
+const TICK: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy)]
 pub struct Patience {
-    /// The maximum real time of a run.
+    /// The maximum CPU time of a run.
     pub limit: Duration,
-    /// Called with the name of a run that exceeds the limit, and its real time so far. Reports the run and ends the
-    /// process.
+    /// Called with the name of a run that exceeds the limit, and its time so far. Reports the run and ends the process.
     pub lost: fn(&str, Duration),
 }
 
 #[derive(Debug, Default)]
-struct Watched {
-    /// The start time and name of each current run.
-    running: BTreeMap<u64, (Instant, String)>,
+struct Runs {
+    /// The name and the charged time of each current run.
+    running: BTreeMap<u64, (String, Duration)>,
     count: u64,
-    is_over: bool,
 }
 
-#[derive(Debug, Default)]
-struct Shared {
-    watched: Mutex<Watched>,
-    changed: Condvar,
+impl Runs {
+    /// Divides the CPU time of one tick among the runs, and returns the run with the most time.
+    ///
+    /// A tick without any CPU time counts in full, because a deadlock uses none.
+    fn charge(&mut self, cpu_time: Duration) -> Option<(String, Duration)> {
+        let count = u32::try_from(self.running.len()).ok()?;
+        let share = if cpu_time.is_zero() { TICK } else { cpu_time.checked_div(count)? };
+        self.running.values_mut().for_each(|(_, time)| *time += share);
+        self.running.values().max_by_key(|(_, time)| *time).cloned()
+    }
 }
 
 /// Watches runs until it is dropped.
 #[derive(Debug)]
-pub(super) struct Watchdog {
-    shared: Arc<Shared>,
-}
+pub(super) struct Watchdog(Arc<Mutex<Runs>>);
 
 /// A guard for one run. The watchdog monitors the run until the guard is dropped.
 #[derive(Debug)]
-pub(super) struct RunGuard {
-    shared: Arc<Shared>,
+pub(super) struct RunGuard<'a> {
+    runs: &'a Mutex<Runs>,
     number: u64,
 }
 
-impl Shared {
-    fn lock(&self) -> MutexGuard<'_, Watched> {
-        self.watched.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+fn lock(runs: &Mutex<Runs>) -> MutexGuard<'_, Runs> {
+    runs.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn cpu_time() -> Duration {
+    TokioRuntime::process().map_or(Duration::ZERO, |process| process.cpu_time)
 }
 
 impl Watchdog {
     pub(super) fn new(patience: Patience) -> Self {
-        let shared = Arc::<Shared>::default();
-        let watching = Arc::clone(&shared);
-        thread::spawn(move || watch(&watching, patience));
-        Self { shared }
-    }
-
-    pub(super) fn begin(&self, name: String) -> RunGuard {
-        let mut watched = self.shared.lock();
-        watched.count += 1;
-        let number = watched.count;
-        watched.running.insert(number, (Instant::now(), name));
-        self.shared.changed.notify_one();
-        RunGuard { shared: Arc::clone(&self.shared), number }
-    }
-}
-
-impl Drop for Watchdog {
-    fn drop(&mut self) {
-        self.shared.lock().is_over = true;
-        self.shared.changed.notify_one();
-    }
-}
-
-impl Drop for RunGuard {
-    fn drop(&mut self) {
-        self.shared.lock().running.remove(&self.number);
-    }
-}
-
-fn watch(shared: &Shared, patience: Patience) {
-    let mut watched = shared.lock();
-    while !watched.is_over {
-        let now = Instant::now();
-        let oldest = watched.running.values().min_by_key(|(begin, _)| *begin);
-        let (wait, lost) = match oldest {
-            None => (patience.limit, None),
-            Some((begin, name)) => {
-                let age = now.saturating_duration_since(*begin);
-                let lost = (age >= patience.limit).then(|| (name.clone(), age));
-                (patience.limit.saturating_sub(age), lost)
+        let runs = Arc::<Mutex<Runs>>::default();
+        let watched = Arc::downgrade(&runs);
+        thread::spawn(move || {
+            let mut before = cpu_time();
+            loop {
+                thread::sleep(TICK);
+                let Some(runs) = watched.upgrade() else { return };
+                let now = cpu_time().max(before);
+                let longest = lock(&runs).charge(now - before);
+                before = now;
+                if let Some((name, time)) = longest.filter(|(_, time)| *time >= patience.limit) {
+                    return (patience.lost)(&name, time);
+                }
             }
-        };
-        if let Some((name, age)) = lost {
-            drop(watched);
-            (patience.lost)(&name, age);
-            return;
-        }
-        let waited = shared.changed.wait_timeout(watched, wait);
-        watched = waited.unwrap_or_else(PoisonError::into_inner).0;
+        });
+        Self(runs)
+    }
+
+    pub(super) fn begin(&self, name: String) -> RunGuard<'_> {
+        let mut runs = lock(&self.0);
+        runs.count += 1;
+        let number = runs.count;
+        runs.running.insert(number, (name, Duration::ZERO));
+        RunGuard { runs: &self.0, number }
+    }
+}
+
+impl Drop for RunGuard<'_> {
+    fn drop(&mut self) {
+        lock(self.runs).running.remove(&self.number);
     }
 }
 
@@ -125,5 +117,14 @@ mod tests {
         // The test has no upper time limit, so a slow machine cannot break it.
         let _leash = watchdog.begin("swarm seed 7".to_owned());
         assert_eq!(receiver.recv().expect("it is told"), "swarm seed 7");
+    }
+
+    #[test]
+    fn runs_share_the_cpu_time_and_a_deadlock_costs_real_time() {
+        let running = [1, 2].map(|seed| (seed, (format!("seed {seed}"), Duration::ZERO))).into();
+        let mut runs = Runs { running, count: 2 };
+        let mut charge = |millis| runs.charge(Duration::from_millis(millis)).unwrap().1;
+        assert_eq!(charge(20), Duration::from_millis(10));
+        assert_eq!(charge(0), Duration::from_millis(10) + TICK);
     }
 }

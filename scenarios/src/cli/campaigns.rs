@@ -22,7 +22,7 @@ use crate::campaign::{
 const SCRIPTED: &str = "scripted scenarios";
 /// The default seeds for scripted scenarios.
 const SEEDS: Range<u64> = 0..20;
-/// A run that takes longer than this in real time counts as stuck. The slowest run of an unoptimised build takes about
+/// A run that takes more CPU time than this counts as stuck. The slowest run of an unoptimised build takes about
 /// a hundredth of this time.
 const RUN_LIMIT: Duration = Duration::from_secs(900);
 
@@ -241,7 +241,7 @@ pub(super) fn commit() -> Option<String> {
 /// Reports a run that does not end, and ends the process, because nothing else can stop such a run.
 fn lost(run: &str, age: Duration) {
     complain(&format!(
-        "harness error: `{} -- run {run}` has not ended after {} s, so its simulated time may stand still; what was \
+        "harness error: `{} -- run {run}` has not ended after {} CPU seconds, so its simulated time may stand still; what was \
          found before is in the results file",
         campaign::invocation(),
         age.as_secs()
