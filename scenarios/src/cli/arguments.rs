@@ -201,6 +201,9 @@ pub(super) enum Command {
         /// Skip mutants with a result in the report folder for the same `--base-seed`, `--seeds` and `--campaigns`.
         #[arg(long, conflicts_with = "check")]
         resume: bool,
+        /// Search with the swarm, even if a patch names a script.
+        #[arg(long, conflicts_with_all = ["check", "rotate"])]
+        swarm: bool,
         /// Only check that each patch applies and passes `cargo check`.
         #[arg(long)]
         check: bool,

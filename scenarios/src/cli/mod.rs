@@ -150,14 +150,23 @@ fn perform(arguments: Arguments) -> Result<Verdict, CommandError> {
             compare::hash(&scenario, seed)
         }
         Some(Command::Mutants { names, check: true, .. }) => mutate::check(&names),
-        Some(Command::Mutants { names, seeds, campaigns, base_seed, resume, rotate, .. }) => {
+        Some(Command::Mutants {
+            names,
+            seeds,
+            campaigns,
+            base_seed,
+            resume,
+            rotate,
+            swarm,
+            ..
+        }) => {
             let first = base_seed.as_deref().map_or(0, campaign::base_seed);
             let trial = Trial { first, seeds, campaigns };
             let open = if resume { Scoreboard::resume } else { Scoreboard::open };
             let board = open(&common.report_dir)?;
             match rotate {
                 Some(count) => mutate::rotate(count, base_seed, &trial, board),
-                None => mutate::mutants(&names, &trial, board),
+                None => mutate::mutants(&names, swarm, &trial, board),
             }
         }
     }

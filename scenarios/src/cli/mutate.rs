@@ -9,6 +9,7 @@ use crate::campaign::base_seed;
 use crate::mutants::{
     Fate, Kill, Misfit, Mutant, Passed, Row, Scoreboard, Trial, Workshop, median,
 };
+use crate::swarm;
 
 /// Checks that the patches with these names apply, compile, and name an existing scenario. Without names, checks all
 /// patches.
@@ -37,11 +38,15 @@ pub(super) fn check(names: &[String]) -> Result<Verdict, CommandError> {
 
 pub(super) fn mutants(
     names: &[String],
+    with_swarm: bool,
     trial: &Trial,
     board: Scoreboard,
 ) -> Result<Verdict, CommandError> {
     let workshop = Workshop::open()?;
-    let chosen = workshop.mutants(names)?;
+    let mut chosen = workshop.mutants(names)?;
+    if with_swarm {
+        chosen.iter_mut().for_each(|mutant| mutant.scenario = swarm::NAME.to_owned());
+    }
     try_out(&workshop, &chosen, trial, board)
 }
 

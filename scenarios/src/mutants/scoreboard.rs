@@ -127,7 +127,12 @@ impl Scoreboard {
     /// The latest killed or survived row for this mutant and exactly these seeds. Always `None` unless resuming.
     pub fn known(&self, mutant: &Mutant, trial: &Trial) -> Option<&Row> {
         let mut rows = self.rows.iter().rev().filter(|_| self.resumes);
-        rows.find(|row| row.mutant == mutant.name && row.is_of(trial) && row.is_tried)
+        rows.find(|row| {
+            row.mutant == mutant.name
+                && row.scenario == mutant.scenario
+                && row.is_of(trial)
+                && row.is_tried
+        })
     }
 
     /// Adds a row and rewrites the table.
