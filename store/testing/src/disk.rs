@@ -63,7 +63,7 @@ impl Inode {
     }
 
     fn sync(&mut self) {
-        self.durable.resize(self.bytes.len(), 0);
+        resize(&mut self.durable, self.bytes.len());
         for sector in std::mem::take(&mut self.dirty) {
             copy_sector(sector, &self.bytes, &mut self.durable);
         }
@@ -74,7 +74,7 @@ impl Inode {
         let odds = rng.below(5);
         let len = if rng.below(2) == 0 { self.bytes.len() } else { self.durable.len() };
         let mut survived = self.durable.clone();
-        survived.resize(len.max(survived.len()), 0);
+        resize(&mut survived, len.max(self.durable.len()));
         for sector in std::mem::take(&mut self.dirty) {
             if rng.below(4) < odds {
                 copy_sector(sector, &self.bytes, &mut survived);
@@ -83,6 +83,16 @@ impl Inode {
         survived.truncate(len);
         self.bytes.clone_from(&survived);
         self.durable = survived;
+    }
+}
+
+/// `Vec::resize` writes each byte separately in the dev profile, which took half of the time of the storage's tests.
+fn resize(bytes: &mut Vec<u8>, len: usize) {
+    const ZEROS: [u8; 4096] = [0; 4096];
+    bytes.truncate(len);
+    bytes.reserve(len - bytes.len());
+    while bytes.len() < len {
+        bytes.extend_from_slice(&ZEROS[..ZEROS.len().min(len - bytes.len())]);
     }
 }
 
@@ -333,7 +343,7 @@ impl File for TestFile {
         let len = len as usize;
         self.with_room(len, |inode| {
             let old = inode.bytes.len();
-            inode.bytes.resize(len, 0);
+            resize(&mut inode.bytes, len);
             inode.touch(old.min(len), old.max(len));
         })
     }
@@ -355,7 +365,7 @@ impl File for TestFile {
         let (start, end) = (offset as usize, offset as usize + data.len());
         self.with_room(end, |inode| {
             if inode.bytes.len() < end {
-                inode.bytes.resize(end, 0);
+                resize(&mut inode.bytes, end);
             }
             inode.bytes[start..end].copy_from_slice(data);
             inode.touch(start, end);
