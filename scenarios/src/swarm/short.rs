@@ -14,14 +14,19 @@ use crate::plan::{Action, ClusterPlan, Counter, Floor, Plan, Step, Workload};
 
 /// The steps that long plans draw follow each other this many times faster here.
 const SPEED_UP: u32 = 2;
+/// The growth check needs this many writes to notice a small leak. They are cheap only without replication.
+const MANY_OVERWRITES: u64 = 4_000;
 
 pub(super) fn plan(streams: &Streams) -> Plan {
     let dice = |name| Dice::new(source(streams, name));
     let workload = clients(&mut dice("short workload"));
     let mut cluster = cluster(&mut dice("short cluster"), &workload);
-    cluster.sizes = small_limits::sizes(&mut dice("short sizes"));
-    if dice("short slowness").percent(35) {
-        speeds::draw(dice("short speeds"), &mut cluster);
+    // With tiny limits or slow disks, that many writes would take a minute of CPU time.
+    if cluster.overwrites < MANY_OVERWRITES {
+        cluster.sizes = small_limits::sizes(&mut dice("short sizes"));
+        if dice("short slowness").percent(35) {
+            speeds::draw(dice("short speeds"), &mut cluster);
+        }
     }
     let (mut steps, duration) = Episodes::draw(dice("short episodes"), &cluster, &workload);
     if steps.iter().any(|step| matches!(step.action, Action::Burst { bytes: 1.., .. })) {
@@ -54,16 +59,15 @@ fn sped_up(step: Step) -> Step {
 
 fn cluster(dice: &mut Dice, workload: &Workload) -> ClusterPlan {
     let members = [1, 3, 5][dice.weighted(&[14, 70, 16])];
-    // The growth check needs thousands of writes to notice a small leak. They are cheap only without replication.
     let overwrites = match members {
-        1 if dice.percent(6) => 4_000,
+        1 if dice.percent(6) => MANY_OVERWRITES,
         _ if dice.percent(2) => 200,
         _ => 0,
     };
     let period = dice.millis(300..=3_000);
     ClusterPlan {
         members,
-        snapshot_count: *dice.pick(&[1, 8, 20, 20, 100]),
+        snapshot_count: if overwrites > 0 { 100 } else { *dice.pick(&[1, 8, 20, 20, 100]) },
         election_timeout: Duration::from_millis(500),
         auto_compaction: if dice.percent(15) && overwrites == 0 { period } else { Duration::ZERO },
         clock_offsets: clock_offsets(dice, workload.users),
