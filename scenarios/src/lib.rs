@@ -10,6 +10,7 @@ pub mod cli;
 mod disk_calls;
 pub mod floor;
 pub mod library;
+mod mistake;
 pub mod mutants;
 pub mod panics;
 pub mod plan;

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 pub use crate::floor::{Counter, Floor};
+pub use crate::mistake::Mistake;
 pub use crate::sizes::Sizes;
 pub use crate::speeds::Speeds;
 pub use crate::step::{Action, Step};
@@ -60,6 +61,8 @@ pub struct ClusterPlan {
     /// Whether the run ends without checking that the healed cluster keeps its leader. That check takes at least ten
     /// election timeouts.
     pub quick_end: bool,
+    /// What the operator does wrong after all other checks.
+    pub mistake: Option<Mistake>,
 }
 
 impl Default for ClusterPlan {
@@ -80,6 +83,7 @@ impl Default for ClusterPlan {
             sizes: Sizes::default(),
             overwrites: 0,
             quick_end: false,
+            mistake: None,
         }
     }
 }

@@ -73,6 +73,22 @@ impl<'a> Cursor<'a> {
         }
     }
 
+    /// Reads the name of one of `choices`.
+    pub fn one_of<T: Copy>(
+        &mut self,
+        wanted: &str,
+        choices: &[T],
+        name: fn(T) -> &'static str,
+    ) -> Result<T, ParseError> {
+        let word = self.word(wanted)?;
+        if let Some(choice) = choices.iter().find(|choice| name(**choice) == word) {
+            return Ok(*choice);
+        }
+        let names: Vec<&str> = choices.iter().copied().map(name).collect();
+        let meant = suggestion(word, names.iter().copied());
+        self.error(format!("`{word}` is none of {}{meant}", names.join(", ")))
+    }
+
     /// Reads the next word if it is `wanted`, and returns whether it was.
     pub fn take(&mut self, wanted: &str) -> bool {
         let is_taken = self.words.next_if(|word| *word == wanted).is_some();

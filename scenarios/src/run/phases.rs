@@ -13,6 +13,7 @@ use jepsen_like::history::{
 use openraft_rt::AsyncRuntime;
 use reports::{Counts, Finding};
 use sim::network::NetworkOptions;
+use sim::random::Stream;
 use sim::trace::{Digest, Origin, Recording};
 use sim::{SimRuntime, Trace, World};
 
@@ -32,6 +33,7 @@ use super::faults::healing;
 use super::faults::misdirected_writes;
 use super::operator::maintenance::MaintenanceClient;
 use super::operator::membership_changes::Changes;
+use super::operator::mistakes::{CarelessOperator, Trouble};
 use super::rare_states::{self, Reached};
 use super::script_time::{self, moment};
 use super::selection::Selector;
@@ -39,7 +41,7 @@ use super::step_counts::{Spared, Struck};
 use super::steps::Steps;
 use crate::dice::Dice;
 use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
-use crate::plan::Plan;
+use crate::plan::{Mistake, Plan};
 use crate::step::{Action, StepKind};
 use crate::workload::{
     ClientSetup, Machine, Operator, Progress, Recorder, Session, StopSign, Tasks, Version,
@@ -183,10 +185,52 @@ impl Run {
                 Either::Right((Either::Right((violation, _)), _)) => (None, Some(violation)),
             }
         };
+        let (is_cut_off, records) = (panic.is_some(), self.members.records());
+        let is_clean = !is_cut_off && stopped.is_none() && self.findings.list().is_empty();
+        let (panic, made) = match self.plan.cluster.mistake.filter(|_| is_clean) {
+            None => (panic, None),
+            Some(mistake) => {
+                match future::select(pin!(self.world.first_panic()), pin!(self.make(mistake))).await
+                {
+                    Either::Left((panic, _)) => (Some(panic), None),
+                    Either::Right((is_made, _)) => (None, is_made.then_some(mistake)),
+                }
+            }
+        };
         if let Some(panic) = &panic {
             self.tell(panic_verdict::judge(panic, &self.members));
         }
-        Ran { is_cut_off: panic.is_some(), ..self.finish(stopped) }
+        let mut ran = Ran { is_cut_off, ..self.finish_with(&records, stopped) };
+        ran.reached.extend(made.map(|mistake| (mistake.description(), 1)));
+        ran
+    }
+
+    /// Returns false if the cluster is in no state for the mistake.
+    async fn make(&self, mistake: Mistake) -> bool {
+        if self.plan.workload.users > 0 {
+            return false;
+        }
+        self.members.log.note(&mistake.description());
+        let (begin, client) = (self.world.true_time(), self.members.client("careless-operator"));
+        let operator = CarelessOperator {
+            members: self.members.clone(),
+            session: Session::new(Machine::new(client.clone(), &self.world), &self.recorder),
+            client,
+            dice: Dice::new(self.world.streams().source(Stream::Fault, "mistake")),
+            limit: LIVENESS_LIMIT + self.election_limit(),
+        };
+        match operator.make(mistake).await {
+            Ok(()) => {}
+            Err(Trouble::Unsuitable) => return false,
+            Err(Trouble::Violation(problem)) => {
+                self.findings.add_since(
+                    begin,
+                    "mistake",
+                    format!("after `{}`, {problem}", mistake.name()),
+                );
+            }
+        }
+        true
     }
 
     /// Records a member's panic as a finding. Panics if the harness panicked, because the run's result is then invalid.
@@ -383,7 +427,12 @@ impl Run {
 
     pub fn finish(self, stopped: Option<Violation>) -> Ran {
         let records = self.members.records();
-        let excused_stops = self.judge_stops(&records);
+        self.finish_with(&records, stopped)
+    }
+
+    /// Builds the results from the members' `records`, which end before an operator's mistake.
+    fn finish_with(self, records: &[Record], stopped: Option<Violation>) -> Ran {
+        let excused_stops = self.judge_stops(records);
         for (at, message) in misdirected_writes::undetected(&self.members) {
             self.findings.add_at(at, "undetected damage", message);
         }
@@ -408,12 +457,12 @@ impl Run {
             compactions: 0,
         };
         let names = |id| self.members.number(id);
-        let events = member_events::merge(&names, &records, &faults, self.recorder.take());
+        let events = member_events::merge(&names, records, &faults, self.recorder.take());
         let expired = |event: &&Event| matches!(event, Event::Lease(line) if line.change == LeaseChange::Expired);
         let expired_leases = events.iter().filter(expired).count() as u64;
         let counts = Counts { expired_leases, compactions: compactions(&events), ..counts };
         let findings = self.findings.list();
-        let mut reached = rare_states::look(&records, &faults, &events);
+        let mut reached = rare_states::look(records, &faults, &events);
         reached.extend(fault_sites::injected_faults(&self.members));
         let ran = Ran {
             struck: self.members.steps.struck(),

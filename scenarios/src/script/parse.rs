@@ -171,7 +171,8 @@ impl Parser {
             OtherKind::Remember => Action::Remember(self.scope().one(line)?, self.name(line)?),
             OtherKind::Check => self.serves(line)?,
             OtherKind::Await => {
-                let (trigger, name) = (Trigger::parse(line)?, self.name(line)?);
+                let (trigger, name) =
+                    (line.one_of("an event", Trigger::ALL, Trigger::name)?, self.name(line)?);
                 line.expect("within")?;
                 Action::Await { trigger, name, within: line.duration()? }
             }

@@ -50,6 +50,9 @@ impl Display for Plan {
         if cluster.quick_end {
             writeln!(out, "quick-end yes")?;
         }
+        if let Some(mistake) = cluster.mistake {
+            writeln!(out, "mistake {}", mistake.name())?;
+        }
         match Mix::NAMED.iter().find(|(_, mix)| *mix == workload.mix) {
             Some((name, _)) => writeln!(out, "workload {name}")?,
             None => {

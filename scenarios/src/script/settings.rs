@@ -8,7 +8,7 @@ use std::time::Duration;
 use scenario_language::{Cursor, MEMBERS_MAX, ParseError, Parsed, Span, suggestion};
 
 use super::parse::Parser;
-use crate::plan::{Mix, Plan};
+use crate::plan::{Mistake, Mix, Plan};
 use crate::step::StepKind;
 
 /// The shortest auto-compaction period. Members sample the revision ten times per period, and a sample takes at least a
@@ -69,6 +69,7 @@ const SETTINGS: &[&[&str]] = &[
     &["checkpoint-interval"],
     &["overwrites"],
     &["quick-end"],
+    &["mistake"],
 ];
 
 /// The keywords of all settings.
@@ -89,6 +90,9 @@ impl Parser {
             "quota" => cluster.quota = line.number()?,
             "auto-disarm" => cluster.auto_disarm = yes(line)?,
             "quick-end" => cluster.quick_end = yes(line)?,
+            "mistake" => {
+                cluster.mistake = Some(line.one_of("a mistake", Mistake::ALL, Mistake::name)?)
+            }
             "tls" => cluster.tls = yes(line)?,
             "discovery" => cluster.discovery = yes(line)?,
             "max-request-bytes" => {

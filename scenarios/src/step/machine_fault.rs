@@ -5,7 +5,7 @@
 use std::fmt::{self, Formatter};
 use std::time::Duration;
 
-use scenario_language::{Cursor, Harm, Parsed, Span, Who, named, suggestion};
+use scenario_language::{Cursor, Harm, Parsed, Span, Who, named};
 use sim::disk::{Call, files_like};
 
 use crate::disk_calls::places;
@@ -263,12 +263,7 @@ impl MachineFault {
 
 /// Parses a disk call and its files, such as `sync files wal`.
 fn disk_call(line: &mut Cursor<'_>) -> Parsed<(Call, String)> {
-    let word = line.word("a call of a disk")?;
-    let Some(call) = Call::ALL.into_iter().find(|call| call.name() == word) else {
-        let calls = Call::ALL.map(Call::name);
-        let meant = suggestion(word, calls);
-        return line.error(format!("`{word}` is none of {}{meant}", calls.join(", ")));
-    };
+    let call = line.one_of("a call of a disk", &Call::ALL, Call::name)?;
     let files = files(line)?;
     if call.is_about_names() && !files.is_empty() {
         return line.error(format!("{call} is about all files"));

@@ -1,6 +1,6 @@
 //! Defines the events inside members that a script can wait for.
 
-use scenario_language::{Cursor, Parsed, named, suggestion};
+use scenario_language::named;
 
 named! {
     pub enum Trigger {
@@ -25,17 +25,5 @@ named! {
         Compaction = "compaction",
         /// A member has applied the revocation or expiry of a lease.
         LeaseEnd = "lease-end",
-    }
-}
-
-impl Trigger {
-    pub(crate) fn parse(line: &mut Cursor<'_>) -> Parsed<Self> {
-        let word = line.word("an event")?;
-        if let Some(trigger) = Self::ALL.iter().find(|trigger| trigger.name() == word) {
-            return Ok(*trigger);
-        }
-        let names: Vec<&str> = Self::ALL.iter().map(|trigger| trigger.name()).collect();
-        let meant = suggestion(word, names.iter().copied());
-        line.error(format!("`{word}` is none of {}{meant}", names.join(", ")))
     }
 }

@@ -10,7 +10,7 @@ use super::{
     misdirected_writes, small_limits, source, speeds, workload,
 };
 use crate::dice::Dice;
-use crate::plan::{Action, ClusterPlan, Counter, Floor, Plan, Step, Workload};
+use crate::plan::{Action, ClusterPlan, Counter, Floor, Mistake, Plan, Step, Workload};
 
 /// The steps that long plans draw follow each other this many times faster here.
 const SPEED_UP: u32 = 2;
@@ -74,8 +74,22 @@ fn cluster(dice: &mut Dice, workload: &Workload) -> ClusterPlan {
         tls: dice.percent(3),
         overwrites,
         quick_end: dice.percent(90),
+        mistake: mistake(dice, members),
         ..ClusterPlan::default()
     }
+}
+
+fn mistake(dice: &mut Dice, members: usize) -> Option<Mistake> {
+    let choices: &[Mistake] = match members {
+        1 => &[
+            Mistake::FoundAgain,
+            Mistake::FoundAgain,
+            Mistake::ForceNewCluster,
+            Mistake::RollingRestore,
+        ],
+        _ => &[Mistake::ForceNewCluster, Mistake::RollingRestore, Mistake::RollBackDisk],
+    };
+    dice.percent(if members == 1 { 40 } else { 15 }).then(|| *dice.pick(choices))
 }
 
 fn clients(dice: &mut Dice) -> Workload {

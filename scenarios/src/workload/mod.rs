@@ -14,6 +14,7 @@ pub(crate) use self::commands::{
     automatic_compaction, commands, is_compaction, lease_change, proposed,
 };
 pub use self::machine::Machine;
+pub(crate) use self::snapshot_restore::restore_onto;
 pub use self::snapshot_restore::restore_saved;
 
 pub type Session = jepsen_like::workload::Session<Machine>;

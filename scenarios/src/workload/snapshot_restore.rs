@@ -33,15 +33,10 @@ pub async fn restore_saved(world: &World, saved: &SavedSnapshot) -> MaintenanceL
 
 /// Restores a snapshot file, and returns its revision and its current keys in order.
 async fn restore(world: &World, name: &str, file: &[u8]) -> (i64, Vec<KeyValue>) {
-    let (database, hash) = file.split_at(file.len().saturating_sub(HASH_BYTES));
-    assert_eq!(Sha256::digest(database)[..], *hash, "{name}: the snapshot's hash is wrong");
     let disk = SimDisk::new(name, world.streams(), world.trace().clone());
     let disk = Arc::new(disk.mount());
     let cluster = Config::default().cluster().expect("the defaults are valid");
-    restore_state(&*disk, &cluster, database).unwrap_or_else(|error| panic!("{name}: {error}"));
-    restore::restore_log::<SimRuntime>(disk.clone(), &cluster)
-        .await
-        .unwrap_or_else(|error| panic!("{name}: {error}"));
+    restore_onto(disk.clone(), &cluster, name, file).await;
 
     let identity = Identity { cluster_id: cluster.id, member_id: cluster.local };
     let (_log, durable) = <SimRuntime as AsyncRuntime>::Watch::channel(Some(u64::MAX));
@@ -53,6 +48,20 @@ async fn restore(world: &World, name: &str, file: &[u8]) -> (i64, Vec<KeyValue>)
     let rows = rows.unwrap_or_else(|error| panic!("{name}: {error}"));
     storage.stop().await;
     (machine.revision(), live(rows))
+}
+
+/// Writes the data directory of a member of `cluster` to an empty disk.
+pub(crate) async fn restore_onto(
+    disk: Arc<dyn Disk>,
+    cluster: &InitialCluster,
+    name: &str,
+    file: &[u8],
+) {
+    let (database, hash) = file.split_at(file.len().saturating_sub(HASH_BYTES));
+    assert_eq!(Sha256::digest(database)[..], *hash, "{name}: the snapshot's hash is wrong");
+    restore_state(&*disk, cluster, database).unwrap_or_else(|error| panic!("{name}: {error}"));
+    let restored = restore::restore_log::<SimRuntime>(disk, cluster).await;
+    restored.unwrap_or_else(|error| panic!("{name}: {error}"));
 }
 
 fn restore_state(

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use scenarios::plan::{Counter, Mix};
+use scenarios::plan::{Counter, Mistake, Mix};
 use scenarios::script::{parse, selection_words, setting_words};
 use scenarios::step::{StepKind, Trigger};
 use sim::disk::Call;
@@ -106,6 +106,7 @@ fn counters_mixes_and_disk_calls_are_listed() {
     let names = Counter::ALL.map(Counter::name).into_iter();
     let names = names.chain(Mix::NAMED.map(|(name, _)| name)).chain(Call::ALL.map(Call::name));
     let names = names.chain(Trigger::ALL.iter().map(|trigger| trigger.name()));
+    let names = names.chain(Mistake::ALL.iter().map(|mistake| mistake.name()));
     let steps = StepKind::all().map(StepKind::name).filter(|name| *name != "check");
     for name in names.chain(steps) {
         assert!(page.contains(&format!("`{name}`")), "`{name}` is missing");

@@ -11,6 +11,7 @@ mod invariants;
 mod language;
 mod late_founder;
 mod misdirected_writes;
+mod mistakes;
 mod plans;
 mod scoreboard;
 mod selections;

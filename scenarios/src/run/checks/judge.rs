@@ -139,6 +139,13 @@ pub fn doubts(plan: &Plan, ran: &Ran, report: &Report) -> Vec<Finding> {
         })
         .collect();
     doubts.extend(idle(plan, ran).map(|message| Finding::new("run validity", message)));
+    if let Some(mistake) = plan.cluster.mistake.filter(|_| !is_random(plan))
+        && !ran.reached.contains_key(&mistake.description())
+    {
+        let message =
+            format!("too little happened: the cluster did not suit `mistake {}`", mistake.name());
+        doubts.push(Finding::new("run validity", message));
+    }
     for floor in &plan.floors {
         let reached = floor.counter.of(&ran.counts);
         if reached < floor.at_least {

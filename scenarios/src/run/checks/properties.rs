@@ -28,6 +28,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "member failure" => "A member stops by itself only after a fault of its disk.",
         "member panic" => "A member never panics.",
         "membership" => "The member list reflects every acknowledged membership change.",
+        "mistake" => "An operator's mistake neither mixes two clusters nor harms the intended one.",
         "move-leader" => "After an acknowledged leadership transfer, the chosen member is leader.",
         "reload" => "A member accepts valid settings and refuses invalid ones.",
         "retention" => "Automatic compaction keeps the history of its period.",

@@ -1,0 +1,251 @@
+//! Makes an operator's mistake on the healed cluster, and checks the guarantees that still hold afterwards.
+//!
+//! The mistakes break Raft's assumptions on purpose. So the history ends before them, and the checks here compare the
+//! members' keys.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use detcd_api::etcdserverpb::PutRequest;
+use detcd_machine::LiveKey;
+use detcd_node::runtime::Disk;
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
+use sim::cluster::{ClientHost, Cluster};
+
+use crate::dice::Dice;
+use crate::plan::Mistake;
+use crate::run::cluster::members::Members;
+use crate::workload::{MaintenanceSession, Session, restore_onto};
+
+const ATTEMPT: Duration = Duration::from_secs(1);
+const POLL: Duration = Duration::from_millis(50);
+
+/// Why a mistake did not end well.
+pub(crate) enum Trouble {
+    /// The cluster is in no state for this mistake. Nothing was checked.
+    Unsuitable,
+    Violation(String),
+}
+
+type Checked<T = ()> = Result<T, Trouble>;
+
+pub(crate) struct CarelessOperator {
+    pub(crate) members: Members,
+    pub(crate) client: ClientHost,
+    pub(crate) session: Session,
+    pub(crate) dice: Dice,
+    /// The time limit of each recovery.
+    pub(crate) limit: Duration,
+}
+
+fn require(holds: bool, problem: impl FnOnce() -> String) -> Checked {
+    if holds { Ok(()) } else { Err(Trouble::Violation(problem())) }
+}
+
+impl CarelessOperator {
+    pub(crate) async fn make(mut self, mistake: Mistake) -> Checked {
+        self.cluster().observed().tolerate_violations();
+        match mistake {
+            Mistake::ForceNewCluster => self.force_new_cluster().await,
+            Mistake::RollingRestore => self.rolling_restore().await,
+            Mistake::RollBackDisk => self.roll_back_disk().await,
+            Mistake::FoundAgain => self.found_again().await,
+        }
+    }
+
+    /// The forced member keeps its keys and serves alone. No later write crosses between the two clusters.
+    async fn force_new_cluster(&mut self) -> Checked {
+        let founders = self.cluster().founders();
+        let forced = self.pick(|member| member <= founders)?;
+        let before = self.keys(forced)?;
+        let others: Vec<usize> = self.voters().into_iter().filter(|it| *it != forced).collect();
+        self.cluster().kill(forced);
+        // Elections raise the old cluster's term above that of the forced member.
+        for _ in 0..self.dice.below(3) {
+            others.iter().for_each(|member| self.cluster().kill(*member));
+            others.iter().for_each(|member| self.cluster().restart(*member));
+            self.pause().await;
+        }
+        self.write_some(&others, "old cluster").await;
+        if self.dice.percent(50) {
+            self.cluster().isolate(forced);
+        }
+        self.cluster().restart_founder_with(forced, |config| config.force_new_cluster = true);
+        self.write(forced, "new cluster").await?;
+        self.cluster().heal_all();
+        self.write_some(&others, "old cluster").await;
+        self.pause().await;
+        self.write(forced, "new cluster").await?;
+        self.has_only(forced, &before, "new cluster")?;
+        let reached = others.iter().find(|member| self.has(**member, "new cluster"));
+        reached.map_or(Ok(()), |member| {
+            Err(Trouble::Violation(format!("a write of the forced member reached member {member}")))
+        })
+    }
+
+    /// The restored members end with the snapshot's keys, and without the later writes of the old cluster.
+    async fn rolling_restore(&mut self) -> Checked {
+        let source = self.pick(|_| true)?;
+        let mut waiting: Vec<usize> = (1..=self.cluster().founders()).collect();
+        if !self.members.all().eq(waiting.iter().copied()) {
+            return Err(Trouble::Unsuitable);
+        }
+        let before = self.keys(source)?;
+        let session = Session::new(self.session.machine().clone(), self.session.recorder());
+        MaintenanceSession { session, member: source }.save_snapshot().await;
+        let saved = self.session.recorder().take_snapshots().pop();
+        let saved =
+            saved.ok_or_else(|| Trouble::Violation(format!("member {source} sent no snapshot")))?;
+        self.write_some(&[source], "old cluster").await;
+        while !waiting.is_empty() {
+            let member = waiting.swap_remove(self.dice.index(waiting.len()));
+            self.cluster().lose_disk(member);
+            let disk = Arc::new(self.members.host(member).disk().mount());
+            let founders =
+                self.cluster().founder_config(member).cluster().expect("founders have valid flags");
+            restore_onto(disk, &founders, "the snapshot of the rolling restore", &saved.file).await;
+            self.cluster().restart(member);
+            self.pause().await;
+        }
+        for member in self.members.all() {
+            self.write(member, "new cluster").await?;
+            self.has_only(member, &before, "new cluster")?;
+        }
+        Ok(())
+    }
+
+    /// The follower receives the lost entries again, provided that the other voters are a quorum.
+    async fn roll_back_disk(&mut self) -> Checked {
+        let leader = self.members.leader().ok_or(Trouble::Unsuitable)?;
+        let follower = self.pick(|member| member != leader)?;
+        if 2 * (self.voters().len() - 1) <= self.members.count() {
+            return Err(Trouble::Unsuitable);
+        }
+        let before = self.keys(follower)?;
+        let disk = self.members.host(follower).disk().clone();
+        self.cluster().kill(follower);
+        let read = |name: String| Some((disk.current_bytes(&name)?, name));
+        let files: Vec<_> = disk.names().into_iter().filter_map(read).collect();
+        self.cluster().restart(follower);
+        self.write_some(&[leader], "after the copy").await;
+        for member in self.voters().into_iter().chain([follower]) {
+            self.write(member, "after the copy").await?;
+        }
+        self.cluster().lose_disk(follower);
+        put_back(&disk.mount(), &files).expect("the disk has no fault");
+        self.pause().await;
+        self.cluster().restart(follower);
+        let deadline = self.members.world.true_time() + self.limit;
+        while !self.has(follower, "after the copy") && self.members.world.true_time() < deadline {
+            SimRuntime::sleep(POLL).await;
+        }
+        self.has_only(follower, &before, "after the copy")
+    }
+
+    /// The founder acknowledges nothing while its former peers can reach it.
+    async fn found_again(&mut self) -> Checked {
+        self.pick(|member| member == 1)?;
+        if self.cluster().founders() > 1 || self.voters().len() < 2 {
+            return Err(Trouble::Unsuitable);
+        }
+        self.cluster().lose_disk(1);
+        for _ in 0..2 {
+            self.pause().await;
+            self.cluster().restart(1);
+            let end = self.members.world.true_time() + 2 * ATTEMPT;
+            while self.members.world.true_time() < end {
+                let is_acknowledged = self.put(1, "new cluster").await;
+                require(!is_acknowledged, || {
+                    "the founder acknowledged a write in a second cluster".to_owned()
+                })?;
+                SimRuntime::sleep(POLL).await;
+            }
+        }
+        Ok(())
+    }
+
+    fn cluster(&self) -> &Cluster {
+        &self.members.cluster
+    }
+
+    /// The running voters with intact disks.
+    fn voters(&self) -> Vec<usize> {
+        let mut voters = self.members.serving();
+        voters.retain(|member| {
+            self.members.is_up(*member) && !self.members.roster.is_learner(*member)
+        });
+        voters
+    }
+
+    fn pick(&mut self, suits: impl Fn(usize) -> bool) -> Checked<usize> {
+        let choices: Vec<usize> =
+            self.voters().into_iter().filter(|member| suits(*member)).collect();
+        choices.get(self.dice.index(choices.len())).copied().ok_or(Trouble::Unsuitable)
+    }
+
+    async fn pause(&mut self) {
+        SimRuntime::sleep(self.dice.millis(0..=2_000)).await;
+    }
+
+    async fn put(&self, member: usize, key: &'static str) -> bool {
+        let Ok(client) = self.client.api(member, ATTEMPT).await else { return false };
+        let (limit, mut kv) = (ATTEMPT + self.client.slack(), client.kv());
+        matches!(SimRuntime::timeout(limit, kv.put(PutRequest::new(key, ""))).await, Ok(Ok(_)))
+    }
+
+    /// Writes through a member that must serve.
+    async fn write(&self, member: usize, key: &'static str) -> Checked {
+        let deadline = self.members.world.true_time() + self.limit;
+        while !self.put(member, key).await {
+            require(self.members.world.true_time() < deadline, || {
+                format!("member {member} acknowledges no write")
+            })?;
+            SimRuntime::sleep(POLL).await;
+        }
+        Ok(())
+    }
+
+    /// Tries a few writes, or enough for a purge of the log. The members need not be a quorum.
+    async fn write_some(&mut self, members: &[usize], key: &'static str) {
+        let Some(member) = members.get(self.dice.index(members.len())) else { return };
+        let (mut writes, mut failures) = (*self.dice.pick(&[2, 2, 80]), 0);
+        while writes > 0 && failures < 3 {
+            if self.put(*member, key).await { writes -= 1 } else { failures += 1 }
+        }
+    }
+
+    fn keys(&self, member: usize) -> Checked<Vec<LiveKey>> {
+        let view = self.cluster().look(member, usize::MAX);
+        view.map(|view| view.keys)
+            .ok_or_else(|| Trouble::Violation(format!("member {member} does not run")))
+    }
+
+    fn has(&self, member: usize, key: &str) -> bool {
+        self.keys(member).is_ok_and(|keys| keys.iter().any(|live| live.key == key))
+    }
+
+    /// Checks that the member has the keys `before` and the key `added`, and no others.
+    fn has_only(&self, member: usize, before: &[LiveKey], added: &str) -> Checked {
+        let (new, old): (Vec<_>, Vec<_>) =
+            self.keys(member)?.into_iter().partition(|live| live.key == added);
+        require(!new.is_empty(), || {
+            format!("member {member} lacks the acknowledged key `{added}`")
+        })?;
+        let difference =
+            old.iter().chain(before).find(|key| !old.contains(key) || !before.contains(key));
+        difference.map_or(Ok(()), |key| {
+            Err(Trouble::Violation(format!("member {member} gained or lost {key:?}")))
+        })
+    }
+}
+
+fn put_back(disk: &dyn Disk, files: &[(Vec<u8>, String)]) -> io::Result<()> {
+    for (bytes, name) in files {
+        let file = disk.open(name, true)?;
+        file.write_at(0, bytes)?;
+        file.sync()?;
+    }
+    disk.sync_dir()
+}
