@@ -8,6 +8,7 @@
 pub mod campaign;
 pub mod cli;
 mod disk_calls;
+pub mod explore;
 pub mod floor;
 pub mod library;
 mod mistake;

@@ -32,7 +32,7 @@ use sim::random::{Source, Stream};
 pub use self::schedule::Schedule;
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Counter, Floor, Mix, Plan, Workload};
-use crate::step::StepKind;
+use crate::step::{Action, Step, StepKind, Who};
 
 /// The name of the random scenario.
 pub const NAME: &str = "swarm";
@@ -96,6 +96,26 @@ pub fn long_plan(seed: u64) -> Plan {
     let duration = duration + Duration::from_secs((cluster.speeds.slack() * 5).as_secs());
     let name = NAME.to_owned();
     Plan { name, about: ABOUT.to_owned(), cluster, workload, duration, steps, floors }
+}
+
+/// Keeps some of the first steps of `plan`, and continues with new episodes.
+pub(crate) fn with_new_ending(plan: &Plan, mut dice: Dice) -> Plan {
+    let mut steps = plan.steps[..dice.index(plan.steps.len() + 1)].to_vec();
+    let cut = steps.last().map_or(Duration::ZERO, |step| *step.at.end());
+    // The removed steps may have ended faults.
+    let repair = cut + dice.millis(1..=2_000);
+    steps.extend(
+        [Action::Heal, Action::Restart(Who::All)]
+            .map(|action| Step { at: repair..=repair, action }),
+    );
+    let (ending, duration) = episodes::Episodes::draw(dice, &plan.cluster, &plan.workload);
+    steps.extend(
+        ending
+            .into_iter()
+            .map(|Step { at, action }| Step { at: cut + *at.start()..=cut + *at.end(), action }),
+    );
+    steps.sort_by_key(|step| *step.at.start());
+    Plan { steps, duration: repair.max(cut + duration), ..plan.clone() }
 }
 
 /// Returns the kinds of steps that occur in random plans and appear in coverage statistics.
@@ -207,6 +227,16 @@ mod tests {
         {
             let count = plans.iter().filter(|plan| plan.contains(&format!("\n{setting} "))).count();
             assert!(count >= 10, "{count} of 1,500 plans set {setting}");
+        }
+    }
+
+    #[test]
+    fn a_plan_with_a_new_ending_is_a_script() {
+        for seed in 0..300 {
+            let dice = super::Dice::new(super::source(&sim::Streams::new(seed), "test"));
+            let varied = super::with_new_ending(&plan(seed), dice);
+            assert_ne!(varied, plan(seed));
+            assert_eq!(parse(NAME, &varied.to_string()), Ok(varied));
         }
     }
 

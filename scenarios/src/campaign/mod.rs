@@ -26,12 +26,13 @@ pub use self::base_seed::base_seed;
 use self::ordered_results::OrderedResults;
 pub use self::pool::for_each as each;
 pub use self::scenario_lookup::{Subject, UnknownScenario, find, scripted};
+pub(crate) use self::single_run::probe_history;
 pub use self::single_run::{Details, invocation, probe, record, run_and_locate, run_one};
 pub use self::story_quota::StoryQuota;
 use self::tasks::LongestRun;
 pub use self::tasks::{Batch, Until};
 pub use self::watchdog::Patience;
-use self::watchdog::Watchdog;
+pub(crate) use self::watchdog::Watchdog;
 
 /// The maximum number of inconclusive runs per thousand.
 const INCONCLUSIVE_PER_THOUSAND_MAX: usize = 10;

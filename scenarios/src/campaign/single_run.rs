@@ -76,12 +76,18 @@ pub fn run_and_locate(subject: &Subject, seed: u64, details: &Details) -> (Run, 
 
 /// Like [`run_and_locate`], but builds no story.
 pub fn probe(plan: &Plan, seed: u64) -> (Run, Failure) {
+    probe_history(plan, seed, |_| ())
+}
+
+/// Like [`probe`], and passes the history to `look` unless the run panicked.
+pub(crate) fn probe_history(plan: &Plan, seed: u64, look: impl FnOnce(&History)) -> (Run, Failure) {
     let mut failure = Failure { noticed: plan.duration, operations: 0 };
     let run = guarded(plan, seed, |slot| {
         let options = run::Options { panics: Some(slot.clone()), ..Default::default() };
         let ran = run::simulate(plan, seed, &options);
         let judged = run::judge(plan, &ran);
         failure = locate(plan, &ran, &judged);
+        look(&ran.history);
         summary(seed, ran, judged)
     });
     (run, failure)

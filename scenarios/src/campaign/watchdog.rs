@@ -44,11 +44,11 @@ impl Runs {
 
 /// Watches runs until it is dropped.
 #[derive(Debug)]
-pub(super) struct Watchdog(Arc<Mutex<Runs>>);
+pub(crate) struct Watchdog(Arc<Mutex<Runs>>);
 
 /// A guard for one run. The watchdog monitors the run until the guard is dropped.
 #[derive(Debug)]
-pub(super) struct RunGuard<'a> {
+pub(crate) struct RunGuard<'a> {
     runs: &'a Mutex<Runs>,
     number: u64,
 }
@@ -62,7 +62,7 @@ fn cpu_time() -> Duration {
 }
 
 impl Watchdog {
-    pub(super) fn new(patience: Patience) -> Self {
+    pub(crate) fn new(patience: Patience) -> Self {
         let runs = Arc::<Mutex<Runs>>::default();
         let watched = Arc::downgrade(&runs);
         thread::spawn(move || {
@@ -81,7 +81,7 @@ impl Watchdog {
         Self(runs)
     }
 
-    pub(super) fn begin(&self, name: String) -> RunGuard<'_> {
+    pub(crate) fn begin(&self, name: String) -> RunGuard<'_> {
         let mut runs = lock(&self.0);
         runs.count += 1;
         let number = runs.count;

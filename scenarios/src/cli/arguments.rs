@@ -129,6 +129,15 @@ pub(super) enum Command {
         #[arg(long, value_name = "REV")]
         base_seed: Option<String>,
     },
+    /// Varies the random scenarios that reach new protocol states, until the first failure or the time limit.
+    Explore {
+        /// The time limit. The current round of runs still ends.
+        #[arg(long = "for", value_name = "TIME", default_value = "10m")]
+        time: Budget,
+        /// The first seed, or a string to hash into one, such as a commit ID [default: the current commit].
+        #[arg(long, value_name = "REV")]
+        base_seed: Option<String>,
+    },
     /// Merges the results of several shards, or of a stopped process, into one report.
     Merge {
         /// The `results*.jsonl` files in the report folders.

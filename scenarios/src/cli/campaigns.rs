@@ -25,6 +25,7 @@ const SEEDS: Range<u64> = 0..20;
 /// A run that takes more CPU time than this counts as stuck. The slowest run of an unoptimised build takes about
 /// a hundredth of this time.
 const RUN_LIMIT: Duration = Duration::from_secs(900);
+pub(super) const PATIENCE: Patience = Patience { limit: RUN_LIMIT, lost };
 
 pub(super) fn scripted(
     common: &Common,
@@ -120,7 +121,7 @@ pub(super) fn batches(common: &Common, title: &str, batches: Vec<Batch>) -> Sett
         jobs: jobs(common),
         stops_at_first: false,
         reruns: !common.no_rerun,
-        patience: Some(Patience { limit: RUN_LIMIT, lost }),
+        patience: Some(PATIENCE),
         stop: Arc::default(),
         details: Details { histories: Some(common.report_dir.clone()), ..Details::default() },
     }

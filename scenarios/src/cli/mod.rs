@@ -6,6 +6,7 @@ mod arguments;
 mod campaigns;
 mod compare;
 mod describe;
+mod explore;
 mod fingerprint;
 mod inspect;
 mod judge;
@@ -137,6 +138,9 @@ fn perform(arguments: Arguments) -> Result<Verdict, CommandError> {
         Some(Command::Check(check)) => timed_campaigns::check(&common, &check),
         Some(Command::Soak { time, base_seed }) => {
             timed_campaigns::soak(&common, time.map(|time| time.0), base_seed.as_deref())
+        }
+        Some(Command::Explore { time, base_seed }) => {
+            explore::explore(&common, time.0, base_seed.as_deref())
         }
         Some(Command::Merge { files }) => merge::merge(&common, &files),
         Some(Command::Judge { file, of, beginning }) => judge::judge(&file, of.as_ref(), beginning),

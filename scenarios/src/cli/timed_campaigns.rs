@@ -73,7 +73,7 @@ fn swarm(first: u64, until: Until) -> Batch {
     Batch { subject: Subject::Swarm, seeds: first..first + ENDLESS, until }
 }
 
-fn first_seed(base: Option<&str>) -> u64 {
+pub(super) fn first_seed(base: Option<&str>) -> u64 {
     let name = base.map(str::to_owned).or_else(commit).unwrap_or_default();
     // The user may pass any number, but `first + ENDLESS` must not overflow.
     let first = campaign::base_seed(&name).min(u64::MAX - ENDLESS);
