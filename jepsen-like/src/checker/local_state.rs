@@ -10,30 +10,37 @@ use crate::history::{
     Event, History, MaintenanceRecord, MemberId, Micros, Operation, Operations, Outcome, Response,
     Seconds,
 };
+use crate::observation::Fact;
 
 const CHECKER: &str = "local_state";
 
-/// The revisions of each member with their times, in chronological order. A restart can lower the revision.
-struct Timelines(HashMap<MemberId, Vec<(Micros, i64)>>);
+/// The revisions of each member with their times, in chronological order. A restart can lower the revision. `None`
+/// means that the process has stopped.
+struct Timelines(HashMap<MemberId, Vec<(Micros, Option<i64>)>>);
 
 impl Timelines {
     fn of(history: &History) -> Self {
         let mut members: HashMap<MemberId, Vec<_>> = HashMap::new();
         for event in &history.events {
-            if let Event::Applied(applied) = event {
-                members.entry(applied.member).or_default().push((applied.time, applied.revision));
-            }
+            let (member, revision) = match event {
+                Event::Applied(applied) => (applied.member, Some(applied.revision)),
+                Event::Observed(seen) if seen.fact == Fact::Stopped => (seen.member, None),
+                _ => continue,
+            };
+            members.entry(member).or_default().push((event.time(), revision));
         }
         members.values_mut().for_each(|timeline| timeline.sort_by_key(|(time, _)| *time));
         Self(members)
     }
 
-    /// The revisions that `member` had between two times. Empty if it had reported none by then.
+    /// The revisions that `member` had between two times. Empty if it is down at the end, because a new member at its
+    /// address may have answered.
     fn between(&self, member: MemberId, from: Micros, to: Micros) -> impl Iterator<Item = i64> {
         let timeline = self.0.get(&member).map_or(&[][..], Vec::as_slice);
         let after = |time| timeline.partition_point(|(at, _)| *at <= time);
-        let during = timeline.get(after(from).saturating_sub(1)..after(to)).unwrap_or_default();
-        during.iter().map(|(_, revision)| *revision)
+        let during = timeline.get(after(from).saturating_sub(1)..after(to));
+        let during = during.filter(|during| matches!(during.last(), Some((_, Some(_)))));
+        during.into_iter().flatten().filter_map(|(_, revision)| *revision)
     }
 }
 

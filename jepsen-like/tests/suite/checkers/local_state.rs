@@ -1,6 +1,8 @@
 //! Tests the checker that compares responses and snapshots with the member's applied state.
 
+use jepsen_like::checker::Verdict;
 use jepsen_like::history::{Applied, Event, MaintenanceLine, MaintenanceRecord};
+use jepsen_like::observation::{Fact, Observation};
 
 use crate::checkers::support::story::{Story, done, kv, put};
 
@@ -39,6 +41,14 @@ fn snapshot_of_first_write(mut story: Story) -> Story {
 fn a_snapshot_may_lack_a_write_that_the_member_has_lost_in_a_restart() {
     snapshot_of_first_write(first_write()).is_legal();
     snapshot_of_first_write(applied(written(first_write(), "2", 3), 2)).is_legal();
+}
+
+#[test]
+fn a_new_member_may_answer_at_the_address_of_a_stopped_one() {
+    let mut story = first_write();
+    let stop = Observation { time: story.tick(), member: 1, fact: Fact::Stopped };
+    let report = story.event(Event::Observed(stop)).ok(put("k", "2"), done(3)).check();
+    assert_eq!(report.verdict("local_state"), Some(&Verdict::Pass));
 }
 
 /// For each guarantee, a history that violates it.
