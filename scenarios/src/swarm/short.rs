@@ -19,14 +19,19 @@ const MANY_OVERWRITES: u64 = 4_000;
 
 pub(super) fn plan(streams: &Streams) -> Plan {
     let dice = |name| Dice::new(source(streams, name));
-    let workload = clients(&mut dice("short workload"));
+    let mut workload = clients(&mut dice("short workload"));
     let mut cluster = cluster(&mut dice("short cluster"), &workload);
     // With tiny limits or slow disks, that many writes would take a minute of CPU time.
     if cluster.overwrites < MANY_OVERWRITES {
         cluster.sizes = small_limits::sizes(&mut dice("short sizes"));
         if dice("short slowness").percent(35) {
             speeds::draw(dice("short speeds"), &mut cluster);
+            // The episodes of a slow cluster last longer, and must not need more messages for that.
+            cluster.heartbeat = cluster.heartbeat.max(ClusterPlan::default().heartbeat);
+            workload.pace += Duration::from_millis(cluster.speeds.slack().as_millis() as u64 / 4);
         }
+    } else {
+        (workload.watchers, workload.slow_watchers) = (0, 0);
     }
     let (mut steps, duration) = Episodes::draw(dice("short episodes"), &cluster, &workload);
     if steps.iter().any(|step| matches!(step.action, Action::Burst { bytes: 1.., .. })) {
@@ -60,7 +65,7 @@ fn sped_up(step: Step) -> Step {
 fn cluster(dice: &mut Dice, workload: &Workload) -> ClusterPlan {
     let members = [1, 3, 5][dice.weighted(&[14, 70, 16])];
     let overwrites = match members {
-        1 if dice.percent(6) => MANY_OVERWRITES,
+        1 if dice.percent(4) => MANY_OVERWRITES,
         _ if dice.percent(2) => 200,
         _ => 0,
     };
