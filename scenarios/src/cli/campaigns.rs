@@ -242,10 +242,10 @@ pub(super) fn commit() -> Option<String> {
 /// Reports a run that does not end, and ends the process, because nothing else can stop such a run.
 fn lost(run: &str, age: Duration) {
     complain(&format!(
-        "harness error: `{} -- run {run}` has not ended after {} CPU seconds, so its simulated time may stand still; what was \
-         found before is in the results file",
-        campaign::invocation(),
-        age.as_secs()
+        "harness error: a run has not ended after {} CPU seconds, so its simulated time may stand still; earlier \
+         results are saved. To repeat it: {} -- run {run}",
+        age.as_secs(),
+        campaign::invocation()
     ));
     process::exit(Verdict::HarnessError.exit_code().into());
 }

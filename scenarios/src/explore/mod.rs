@@ -57,10 +57,9 @@ impl Explorer {
     pub fn round(&mut self, jobs: usize) -> Option<Candidate> {
         let candidates: Vec<Candidate> = (0..RUNS_PER_ROUND).map(|_| self.draw()).collect();
         let run = |candidate: Candidate| {
-            // The plan exists in no file yet, so the message must contain it.
-            let name = || {
-                format!("PLAN.txt --seed {}` with this plan:\n{}`", candidate.seed, candidate.plan)
-            };
+            // The plan exists in no file yet, so the report of a stuck run must contain it.
+            let name =
+                || format!("plan.txt --seed {}\nplan.txt:\n{}", candidate.seed, candidate.plan);
             let _guard = self.watchdog.as_ref().map(|watchdog| watchdog.begin(name()));
             let mut reached = HashSet::new();
             let look = |history: &_| reached = states::of(history);
