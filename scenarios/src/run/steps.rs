@@ -8,6 +8,7 @@ use sim::{SimRuntime, World};
 
 use super::checks::findings::Findings;
 use super::checks::healthy_cluster::{self, may_depose, settling_time};
+use super::checks::serving_check::probe_request;
 use super::cluster::members::Members;
 use super::faults::healing;
 use super::operator::maintenance::MaintenanceClient;
@@ -17,7 +18,7 @@ use super::selection::Selector;
 use super::step_counts::no_match;
 use crate::dice::Dice;
 use crate::plan::Plan;
-use crate::step::{Action, GRANTERS, OtherKind, Who};
+use crate::step::{Action, GRANTERS, OtherKind, Probe, Who};
 use crate::workload::{Session, StopSign, burst, grant_many};
 
 pub struct Steps {
@@ -82,6 +83,7 @@ impl Steps {
             Action::Heal => self.heal(),
             Action::Compact { keep } => self.compact(*keep).await,
             Action::Burst { puts, bytes } => self.burst(*puts, *bytes),
+            Action::Send { count, probe, via } => self.send(*count, *probe, via, dice).await,
             Action::GrantLeases { leases, ttl } => self.grant_leases(*leases, *ttl),
             Action::Fill(puts) => self.fill(*puts),
             Action::Empty => self.empty(),
@@ -142,6 +144,18 @@ impl Steps {
             }));
         } else {
             self.members.steps.skip_current("there was nothing to compact".to_owned());
+        }
+    }
+
+    async fn send(&mut self, count: usize, probe: Probe, via: &Who, dice: &mut Dice) {
+        const PATIENCE: Duration = Duration::from_secs(5);
+        for member in self.selector.resolve(via, dice).await {
+            for mut session in self.sessions.split_off(self.sessions.len().saturating_sub(count)) {
+                let request = probe_request(probe, &session);
+                drop(SimRuntime::spawn(
+                    async move { session.call(member, request, PATIENCE).await },
+                ));
+            }
         }
     }
 

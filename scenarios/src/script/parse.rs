@@ -14,6 +14,9 @@ use crate::step::{
 
 /// The maximum number of requests or leases that one step may create. The run's history keeps all of them in memory.
 const REQUESTS_MAX: u64 = 100_000;
+/// Each request of a `send` step has a connection of its own.
+const CONCURRENT_REQUESTS_MAX: u64 = 100;
+
 const DURATION_DEFAULT: Duration = Duration::from_secs(10);
 /// Words that cannot be names of members.
 pub const RESERVED: [&str; 8] =
@@ -160,6 +163,18 @@ impl Parser {
                 let puts = requests(line)?;
                 let bytes = if line.take("of") { sized(line)? } else { 0 };
                 Action::Burst { puts, bytes }
+            }
+            OtherKind::Send => {
+                let count = line.count(1..=CONCURRENT_REQUESTS_MAX)?;
+                let probe =
+                    line.one_of("`reads` or `writes`", &[Probe::Read, Probe::Write], |probe| {
+                        match probe {
+                            Probe::Read => "reads",
+                            Probe::Write => "writes",
+                        }
+                    })?;
+                line.expect("through")?;
+                Action::Send { count, probe, via: self.scope().who(line)? }
             }
             OtherKind::Grant => {
                 let leases = requests(line)?;

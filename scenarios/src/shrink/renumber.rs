@@ -9,6 +9,7 @@ pub(super) fn renumber(action: &mut Action, members: usize) {
         | Action::Upkeep(who, _)
         | Action::Restart(who)
         | Action::Reload(who, _)
+        | Action::Send { via: who, .. }
         | Action::Remember(who, _) => selection(who, members),
         Action::Link(fault) => link_fault(fault, members),
         _ => {}

@@ -34,6 +34,7 @@ named! {
         Remember = "remember",
         Check = "check",
         Await = "await",
+        Send = "send",
     }
 }
 

@@ -66,6 +66,12 @@ pub enum Action {
         /// The minimum size of the values.
         bytes: usize,
     },
+    /// Sends requests to each selected member at once, each from a client of its own.
+    Send {
+        count: usize,
+        probe: Probe,
+        via: Who,
+    },
     /// Grants leases at full speed, each with a key, and lets them expire.
     GrantLeases {
         leases: u64,
@@ -95,7 +101,7 @@ pub enum Action {
     },
 }
 
-/// The request that `check serves` sends.
+/// The request that `check serves` or `send` sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Probe {
     Write,
@@ -124,6 +130,7 @@ impl Action {
             Self::Heal => OtherKind::Heal,
             Self::Compact { .. } => OtherKind::Compact,
             Self::Burst { .. } => OtherKind::Burst,
+            Self::Send { .. } => OtherKind::Send,
             Self::GrantLeases { .. } => OtherKind::Grant,
             Self::Fill(_) => OtherKind::Fill,
             Self::Empty => OtherKind::Empty,
@@ -139,6 +146,7 @@ impl Action {
             Self::Burst { .. } => 4,
             Self::GrantLeases { .. } => GRANTERS,
             Self::Compact { .. } => 1,
+            Self::Send { count, .. } => count * members,
             Self::Serves { .. } => members * usize::from(PROBES),
             _ => 0,
         }
@@ -202,6 +210,9 @@ impl Display for Action {
             Self::Burst { puts, bytes } => write!(out, "{kind} {puts} of {bytes} bytes"),
             Self::GrantLeases { leases, ttl } => {
                 write!(out, "{kind} {leases} leases for {}", Span(*ttl))
+            }
+            Self::Send { count, probe, via } => {
+                write!(out, "{kind} {count} {probe}s through {via}")
             }
             Self::Remember(who, name) => write!(out, "{kind} {who} as {name}"),
             Self::Await { trigger, name, within } => {

@@ -215,11 +215,27 @@ impl Episodes {
         self.hit_at(&["start"]);
     }
 
+    /// Sends requests to a member during its fault, which lasts `lasting` milliseconds. The ordinary clients would
+    /// rarely do that, because they wait for an earlier request or have moved on.
+    fn ask_during_fault(&mut self, name: &str, lasting: u64) {
+        if self.dice.percent(30) {
+            let puts = *self.dice.pick(&[1, 3, 10, 30]);
+            self.later(1, format!("send {puts} writes through {name}"));
+        }
+        if self.dice.percent(40) {
+            // A stale read needs a newer write on the other members.
+            let read = self.dice.between(lasting / 2..=lasting);
+            let write = self.dice.between(read / 2..=read);
+            self.later(write, format!("send 1 writes through all except {name}"));
+            self.later(read, format!("send 2 reads through {name}"));
+        }
+    }
+
     /// Sometimes sends a few writes at once, which the next fault may leave uncommitted.
     fn maybe_write(&mut self) {
         if self.dice.percent(40) {
-            let puts = self.dice.between(1..=12);
-            self.step(format!("burst {puts}"));
+            let puts = self.dice.between(1..=4);
+            self.step(format!("send {puts} writes through all"));
         }
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn plan(streams: &Streams) -> Plan {
     // With tiny limits or slow disks, that many writes would take a minute of CPU time.
     if cluster.overwrites < MANY_OVERWRITES {
         cluster.sizes = small_limits::sizes(&mut dice("short sizes"));
-        if dice("short slowness").percent(35) {
+        if dice("short slowness").percent(25) {
             speeds::draw(dice("short speeds"), &mut cluster);
             // The episodes of a slow cluster last longer, and must not need more messages for that.
             cluster.heartbeat = cluster.heartbeat.max(ClusterPlan::default().heartbeat);

@@ -80,17 +80,19 @@ async fn retry(
     served: StopSign,
 ) {
     while !served.is_raised() && world.true_time() < deadline {
-        let request = match probe {
-            Probe::Write => serving_put(&session),
-            Probe::Read => {
-                Request::Range(RangeRequest { key: KEY.into(), ..RangeRequest::default() })
-            }
-        };
+        let request = probe_request(probe, &session);
         if session.call(member, request, SERVING_PATIENCE).await.is_some() {
             served.raise();
             return;
         }
         SimRuntime::sleep(Duration::from_millis(50)).await;
+    }
+}
+
+pub(crate) fn probe_request(probe: Probe, session: &Session) -> Request {
+    match probe {
+        Probe::Write => serving_put(session),
+        Probe::Read => Request::Range(RangeRequest { key: KEY.into(), ..RangeRequest::default() }),
     }
 }
 

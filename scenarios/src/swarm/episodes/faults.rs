@@ -54,6 +54,7 @@ impl Episodes {
 
     /// Injects one of the plan's faults for `lasting` milliseconds.
     pub(super) fn hit(&mut self, name: &str, lasting: u64) {
+        self.ask_during_fault(name, lasting);
         let span = format!("for {lasting}ms");
         match *self.dice.pick(&self.faults) {
             Fault::End(verb) => {

@@ -41,9 +41,10 @@ impl Episodes {
         self.step("add-learner");
         self.now += self.long_time();
         if self.dice.percent(50) {
-            let (name, lasting) =
-                (self.pick(&["learner", "followers except learner"]), self.long_time());
-            self.hit(name, lasting);
+            let (name, lasting) = (self.name(), self.long_time());
+            let who = self.pick(&["learner", "learner", "follower"]);
+            self.step(format!("remember {who} as {name}"));
+            self.hit(&name, lasting);
             self.maybe_write();
             self.wait(1);
         }
