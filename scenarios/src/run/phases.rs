@@ -58,6 +58,9 @@ const LIVENESS_LIMIT: Duration = Duration::from_secs(20);
 /// seconds, so they would miss the faults that the plan schedules at the same time.
 const WARM_UP: Duration = Duration::from_secs(5);
 
+/// The wait before an operator's mistake. Afterwards, no request of a step is in progress in a client or a member.
+const REQUESTS_END: Duration = Duration::from_secs(12);
+
 /// What a run records.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
@@ -282,6 +285,9 @@ impl Run {
             watchers.stop().await;
             for snapshot in self.recorder.take_snapshots() {
                 self.recorder.upkeep(restore_saved(&self.world, &snapshot).await);
+            }
+            if self.plan.cluster.mistake.is_some() {
+                SimRuntime::sleep(REQUESTS_END + 4 * self.plan.cluster.speeds.slack()).await;
             }
         }
     }
