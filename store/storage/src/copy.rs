@@ -145,8 +145,7 @@ impl<R: Runtime> Copy<R> {
         let ticket = Arc::new(ticket);
         let shared = &ticket.shared;
         let disk = &*shared.disk;
-        let installing = shared.state().installing.clone();
-        open::remove_unfinished(disk, |name| installing.contains(name))?;
+        open::remove_abandoned(shared)?;
         let database = shared.state().database.clone().ok_or(Error::Stopped)?;
         let cache = shared.options.sizes.page_cache_bytes.min(CACHE_BYTES_MAX);
         let target = Database::create(disk, &ticket.name, cache).map_err(Error::in_unused_file)?;

@@ -173,10 +173,6 @@ impl<R: Runtime> Storage<R> {
     }
 
     async fn remove_unfinished(&self) -> Result<(), Error> {
-        self.work(|shared| {
-            let is_in_use = |name: &str| shared.state().installing.contains(name);
-            open::remove_unfinished(&*shared.disk, is_in_use).map(drop)
-        })
-        .await
+        self.work(open::remove_abandoned).await
     }
 }

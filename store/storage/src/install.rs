@@ -198,7 +198,7 @@ fn swap<R: Runtime>(
 impl Target {
     fn create<R: Runtime>(shared: &Shared<R>, name: &str) -> Result<Self, Error> {
         let disk = &*shared.disk;
-        open::remove_unfinished(disk, |name| shared.state().installing.contains(name))?;
+        open::remove_abandoned(shared)?;
         let database = Database::create(disk, name, shared.options.sizes.page_cache_bytes)?;
         database.initialize(shared.identity)?;
         let decoder = Decoder::new(shared.identity.cluster_id);

@@ -3,12 +3,13 @@
 use std::io::ErrorKind;
 use std::sync::Arc;
 
-use detcd_runtime::Disk;
+use detcd_runtime::{Disk, Runtime};
 
 use super::database::{Database, Size, io_error};
 use super::error::Error;
 use super::header::Header;
 use super::last_applied::{Identity, LastApplied};
+use super::shared::Shared;
 
 /// The file name of the database.
 pub const STATE_FILE: &str = "state.redb";
@@ -65,10 +66,14 @@ pub(super) fn owner(disk: &dyn Disk) -> Result<Identity, Error> {
     Header::open(&database, &database.begin_read()?)?.owner()
 }
 
+/// Removes the temporary files of an open storage that no installation or defragmentation uses.
+pub(super) fn remove_abandoned<R: Runtime>(shared: &Shared<R>) -> Result<(), Error> {
+    // Other threads create, publish and remove such files meanwhile, so each name is looked up after the listing.
+    remove_unfinished(&*shared.disk, |name| shared.state().installing.contains(name)).map(drop)
+}
+
 /// Removes temporary database files that are not in use, and returns their names.
-///
-/// Other threads create, publish and remove such files meanwhile. So `is_in_use` must not answer from an earlier copy.
-pub(super) fn remove_unfinished(
+fn remove_unfinished(
     disk: &dyn Disk,
     is_in_use: impl Fn(&str) -> bool,
 ) -> Result<Vec<String>, Error> {

@@ -5,14 +5,14 @@ use std::sync::{Arc, Mutex};
 
 use detcd_runtime::tokio::TokioRuntime;
 use detcd_runtime::{Disk, File};
-use detcd_storage::{Error, SnapshotWriter, Storage};
+use detcd_storage::Storage;
 use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
 use openraft_rt::{AsyncRuntime, Watch};
 use tokio::sync::oneshot;
 
 use super::install::snapshot_of;
-use super::model::{Model, history};
+use super::model::{Model, history, stage};
 use super::world::{IDENTITY, OPTIONS};
 
 /// Holds a thread until the test drops the other end of `resumed`.
@@ -72,15 +72,15 @@ async fn open() -> (Arc<PausingDisk>, Storage<TokioRuntime>) {
     (disk, storage)
 }
 
-/// Begins an installation, which first removes unfinished files. Runs `work` while that removal waits at `point`.
-async fn during_removal<T>(
-    storage: &Storage<TokioRuntime>,
+/// Runs `work` while `removal` waits at `point`. Installations and defragmentations begin with a removal.
+async fn during_removal<R, T>(
+    removal: impl Future<Output = R>,
     point: &PausePoint,
     work: impl Future<Output = T>,
-) -> (Result<SnapshotWriter<TokioRuntime>, Error>, T) {
+) -> (R, T) {
     let ((reached, is_reached), (resume, resumed)) = (oneshot::channel(), oneshot::channel());
     *point.lock().unwrap() = Some(Pause { reached, resumed });
-    tokio::join!(storage.install(), async {
+    tokio::join!(removal, async {
         is_reached.await.unwrap();
         let _resume = resume;
         work.await
@@ -90,21 +90,30 @@ async fn during_removal<T>(
 #[tokio::test]
 async fn a_file_that_is_created_during_the_removal_stays() {
     let history = history(&mut Rng(1), 10);
-    let (disk, storage) = open().await;
-    let (_first, second) = during_removal(&storage, &disk.before_list, storage.install()).await;
-    let mut second = second.unwrap();
-    for chunk in snapshot_of(&history, 2_000).await {
-        second.write(chunk).await.unwrap();
+    for defragments in [false, true] {
+        let (disk, storage) = open().await;
+        stage(&storage, &history[..3]);
+        storage.flush().await.unwrap();
+        let removal = async {
+            if defragments { storage.defragment().await } else { storage.install().await.map(drop) }
+        };
+        let (removed, writer) = during_removal(removal, &disk.before_list, storage.install()).await;
+        removed.unwrap();
+        let mut writer = writer.unwrap();
+        for chunk in snapshot_of(&history, 2_000).await {
+            writer.write(chunk).await.unwrap();
+        }
+        writer.finish().await.unwrap();
+        assert_eq!(Model::of(&storage).await, history[9].after);
     }
-    second.finish().await.unwrap();
-    assert_eq!(Model::of(&storage).await, history[9].after);
 }
 
 #[tokio::test]
 async fn a_file_that_disappears_during_the_removal_is_no_error() {
     let (disk, storage) = open().await;
     let first = storage.install().await.unwrap();
-    let (second, aborted) = during_removal(&storage, &disk.after_list, first.abort()).await;
+    let (second, aborted) =
+        during_removal(storage.install(), &disk.after_list, first.abort()).await;
     aborted.unwrap();
     second.unwrap().abort().await.unwrap();
     assert_eq!(disk.disk.names(), ["state.redb"]);
