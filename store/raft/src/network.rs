@@ -78,7 +78,7 @@ impl<R: Runtime> Links<R> {
     /// Lets the links stop replicating as soon as `log_store` has a later term, and delay its purges while they send
     /// a snapshot.
     #[must_use]
-    pub fn ending_with_term_of(self, log_store: LogStore<R>) -> Self {
+    pub fn with_log_store(self, log_store: LogStore<R>) -> Self {
         Self { log_store: Some(log_store), ..self }
     }
 

@@ -4,8 +4,8 @@ use bytes::Bytes;
 use detcd_api::peer;
 use detcd_runtime::Runtime;
 use detcd_storage::SnapshotReader;
-use futures_util::Stream;
 use futures_util::stream::unfold;
+use futures_util::{Stream, StreamExt};
 use openraft::errors::Unreachable;
 use openraft::raft::SnapshotResponse;
 
@@ -38,7 +38,8 @@ impl<R: Runtime> Link<R> {
         let _transfer = reader.is_some().then(|| self.transfers.begin());
         let mut client = self.client(Purpose::Snapshot).await?;
         let reader = reader.ok_or_else(|| unreachable::<R>("the member has just connected"))?;
-        let chunks = snapshot_chunks(header, *reader);
+        let transfers = self.transfers.clone();
+        let chunks = snapshot_chunks(header, *reader).inspect(move |_| transfers.count_chunk());
         let reply = client.snapshot(chunks).await.map_err(unreachable::<R>)?.into_inner();
         tracing::info!("remote-peer-id" = format!("{:x}", self.target), "sent database snapshot");
         let reported = self.reported_vote(reply.vote, vote.leader_id.term);

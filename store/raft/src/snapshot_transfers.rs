@@ -4,49 +4,63 @@
 //! snapshot during the transfer. The follower would then need the next snapshot at once, and might never catch up.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use detcd_runtime::Runtime;
+use openraft_rt::Instant;
 
-/// The longest delay of a purge. It limits the log if a follower's disk hangs during a transfer.
-const DELAY_MAX: Duration = Duration::from_secs(600);
+/// A purge waits this long for the next chunk, or for the installation after the last chunk. The limit keeps a follower
+/// whose disk hangs from filling the leader's disk.
+const STALL_MAX: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(100);
 
-/// Counts the snapshots that are being sent. Clones share the count.
+/// The snapshots that are being sent. Clones share the counts.
 #[derive(Debug, Clone, Default)]
-pub(super) struct SnapshotTransfers(Arc<AtomicUsize>);
+pub(super) struct SnapshotTransfers(Arc<Counts>);
+
+#[derive(Debug, Default)]
+struct Counts {
+    transfers: AtomicU64,
+    chunks: AtomicU64,
+}
 
 /// A transfer, which ends when this value is dropped.
-pub(super) struct Transfer(SnapshotTransfers);
+pub(super) struct Transfer(Arc<Counts>);
 
 impl SnapshotTransfers {
     pub(super) fn begin(&self) -> Transfer {
-        self.0.fetch_add(1, Ordering::Relaxed);
-        Transfer(self.clone())
+        self.0.transfers.fetch_add(1, Ordering::Relaxed);
+        Transfer(self.0.clone())
     }
 
-    /// Returns when no snapshot is being sent, or after [`DELAY_MAX`].
+    pub(super) fn count_chunk(&self) {
+        self.0.chunks.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns when no snapshot is being sent, or when all transfers have stalled.
     pub(super) async fn ended<R: Runtime>(&self) {
-        let is_sending = || self.0.load(Ordering::Relaxed) > 0;
+        let is_sending = || self.0.transfers.load(Ordering::Relaxed) > 0;
         if !is_sending() {
             return;
         }
-        let waiting = async {
-            while is_sending() {
-                R::sleep(POLL).await;
+        let (mut chunks, mut progressed_at) = (None, R::Instant::now());
+        while is_sending() {
+            let now = Some(self.0.chunks.load(Ordering::Relaxed));
+            if now != chunks {
+                (chunks, progressed_at) = (now, R::Instant::now());
+            } else if progressed_at.elapsed() >= STALL_MAX {
+                return tracing::warn!("purging the log, because a snapshot transfer has stalled");
             }
-            // openraft needs a moment to begin replicating the entries after the snapshot.
             R::sleep(POLL).await;
-        };
-        if R::timeout(DELAY_MAX, waiting).await.is_err() {
-            tracing::warn!("purging the log although a snapshot is still being sent");
         }
+        // openraft needs a moment to begin replicating the entries after the snapshot.
+        R::sleep(POLL).await;
     }
 }
 
 impl Drop for Transfer {
     fn drop(&mut self) {
-        self.0.0.fetch_sub(1, Ordering::Relaxed);
+        self.0.transfers.fetch_sub(1, Ordering::Relaxed);
     }
 }

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use detcd_api::etcdserverpb::{CompactionRequest, PutRequest};
 use detcd_config::Config;
+use detcd_raft::observer::Observation;
 use openraft_rt::AsyncRuntime;
+use sim::disk::Stall;
 use sim::network::LinkOptions;
 use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, World, run};
 
@@ -94,5 +96,33 @@ fn one_slow_snapshot_lets_a_follower_catch_up_under_load() {
         let status = |member| cluster.observed().status(member);
         assert_eq!(status(follower).snapshots_installed, 1);
         assert_eq!(status(follower).revision, status(leader).revision);
+    });
+}
+
+#[test]
+fn a_follower_with_a_hanging_disk_delays_a_purge_only_for_a_minute() {
+    run(1, || async {
+        let (cluster, leader) = cluster_with_short_log().await;
+        let follower = leader % 3 + 1;
+        cluster.kill(follower);
+        let client = cluster.client("client", 1);
+        let mut kv = client.api(leader, SECOND).await.expect("the member listens").kv();
+        let mut write = async |seconds: u32| {
+            for _ in 0..100 {
+                kv.put(PutRequest::new("k", "")).await.expect("the member serves");
+                SimRuntime::sleep(seconds * SECOND / 100).await;
+            }
+            cluster.look(leader, 0).expect("the member runs").log_purged
+        };
+        write(1).await;
+        cluster.restart(follower);
+        cluster.observed().next(|it| matches!(it.observation, Observation::Restored { .. })).await;
+        let stall = Stall::new(600 * SECOND, "state");
+        cluster.host(follower).disk().set_faults(|faults| faults.sync_stalls = stall);
+
+        let purged = write(10).await;
+        assert_eq!(write(10).await, purged);
+        assert!(write(55).await > purged);
+        assert_eq!(cluster.observed().snapshots_installed(), 0);
     });
 }

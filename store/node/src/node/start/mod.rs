@@ -285,8 +285,7 @@ async fn assemble<R: Runtime>(
         state.clone(),
         environment.observer.clone(),
     );
-    let links =
-        Links::new(peers.clone(), log.clone(), config).ending_with_term_of(log_store.clone());
+    let links = Links::new(peers.clone(), log.clone(), config).with_log_store(log_store.clone());
     let raft_config = raft::config(config)
         .validate()
         .map_err(|problem| StartError::Config(vec![problem.to_string()]))?;
