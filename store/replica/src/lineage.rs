@@ -16,9 +16,9 @@ use crate::leader_tracker::LeaderTracker;
 
 const POLL: Duration = Duration::from_millis(2);
 
-/// Makes a leader propose the names of members only after the lineage. Clients are served once a quorum has published
-/// its names, so no write is acknowledged before peers can tell this cluster from another one with its id.
-pub(crate) async fn precede<R: Runtime>(
+/// Makes a leader propose the names of members only after the lineage. A new cluster serves once a quorum has published
+/// its names, so it acknowledges no write before peers can tell it from another cluster with its id.
+pub(crate) async fn wait_before_names<R: Runtime>(
     command: &Command,
     leadership: &LeaderTracker<R>,
     state: &State<R>,

@@ -45,7 +45,7 @@ impl<R: Runtime> Proposals<R> {
         let proposing = self.leadership.ask_leader(Idempotent::No, |leader| async move {
             match leader {
                 Leader::This => {
-                    lineage::precede(command, &self.leadership, &self.state).await;
+                    lineage::wait_before_names(command, &self.leadership, &self.state).await;
                     self.local.propose(proposal.clone()).await
                 }
                 Leader::Other(leader) => self.forwarder.forward(leader, command, proposal).await,

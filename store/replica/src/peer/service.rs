@@ -161,7 +161,7 @@ impl<R: Runtime> PeerService<R> {
         // An undecodable command must not enter the log, because it could not be applied.
         let (_, command) = proposal.decoded().map_err(malformed)?;
         let replica = &member.replica.inner;
-        crate::lineage::precede(command, &replica.leadership, &replica.state).await;
+        crate::lineage::wait_before_names(command, &replica.leadership, &replica.state).await;
         let reply = match member.local.propose(proposal).await {
             Ok(reply) => {
                 let answer = reply.answer.ok_or_else(|| missing("a command's answer"))?;
