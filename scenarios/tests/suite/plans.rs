@@ -9,8 +9,9 @@ use scenarios::swarm;
 #[test]
 fn swarm_seeds_keep_their_plans() {
     for seed in [0, 4, 6, 87] {
-        insta::assert_snapshot!(format!("swarm-{seed}"), swarm::plan(seed).to_string());
+        insta::assert_snapshot!(format!("swarm-{seed}"), swarm::long_plan(seed).to_string());
     }
+    insta::assert_snapshot!("short-1", swarm::plan(1).to_string());
 }
 
 #[test]

@@ -49,9 +49,11 @@ impl AllowedStops {
         }
     }
 
-    /// Whether any fault has given the member a permission that no stop has consumed.
-    pub(crate) fn concerns(&self, member: usize) -> bool {
-        self.0.iter().any(|excuse| excuse.member == member)
+    /// Whether the member has a permission that is not limited to times before `at`.
+    pub(crate) fn applies_after(&self, member: usize, at: Duration) -> bool {
+        self.0
+            .iter()
+            .any(|excuse| excuse.member == member && excuse.until.is_none_or(|until| until >= at))
     }
 
     /// Returns whether the member was allowed to stop at `at`. A single-use permission is consumed only if no

@@ -82,7 +82,11 @@ impl Liveness {
         }
         let deadline = self.step_deadline();
         while self.world.true_time() < deadline {
-            let member = self.members.leader().unwrap_or(1);
+            let member = self
+                .members
+                .serving()
+                .into_iter()
+                .find(|it| !self.members.roster.is_learner(*it))?;
             // The write creates a revision that is not compacted yet.
             self.serves(member, deadline).await?;
             let revision = self.session.recorder().knowledge(|known| known.revision);

@@ -5,7 +5,9 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
     Some(match checker {
         "availability" => "A member that `check serves` selects answers a request in time.",
         "bounded growth" => "An idle member keeps no surplus log entries, watch events or leases.",
-        "clean stop" => "After a clean stop, the database contains every applied entry.",
+        "clean stop" => {
+            "A member stops on request, and its database then contains every applied entry."
+        }
         "growth" => {
             "A healed cluster overwrites the same keys without growing in memory or on disk."
         }

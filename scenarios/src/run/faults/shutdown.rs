@@ -6,11 +6,11 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::View;
 
-use super::fault_log::Outage;
+use super::fault_log::{FaultRecord, Outage};
 use crate::run::steps::Steps;
 
-/// The time after which a service manager would kill the process.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// The time limits inside a shutdown add up to less than 20 s.
+const PATIENCE: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(5);
 
 impl Steps {
@@ -24,9 +24,19 @@ impl Steps {
         let crashes = || members.host(member).disk().counters().crashes;
         let (faults, starts, crashes_before) =
             (members.log.count(), members.status(member).starts, crashes());
-        let deadline = self.world.true_time() + PATIENCE;
+        let begin = self.world.true_time();
         while members.is_up(member) && members.status(member).starts == starts {
-            if self.world.true_time() >= deadline {
+            if self.world.true_time() >= begin + PATIENCE {
+                let is_hindered = |it: &FaultRecord| {
+                    it.member == Some(member) && it.to.is_none_or(|to| to > begin)
+                };
+                if !members.log.from(0).iter().any(is_hindered) {
+                    self.findings.add_since(
+                        begin,
+                        "clean stop",
+                        format!("member {member} does not stop"),
+                    );
+                }
                 return members.processes.kill(member);
             }
             SimRuntime::sleep(POLL).await;
@@ -38,7 +48,7 @@ impl Steps {
         }
         members.log.begin_outage(member, Outage::ShutDown);
         let is_disk_faulty = crashes() > crashes_before
-            || members.allowed_stops.lock().concerns(member)
+            || members.allowed_stops.lock().applies_after(member, begin)
             || members.disks.is_damaged(member);
         if !is_disk_faulty {
             self.check_database(member).await;

@@ -133,6 +133,7 @@ impl CarelessOperator {
         for member in self.voters().into_iter().chain([follower]) {
             self.write(member, "after the copy").await?;
         }
+        let voters = self.voters();
         self.cluster().lose_disk(follower);
         put_back(&disk.mount(), &files).expect("the disk has no fault");
         self.pause().await;
@@ -141,7 +142,7 @@ impl CarelessOperator {
         while !self.has(follower, "after the copy") && self.members.world.true_time() < deadline {
             SimRuntime::sleep(POLL).await;
         }
-        self.has_only(follower, &before, "after the copy")
+        voters.into_iter().try_for_each(|member| self.has_only(member, &before, "after the copy"))
     }
 
     /// The founder acknowledges nothing while its former peers can reach it.
