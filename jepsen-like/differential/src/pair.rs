@@ -1,3 +1,5 @@
+//! Sends each request to detcd and to etcd, and compares their answers.
+
 use std::io;
 use std::path::PathBuf;
 
