@@ -5,7 +5,7 @@ use std::fmt::{self, Display, Formatter};
 use scenario_language::Span;
 
 use super::{sizes, speeds};
-use crate::plan::{Mix, Plan};
+use crate::plan::{ClusterPlan, Mix, Plan};
 
 /// Prints a plan with its seed in a comment.
 pub fn with_seed(plan: &Plan, seed: u64) -> String {
@@ -17,42 +17,7 @@ impl Display for Plan {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         let Self { about, cluster, workload, duration, steps, floors, .. } = self;
         writeln!(out, "# {about}\n")?;
-        writeln!(out, "members {}", cluster.members)?;
-        writeln!(out, "snapshot-count {}", cluster.snapshot_count)?;
-        writeln!(out, "election-timeout {}", Span(cluster.election_timeout))?;
-        writeln!(out, "heartbeat {}", Span(cluster.heartbeat))?;
-        if cluster.tls {
-            writeln!(out, "tls yes")?;
-        }
-        if cluster.discovery {
-            writeln!(out, "discovery yes")?;
-        }
-        if cluster.quota > 0 {
-            writeln!(out, "quota {}", cluster.quota)?;
-        }
-        if cluster.auto_disarm {
-            writeln!(out, "auto-disarm yes")?;
-        }
-        if cluster.max_request_bytes > 0 {
-            writeln!(out, "max-request-bytes {}", cluster.max_request_bytes)?;
-        }
-        if !cluster.auto_compaction.is_zero() {
-            writeln!(out, "auto-compaction {}", Span(cluster.auto_compaction))?;
-        }
-        if !cluster.clock_offsets.is_zero() {
-            writeln!(out, "clock-offsets {}", Span(cluster.clock_offsets))?;
-        }
-        speeds::print(out, &cluster.speeds)?;
-        sizes::print(out, &cluster.sizes)?;
-        if cluster.overwrites > 0 {
-            writeln!(out, "overwrites {}", cluster.overwrites)?;
-        }
-        if cluster.quick_end {
-            writeln!(out, "quick-end yes")?;
-        }
-        if let Some(mistake) = cluster.mistake {
-            writeln!(out, "mistake {}", mistake.name())?;
-        }
+        print_cluster(out, cluster)?;
         match Mix::NAMED.iter().find(|(_, mix)| *mix == workload.mix) {
             Some((name, _)) => writeln!(out, "workload {name}")?,
             None => {
@@ -91,4 +56,44 @@ impl Display for Plan {
             writeln!(out, "check {} >= {}", floor.counter.name(), floor.at_least)
         })
     }
+}
+
+fn print_cluster(out: &mut Formatter<'_>, cluster: &ClusterPlan) -> fmt::Result {
+    writeln!(out, "members {}", cluster.members)?;
+    writeln!(out, "snapshot-count {}", cluster.snapshot_count)?;
+    writeln!(out, "election-timeout {}", Span(cluster.election_timeout))?;
+    writeln!(out, "heartbeat {}", Span(cluster.heartbeat))?;
+    if cluster.tls {
+        writeln!(out, "tls yes")?;
+    }
+    if cluster.discovery {
+        writeln!(out, "discovery yes")?;
+    }
+    if cluster.quota > 0 {
+        writeln!(out, "quota {}", cluster.quota)?;
+    }
+    if cluster.auto_disarm {
+        writeln!(out, "auto-disarm yes")?;
+    }
+    if cluster.max_request_bytes > 0 {
+        writeln!(out, "max-request-bytes {}", cluster.max_request_bytes)?;
+    }
+    if !cluster.auto_compaction.is_zero() {
+        writeln!(out, "auto-compaction {}", Span(cluster.auto_compaction))?;
+    }
+    if !cluster.clock_offsets.is_zero() {
+        writeln!(out, "clock-offsets {}", Span(cluster.clock_offsets))?;
+    }
+    speeds::print(out, &cluster.speeds)?;
+    sizes::print(out, &cluster.sizes)?;
+    if cluster.overwrites > 0 {
+        writeln!(out, "overwrites {}", cluster.overwrites)?;
+    }
+    if cluster.quick_end {
+        writeln!(out, "quick-end yes")?;
+    }
+    if let Some(mistake) = cluster.mistake {
+        writeln!(out, "mistake {}", mistake.name())?;
+    }
+    Ok(())
 }
