@@ -82,7 +82,9 @@ fn before_it_was_applied() -> Story {
     let tap = |time, index, revision| {
         Event::Applied(Applied { time, member: 1, index, term: 1, revision, digest: 0, op: None })
     };
-    let mut told = begin().event(tap(3, 1, 2));
+    // The second write has no response, because a member must not acknowledge a write before it has applied it.
+    let first = Story::default().ok(put("k", "1"), done(2)).event(tap(2, 1, 2));
+    let mut told = first.unknown(put("k", "2"));
     let op = told.call(local_get("k"));
     told.answer(op, new());
     let late = told.tick() + 5;
