@@ -63,10 +63,11 @@ impl CarelessOperator {
         let others: Vec<usize> = self.voters().into_iter().filter(|it| *it != forced).collect();
         self.cluster().kill(forced);
         // Elections raise the old cluster's term above that of the forced member.
-        for _ in 0..self.dice.below(3) {
+        for _ in 0..self.dice.below(5) {
             others.iter().for_each(|member| self.cluster().kill(*member));
             others.iter().for_each(|member| self.cluster().restart(*member));
-            self.pause().await;
+            // The other members may be too few for an election.
+            self.wait_until(2 * ATTEMPT, || self.members.leader().is_some()).await;
         }
         self.write_some(&others, "old cluster").await;
         if self.dice.percent(50) {
@@ -138,10 +139,7 @@ impl CarelessOperator {
         put_back(&disk.mount(), &files).expect("the disk has no fault");
         self.pause().await;
         self.cluster().restart(follower);
-        let deadline = self.members.world.true_time() + self.limit;
-        while !self.has(follower, "after the copy") && self.members.world.true_time() < deadline {
-            SimRuntime::sleep(POLL).await;
-        }
+        self.wait_until(self.limit, || self.has(follower, "after the copy")).await;
         voters.into_iter().try_for_each(|member| self.has_only(member, &before, "after the copy"))
     }
 
@@ -184,6 +182,13 @@ impl CarelessOperator {
         let choices: Vec<usize> =
             self.voters().into_iter().filter(|member| suits(*member)).collect();
         choices.get(self.dice.index(choices.len())).copied().ok_or(Trouble::Unsuitable)
+    }
+
+    async fn wait_until(&self, limit: Duration, is_so: impl Fn() -> bool) {
+        let deadline = self.members.world.true_time() + limit;
+        while !is_so() && self.members.world.true_time() < deadline {
+            SimRuntime::sleep(POLL).await;
+        }
     }
 
     async fn pause(&mut self) {
