@@ -100,6 +100,14 @@ impl<I: Instant> ExpiryQueue<I> {
             kept.due_at.map(|at| self.due.remove(&(at, id)));
             kept.checkpoint_at.map(|at| self.checkpoints.remove(&(at, id)));
         }
+        self.assert_consistent();
+    }
+
+    fn assert_consistent(&self) {
+        let leases = self.leases.len();
+        assert!(self.term.is_some() || leases == 0, "only the leader has deadlines");
+        assert!(self.due.len() <= leases, "a lease has two deadlines, or a deadline has no lease");
+        assert!(self.checkpoints.len() <= leases, "there are more checkpoints than leases");
     }
 
     fn keep(&mut self, id: i64, ttl: i64, now: I, left: Duration) {
@@ -159,6 +167,7 @@ impl<I: Instant> ExpiryQueue<I> {
             };
             self.due.pop_first();
             let kept = self.leases.get_mut(&id).expect("every lease in `due` is tracked");
+            assert!(kept.expires_at <= now, "lease {id:016x} is revoked before it expires");
             kept.due_at = None;
             kept.ending = true;
             expired.push(id);
@@ -226,6 +235,7 @@ impl<I: Instant> ExpiryQueue<I> {
         let before = std::mem::replace(&mut kept.checkpoint_at, next);
         before.map(|before| self.checkpoints.remove(&(before, id)));
         next.map(|next| self.checkpoints.insert((next, id)));
+        self.assert_consistent();
     }
 }
 

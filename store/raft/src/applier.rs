@@ -119,6 +119,8 @@ impl<R: Runtime> Applier<R> {
     async fn apply_entry(&self, entry: &Entry<R>) -> io::Result<Reply> {
         let begin = R::Instant::now();
         let position = codec::position(entry.log_id);
+        let (index, last) = (position.index, self.state.applied_index());
+        assert!(index == last + 1 || last == 0, "entry {index} is applied after {last}");
         let step = match &entry.payload {
             EntryPayload::Blank => Step::Blank,
             EntryPayload::Normal(proposal) => {

@@ -173,6 +173,18 @@ impl<R: Runtime> LogStore<R> {
         is_flushed.await.map_err(fatal)?
     }
 
+    /// Raft 5.2: the term never decreases, and a member votes for one candidate per term.
+    fn assert_may_vote(&self, vote: &RaftVote) {
+        let Some(RaftVote { leader_id: old, .. }) = self.shared().vote else { return };
+        let new = vote.leader_id;
+        // A founder that restarts during its first start abstains again, in the term that its peers report then.
+        if new.voted_for != NOBODY {
+            assert!(new.term >= old.term, "the vote {new} follows {old}");
+            let is_first = new.term > old.term || new.voted_for == old.voted_for;
+            assert!(vote.committed || is_first, "the vote {new} is the second after {old}");
+        }
+    }
+
     fn tell_appended(&self, frames: &[wal::Entry]) {
         if let (Some(from), Some(last)) = (frames.first(), frames.last()) {
             let (from, last) = (from.position, last.position);
@@ -246,6 +258,7 @@ impl<R: Runtime> Shared<R> {
     fn drop_oldest(&mut self) {
         let dropped = self.recent.pop_front();
         self.recent_bytes -= dropped.as_ref().map_or(0, command_bytes::<R>);
+        assert!(!self.recent.is_empty() || self.recent_bytes == 0, "an empty cache has no bytes");
     }
 
     fn clear_recent(&mut self) {
@@ -284,6 +297,8 @@ impl<R: Runtime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
         while start < end {
             let part = self.read(start, end, READ_BYTES_MAX).await?;
             let Some(last) = part.last() else { break };
+            assert_eq!(last.index() + 1, start + part.len() as u64, "a read has no gaps");
+            assert!(last.index() < end, "a read up to {end} returns {}", last.index());
             start = last.index() + 1;
             entries.extend(part);
         }
@@ -318,6 +333,7 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
         let message = codec::vote_to_peer(vote);
         let bytes = message.encode_to_vec().into();
         let (term, node) = (message.term, message.node_id);
+        self.assert_may_vote(vote);
         let known = self.shared().vote.map(|vote| vote.leader_id.term);
         if message.committed && known == Some(term) {
             // Do not wait for the fsync. A "committed" vote in openraft only records who won the election. The term and

@@ -67,6 +67,7 @@ impl Drop for Admitted {
         let mut held = self.by.held();
         held.proposals -= 1;
         held.bytes -= self.bytes;
+        assert!(held.proposals > 0 || held.bytes == 0, "only proposals hold bytes");
     }
 }
 

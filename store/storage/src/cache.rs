@@ -77,11 +77,13 @@ impl Cache {
         while self.bytes > self.bytes_max {
             self.advance();
         }
+        assert!(self.rows.len() <= self.ring.len(), "the clock hand misses a cached row");
     }
 
     pub(super) fn remove(&mut self, revision: Revision) {
         let Some(slot) = self.rows.remove(&revision) else { return };
         self.bytes -= slot_size(&slot.row);
+        assert!(!self.rows.is_empty() || self.bytes == 0, "an empty cache has no bytes");
         // Removed rows leave stale entries in the ring until the clock hand reaches them. Drop them early if they
         // become the majority.
         if self.ring.len() > 2 * self.rows.len() + 64 {

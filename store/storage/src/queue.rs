@@ -135,6 +135,7 @@ impl<I: Instant> Queue<I> {
 
     /// Takes all batches up to log index `covered_index`. `None` if there are no such batches.
     pub(super) fn take(&mut self, covered_index: Option<u64>, interval: Duration) -> Option<Flush> {
+        assert_eq!(self.flushing_bytes, 0, "there is only one commit at a time");
         let is_covered = |batch: &Batch| Some(batch.last_applied.position.index) <= covered_index;
         let covered = self.batches.partition_point(is_covered);
         let batches: Vec<Batch> = self.batches.drain(..covered).collect();
@@ -145,6 +146,8 @@ impl<I: Instant> Queue<I> {
         self.flushing_bytes += bytes;
         self.changes -= batches.iter().map(|batch| batch.changes.len()).sum::<usize>();
         self.due_at = (!self.batches.is_empty()).then(|| I::now() + interval);
+        let is_counted = !self.batches.is_empty() || (self.bytes, self.changes) == (0, 0);
+        assert!(is_counted, "an empty queue has no bytes and no changes");
         Some(Flush { sequence, last_applied, batches })
     }
 

@@ -55,7 +55,9 @@ impl Rows {
                 }
                 Change::SetMeta { .. } | Change::RemoveMeta { .. } => continue,
             };
-            self.pending.insert(revision, Pending { sequence, row });
+            let is_put = row.is_some();
+            let earlier = self.pending.insert(revision, Pending { sequence, row });
+            assert!(!is_put || earlier.is_none(), "the row at {revision:?} is written twice");
         }
     }
 
@@ -74,6 +76,10 @@ impl Rows {
                 None => self.cache.remove(revision),
             }
         }
+    }
+
+    pub(super) fn has_pending(&self) -> bool {
+        !self.pending.is_empty()
     }
 
     pub(super) fn lookup(&mut self, revision: Revision) -> Lookup {

@@ -195,6 +195,8 @@ impl<R: Runtime> Shared<R> {
         }
         state.rows.settle(sequence, delta);
         state.queue.settle();
+        let is_queued = state.queue.first_index().is_some();
+        assert!(is_queued || !state.rows.has_pending(), "a row waits for no commit");
         state.size = size;
         state.advance(sequence, last_applied);
     }
@@ -257,6 +259,10 @@ impl<R: Runtime> Shared<R> {
 impl<R: Runtime> State<R> {
     fn advance(&mut self, sequence: u64, last_applied: LastApplied) {
         self.progress.send_if_modified(|progress| {
+            assert!(progress.sequence <= sequence, "batch {sequence} is committed too late");
+            let index = last_applied.position.index;
+            let before = progress.last_applied.as_ref().map_or(0, |last| last.position.index);
+            assert!(before <= index, "the durable state went back from index {before} to {index}");
             progress.sequence = sequence;
             progress.last_applied = Some(last_applied);
             true

@@ -1,6 +1,7 @@
 //! Keeps the newest entries in memory: all entries that are not durable yet, and earlier entries up to a size limit.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use super::Entry;
 
@@ -25,13 +26,18 @@ impl Cache {
         Self { bytes_max, ..Self::default() }
     }
 
+    /// The indexes of the entries.
+    pub(super) fn indexes(&self) -> Range<u64> {
+        self.first..self.first + self.entries.len() as u64
+    }
+
     pub(super) fn get(&self, index: u64) -> Option<&Entry> {
         let skipped = usize::try_from(index.checked_sub(self.first)?).ok()?;
         self.entries.get(skipped)
     }
 
     pub(super) fn push(&mut self, entry: Entry) {
-        let next = self.first + self.entries.len() as u64;
+        let next = self.indexes().end;
         assert_eq!(entry.position.index, next, "the cache has no gaps");
         self.bytes += cost(&entry);
         self.entries.push_back(entry);

@@ -113,6 +113,7 @@ impl Queue {
     pub(super) fn written(&mut self, queued: &Queued) {
         self.bytes -= queued.bytes;
         self.drops -= usize::from(queued.op.drops());
+        assert!(self.bytes > 0 || self.drops == 0, "an empty queue drops no entries");
     }
 
     /// Returns all waiting operations after a failure.

@@ -112,6 +112,15 @@ impl<R: Runtime> State<R> {
         }
     }
 
+    fn assert_consistent(&self) {
+        let (next, cached, stored) =
+            (self.log_ids.next(), self.cache.indexes(), self.locations.next());
+        assert_eq!(cached.end, next, "the cache reaches the end of the log");
+        assert!(cached.start <= stored, "entry {stored} is neither in memory nor on the disk");
+        assert!(stored <= next, "entry {next} is on the disk, but not in the log");
+        assert!(self.durable.end() <= next, "entry {next} is durable, but not in the log");
+    }
+
     /// Fails if the log has stopped or failed.
     pub(super) fn check_open(&self) -> Result<(), Error> {
         self.ended.as_ref().map_or(Ok(()), |ended| Err(ended.error()))
@@ -131,6 +140,7 @@ impl<R: Runtime> State<R> {
             self.log_ids.append(entry.position);
             self.cache.push(entry.clone());
         }
+        self.assert_consistent();
     }
 
     /// Updates the state after a truncation.
@@ -138,6 +148,7 @@ impl<R: Runtime> State<R> {
         self.locations.truncate(keep);
         self.cache.truncate(keep);
         self.durable.cut(keep);
+        self.assert_consistent();
     }
 
     /// Updates the state after a purge.
@@ -145,6 +156,7 @@ impl<R: Runtime> State<R> {
         let first = next_after(self.log_ids.purged());
         self.locations.purge(first);
         self.cache.purge(first);
+        self.assert_consistent();
     }
 
     /// Updates the state after a snapshot has replaced all entries.
@@ -153,6 +165,7 @@ impl<R: Runtime> State<R> {
         self.locations = Locations::starting_at(next);
         self.cache.reset(next);
         self.durable.cut(next);
+        self.assert_consistent();
     }
 
     /// Advances the commit index. It is written together with the next operation, but never before the operations that
@@ -200,7 +213,9 @@ impl<R: Runtime> State<R> {
                 Op::Vote(_) | Op::Purge(_) | Op::Commit(_) => {}
             }
         }
+        assert!(locations.next().is_none(), "the batch has an entry for each location");
         self.cache.shrink(self.locations.next());
+        self.assert_consistent();
         self.durable.publish();
     }
 

@@ -130,6 +130,8 @@ impl Writer {
             match &queued.op {
                 Op::Append(entries) => {
                     for entry in entries {
+                        let next = next_after(self.written.last);
+                        assert_eq!(entry.position.index, next, "the file has no gaps");
                         let location = self.push(&Record::Entry(entry.position, &entry.payload));
                         let payload_bytes = u32::try_from(entry.payload.len())
                             .expect("larger payloads are refused when they come in");
@@ -146,6 +148,8 @@ impl Writer {
                     self.written.last = *last;
                 }
                 Op::Purge(upto) => {
+                    let next = next_after(self.written.last);
+                    assert!(upto.index < next, "entry {next} is purged before it is written");
                     self.push(&Record::Purge(*upto));
                     self.written.purged = Some(*upto);
                 }
@@ -180,6 +184,7 @@ impl Writer {
         let start = self.offset();
         let batch_end = start + self.buffer.len() as u64;
         let name = &self.segment.name;
+        assert!(start <= self.tail.allocated, "{name} has a hole before offset {start}");
         self.segment.file.write_at(start, &self.buffer).map_err(failed("write", name))?;
         self.average_bytes = self.average_bytes / 4 * 3 + self.buffer.len() / 4;
         if batch_end > self.tail.allocated {

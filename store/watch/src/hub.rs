@@ -284,8 +284,8 @@ impl Hub {
             }
             let known = queue.unlag(lagging.watcher.id.watch);
             assert!(
-                known.is_some(),
-                "watcher {:?} got past events but is not lagging",
+                known.is_some_and(|known| known.next < lagging.next),
+                "watcher {:?} got past events that it does not need",
                 lagging.watcher.id
             );
             if let Some(delivery) = delivery {
@@ -314,6 +314,8 @@ impl State {
     /// Resumes a watcher at revision `next`: as synced if `next` is not published yet, otherwise as lagging.
     fn resume(&mut self, watcher: Arc<Watcher>, next: i64) {
         if next > self.revision {
+            let id = watcher.id;
+            assert!(!self.queue(id).is_lagging(id.watch), "watcher {id:?} is synced and lags");
             self.index.insert(Synced { watcher, from: next });
         } else {
             self.queue(watcher.id).lag(watcher, next);

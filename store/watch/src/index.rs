@@ -43,6 +43,7 @@ impl Index {
     }
 
     pub(super) fn remove(&mut self, id: WatcherId) -> Option<Synced> {
+        assert!(self.keys.len() <= self.watchers.len(), "the index keeps a key without watchers");
         let watcher = self.watchers.remove(&id)?;
         match &watcher.interest.range {
             KeyRange::Key(key) => {

@@ -70,6 +70,12 @@ impl Output {
 }
 
 impl Delivery {
+    fn assert_ordered(&self) {
+        let revisions = self.events.iter().map(|event| event.kv.mod_revision);
+        assert!(!self.events.is_empty(), "a delivery without events would read as progress");
+        assert!(revisions.chain([self.revision]).is_sorted(), "the events are out of order");
+    }
+
     pub(super) fn bytes(&self) -> usize {
         let event_bytes =
             |event: &Event| event.kv.key.len() + event.kv.value.len() + OVERHEAD_BYTES;
@@ -110,6 +116,9 @@ struct State {
 
 impl State {
     fn push(&mut self, output: Output) {
+        if let Output::Events(delivery) = &output {
+            delivery.assert_ordered();
+        }
         self.bytes += output.bytes();
         self.control_count += usize::from(!output.is_events());
         self.outputs.push_back(output);
@@ -207,6 +216,8 @@ impl Queue {
         let output = state.outputs.pop_front()?;
         state.bytes -= output.bytes();
         state.control_count -= usize::from(!output.is_events());
+        assert_eq!(state.outputs.is_empty(), state.bytes == 0, "only messages have bytes");
+        assert!(state.control_count <= state.outputs.len(), "a missing message is counted");
         Some(output)
     }
 
