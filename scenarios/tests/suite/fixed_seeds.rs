@@ -6,6 +6,7 @@ use scenarios::campaign::{Details, Subject, run_one};
 use scenarios::swarm;
 
 #[test]
+#[ignore = "takes two minutes; .ci/nightly runs it"]
 fn seeds_that_failed_pass() {
     for seed in [
         40_000_576, 40_000_907, 40_000_938, 40_001_572, 40_001_859, 40_002_003, 40_002_484,
