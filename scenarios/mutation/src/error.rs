@@ -1,0 +1,28 @@
+//! Why a measurement fails.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("{}: {source}", path.display())]
+    Io { path: PathBuf, source: io::Error },
+    #[error("{}: {reason}", path.display())]
+    Malformed { path: PathBuf, reason: String },
+    #[error("`{program}` failed:\n{output}")]
+    Program { program: &'static str, output: String },
+    #[error("the sample has no mutant `{0}`; the report lists the ids")]
+    UnknownMutant(String),
+    #[error("seed {0} fails without a mutant; fix that first: cargo sim -- run swarm:{0}")]
+    TreeFails(u64),
+}
+
+impl Error {
+    pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> Self {
+        move |source| Self::Io { path: path.to_owned(), source }
+    }
+
+    pub(crate) fn malformed(path: &Path, reason: impl ToString) -> Self {
+        Self::Malformed { path: path.to_owned(), reason: reason.to_string() }
+    }
+}
