@@ -8,8 +8,9 @@
 pub mod campaign;
 pub mod cli;
 mod disk_calls;
+pub mod drill;
 pub mod explore;
-pub mod floor;
+mod floor;
 pub mod library;
 mod mistake;
 pub mod mutants;
@@ -22,6 +23,7 @@ pub mod sizes;
 pub mod speeds;
 pub mod step;
 pub mod swarm;
+mod turning_point;
 pub mod workload;
 
 pub use jepsen_like::dice;

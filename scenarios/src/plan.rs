@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+pub use crate::drill::Drill;
 pub use crate::floor::{Counter, Floor};
 pub use crate::mistake::Mistake;
 pub use crate::sizes::Sizes;
@@ -47,6 +48,8 @@ pub struct ClusterPlan {
     pub max_request_bytes: usize,
     /// The period of history that automatic compaction keeps. 0 disables it.
     pub auto_compaction: Duration,
+    /// The interval at which members compare the hashes of their data. They also do so at each start. 0 disables both.
+    pub corruption_checks: Duration,
     /// The maximum initial error of the members' wall clocks, in either direction.
     pub clock_offsets: Duration,
     /// Whether peers and clients connect with TLS.
@@ -63,6 +66,8 @@ pub struct ClusterPlan {
     pub quick_end: bool,
     /// What the operator does wrong after all other checks.
     pub mistake: Option<Mistake>,
+    /// The task for the healed cluster after all other checks. A plan with a mistake has none.
+    pub drill: Option<Drill>,
 }
 
 impl Default for ClusterPlan {
@@ -76,6 +81,7 @@ impl Default for ClusterPlan {
             auto_disarm: false,
             max_request_bytes: 0,
             auto_compaction: Duration::ZERO,
+            corruption_checks: Duration::ZERO,
             clock_offsets: Duration::ZERO,
             tls: false,
             discovery: false,
@@ -84,7 +90,14 @@ impl Default for ClusterPlan {
             overwrites: 0,
             quick_end: false,
             mistake: None,
+            drill: None,
         }
+    }
+}
+
+impl ClusterPlan {
+    pub(crate) fn has_epilogue(&self) -> bool {
+        self.mistake.is_some() || self.drill.is_some()
     }
 }
 
@@ -98,6 +111,12 @@ impl Plan {
 
     pub fn changes_membership(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.action, Action::Membership(_)))
+    }
+
+    pub(crate) fn raises_alarms(&self) -> bool {
+        self.steps.iter().any(|step| {
+            matches!(step.action, Action::Fill(_) | Action::Upkeep(_, Maintenance::RaiseCorrupt))
+        })
     }
 
     pub fn defragments(&self) -> bool {

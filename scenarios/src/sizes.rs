@@ -15,6 +15,8 @@ pub struct Sizes {
     pub chunk_rows: Option<usize>,
     /// The size of each cache (for rows, database pages and log entries), in bytes.
     pub cache_bytes: Option<usize>,
+    /// The size of the changes that may wait for a database commit before the member stops applying entries.
+    pub pending_bytes: Option<usize>,
     /// The size of a log segment in bytes.
     pub segment_bytes: Option<u64>,
     /// The time between two checkpoints of a lease's remaining time.
@@ -30,8 +32,12 @@ impl Sizes {
         let sizes = &mut config.sizes;
         if let Some(rows) = self.chunk_rows {
             sizes.chunk_rows = rows;
+            sizes.txn_attempts = sizes.txn_attempts.min(rows);
             // Commits several changes at once, because one commit per change would take most of the run's time.
             sizes.flush_changes = 5 * rows;
+        }
+        if let Some(bytes) = self.pending_bytes {
+            sizes.pending_bytes = bytes;
         }
         if let Some(bytes) = self.cache_bytes {
             (sizes.row_cache_bytes, sizes.page_cache_bytes) = (bytes, bytes);

@@ -134,7 +134,8 @@ impl Node {
 
     fn next(&self, stream: Stream, what: &str, count: &AtomicU64) -> Draw {
         let count = count.fetch_add(1, Ordering::Relaxed);
-        self.streams.draw(stream, Key::of(what).text(&self.name).number(count))
+        crate::branch::streams(self.streams)
+            .draw(stream, Key::of(what).text(&self.name).number(count))
     }
 }
 

@@ -29,6 +29,7 @@ The detcd repository already sets the flag in its .cargo/config.toml.
 A RUSTFLAGS variable or a `target.*.rustflags` setting replaces `build.rustflags`. Remove it, or add the flags to it."#
 );
 
+mod branch;
 mod clock;
 pub mod cluster;
 mod context;

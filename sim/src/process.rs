@@ -25,6 +25,7 @@ use futures_util::future::BoxFuture;
 use madsim::runtime::Handle;
 use madsim::task::{JoinHandle, NodeId};
 
+use crate::branch;
 use crate::clock::nanos;
 use crate::context::{self, Node};
 use crate::disk::{Mount, SimDisk, Timing};
@@ -107,7 +108,13 @@ impl World {
     }
 
     pub fn streams(&self) -> Streams {
-        self.streams
+        branch::streams(self.streams)
+    }
+
+    /// From the true time `at` on, links, disks, members and the users of [`Self::streams`] make other random choices.
+    /// Each `number` gives different ones.
+    pub fn branch(&self, at: Duration, number: u64) {
+        branch::set(nanos(at), number);
     }
 
     pub fn network(&self) -> &SimNetwork {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use reports::{Campaign, Coverage, Floor};
 
 use super::Subject;
-use crate::plan::Mistake;
+use crate::plan::{Drill, Mistake};
 use crate::run::{RARE_STATES, sites};
 use crate::step::StepKind;
 use crate::swarm;
@@ -17,11 +17,12 @@ const RUNS_MIN: usize = 500;
 /// listed only if the campaign has random (swarm) runs, because a script reaches only the faults that it names.
 pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Coverage> {
     let faults = kinds(subjects).into_iter().map(|kind| ("fault", kind.name().to_owned()));
-    let mistakes = if subjects.iter().any(is_swarm) { Mistake::ALL } else { &[] };
+    let mistakes = Mistake::ALL.iter().map(|it| it.description());
+    let epilogues = mistakes.chain(Drill::ALL.iter().map(|it| it.description()));
     let states = RARE_STATES
         .into_iter()
         .map(str::to_owned)
-        .chain(mistakes.iter().map(|it| it.description()));
+        .chain(epilogues.filter(|_| subjects.iter().any(is_swarm)));
     let states = states.map(|state| ("state", state));
     let sites = if subjects.iter().any(is_swarm) { sites() } else { Vec::new() };
     faults

@@ -93,6 +93,17 @@ pub(crate) fn probe_history(plan: &Plan, seed: u64, look: impl FnOnce(&History))
     (run, failure)
 }
 
+/// Like [`probe`], with other random choices from the moment of `branch` on.
+pub(crate) fn probe_branch(plan: &Plan, seed: u64, branch: run::Branch) -> Run {
+    guarded(plan, seed, |slot| {
+        let options =
+            run::Options { panics: Some(slot.clone()), branch: Some(branch), ..Default::default() };
+        let ran = run::simulate(plan, seed, &options);
+        let judged = run::judge(plan, &ran);
+        summary(seed, ran, judged)
+    })
+}
+
 fn locate(plan: &Plan, ran: &Ran, judged: &run::Judged) -> Failure {
     let when = judged.findings.first().and_then(|finding| finding.when);
     let end = when.map_or(u64::MAX, |when| when.noticed_us);

@@ -98,6 +98,14 @@ pub(super) enum Command {
         #[arg(long, default_value = "50s")]
         budget: Budget,
     },
+    /// Finds the moment at which a failure became inevitable, and shows the events then.
+    Cause {
+        #[command(flatten)]
+        run: OneRun,
+        /// Time limit for the search.
+        #[arg(long, default_value = "50s")]
+        budget: Budget,
+    },
     /// Runs scripted scenarios.
     Scripted {
         /// Seed range FIRST..END; END is excluded.

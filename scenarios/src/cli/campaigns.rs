@@ -133,10 +133,7 @@ pub(super) fn report(
     mut settings: Settings,
     screen: Screen,
 ) -> Result<Verdict, CommandError> {
-    settings.stop = signals::flag().map_err(|source| CommandError::File {
-        what: "cannot listen for signals".to_owned(),
-        source,
-    })?;
+    settings.stop = signals::flag().map_err(CommandError::signals)?;
     let path = common.report_dir.join(match common.shard {
         Shard::WHOLE => "results.jsonl".to_owned(),
         Shard { index, of } => format!("results-{index}-of-{of}.jsonl"),

@@ -4,6 +4,7 @@
 
 mod arguments;
 mod campaigns;
+mod cause;
 mod compare;
 mod describe;
 mod explore;
@@ -59,6 +60,8 @@ pub(crate) enum CommandError {
     NoMember(usize),
     #[error("only a run with a violation can be shrunk; the verdict of this run is: {0}")]
     NothingToShrink(Verdict),
+    #[error("only a run with a violation has a cause; the verdict of this run is: {0}")]
+    NoCause(Verdict),
     #[error("the run panicked: {0}")]
     Panic(String),
     #[error("`shrink` works on a single run; remove `--shard`")]
@@ -69,6 +72,10 @@ pub(crate) enum CommandError {
 const INVALID_INPUT: u8 = 4;
 
 impl CommandError {
+    fn signals(source: std::io::Error) -> Self {
+        Self::File { what: "cannot listen for signals".to_owned(), source }
+    }
+
     fn exit_code(&self) -> u8 {
         match self {
             Self::Scenario(_)
@@ -79,6 +86,7 @@ impl CommandError {
             | Self::Mutant(MutantError::Unknown { .. })
             | Self::NoMember(_)
             | Self::NothingToShrink(_)
+            | Self::NoCause(_)
             | Self::ShardOfShrink => INVALID_INPUT,
             Self::File { .. }
             | Self::Merge(MergeError::Differs { .. })
@@ -129,6 +137,7 @@ fn perform(arguments: Arguments) -> Result<Verdict, CommandError> {
             Err(CommandError::ShardOfShrink)
         }
         Some(Command::Shrink { run, budget }) => shrink::shrink(&common, &run.into(), budget.0),
+        Some(Command::Cause { run, budget }) => cause::cause(&common, &run.into(), budget.0),
         Some(Command::Scripted { seeds, stop_at_first, names }) => {
             campaigns::scripted(&common, seeds.map(Into::into), stop_at_first, &names)
         }

@@ -30,10 +30,7 @@ pub(super) fn shrink(
     let (failed, failure) = run_and_locate(&subject, run.seed, &details);
     let wanted = symptom(&failed).ok_or(CommandError::NothingToShrink(failed.verdict))?;
     let original = Case { plan: subject.plan(run.seed), seed: run.seed, failure };
-    let stop = signals::flag().map_err(|source| CommandError::File {
-        what: "cannot listen for signals".to_owned(),
-        source,
-    })?;
+    let stop = signals::flag().map_err(CommandError::signals)?;
     let is_past = |limit: Duration| start.elapsed() >= limit || stop.load(Ordering::Relaxed);
     let search = Search {
         jobs: campaigns::jobs(common),
@@ -110,7 +107,7 @@ fn faults(plan: &Plan, necessary: &[usize]) -> Table {
 
 /// Identifies a run's first violation by its checker and the broken rule. The run's own checks have broad rules,
 /// so their message is used. Only letters are kept, because numbers vary between runs.
-fn symptom(run: &Run) -> Option<(String, String)> {
+pub(super) fn symptom(run: &Run) -> Option<(String, String)> {
     let finding = run.findings.first().filter(|_| run.verdict == Verdict::Violation)?;
     let is_broad = finding.rule.is_empty() || crate::run::rule_of(&finding.checker).is_some();
     let text = if is_broad { &finding.message } else { &finding.rule };

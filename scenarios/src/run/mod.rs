@@ -29,7 +29,7 @@ pub use self::cluster::members::Members;
 pub use self::faults::fault_log::{FaultRecord, Outage, Place};
 pub use self::faults::fault_sites::{Calls, sites};
 pub use self::inspection::{Inspection, Member, inspect};
-pub use self::phases::{Options, Ran, Run, simulate};
+pub use self::phases::{Branch, Options, Ran, Run, simulate};
 pub use self::rare_states::{RARE_STATES, Reached};
 pub use self::step_counts::{Spared, Struck};
 pub use self::steps::Steps;

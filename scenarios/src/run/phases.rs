@@ -13,10 +13,10 @@ use jepsen_like::history::{
 use openraft_rt::AsyncRuntime;
 use reports::{Counts, Finding};
 use sim::network::NetworkOptions;
-use sim::random::Stream;
 use sim::trace::{Digest, Origin, Recording};
 use sim::{SimRuntime, Trace, World};
 
+use super::checks::accounts;
 use super::checks::allowed_stops::is_full_disk;
 use super::checks::findings::{Findings, seconds};
 use super::checks::judge;
@@ -31,9 +31,9 @@ use super::faults::fault_log::FaultRecord;
 use super::faults::fault_sites::{self, Calls};
 use super::faults::healing;
 use super::faults::misdirected_writes;
+use super::operator::epilogue;
 use super::operator::maintenance::MaintenanceClient;
 use super::operator::membership_changes::Changes;
-use super::operator::mistakes::{CarelessOperator, Trouble};
 use super::rare_states::{self, Reached};
 use super::script_time::{self, moment};
 use super::selection::Selector;
@@ -41,7 +41,7 @@ use super::step_counts::{Spared, Struck};
 use super::steps::Steps;
 use crate::dice::Dice;
 use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
-use crate::plan::{Mistake, Plan};
+use crate::plan::Plan;
 use crate::step::{Action, StepKind};
 use crate::workload::{
     ClientSetup, Machine, Operator, Progress, Recorder, Session, StopSign, Tasks, Version,
@@ -73,6 +73,16 @@ pub struct Options {
     pub panics: Option<Slot>,
     /// From this true time on, read responses are recorded with a falsified `count`, to test the checkers.
     pub falsified_from: Option<Duration>,
+    pub branch: Option<Branch>,
+}
+
+/// Makes a run take other random choices from some moment on. The steps of its plan keep their times.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Branch {
+    /// The time since the start of the script.
+    pub at: Duration,
+    /// Each number gives different choices.
+    pub number: u64,
 }
 
 /// The results of a run. Times count from the start of the script. If the script never started, they count from the
@@ -139,6 +149,7 @@ pub struct Run {
     pub recorder: Recorder,
     findings: Findings,
     panics: Option<Slot>,
+    branch: Option<Branch>,
 }
 
 impl Run {
@@ -164,8 +175,8 @@ impl Run {
         }
         let findings = Findings::new(world.clone());
         let changes = Changes::new(world.clone(), members.clone(), findings.clone());
-        let panics = options.panics.clone();
-        Self { world, plan, members, changes, recorder, findings, panics }
+        let (panics, branch) = (options.panics.clone(), options.branch);
+        Self { world, plan, members, changes, recorder, findings, panics, branch }
     }
 
     pub fn cluster(&self) -> &Cluster {
@@ -190,13 +201,12 @@ impl Run {
         };
         let (is_cut_off, records) = (panic.is_some(), self.members.records());
         let is_clean = !is_cut_off && stopped.is_none() && self.findings.list().is_empty();
-        let (panic, made) = match self.plan.cluster.mistake.filter(|_| is_clean) {
-            None => (panic, None),
-            Some(mistake) => {
-                match future::select(pin!(self.world.first_panic()), pin!(self.make(mistake))).await
-                {
+        let (panic, made) = match is_clean && self.plan.cluster.has_epilogue() {
+            false => (panic, None),
+            true => {
+                match future::select(pin!(self.world.first_panic()), pin!(self.epilogue())).await {
                     Either::Left((panic, _)) => (Some(panic), None),
-                    Either::Right((is_made, _)) => (None, is_made.then_some(mistake)),
+                    Either::Right((made, _)) => (None, made),
                 }
             }
         };
@@ -204,36 +214,13 @@ impl Run {
             self.tell(panic_verdict::judge(panic, &self.members));
         }
         let mut ran = Ran { is_cut_off, ..self.finish_with(&records, stopped) };
-        ran.reached.extend(made.map(|mistake| (mistake.description(), 1)));
+        ran.reached.extend(made.map(|description| (description, 1)));
         ran
     }
 
-    /// Returns false if the cluster is in no state for the mistake.
-    async fn make(&self, mistake: Mistake) -> bool {
-        if self.plan.workload.users > 0 {
-            return false;
-        }
-        self.members.log.note(&mistake.description());
-        let (begin, client) = (self.world.true_time(), self.members.client("careless-operator"));
-        let operator = CarelessOperator {
-            members: self.members.clone(),
-            session: Session::new(Machine::new(client.clone(), &self.world), &self.recorder),
-            client,
-            dice: Dice::new(self.world.streams().source(Stream::Fault, "mistake")),
-            limit: LIVENESS_LIMIT + self.election_limit(),
-        };
-        match operator.make(mistake).await {
-            Ok(()) => {}
-            Err(Trouble::Unsuitable) => return false,
-            Err(Trouble::Violation(problem)) => {
-                self.findings.add_since(
-                    begin,
-                    "mistake",
-                    format!("after `{}`, {problem}", mistake.name()),
-                );
-            }
-        }
-        true
+    async fn epilogue(&self) -> Option<String> {
+        let limit = LIVENESS_LIMIT + self.election_limit();
+        epilogue::run(&self.plan, &self.members, &self.recorder, &self.findings, limit).await
     }
 
     /// Records a member's panic as a finding. Panics if the harness panicked, because the run's result is then invalid.
@@ -256,7 +243,15 @@ impl Run {
             let checker = crew.session(&self.machine("checker"));
             let (progress, hurry) = (Progress::default(), StopSign::default());
             let clients = crew.clients();
-            let users = crew.users();
+            let mut users = crew.users();
+            if self.plan.workload.users > 0 {
+                accounts::start(
+                    &mut users,
+                    self.machine("accounts"),
+                    &self.members,
+                    &self.findings,
+                );
+            }
             let watchers = crew.watchers(&progress, &hurry);
             let (operating, operator) = self.start_operator();
             let holders = crew.holders();
@@ -369,6 +364,10 @@ impl Run {
 
     pub fn steps(&self) -> Steps {
         self.world.trace().set_origin(Origin::At(self.world.true_time()));
+        if let Some(Branch { at, number }) = self.branch {
+            // The times of the steps are drawn now, before the branch.
+            self.world.branch(self.world.true_time() + at + Duration::from_nanos(1), number);
+        }
         tracing::info!(target: "scenario", "the script starts");
         let (crew, machine) = (self.crew(), self.machine("script"));
         let actions = || self.plan.steps.iter().map(|step| &step.action);
@@ -406,6 +405,7 @@ impl Run {
             findings: self.findings.clone(),
             healed: Vec::new(),
             asked_from: Duration::ZERO,
+            has_alarms: self.plan.raises_alarms(),
             limit: LIVENESS_LIMIT + self.election_limit(),
         }
     }
@@ -436,7 +436,7 @@ impl Run {
         self.finish_with(&records, stopped)
     }
 
-    /// Builds the results from the members' `records`, which end before an operator's mistake.
+    /// Builds the results from the members' `records`, which end before a mistake or a drill.
     fn finish_with(self, records: &[Record], stopped: Option<Violation>) -> Ran {
         let excused_stops = self.judge_stops(records);
         for (at, message) in misdirected_writes::undetected(&self.members) {

@@ -81,6 +81,9 @@ fn print_cluster(out: &mut Formatter<'_>, cluster: &ClusterPlan) -> fmt::Result 
     if !cluster.auto_compaction.is_zero() {
         writeln!(out, "auto-compaction {}", Span(cluster.auto_compaction))?;
     }
+    if !cluster.corruption_checks.is_zero() {
+        writeln!(out, "corruption-checks {}", Span(cluster.corruption_checks))?;
+    }
     if !cluster.clock_offsets.is_zero() {
         writeln!(out, "clock-offsets {}", Span(cluster.clock_offsets))?;
     }
@@ -91,6 +94,9 @@ fn print_cluster(out: &mut Formatter<'_>, cluster: &ClusterPlan) -> fmt::Result 
     }
     if cluster.quick_end {
         writeln!(out, "quick-end yes")?;
+    }
+    if let Some(drill) = cluster.drill {
+        writeln!(out, "drill {}", drill.name())?;
     }
     if let Some(mistake) = cluster.mistake {
         writeln!(out, "mistake {}", mistake.name())?;

@@ -8,13 +8,15 @@ use std::time::Duration;
 use scenario_language::{Cursor, MEMBERS_MAX, ParseError, Parsed, Span, suggestion};
 
 use super::parse::Parser;
-use crate::plan::{Mistake, Mix, Plan};
+use crate::plan::{Drill, Mistake, Mix, Plan};
 use crate::step::StepKind;
 
 /// The shortest auto-compaction period. Members sample the revision ten times per period, and a sample takes at least a
 /// few milliseconds.
 pub(crate) const AUTO_COMPACTION_MIN: Duration = Duration::from_millis(100);
 
+/// More frequent comparisons of hashes would take most of a run's time.
+const CORRUPTION_CHECKS_MIN: Duration = Duration::from_millis(100);
 /// The limit for `--max-request-bytes`, and therefore for the size of values. A run keeps many copies of each value in
 /// memory.
 pub(super) const REQUEST_BYTES_MAX: u64 = 16 << 20;
@@ -47,6 +49,7 @@ const SETTINGS: &[&[&str]] = &[
     &["auto-disarm"],
     &["max-request-bytes"],
     &["auto-compaction"],
+    &["corruption-checks"],
     &["workload", "mix"],
     &["clients"],
     &["watchers"],
@@ -65,11 +68,12 @@ const SETTINGS: &[&[&str]] = &[
     &["slow-members"],
     &["chunk-rows"],
     &["cache-bytes"],
+    &["pending-bytes"],
     &["segment-bytes"],
     &["checkpoint-interval"],
     &["overwrites"],
     &["quick-end"],
-    &["mistake"],
+    &["mistake", "drill"],
 ];
 
 /// The keywords of all settings.
@@ -93,12 +97,14 @@ impl Parser {
             "mistake" => {
                 cluster.mistake = Some(line.one_of("a mistake", Mistake::ALL, Mistake::name)?)
             }
+            "drill" => cluster.drill = Some(line.one_of("a drill", Drill::ALL, Drill::name)?),
             "tls" => cluster.tls = yes(line)?,
             "discovery" => cluster.discovery = yes(line)?,
             "max-request-bytes" => {
                 cluster.max_request_bytes = line.count(1..=REQUEST_BYTES_MAX)?;
             }
             "auto-compaction" => cluster.auto_compaction = line.span(AUTO_COMPACTION_MIN)?,
+            "corruption-checks" => cluster.corruption_checks = line.span(CORRUPTION_CHECKS_MIN)?,
             "clock-offsets" => cluster.clock_offsets = line.duration()?,
             "heartbeat" => cluster.heartbeat = line.span(HEARTBEAT_MIN)?,
             "workload" => workload.mix = named_mix(line)?,

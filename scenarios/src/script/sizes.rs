@@ -21,6 +21,7 @@ impl Parser {
         match setting {
             "chunk-rows" => sizes.chunk_rows = Some(line.count(1..=1_000_000)?),
             "cache-bytes" => sizes.cache_bytes = Some(line.count(0..=CACHE_BYTES_MAX)?),
+            "pending-bytes" => sizes.pending_bytes = Some(line.count(1..=CACHE_BYTES_MAX)?),
             "segment-bytes" => {
                 sizes.segment_bytes = Some(line.count(1_024..=SEGMENT_BYTES_MAX)? as u64);
             }
@@ -34,12 +35,16 @@ impl Parser {
 }
 
 pub(super) fn print(out: &mut Formatter<'_>, sizes: &Sizes) -> fmt::Result {
-    let Sizes { chunk_rows, cache_bytes, segment_bytes, checkpoint_interval } = sizes;
+    let Sizes { chunk_rows, cache_bytes, pending_bytes, segment_bytes, checkpoint_interval } =
+        sizes;
     if let Some(rows) = chunk_rows {
         writeln!(out, "chunk-rows {rows}")?;
     }
     if let Some(bytes) = cache_bytes {
         writeln!(out, "cache-bytes {bytes}")?;
+    }
+    if let Some(bytes) = pending_bytes {
+        writeln!(out, "pending-bytes {bytes}")?;
     }
     if let Some(bytes) = segment_bytes {
         writeln!(out, "segment-bytes {bytes}")?;

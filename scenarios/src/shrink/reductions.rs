@@ -139,14 +139,15 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
             plan.steps.iter_mut().for_each(|step| renumber(&mut step.action, members));
         })
     });
-    let changes: [fn(&mut ClusterPlan); 8] = [
+    let changes: [fn(&mut ClusterPlan); 9] = [
         |cluster| {
             let ClusterPlan { members, quick_end, .. } = *cluster;
             *cluster = ClusterPlan { members, quick_end, ..ClusterPlan::default() };
         },
         |cluster| cluster.auto_compaction = Duration::ZERO,
+        |cluster| cluster.corruption_checks = Duration::ZERO,
         |cluster| cluster.overwrites = 0,
-        |cluster| cluster.mistake = None,
+        |cluster| (cluster.mistake, cluster.drill) = (None, None),
         |cluster| cluster.speeds = Default::default(),
         |cluster| cluster.sizes = Default::default(),
         |cluster| cluster.clock_offsets = Duration::ZERO,

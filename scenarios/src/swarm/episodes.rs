@@ -32,7 +32,7 @@ pub(super) struct Episodes {
 type Episode = fn(&mut Episodes);
 
 /// Each episode with its weight, and whether it needs several members.
-const EPISODES: [(Episode, u64, bool); 11] = [
+const EPISODES: [(Episode, u64, bool); 12] = [
     (Episodes::hit_busy_member, 12, false),
     (Episodes::interrupt_elections, 20, true),
     (Episodes::interrupt_catch_up, 14, true),
@@ -44,6 +44,7 @@ const EPISODES: [(Episode, u64, bool); 11] = [
     (Episodes::end_leases, 4, false),
     (Episodes::mistime_clock, 3, false),
     (Episodes::reload, 1, false),
+    (Episodes::raise_corrupt, 2, false),
 ];
 
 impl Episodes {
@@ -68,6 +69,9 @@ impl Episodes {
         };
         let weights = EPISODES
             .map(|(_, weight, needs_peers)| if needs_peers && members == 1 { 0 } else { weight });
+        if cluster.quota > 0 {
+            episodes.exceed_quota();
+        }
         for _ in 0..episodes.dice.between(1..=3) {
             EPISODES[episodes.dice.weighted(&weights)].0(&mut episodes);
             episodes.wait(2);

@@ -10,12 +10,14 @@ use super::{
     misdirected_writes, small_limits, source, speeds, workload,
 };
 use crate::dice::Dice;
-use crate::plan::{Action, ClusterPlan, Counter, Floor, Mistake, Plan, Step, Workload};
+use crate::plan::{Action, ClusterPlan, Counter, Drill, Floor, Mistake, Plan, Step, Workload};
 
 /// The steps that long plans draw follow each other this many times faster here.
 const SPEED_UP: u32 = 2;
 /// The growth check needs this many writes to notice a small leak. They are cheap only without replication.
 const MANY_OVERWRITES: u64 = 4_000;
+/// The ordinary clients of a short plan stay below this quota, and 100 large values exceed it.
+const QUOTA: u64 = 400_000;
 
 pub(super) fn plan(streams: &Streams) -> Plan {
     let dice = |name| Dice::new(source(streams, name));
@@ -24,6 +26,7 @@ pub(super) fn plan(streams: &Streams) -> Plan {
     // With tiny limits or slow disks, that many writes would take a minute of CPU time.
     if cluster.overwrites < MANY_OVERWRITES {
         cluster.sizes = small_limits::sizes(&mut dice("short sizes"));
+        rare_settings(&mut dice("short settings"), &mut cluster);
         if dice("short slowness").percent(25) {
             speeds::draw(dice("short speeds"), &mut cluster);
             // The episodes of a slow cluster last longer, and must not need more messages for that.
@@ -81,6 +84,20 @@ fn cluster(dice: &mut Dice, workload: &Workload) -> ClusterPlan {
         quick_end: dice.percent(90),
         mistake: mistake(dice, members),
         ..ClusterPlan::default()
+    }
+}
+
+fn rare_settings(dice: &mut Dice, cluster: &mut ClusterPlan) {
+    cluster.sizes.pending_bytes = dice.percent(15).then(|| *dice.pick(&[500, 5_000]));
+    // The checks after a mistake and after overwrites expect the default settings.
+    if cluster.mistake.is_none() && cluster.overwrites == 0 {
+        cluster.drill = dice.percent(75).then(|| *dice.pick(Drill::ALL));
+        cluster.discovery = dice.percent(3) && !cluster.tls;
+        cluster.quota = if dice.percent(6) { QUOTA } else { 0 };
+        cluster.auto_disarm = cluster.quota > 0 && dice.percent(50);
+        if dice.percent(15) {
+            cluster.corruption_checks = dice.millis(300..=2_000);
+        }
     }
 }
 

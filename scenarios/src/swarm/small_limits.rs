@@ -16,6 +16,7 @@ pub(super) fn sizes(dice: &mut Dice) -> Sizes {
     Sizes {
         chunk_rows: rows.then(|| *dice.pick(&[1, 2, 7, 40])),
         cache_bytes: cache.then(|| *dice.pick(&[0, 1_000, 20_000])),
+        pending_bytes: None,
         segment_bytes: segment.then(|| *dice.pick(&[2 << 10, 8 << 10, 1 << 20])),
         checkpoint_interval: checkpoint.then(|| Duration::from_secs(*dice.pick(&[1, 2, 5]))),
     }

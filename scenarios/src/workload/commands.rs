@@ -171,6 +171,13 @@ pub(crate) fn lease_change(command: &[u8]) -> Option<(LeaseId, LeaseChange)> {
     }
 }
 
+/// If the command raises or clears a CORRUPT alarm, returns the alarm's member and whether the alarm is raised.
+pub(crate) fn corruption_alarm(command: &[u8]) -> Option<(u64, bool)> {
+    let Command::Alarm(alarm) = peer::Command::decode(command).ok()?.command? else { return None };
+    let is_raised = alarm.action() == rpc::alarm_request::AlarmAction::Activate;
+    (alarm.alarm() == rpc::AlarmType::Corrupt).then_some((alarm.member_id, is_raised))
+}
+
 pub(crate) fn is_compaction(command: &[u8]) -> bool {
     peer::Command::decode(command)
         .is_ok_and(|it| matches!(it.command, Some(Command::Compaction(_))))

@@ -11,8 +11,9 @@ pub use jepsen_like::workload::{
 };
 
 pub(crate) use self::commands::{
-    automatic_compaction, commands, is_compaction, lease_change, proposed,
+    automatic_compaction, commands, corruption_alarm, is_compaction, lease_change, proposed,
 };
+pub(crate) use self::machine::Connection;
 pub use self::machine::Machine;
 pub(crate) use self::snapshot_restore::restore_onto;
 pub use self::snapshot_restore::restore_saved;

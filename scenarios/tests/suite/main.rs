@@ -2,6 +2,7 @@
 
 mod command;
 mod determinism;
+mod drills;
 mod fixed_seeds;
 mod follower_reads;
 mod harness;

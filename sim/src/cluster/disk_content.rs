@@ -30,6 +30,8 @@ pub struct Content {
     pub applied: Option<u64>,
     pub revision: i64,
     pub compact_revision: i64,
+    /// Whether a compaction still has rows to remove.
+    pub is_compacting: bool,
     pub keys: usize,
     pub leases: usize,
     pub digest: u64,
@@ -142,6 +144,7 @@ async fn recover(disk: Arc<dyn Disk>) -> Result<Content, String> {
         applied: recovered.mark.as_ref().map(|last_applied| last_applied.position.index),
         revision: machine.revision(),
         compact_revision: machine.compact_revision(),
+        is_compacting: machine.compaction_pending(),
         keys: machine.key_count(),
         leases: machine.leases().len(),
         digest: machine.digest(),

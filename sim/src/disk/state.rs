@@ -86,7 +86,7 @@ impl State {
     }
 
     pub(super) fn draw(&self, what: &str, number: u64) -> Draw {
-        self.streams.draw(Stream::Disk, self.key.text(what).number(number))
+        crate::branch::streams(self.streams).draw(Stream::Disk, self.key.text(what).number(number))
     }
 
     pub(super) fn struck(&mut self, strike: Strike, place: Place) {
@@ -226,7 +226,7 @@ impl State {
     pub(super) fn power_loss(&mut self) {
         self.counters.crashes += 1;
         self.forget_unsynced();
-        let (streams, crash) = (self.streams, self.counters.crashes);
+        let (streams, crash) = (crate::branch::streams(self.streams), self.counters.crashes);
         let key = self.key.text("crash").number(crash);
         let draw = |what: &str, a: u64, b: u64| {
             streams.draw(Stream::Disk, key.text(what).number(a).number(b))

@@ -59,6 +59,7 @@ impl Link {
 
     /// The arrival time of data sent now.
     pub(super) fn arrival(&mut self, streams: &Streams, key: Key, bytes: usize, now: u64) -> u64 {
+        let streams = crate::branch::streams(*streams);
         let draw = |what: &str| streams.draw(Stream::Network, key.text(what));
         let departure = self.departure(bytes, now);
         let mut delay = draw("latency").duration(&self.options.latency);
@@ -89,6 +90,7 @@ impl Link {
     /// The delay until a retransmitting host notices a healed link.
     pub(super) fn retry_delay(&self, streams: &Streams, key: Key) -> u64 {
         let range = Duration::ZERO..self.options.retransmission;
+        let streams = crate::branch::streams(*streams);
         nanos(streams.draw(Stream::Network, key.text("retry")).duration(&range))
     }
 

@@ -11,6 +11,7 @@ mod member_table;
 mod roles;
 mod table_events;
 mod timeline;
+pub(super) mod turning_point;
 
 use std::time::Duration;
 

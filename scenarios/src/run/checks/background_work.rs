@@ -25,7 +25,7 @@ const POLL: Duration = Duration::from_millis(100);
 /// A run does not wait for an automatic compaction with a longer period.
 const PERIOD_MAX: Duration = Duration::from_secs(10);
 /// With small chunks, the removal of a longer history would take most of a run's CPU time.
-const REVISIONS_MAX: i64 = 1_000;
+pub(super) const REVISIONS_MAX: i64 = 1_000;
 
 impl Liveness {
     /// Checks that automatic compaction keeps the history of its period, and removes older history.

@@ -139,11 +139,12 @@ pub fn doubts(plan: &Plan, ran: &Ran, report: &Report) -> Vec<Finding> {
         })
         .collect();
     doubts.extend(idle(plan, ran).map(|message| Finding::new("run validity", message)));
-    if let Some(mistake) = plan.cluster.mistake.filter(|_| !is_random(plan))
-        && !ran.reached.contains_key(&mistake.description())
+    let mistake = plan.cluster.mistake.map(|it| (it.description(), "mistake", it.name()));
+    let drill = plan.cluster.drill.map(|it| (it.description(), "drill", it.name()));
+    if let Some((description, setting, name)) = mistake.or(drill).filter(|_| !is_random(plan))
+        && !ran.reached.contains_key(&description)
     {
-        let message =
-            format!("too little happened: the cluster did not suit `mistake {}`", mistake.name());
+        let message = format!("too little happened: the cluster did not suit `{setting} {name}`");
         doubts.push(Finding::new("run validity", message));
     }
     for floor in &plan.floors {

@@ -39,6 +39,8 @@ pub(crate) struct Liveness {
     pub(crate) asked_from: Duration,
     /// The time limit of each check.
     pub(crate) limit: Duration,
+    /// Whether the plan may have left an alarm active.
+    pub(crate) has_alarms: bool,
 }
 
 impl Liveness {
@@ -69,6 +71,7 @@ impl Liveness {
         let running = || self.members.all().filter(|member| self.members.is_up(*member)).collect();
         if self.converge(running, self.step_deadline()).await.is_some() {
             self.bounded(plan).await;
+            self.settled_disk(plan).await;
             if !plan.cluster.quick_end {
                 self.calm(plan).await;
             }
@@ -127,7 +130,12 @@ impl Liveness {
             match response {
                 Some(Response::Range(_)) => return Some(()),
                 Some(_) => is_written = true,
-                None => SimRuntime::sleep(POLL).await,
+                None => {
+                    if self.has_alarms && !is_written {
+                        self.clear_alarms(member).await;
+                    }
+                    SimRuntime::sleep(POLL).await;
+                }
             }
         }
         let what = if is_written { "answers no read" } else { "acknowledges no write" };

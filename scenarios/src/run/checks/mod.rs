@@ -1,5 +1,7 @@
 //! The checks of a run that need no history checker, and its verdict.
 
+pub(super) mod accounts;
+pub(super) mod alarms;
 pub(super) mod allowed_stops;
 pub(super) mod background_work;
 pub(super) mod final_membership;
@@ -15,3 +17,4 @@ pub(super) mod quorum_recovery;
 pub(super) mod recoverable;
 pub(super) mod resource_growth;
 pub(super) mod serving_check;
+pub(super) mod settled_disk;

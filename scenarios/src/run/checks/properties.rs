@@ -3,11 +3,15 @@
 /// The rule that findings of `checker` violate. `None` for the history checkers, which state their own rules.
 pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
     Some(match checker {
+        "accounts" => {
+            "Users, roles, tokens and watches follow every acknowledged change of an account."
+        }
         "availability" => "A member that `check serves` selects answers a request in time.",
         "bounded growth" => "An idle member keeps no surplus log entries, watch events or leases.",
         "clean stop" => {
             "A member stops on request, and its database then contains every applied entry."
         }
+        "drill" => "A healthy cluster handles an operator's task as the manual says.",
         "growth" => {
             "A healed cluster overwrites the same keys without growing in memory or on disk."
         }
@@ -34,6 +38,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "move-leader" => "After an acknowledged leadership transfer, the chosen member is leader.",
         "reload" => "A member accepts valid settings and refuses invalid ones.",
         "retention" => "Automatic compaction keeps the history of its period.",
+        "settled disk" => "An idle member's commits, purges and compactions reach its disk.",
         "undetected damage" => "A member detects damaged data before it uses that data.",
         _ => return None,
     })

@@ -54,6 +54,12 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     if !plan.auto_compaction.is_zero() {
         config.member.auto_compaction = Retention::Period(plan.auto_compaction);
     }
+    if !plan.corruption_checks.is_zero() {
+        let member = &mut config.member;
+        (member.initial_corrupt_check, member.compact_hash_check) = (true, true);
+        member.corrupt_check_time = plan.corruption_checks;
+        member.compact_hash_check_time = plan.corruption_checks;
+    }
     plan.speeds.apply(&mut config);
     config.member.bcrypt_cost = BCRYPT_COST;
     plan.sizes.apply(&mut config.member);

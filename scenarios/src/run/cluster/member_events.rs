@@ -1,6 +1,6 @@
 //! Converts reports of members to events of a history.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use detcd_node::observer::Observation;
@@ -9,7 +9,7 @@ use jepsen_like::observation::{self, Fact, LogId, Role, Vote};
 
 use super::attribution;
 use crate::run::faults::fault_log::FaultRecord;
-use crate::workload::{automatic_compaction, lease_change};
+use crate::workload::{automatic_compaction, corruption_alarm, lease_change};
 use sim::cluster::{Record, Witness};
 
 /// Returns all events sorted by time. At equal times, events of members come before events of clients.
@@ -24,8 +24,9 @@ pub(crate) fn merge(
         tell(record, names, &mut events);
     }
     events.extend(faults.iter().filter_map(stop));
-    events.extend(leases(records));
-    events.extend(records.iter().filter_map(compaction));
+    let admitted = admitted(records);
+    events.extend(leases(&admitted));
+    events.extend(admitted.into_iter().filter_map(compaction));
     events.extend(clients);
     events.sort_by_key(Event::time);
     attribution::attribute(records, &mut events);
@@ -164,8 +165,27 @@ fn log(record: &Record) -> Option<Fact> {
     })
 }
 
+/// The applied entries, except those that follow an active CORRUPT alarm in the log. The alarm refuses them.
+fn admitted(records: &[Record]) -> Vec<&Record> {
+    let applied = records.iter().filter_map(|record| match &record.observation {
+        Observation::Applied { index, command, .. } => Some((*index, command, record)),
+        _ => None,
+    });
+    let log: BTreeMap<u64, _> =
+        applied.clone().map(|(index, command, _)| (index, command)).collect();
+    let (mut corrupt_members, mut refused) = (BTreeSet::new(), BTreeSet::new());
+    for (index, command) in log {
+        match corruption_alarm(command) {
+            Some((member, true)) => corrupt_members.insert(member),
+            Some((member, false)) => corrupt_members.remove(&member),
+            None => !corrupt_members.is_empty() && refused.insert(index),
+        };
+    }
+    applied.filter(|(index, ..)| !refused.contains(index)).map(|(.., record)| record).collect()
+}
+
 /// Changes of leases, at the time when the first member applied them.
-fn leases(records: &[Record]) -> Vec<Event> {
+fn leases(records: &[&Record]) -> Vec<Event> {
     let mut lines: BTreeMap<u64, Option<LeaseLine>> = BTreeMap::new();
     for record in records {
         let Observation::Applied { index, revision, command, .. } = &record.observation else {

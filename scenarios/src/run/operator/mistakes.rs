@@ -22,14 +22,14 @@ use crate::workload::{MaintenanceSession, Session, restore_onto};
 const ATTEMPT: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(50);
 
-/// Why a mistake did not end well.
+/// Why a mistake or a drill did not end well.
 pub(crate) enum Trouble {
-    /// The cluster is in no state for this mistake. Nothing was checked.
+    /// The cluster is in no state for it. Nothing was checked.
     Unsuitable,
     Violation(String),
 }
 
-type Checked<T = ()> = Result<T, Trouble>;
+pub(super) type Checked<T = ()> = Result<T, Trouble>;
 
 pub(crate) struct CarelessOperator {
     pub(crate) members: Members,
@@ -40,7 +40,7 @@ pub(crate) struct CarelessOperator {
     pub(crate) limit: Duration,
 }
 
-fn require(holds: bool, problem: impl FnOnce() -> String) -> Checked {
+pub(super) fn require(holds: bool, problem: impl FnOnce() -> String) -> Checked {
     if holds { Ok(()) } else { Err(Trouble::Violation(problem())) }
 }
 

@@ -1,5 +1,7 @@
 //! The steps that an operator executes: maintenance, membership changes, reloads and mistakes.
 
+mod drills;
+pub(super) mod epilogue;
 pub(super) mod maintenance;
 pub(super) mod membership_changes;
 pub(super) mod membership_steps;

@@ -92,6 +92,7 @@ impl Episodes {
             return;
         }
         if !self.has_leases || self.dice.percent(30) {
+            self.has_leases = true;
             let seconds = self.dice.between(1..=3);
             self.step(format!("grant 40 leases for {seconds}s"));
             self.now += 1_000 * seconds - 500;
@@ -109,6 +110,36 @@ impl Episodes {
         };
         self.step(step);
         self.wait(4);
+    }
+
+    pub(super) fn exceed_quota(&mut self) {
+        self.step("fill 120");
+        self.wait(2);
+        self.outlast_alarm();
+        for step in ["empty", "compact", "disarm any"] {
+            self.step(step);
+            self.wait(1);
+        }
+    }
+
+    pub(super) fn raise_corrupt(&mut self) {
+        // The alarm forbids revocations, so leases would outlive their TTL.
+        if self.has_leases {
+            return;
+        }
+        self.step("raise-corrupt any");
+        self.wait(1);
+        self.outlast_alarm();
+        self.step("disarm any");
+    }
+
+    /// An alarm must stay active through a fault.
+    fn outlast_alarm(&mut self) {
+        self.step("list-alarms all");
+        self.hit_at(&["append", "commit"]);
+        self.wait(4);
+        self.maybe_write();
+        self.wait(1);
     }
 
     pub(super) fn reload(&mut self) {

@@ -1,0 +1,35 @@
+//! Clears the alarms that a plan has raised, as an operator would.
+
+use std::time::Duration;
+
+use jepsen_like::history::{CompactRequest, DeleteRangeRequest, Request};
+
+use super::liveness::Liveness;
+use crate::workload::{MaintenanceSession, Session};
+
+const PATIENCE: Duration = Duration::from_secs(2);
+
+impl Liveness {
+    /// Disarms all alarms through `member`, and frees the space of all keys. The caller retries if a step fails.
+    pub(super) async fn clear_alarms(&mut self, member: usize) {
+        let (machine, recorder) = (self.session.machine().clone(), self.session.recorder().clone());
+        let spare = Session::new(machine, &recorder);
+        let mut operator =
+            MaintenanceSession { session: std::mem::replace(&mut self.session, spare), member };
+        // A CORRUPT alarm forbids deletions, so this comes first.
+        operator.disarm().await;
+        self.session = operator.session;
+
+        let (key, range_end) = (vec![0].into(), vec![0].into());
+        let all = DeleteRangeRequest { key, range_end, prev_kv: false };
+        let Some(response) = self.session.call(member, Request::DeleteRange(all), PATIENCE).await
+        else {
+            return;
+        };
+        let revision = response.header().revision;
+        let compact = Request::Compact(CompactRequest { revision, physical: true });
+        if self.session.call(member, compact, PATIENCE).await.is_some() {
+            recorder.knowledge(|known| known.compacted = known.compacted.max(revision));
+        }
+    }
+}

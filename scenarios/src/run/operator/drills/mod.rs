@@ -1,0 +1,84 @@
+//! Executes drills, which check promises that hold only in a healthy cluster: how soon it reacts, and which requests it
+//! refuses. Under faults, any delay and any error is allowed, so the history checkers cannot check these promises.
+
+mod leadership;
+mod requests;
+
+use std::time::Duration;
+
+use detcd_api::Client;
+use detcd_node::grpc::Channel;
+use openraft_rt::AsyncRuntime;
+use sim::{ClientHost, SimRuntime};
+
+use super::mistakes::{Checked, Trouble};
+use crate::dice::Dice;
+use crate::plan::Drill;
+use crate::run::cluster::members::Members;
+
+const POLL: Duration = Duration::from_millis(10);
+/// The time limit of a request.
+const PATIENCE: Duration = Duration::from_secs(3);
+/// A connection may still wait for a retransmission after the faults. So a drill that measures time fails only if this
+/// many attempts fail.
+const ATTEMPTS: u32 = 3;
+
+pub(crate) struct Instructor {
+    pub(crate) members: Members,
+    pub(crate) client: ClientHost,
+    pub(crate) dice: Dice,
+    pub(crate) election_timeout: Duration,
+}
+
+impl Instructor {
+    /// Must run on the machine `client`.
+    pub(crate) async fn conduct(mut self, drill: Drill) -> Checked {
+        let members = &self.members;
+        let is_whole =
+            members.all().eq(members.serving()) && members.all().all(|it| members.is_up(it));
+        if !is_whole || !members.roster.learners().is_empty() {
+            return Err(Trouble::Unsuitable);
+        }
+        for attempt in 1..ATTEMPTS {
+            match self.attempt(drill).await {
+                Err(Trouble::Violation(_))
+                    if !matches!(drill, Drill::Learner | Drill::Downgrade) => {}
+                result => return result,
+            }
+            self.members.cluster.heal_all();
+            self.members.all().for_each(|member| self.members.cluster.restart(member));
+            SimRuntime::sleep(self.election_timeout * 5 * attempt).await;
+        }
+        self.attempt(drill).await
+    }
+
+    async fn attempt(&mut self, drill: Drill) -> Checked {
+        match drill {
+            Drill::Failover => self.failover().await,
+            Drill::Transfer => self.transfer().await,
+            Drill::Isolation => self.isolation().await,
+            Drill::Crowd => self.crowd().await,
+            Drill::Learner => self.learner().await,
+            Drill::Downgrade => self.downgrade().await,
+        }
+    }
+
+    fn any_member(&mut self) -> usize {
+        *self.dice.pick(&self.members.serving())
+    }
+
+    async fn connect(&self, member: usize) -> Checked<Client<Channel>> {
+        let connected = self.client.api(member, PATIENCE).await;
+        connected.map_err(|_| Trouble::Violation(format!("member {member} accepts no connection")))
+    }
+}
+
+/// Whether `is_done` becomes true in time.
+async fn within(limit: Duration, is_done: impl Fn() -> bool + Send) -> bool {
+    let waiting = async move {
+        while !is_done() {
+            SimRuntime::sleep(POLL).await;
+        }
+    };
+    SimRuntime::timeout(limit, waiting).await.is_ok()
+}

@@ -1,0 +1,139 @@
+//! The drills in which each request has one correct answer.
+
+use std::time::Duration;
+
+use detcd_api::Error;
+use detcd_api::etcdserverpb::downgrade_request::DowngradeAction;
+use detcd_api::etcdserverpb::*;
+use detcd_machine::Version;
+use futures_util::future::try_join_all;
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
+use tonic::{Response, Status};
+
+use super::{Instructor, PATIENCE};
+use crate::run::operator::mistakes::{Checked, Trouble, require};
+
+const CROWD_CLIENTS: usize = 9;
+const CROWD_ROUNDS: usize = 3;
+/// The leader adds a member only after the others have been connected for this long.
+const HEALTH_INTERVAL: Duration = Duration::from_secs(5);
+/// The leader sets the cluster version at least this often.
+const VERSION_INTERVAL: Duration = Duration::from_secs(4);
+
+async fn answer<T>(
+    call: impl Future<Output = Result<Response<T>, Status>> + Send,
+) -> Result<T, Status> {
+    let answer = SimRuntime::timeout(PATIENCE, call).await;
+    Ok(answer.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner())
+}
+
+fn accepted<T>(request: &str, answer: Result<T, Status>) -> Checked<T> {
+    answer.map_err(|status| Trouble::Violation(format!("{request} fails: {}", status.message())))
+}
+
+fn refused<T>(request: &str, answer: Result<T, Status>, expected: Error) -> Checked {
+    let error = answer.err().map(|status| status.message().to_owned());
+    require(error.as_deref() == Some(expected.message()), || {
+        format!("{request} gives {error:?} instead of \"{expected}\"")
+    })
+}
+
+impl Instructor {
+    /// Requests that wait for the same entry or the same read index all get their answers.
+    pub(super) async fn crowd(&mut self) -> Checked {
+        let mut clients = Vec::new();
+        for _ in 0..CROWD_CLIENTS {
+            let member = self.any_member();
+            clients.push(self.connect(member).await?.kv());
+        }
+        let work = |(number, mut kv): (usize, kv_client::KvClient<_>)| async move {
+            for round in 0..CROWD_ROUNDS {
+                if (number + round).is_multiple_of(3) {
+                    let put = PutRequest { key: "crowd".into(), ..Default::default() };
+                    accepted("a put", answer(kv.put(put)).await)?;
+                }
+                let range = RangeRequest { key: "crowd".into(), ..Default::default() };
+                accepted("a read", answer(kv.range(range)).await)?;
+            }
+            Ok(())
+        };
+        try_join_all(clients.into_iter().enumerate().map(work)).await.map(drop)
+    }
+
+    /// Membership changes follow etcd's rules.
+    pub(super) async fn learner(&mut self) -> Checked {
+        let member = self.any_member();
+        let mut cluster = self.connect(member).await?.cluster();
+        let urls = |host: u8| vec![format!("http://10.0.9.{host}:2380")];
+        let add = |host| MemberAddRequest { peer_ur_ls: urls(host), is_learner: true };
+        let mut added = answer(cluster.member_add(add(1))).await;
+        if added.as_ref().is_err_and(|status| Error::from_status(status) == Some(Error::Unhealthy))
+        {
+            SimRuntime::sleep(HEALTH_INTERVAL + 4 * self.election_timeout).await;
+            added = answer(cluster.member_add(add(1))).await;
+        }
+        let MemberAddResponse { member, members, .. } = accepted("adding a learner", added)?;
+        let id = member.unwrap_or_default().id;
+        let voter = members.into_iter().find(|member| !member.is_learner).unwrap_or_default();
+
+        let again = answer(cluster.member_add(add(2))).await;
+        refused("adding a second learner", again, Error::TooManyLearners)?;
+        let promoted = answer(cluster.member_promote(MemberPromoteRequest { id })).await;
+        refused("promoting an absent learner", promoted, Error::LearnerNotReady)?;
+        let update = |peer_ur_ls| MemberUpdateRequest { id, peer_ur_ls };
+        let updated = answer(cluster.member_update(update(voter.peer_ur_ls))).await;
+        refused("taking a voter's URL", updated, Error::PeerURLExist)?;
+        let updated =
+            accepted("changing a URL", answer(cluster.member_update(update(urls(3)))).await)?;
+        let is_moved = |it: &Member| it.id == id && it.is_learner && it.peer_ur_ls == urls(3);
+        require(updated.members.iter().any(is_moved), || {
+            "the list lacks the learner's new URL".to_owned()
+        })?;
+        let removal = MemberRemoveRequest { id };
+        let left = accepted("removing the learner", answer(cluster.member_remove(removal)).await)?;
+        require(left.members.len() == self.members.count(), || {
+            "the list keeps the learner".to_owned()
+        })?;
+        refused(
+            "removing it again",
+            answer(cluster.member_remove(removal)).await,
+            Error::MemberNotFound,
+        )
+    }
+
+    /// The cluster accepts one downgrade, to the version before its own.
+    pub(super) async fn downgrade(&mut self) -> Checked {
+        let member = self.any_member();
+        let mut client = self.connect(member).await?.maintenance();
+        let request = |action: DowngradeAction, version: &str| DowngradeRequest {
+            action: action.into(),
+            version: version.to_owned(),
+        };
+        let (own, before) = versions();
+        let cancel = request(DowngradeAction::Cancel, "");
+        let validate = request(DowngradeAction::Validate, &before);
+        if answer(client.downgrade(validate.clone())).await.is_err() {
+            SimRuntime::sleep(VERSION_INTERVAL + 4 * self.election_timeout).await;
+            accepted("validating a downgrade", answer(client.downgrade(validate)).await)?;
+        }
+        accepted("cancelling no downgrade", answer(client.downgrade(cancel.clone())).await)?;
+        let answered = answer(client.downgrade(request(DowngradeAction::Enable, &own))).await;
+        refused("a downgrade to the same version", answered, Error::InvalidDowngradeTargetVersion)?;
+        let enable = request(DowngradeAction::Enable, &before);
+        accepted("a downgrade", answer(client.downgrade(enable)).await)?;
+        let status = accepted("the status", answer(client.status(StatusRequest {})).await)?;
+        let is_shown = status.downgrade_info.is_some_and(|info| info.enabled);
+        require(is_shown, || "the status does not show the downgrade".to_owned())?;
+        accepted("cancelling the downgrade", answer(client.downgrade(cancel)).await).map(drop)
+    }
+}
+
+/// The members' minor version, and the one before it.
+fn versions() -> (String, String) {
+    let own: Version = detcd_node::config::version::ETCD_COMPATIBLE_VERSION
+        .parse()
+        .expect("the members have a valid version");
+    let before = Version { minor: own.minor - 1, ..own };
+    (own.to_string(), before.to_string())
+}

@@ -1,0 +1,29 @@
+//! Tests that each drill is done and passed.
+
+use reports::Verdict;
+use scenarios::plan::Drill;
+use scenarios::run::{Options, judge, simulate};
+use scenarios::script::parse;
+
+fn verdict(drill: Drill, members: usize) -> (Verdict, Vec<reports::Finding>) {
+    let name = drill.name();
+    let script = format!(
+        "# A test.\nmembers {members}\nclients 1\npace 200ms\nduration 3s\nquick-end yes\ndrill {name}\n"
+    );
+    let plan = parse("test", &script).expect("the script is valid");
+    let judged = judge(&plan, &simulate(&plan, 1, &Options::default()));
+    (judged.verdict, judged.findings)
+}
+
+#[test]
+fn the_store_passes_each_drill() {
+    for drill in Drill::ALL {
+        let (verdict, findings) = verdict(*drill, 3);
+        assert_eq!(verdict, Verdict::Pass, "{drill:?}: {findings:?}");
+    }
+}
+
+#[test]
+fn a_drill_that_cannot_be_done_is_inconclusive() {
+    assert_eq!(verdict(Drill::Failover, 1).0, Verdict::Inconclusive);
+}
