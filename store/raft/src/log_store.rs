@@ -177,12 +177,11 @@ impl<R: Runtime> LogStore<R> {
     fn assert_may_vote(&self, vote: &RaftVote) {
         let Some(RaftVote { leader_id: old, .. }) = self.shared().vote else { return };
         let new = vote.leader_id;
-        // A founder that restarts during its first start abstains again, in the term that its peers report then.
-        if new.voted_for != NOBODY {
-            assert!(new.term >= old.term, "the vote {new} follows {old}");
-            let is_first = new.term > old.term || new.voted_for == old.voted_for;
-            assert!(vote.committed || is_first, "the vote {new} is the second after {old}");
-        }
+        assert!(new.term >= old.term, "the vote {new} follows {old}");
+        assert!(
+            vote.committed || new.term > old.term || new.voted_for == old.voted_for,
+            "the vote {new} is the second after {old}"
+        );
     }
 
     fn tell_appended(&self, frames: &[wal::Entry]) {

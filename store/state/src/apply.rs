@@ -66,8 +66,11 @@ impl<R: Runtime> State<R> {
         assert!(!core.replacing, "index {} is applied during an installation", position.index);
         let before = core.machine.revision();
         let mut applied = core.machine.apply(by, command, &fetched);
-        let revision = before + i64::from(!applied.events.is_empty());
-        assert_eq!(applied.revision, revision, "a command with events creates one revision");
+        assert_eq!(
+            applied.revision,
+            before + i64::from(!applied.events.is_empty()),
+            "a command with events creates one revision"
+        );
         if let Command::SetMember(_) = command {
             self.copy_cluster_history(&core.machine);
         }

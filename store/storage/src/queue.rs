@@ -146,8 +146,10 @@ impl<I: Instant> Queue<I> {
         self.flushing_bytes += bytes;
         self.changes -= batches.iter().map(|batch| batch.changes.len()).sum::<usize>();
         self.due_at = (!self.batches.is_empty()).then(|| I::now() + interval);
-        let is_counted = !self.batches.is_empty() || (self.bytes, self.changes) == (0, 0);
-        assert!(is_counted, "an empty queue has no bytes and no changes");
+        assert!(
+            !self.batches.is_empty() || (self.bytes, self.changes) == (0, 0),
+            "an empty queue has no bytes and no changes"
+        );
         Some(Flush { sequence, last_applied, batches })
     }
 

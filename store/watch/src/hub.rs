@@ -111,7 +111,7 @@ impl Hub {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // A poisoned lock is safe to use: all assertions run before the state is changed.
+        // Only a failed assertion poisons the lock. A second panic, in a destructor, would hide its message.
         self.shared.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

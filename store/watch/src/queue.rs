@@ -131,7 +131,7 @@ impl Queue {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // A poisoned lock is safe to use: no method panics in the middle of a change.
+        // Only a failed assertion poisons the lock. A second panic, in a destructor, would hide its message.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -197,7 +197,7 @@ impl<R: Runtime> Node<R> {
             tracing::warn!(%error, "raft did not stop cleanly");
         }
         self.tasks.end(TASKS_LIMIT).await;
-        // The database commits only entries that are durable in the log. The next start would apply the others again.
+        // The log stops first, because the database commits only entries that are durable in the log.
         self.log.stop().await;
         self.storage.stop().await;
     }
