@@ -43,3 +43,4 @@ pub use self::story::{
 pub use self::text::{failure_text, grouped, omitted_findings, seconds, shown_findings};
 pub use self::text_index::index_text;
 pub use self::write::{Written, failure_name, write};
+pub use text_table::aligned;

@@ -4,7 +4,7 @@ use crate::story::Table;
 use crate::text::put;
 
 /// Prints a table with columns as wide as their widest cell.
-pub(crate) fn aligned(out: &mut String, table: &Table) {
+pub fn aligned(out: &mut String, table: &Table) {
     let lines: Vec<Vec<String>> =
         std::iter::once(&table.columns).chain(&table.rows).cloned().collect();
     wrapped(out, &lines, usize::MAX);

@@ -15,12 +15,21 @@ named! {
         Crowd = "crowd",
         /// A learner that never starts is added, changed and removed.
         Learner = "learner",
+        /// The membership is changed while a follower is down.
+        Degraded = "degraded",
+        /// No client sends a request.
+        Idle = "idle",
         /// A downgrade is enabled and cancelled.
         Downgrade = "downgrade",
     }
 }
 
 impl Drill {
+    /// Whether late effects of the faults can make an attempt fail.
+    pub(crate) fn is_timed(self) -> bool {
+        matches!(self, Self::Failover | Self::Transfer | Self::Isolation | Self::Idle)
+    }
+
     /// The name under which reports count the runs with this drill.
     pub(crate) fn description(self) -> String {
         format!("the cluster did the drill {}", self.name())

@@ -8,9 +8,9 @@
 pub mod campaign;
 pub mod cli;
 mod disk_calls;
-pub mod drill;
+mod drill;
 pub mod explore;
-mod floor;
+pub mod floor;
 pub mod library;
 mod mistake;
 pub mod mutants;

@@ -13,6 +13,10 @@ named! {
         RollBackDisk = "roll-back-disk",
         /// The only founder of a grown cluster starts with an empty disk and its first flags.
         FoundAgain = "found-again",
+        /// A follower loses its database or its log, or gets that of the leader.
+        MixUpFiles = "mix-up-files",
+        /// A founder with data restarts with the flags of another cluster.
+        WrongFlags = "wrong-flags",
     }
 }
 

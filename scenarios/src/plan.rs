@@ -113,10 +113,15 @@ impl Plan {
         self.steps.iter().any(|step| matches!(step.action, Action::Membership(_)))
     }
 
-    pub(crate) fn raises_alarms(&self) -> bool {
-        self.steps.iter().any(|step| {
-            matches!(step.action, Action::Fill(_) | Action::Upkeep(_, Maintenance::RaiseCorrupt))
-        })
+    pub(crate) fn exceeds_quota(&self) -> bool {
+        self.cluster.quota > 0
+            && self.steps.iter().any(|step| matches!(step.action, Action::Fill(_)))
+    }
+
+    pub(crate) fn raises_corrupt(&self) -> bool {
+        self.steps
+            .iter()
+            .any(|step| matches!(step.action, Action::Upkeep(_, Maintenance::RaiseCorrupt)))
     }
 
     pub fn defragments(&self) -> bool {

@@ -23,6 +23,13 @@ pub(crate) struct TurningPoint {
     pub(crate) trials: BTreeMap<Duration, (u64, u64)>,
 }
 
+impl TurningPoint {
+    /// False if the search ended early.
+    pub(crate) fn is_precise(&self) -> bool {
+        self.inevitable - self.avoidable.unwrap_or_default() <= PRECISION
+    }
+}
+
 pub(crate) struct Search<'a> {
     pub(crate) jobs: usize,
     /// Whether a branch has the same finding as the run.
@@ -46,7 +53,7 @@ impl Search<'_> {
                 found.avoidable = Some(at)
             }
             let from = found.avoidable.unwrap_or_default();
-            if found.inevitable - from <= PRECISION || (self.is_over)() {
+            if found.is_precise() || (self.is_over)() {
                 return found;
             }
             at = Duration::from_millis(((from + found.inevitable) / 2).as_millis() as u64);

@@ -32,12 +32,15 @@ pub(crate) fn build(
     mut mutants: Vec<Mutant>,
 ) -> Result<(PathBuf, Vec<Mutant>), Error> {
     let (copy, target) = (folder.join("source"), folder.join("target"));
-    // A failed attempt makes Cargo compile the package and its dependants again, so its cause is remembered.
+    // A failed attempt makes Cargo compile the package and its dependants again, so its cause is remembered. Only a
+    // later success proves that the mutants were the cause.
     let list = folder.join("do-not-compile.txt");
     let mut broken = fs::read_to_string(&list).unwrap_or_default();
+    prune(files, &copy)?;
+    let drawn = mutants.len();
     loop {
         mutants.retain(|mutant| !broken.contains(&mutant.name()));
-        eprintln!("building {} mutants", mutants.len());
+        eprintln!("building {} of {drawn} mutants", mutants.len());
         let places = write_copy(files, &copy, &mutants)?;
         let built = Command::new("cargo")
             .args(["build", "--quiet", "--keep-going", "--message-format", "json"])
@@ -47,6 +50,7 @@ pub(crate) fn build(
             .output()
             .map_err(Error::at(Path::new("cargo")))?;
         if built.status.success() {
+            fs::write(&list, &broken).map_err(Error::at(&list))?;
             return Ok((target.join("mutation/scenarios"), mutants));
         }
         let errors = errors(&built.stdout);
@@ -58,8 +62,20 @@ pub(crate) fn build(
             return Err(Error::Program { program: "cargo build", output });
         }
         broken.extend(culprits.iter().map(|id| format!("{id:08x}\n")));
-        fs::write(&list, &broken).map_err(Error::at(&list))?;
     }
+}
+
+/// Deletes the files of an earlier copy that the workspace no longer has.
+fn prune(files: &Files, copy: &Path) -> Result<(), Error> {
+    let list = copy.with_extension("txt");
+    let earlier = fs::read_to_string(&list).unwrap_or_default();
+    let stale =
+        earlier.lines().filter(|file| !files.contains_key(*file)).map(|file| copy.join(file));
+    for path in stale.filter(|path| path.exists()) {
+        fs::remove_file(&path).map_err(Error::at(&path))?;
+    }
+    let names: String = files.keys().flat_map(|name| [name, "\n"]).collect();
+    fs::write(&list, names).map_err(Error::at(&list))
 }
 
 fn write_copy(files: &Files, copy: &Path, mutants: &[Mutant]) -> Result<Places, Error> {

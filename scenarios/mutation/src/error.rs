@@ -13,6 +13,10 @@ pub(crate) enum Error {
     Program { program: &'static str, output: String },
     #[error("the sample has no mutant `{0}`; the report lists the ids")]
     UnknownMutant(String),
+    #[error("the mutant `{0}` does not compile")]
+    BrokenMutant(String),
+    #[error("the swarm found {found}% of the harmful mutants; --least asks for {least}%")]
+    TooFew { found: usize, least: usize },
     #[error("seed {0} fails without a mutant; fix that first: cargo sim -- run swarm:{0}")]
     TreeFails(u64),
 }

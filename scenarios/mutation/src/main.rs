@@ -41,14 +41,17 @@ struct Arguments {
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     budget: u64,
     /// Search only for the mutants of this half.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "ids")]
     half: Option<Half>,
-    /// Keep the earlier results of mutants that were found, and search only for the others.
+    /// Keep the earlier results, and search only for the mutants that were not found.
     #[arg(long)]
     resume: bool,
     /// Skip the mutants that scenarios/mutation/harmless.txt lists.
     #[arg(long)]
     skip_harmless: bool,
+    /// Fail if the swarm finds fewer than this percentage of the harmful mutants in a half.
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u8).range(..=100))]
+    least: u8,
     /// Only write the report of the earlier results.
     #[arg(long)]
     report: bool,
@@ -81,6 +84,13 @@ fn run(arguments: &Arguments) -> Result<(), Error> {
     let mut results = Results::open(&tree, &folder)?;
     if !arguments.report {
         let (program, mut mutants) = build::build(&files, &folder, drawn.clone())?;
+        let is_built = |id: &&String| mutants.iter().any(|mutant| mutant.name() == **id);
+        if let Some(id) = arguments.ids.iter().find(|id| !is_built(id)) {
+            return Err(Error::BrokenMutant(id.clone()));
+        }
+        if !arguments.resume {
+            results.clear();
+        }
         mutants.retain(|mutant| {
             arguments.half.is_none_or(|half| half == mutant.half())
                 && (arguments.ids.is_empty() || arguments.ids.contains(&mutant.name()))
@@ -95,5 +105,10 @@ fn run(arguments: &Arguments) -> Result<(), Error> {
         })?;
     }
     let (summary, path) = results.write_report(&drawn)?;
-    writeln!(io::stdout(), "{summary}\nreport in {}", path.display()).map_err(Error::at(&path))
+    writeln!(io::stdout(), "{summary}\nreport in {}", path.display()).map_err(Error::at(&path))?;
+    let least = arguments.least.into();
+    results
+        .lowest_percent(&drawn)
+        .filter(|found| *found < least)
+        .map_or(Ok(()), |found| Err(Error::TooFew { found, least }))
 }

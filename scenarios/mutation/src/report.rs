@@ -10,6 +10,21 @@ use crate::search::Fate;
 
 const HALVES: [(Half, &str); 2] = [(Half::Tuning, "tuning"), (Half::HeldOut, "held-out")];
 
+#[derive(Default)]
+struct Score {
+    found: usize,
+    /// Part of `found`.
+    stuck: usize,
+    harmless: usize,
+    blind: usize,
+}
+
+impl Score {
+    fn percent(&self) -> Option<usize> {
+        (100 * self.found).checked_div(self.found + self.blind)
+    }
+}
+
 /// Both maps use the names of mutants as keys.
 pub(crate) struct Results {
     folder: PathBuf,
@@ -46,24 +61,47 @@ impl Results {
         fs::write(&path, json).map_err(Error::at(&path))
     }
 
+    pub(crate) fn clear(&mut self) {
+        self.fates.clear();
+    }
+
+    /// The share of harmful mutants that were found, in the half where it is lower.
+    pub(crate) fn lowest_percent(&self, mutants: &[Mutant]) -> Option<usize> {
+        HALVES.iter().filter_map(|(half, _)| self.score(mutants, *half).percent()).min()
+    }
+
+    fn score(&self, mutants: &[Mutant], half: Half) -> Score {
+        let mut score = Score::default();
+        for mutant in mutants.iter().filter(|mutant| mutant.half() == half) {
+            let Some(fate) = self.fates.get(&mutant.name()) else { continue };
+            score.stuck += usize::from(*fate == Fate::Stuck);
+            match (fate.is_found(), self.is_harmless(mutant)) {
+                (true, _) => score.found += 1,
+                (false, true) => score.harmless += 1,
+                (false, false) => score.blind += 1,
+            }
+        }
+        score
+    }
+
     /// Returns the table of totals, and the path of the report.
     pub(crate) fn write_report(&self, mutants: &[Mutant]) -> Result<(String, PathBuf), Error> {
         let mut tried: Vec<&Mutant> =
             mutants.iter().filter(|mutant| self.fates.contains_key(&mutant.name())).collect();
         tried.sort_by_key(|mutant| (&mutant.file, mutant.line));
-        let mut totals =
-            "| half | mutants | found | harmless | blind spots | harmful ones found |\n\
-                          |---|---:|---:|---:|---:|---:|\n"
-                .to_owned();
+        let mut totals = "| half | mutants | found | of these by a hang | harmless | blind spots | harmful ones found |\n\
+                          |---|---:|---:|---:|---:|---:|---:|\n"
+            .to_owned();
         let mut lists = String::new();
         for (half, name) in HALVES {
             let own = || tried.iter().filter(move |mutant| mutant.half() == half);
-            let found = own().filter(|mutant| self.is_found(mutant)).count();
-            let harmless = own().filter(|mutant| self.is_harmless(mutant)).count();
-            let (all, blind) = (own().count(), own().count() - found - harmless);
-            let percent = (100 * found).checked_div(found + blind).unwrap_or_default();
-            totals +=
-                &format!("| {name} | {all} | {found} | {harmless} | {blind} | {percent}% |\n");
+            let score = self.score(mutants, half);
+            let Some(percent) = score.percent() else { continue };
+            let Score { found, stuck, harmless, blind } = score;
+            let all = found + harmless + blind;
+            totals += &format!(
+                "| {name} | {all} | {found} | {stuck} | {harmless} | {blind} | {percent}% |\n"
+            );
             lists += &format!("\n## The {name} half\n\n| id | place | change | result |\n");
             lists += "|---|---|---|---|\n";
             lists.extend(own().map(|mutant| self.row(mutant)));

@@ -15,8 +15,10 @@ use serde::{Deserialize, Serialize};
 use crate::error::Error;
 use crate::mutant::Mutant;
 
-/// A search that takes this many times its budget is stuck.
+/// A search that uses this many times its budget in CPU time is stuck.
 const PATIENCE: u32 = 4;
+/// A deadlock uses no CPU time. The limit of the elapsed time is this many times higher, to allow for a busy machine.
+const IDLE_PATIENCE: u32 = 3;
 /// The memory of one search, in KiB. A mutant may allocate without end.
 const MEMORY_KIB_MAX: u64 = 6 << 20;
 
@@ -75,7 +77,7 @@ impl Simulator {
         if modified(&records) < modified(&program) {
             eprintln!("running {count} seeds without a mutant");
             renew(&reports)?;
-            let mut command = simulator(&program, &reports);
+            let mut command = simulator(&program, &reports, None);
             command.args(["swarm", "--seeds", &format!("0..{count}")]).env("MUTANT_SURVEY", &lines);
             command.status().map_err(Error::at(&program))?;
         }
@@ -142,12 +144,21 @@ impl Simulator {
         }
         let reports = self.folder.join("runs").join(mutant.name());
         renew(&reports)?;
-        let mut command = simulator(&self.program, &reports);
+        let limit = expected.max(budget) * PATIENCE;
+        let mut command = simulator(&self.program, &reports, Some(limit));
         command.args(["--jobs", "1", "scripted", "--stop-at-first"]).env("MUTANT", mutant.name());
-        command.args(seeds.iter().map(|seed| format!("swarm:{seed}"))).stderr(Stdio::null());
-        let status = run_within(&mut command, expected.max(budget) * PATIENCE);
-        if status.map_err(Error::at(&self.program))?.is_none_or(|status| status.code().is_none()) {
+        let log = reports.with_extension("log");
+        command.args(seeds.iter().map(|seed| format!("swarm:{seed}")));
+        command.stderr(fs::File::create(&log).map_err(Error::at(&log))?);
+        let status =
+            run_within(&mut command, limit * IDLE_PATIENCE).map_err(Error::at(&self.program))?;
+        let Some(status) = status.filter(|status| status.code().is_some()) else {
             return Ok(Fate::Stuck);
+        };
+        if !reports.join("campaign.json").exists() {
+            let output =
+                format!("{status} with the mutant {}; see {}", mutant.name(), log.display());
+            return Err(Error::Program { program: "cargo sim", output });
         }
         let runs = read_runs(&reports)?;
         let Some(place) = runs.iter().position(has_failed) else {
@@ -164,9 +175,12 @@ fn has_failed(run: &Run) -> bool {
     matches!(run.verdict, Verdict::Violation | Verdict::HarnessError)
 }
 
-fn simulator(program: &Path, reports: &Path) -> Command {
+fn simulator(program: &Path, reports: &Path, cpu: Option<Duration>) -> Command {
+    let cpu = cpu.map_or_else(String::new, |limit| format!("ulimit -t {};", limit.as_secs()));
     let mut command = Command::new("sh");
-    command.arg("-c").arg(format!("ulimit -c 0; ulimit -d {MEMORY_KIB_MAX}; exec \"$0\" \"$@\""));
+    command
+        .arg("-c")
+        .arg(format!("ulimit -c 0; ulimit -d {MEMORY_KIB_MAX}; {cpu} exec \"$0\" \"$@\""));
     command.arg(program).arg("--no-rerun").arg("--report-dir").arg(reports);
     command.env_remove("MUTANT").env_remove("MUTANT_SURVEY").stdout(Stdio::null());
     command

@@ -10,8 +10,8 @@ use syn::{Attribute, BinOp, Block, Expr, Item, Signature, Stmt};
 use crate::mutant::{ID, Mutant};
 
 /// Statements with these words stay. Metrics are no part of the swarm's verdict, and the checkers would notice a
-/// missing report to the observer although no user would.
-const KEPT_STATEMENTS: [&str; 2] = ["meter", "observer"];
+/// missing report to the observer although no user would. A change of an assertion is no bug of the store.
+const KEPT_STATEMENTS: [&str; 3] = ["meter", "observer", "assert_"];
 
 pub(crate) fn list(file: &str, source: &str) -> syn::Result<Vec<Mutant>> {
     let mut sites =
@@ -103,7 +103,8 @@ impl<'a> Sites<'a> {
     }
 
     fn function(&mut self, attributes: &[Attribute], signature: &Signature, body: &Block) {
-        if signature.constness.is_none() && !is_conditional(attributes) {
+        let is_assertion = signature.ident.to_string().starts_with("assert_");
+        if !is_assertion && signature.constness.is_none() && !is_conditional(attributes) {
             let outer = self.function.replace(signature.ident.to_string());
             self.visit_block(body);
             self.function = outer;

@@ -6,7 +6,7 @@ use reports::{Campaign, Coverage, Floor};
 
 use super::Subject;
 use crate::plan::{Drill, Mistake};
-use crate::run::{RARE_STATES, sites};
+use crate::run::{ACCOUNT_CHECKED, RARE_STATES, sites};
 use crate::step::StepKind;
 use crate::swarm;
 
@@ -19,10 +19,11 @@ pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Coverage> {
     let faults = kinds(subjects).into_iter().map(|kind| ("fault", kind.name().to_owned()));
     let mistakes = Mistake::ALL.iter().map(|it| it.description());
     let epilogues = mistakes.chain(Drill::ALL.iter().map(|it| it.description()));
+    let random = epilogues.chain([ACCOUNT_CHECKED.to_owned()]);
     let states = RARE_STATES
         .into_iter()
         .map(str::to_owned)
-        .chain(epilogues.filter(|_| subjects.iter().any(is_swarm)));
+        .chain(random.filter(|_| subjects.iter().any(is_swarm)));
     let states = states.map(|state| ("state", state));
     let sites = if subjects.iter().any(is_swarm) { sites() } else { Vec::new() };
     faults

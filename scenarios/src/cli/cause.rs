@@ -41,11 +41,9 @@ pub(super) fn cause(
     }
     let verdict = campaigns::conclude(&common.report_dir.join(RUNS), &mut report, Times::Campaign)?;
     for Section { title, table, .. } in &sections {
-        say(&format!("\n{title}"));
-        [&table.columns]
-            .into_iter()
-            .chain(&table.rows)
-            .for_each(|row| say(&format!("  {}", row.join("   "))));
+        let mut text = format!("\n{title}\n");
+        reports::aligned(&mut text, table);
+        say(text.trim_end());
     }
     Ok(verdict)
 }

@@ -64,8 +64,8 @@ pub(crate) enum CommandError {
     NoCause(Verdict),
     #[error("the run panicked: {0}")]
     Panic(String),
-    #[error("`shrink` works on a single run; remove `--shard`")]
-    ShardOfShrink,
+    #[error("`shrink` and `cause` work on a single run; remove `--shard`")]
+    ShardOfSingleRun,
 }
 
 /// The exit code for wrong arguments, scripts and histories. Verdicts have the lower codes.
@@ -87,7 +87,7 @@ impl CommandError {
             | Self::NoMember(_)
             | Self::NothingToShrink(_)
             | Self::NoCause(_)
-            | Self::ShardOfShrink => INVALID_INPUT,
+            | Self::ShardOfSingleRun => INVALID_INPUT,
             Self::File { .. }
             | Self::Merge(MergeError::Differs { .. })
             | Self::Mutant(_)
@@ -133,8 +133,8 @@ fn perform(arguments: Arguments) -> Result<Verdict, CommandError> {
         Some(Command::List) => describe::list(),
         Some(Command::Show { run }) => describe::show(&run.into()),
         Some(Command::Run { run, verbose }) => campaigns::single(&common, &run.into(), verbose),
-        Some(Command::Shrink { .. }) if common.shard != Shard::WHOLE => {
-            Err(CommandError::ShardOfShrink)
+        Some(Command::Shrink { .. } | Command::Cause { .. }) if common.shard != Shard::WHOLE => {
+            Err(CommandError::ShardOfSingleRun)
         }
         Some(Command::Shrink { run, budget }) => shrink::shrink(&common, &run.into(), budget.0),
         Some(Command::Cause { run, budget }) => cause::cause(&common, &run.into(), budget.0),

@@ -111,6 +111,7 @@ pub(super) fn symptom(run: &Run) -> Option<(String, String)> {
     let finding = run.findings.first().filter(|_| run.verdict == Verdict::Violation)?;
     let is_broad = finding.rule.is_empty() || crate::run::rule_of(&finding.checker).is_some();
     let text = if is_broad { &finding.message } else { &finding.rule };
+    let text = text.split_once(crate::run::DETAILS).map_or(&text[..], |(general, _)| general);
     Some((finding.checker.clone(), text.chars().filter(|letter| letter.is_alphabetic()).collect()))
 }
 

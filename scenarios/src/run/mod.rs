@@ -33,3 +33,5 @@ pub use self::phases::{Branch, Options, Ran, Run, simulate};
 pub use self::rare_states::{RARE_STATES, Reached};
 pub use self::step_counts::{Spared, Struck};
 pub use self::steps::Steps;
+pub(crate) use checks::accounts::ACCOUNT_CHECKED;
+pub(crate) use checks::findings::DETAILS;

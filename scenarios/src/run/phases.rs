@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use detcd_node::observer::Observation;
@@ -148,6 +150,7 @@ pub struct Run {
     changes: Changes,
     pub recorder: Recorder,
     findings: Findings,
+    account_rounds: Arc<AtomicU64>,
     panics: Option<Slot>,
     branch: Option<Branch>,
 }
@@ -176,7 +179,8 @@ impl Run {
         let findings = Findings::new(world.clone());
         let changes = Changes::new(world.clone(), members.clone(), findings.clone());
         let (panics, branch) = (options.panics.clone(), options.branch);
-        Self { world, plan, members, changes, recorder, findings, panics, branch }
+        let account_rounds = Arc::default();
+        Self { world, plan, members, changes, recorder, findings, account_rounds, panics, branch }
     }
 
     pub fn cluster(&self) -> &Cluster {
@@ -250,6 +254,7 @@ impl Run {
                     self.machine("accounts"),
                     &self.members,
                     &self.findings,
+                    &self.account_rounds,
                 );
             }
             let watchers = crew.watchers(&progress, &hurry);
@@ -405,7 +410,8 @@ impl Run {
             findings: self.findings.clone(),
             healed: Vec::new(),
             asked_from: Duration::ZERO,
-            has_alarms: self.plan.raises_alarms(),
+            may_lack_space: self.plan.exceeds_quota(),
+            may_be_corrupt: self.plan.raises_corrupt(),
             limit: LIVENESS_LIMIT + self.election_limit(),
         }
     }
@@ -469,6 +475,8 @@ impl Run {
         let counts = Counts { expired_leases, compactions: compactions(&events), ..counts };
         let findings = self.findings.list();
         let mut reached = rare_states::look(records, &faults, &events);
+        let rounds = self.account_rounds.load(Ordering::Relaxed);
+        reached.extend((rounds > 0).then(|| (accounts::ACCOUNT_CHECKED.to_owned(), rounds)));
         reached.extend(fault_sites::injected_faults(&self.members));
         let ran = Ran {
             struck: self.members.steps.struck(),

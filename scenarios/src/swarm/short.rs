@@ -108,10 +108,18 @@ fn mistake(dice: &mut Dice, members: usize) -> Option<Mistake> {
             Mistake::FoundAgain,
             Mistake::ForceNewCluster,
             Mistake::RollingRestore,
+            Mistake::WrongFlags,
         ],
-        _ => &[Mistake::ForceNewCluster, Mistake::RollingRestore, Mistake::RollBackDisk],
+        _ => &[
+            Mistake::ForceNewCluster,
+            Mistake::RollingRestore,
+            Mistake::RollBackDisk,
+            Mistake::MixUpFiles,
+            Mistake::MixUpFiles,
+            Mistake::WrongFlags,
+        ],
     };
-    dice.percent(if members == 1 { 40 } else { 15 }).then(|| *dice.pick(choices))
+    dice.percent(if members == 1 { 40 } else { 22 }).then(|| *dice.pick(choices))
 }
 
 fn clients(dice: &mut Dice) -> Workload {

@@ -171,11 +171,11 @@ pub(crate) fn lease_change(command: &[u8]) -> Option<(LeaseId, LeaseChange)> {
     }
 }
 
-/// If the command raises or clears a CORRUPT alarm, returns the alarm's member and whether the alarm is raised.
-pub(crate) fn corruption_alarm(command: &[u8]) -> Option<(u64, bool)> {
+/// If the command raises or clears an alarm, returns the alarm's type and member, and whether the alarm is raised.
+pub(crate) fn alarm_change(command: &[u8]) -> Option<((rpc::AlarmType, u64), bool)> {
     let Command::Alarm(alarm) = peer::Command::decode(command).ok()?.command? else { return None };
     let is_raised = alarm.action() == rpc::alarm_request::AlarmAction::Activate;
-    (alarm.alarm() == rpc::AlarmType::Corrupt).then_some((alarm.member_id, is_raised))
+    Some(((alarm.alarm(), alarm.member_id), is_raised))
 }
 
 pub(crate) fn is_compaction(command: &[u8]) -> bool {

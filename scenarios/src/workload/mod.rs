@@ -11,7 +11,7 @@ pub use jepsen_like::workload::{
 };
 
 pub(crate) use self::commands::{
-    automatic_compaction, commands, corruption_alarm, is_compaction, lease_change, proposed,
+    alarm_change, automatic_compaction, commands, is_compaction, lease_change, proposed,
 };
 pub(crate) use self::machine::Connection;
 pub use self::machine::Machine;

@@ -234,6 +234,18 @@ fn a_check_runs_own_scripts() {
 }
 
 #[test]
+fn cause_says_when_a_failure_became_inevitable() {
+    let folder = folder("cause");
+    let steps = "at 1s cut 1 from clients\nat 1s check serves within 100ms";
+    let own = script(&folder, &format!("members 1\nclients 1\nwatchers 0\nduration 2s\n{steps}"));
+    let output = done(&folder, &["cause", &own, "--budget", "1h"]);
+    let said = text(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{said}");
+    assert!(said.contains("inevitable from the start") && said.contains("8 of 8"), "{said}");
+    assert_eq!(done(&folder, &["cause", "single-member"]).status.code(), Some(4));
+}
+
+#[test]
 fn a_failing_run_shrinks_to_a_script_that_fails() {
     let folder = folder("shrink");
     let steps =

@@ -1,5 +1,7 @@
 //! All integration tests, in one binary because linking against the store is slow.
 
+mod accounts;
+mod branches;
 mod command;
 mod determinism;
 mod drills;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use prost_reflect::prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind, MessageDescriptor, Value};
 use sim_random::{Stream, Streams};
 
@@ -54,33 +55,16 @@ fn every_field_of_the_kv_service_is_drawn() {
         Knowledge { revision: 500, compacted: 300, leases: vec![7], ..Knowledge::default() };
     for op in 1..=3_000 {
         let dice = Dice::new(Streams::new(1).source(Stream::Workload, &format!("op {op}")));
-        let empty = |name| {
-            DynamicMessage::new(pool.get_message_by_name(&format!("etcdserverpb.{name}")).unwrap())
-        };
-        let mut message;
-        match Generator::new(dice, op, 8, &knowledge).request(&Mix::MIXED) {
-            Request::Range(range) => {
-                message = empty("RangeRequest");
-                message.transcode_from(&convert::range(&range)).unwrap();
-            }
-            Request::Put(put) => {
-                message = empty("PutRequest");
-                message.transcode_from(&convert::put(&put)).unwrap();
-            }
-            Request::DeleteRange(delete) => {
-                message = empty("DeleteRangeRequest");
-                message.transcode_from(&convert::delete_range(&delete)).unwrap();
-            }
-            Request::Txn(txn) => {
-                message = empty("TxnRequest");
-                message.transcode_from(&convert::txn(&txn)).unwrap();
-            }
-            Request::Compact(compact) => {
-                message = empty("CompactionRequest");
-                message.transcode_from(&convert::compaction(&compact)).unwrap();
-            }
+        let (name, bytes) = match Generator::new(dice, op, 8, &knowledge).request(&Mix::MIXED) {
+            Request::Range(it) => ("Range", convert::range(&it).encode_to_vec()),
+            Request::Put(it) => ("Put", convert::put(&it).encode_to_vec()),
+            Request::DeleteRange(it) => ("DeleteRange", convert::delete_range(&it).encode_to_vec()),
+            Request::Txn(it) => ("Txn", convert::txn(&it).encode_to_vec()),
+            Request::Compact(it) => ("Compact", convert::compaction(&it).encode_to_vec()),
             Request::Lease(_) | Request::Lock(_) => unreachable!("a mix has only requests of KV"),
-        }
+        };
+        let method = service.methods().find(|method| method.name() == name).unwrap();
+        let message = DynamicMessage::decode(method.input(), &bytes[..]).unwrap();
         drawn(&message, &mut seen);
     }
     assert_eq!(all.difference(&seen).collect::<Vec<_>>(), [""; 0]);

@@ -20,13 +20,20 @@ pub(crate) fn sections(found: &TurningPoint, history: &History) -> Vec<Section> 
     let inevitable = micros(found.inevitable);
     let mut sections = vec![Section {
         title: match found.avoidable {
+            Some(from) if !found.is_precise() => format!(
+                "The search ended early: the failure became inevitable between {} s and {} s",
+                seconds(micros(from)),
+                seconds(inevitable)
+            ),
             Some(_) => format!("The failure became inevitable at {} s", seconds(inevitable)),
             None => "The failure is inevitable from the start of the script".to_owned(),
         },
         note: format!("A failure counts as inevitable if {BRANCHES} of {BRANCHES} reruns have it."),
         table: Table { columns, rows: rows.collect() },
     }];
-    sections.extend(found.avoidable.map(|from| events(history, micros(from), inevitable)));
+    let from = found.avoidable.filter(|_| found.is_precise());
+    let events = from.map(|from| events(history, micros(from), inevitable));
+    sections.extend(events.filter(|section| !section.table.rows.is_empty()));
     sections
 }
 

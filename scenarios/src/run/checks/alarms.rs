@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use jepsen_like::history::{CompactRequest, DeleteRangeRequest, Request};
 
-use super::liveness::Liveness;
+use super::liveness::{Liveness, everything};
 use crate::workload::{MaintenanceSession, Session};
 
 const PATIENCE: Duration = Duration::from_secs(2);
 
 impl Liveness {
-    /// Disarms all alarms through `member`, and frees the space of all keys. The caller retries if a step fails.
+    /// Disarms all alarms through `member`, and deletes all keys if space may be short. The caller retries if a step fails.
     pub(super) async fn clear_alarms(&mut self, member: usize) {
         let (machine, recorder) = (self.session.machine().clone(), self.session.recorder().clone());
         let spare = Session::new(machine, &recorder);
@@ -20,6 +20,12 @@ impl Liveness {
         operator.disarm().await;
         self.session = operator.session;
 
+        // The read shows the checkers any lost write before the deletion hides it.
+        if !self.may_lack_space
+            || self.session.call(member, everything(false, 0), PATIENCE).await.is_none()
+        {
+            return;
+        }
         let (key, range_end) = (vec![0].into(), vec![0].into());
         let all = DeleteRangeRequest { key, range_end, prev_kv: false };
         let Some(response) = self.session.call(member, Request::DeleteRange(all), PATIENCE).await

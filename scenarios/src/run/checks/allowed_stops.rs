@@ -49,7 +49,7 @@ impl AllowedStops {
         }
     }
 
-    /// Whether the member has a permission that is not limited to times before `at`.
+    /// Whether the member may still stop at `at` or later.
     pub(crate) fn applies_after(&self, member: usize, at: Duration) -> bool {
         self.0
             .iter()

@@ -9,6 +9,9 @@ use sim::World;
 use super::judge::micros;
 use super::properties::rule_of;
 
+/// In a message, introduces the details that differ between two runs with the same bug.
+pub(crate) const DETAILS: &str = "; details: ";
+
 /// Formats a time or duration as report pages do, such as `1.250 s`.
 pub(crate) fn seconds(time: Duration) -> String {
     format!("{} s", reports::seconds(micros(time)))

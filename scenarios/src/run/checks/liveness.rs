@@ -39,8 +39,10 @@ pub(crate) struct Liveness {
     pub(crate) asked_from: Duration,
     /// The time limit of each check.
     pub(crate) limit: Duration,
-    /// Whether the plan may have left an alarm active.
-    pub(crate) has_alarms: bool,
+    /// Whether the plan may have left a NOSPACE alarm active.
+    pub(crate) may_lack_space: bool,
+    /// Whether the plan may have left a CORRUPT alarm active.
+    pub(crate) may_be_corrupt: bool,
 }
 
 impl Liveness {
@@ -131,7 +133,7 @@ impl Liveness {
                 Some(Response::Range(_)) => return Some(()),
                 Some(_) => is_written = true,
                 None => {
-                    if self.has_alarms && !is_written {
+                    if (self.may_lack_space || self.may_be_corrupt) && !is_written {
                         self.clear_alarms(member).await;
                     }
                     SimRuntime::sleep(POLL).await;
@@ -272,7 +274,7 @@ impl Liveness {
     }
 }
 
-fn everything(serializable: bool, revision: i64) -> Request {
+pub(super) fn everything(serializable: bool, revision: i64) -> Request {
     Request::Range(RangeRequest {
         key: Blob::from(vec![0]),
         range_end: Blob::from(vec![0]),

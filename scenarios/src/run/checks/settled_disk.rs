@@ -18,7 +18,7 @@ use crate::plan::Plan;
 const PAUSE: Duration = Duration::from_millis(150);
 
 impl Liveness {
-    /// Examines one member, which depends on the length of the history.
+    /// Examines one member, because a recovery takes CPU time. The revision selects the member.
     pub(super) async fn settled_disk(&self, plan: &Plan) -> Option<()> {
         let (cluster, serving) = (&self.members.cluster, self.members.serving());
         let revision = self.session.recorder().knowledge(|known| known.revision);

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use detcd_api::etcdserverpb::AlarmType;
 use detcd_node::observer::Observation;
-use jepsen_like::history::{Applied, Event, LeaseLine, MemberId, Micros};
+use jepsen_like::history::{Applied, Event, LeaseChange, LeaseLine, MemberId, Micros};
 use jepsen_like::observation::{self, Fact, LogId, Role, Vote};
 
 use super::attribution;
 use crate::run::faults::fault_log::FaultRecord;
-use crate::workload::{automatic_compaction, corruption_alarm, lease_change};
+use crate::workload::{alarm_change, automatic_compaction, lease_change};
 use sim::cluster::{Record, Witness};
 
 /// Returns all events sorted by time. At equal times, events of members come before events of clients.
@@ -165,7 +166,8 @@ fn log(record: &Record) -> Option<Fact> {
     })
 }
 
-/// The applied entries, except those that follow an active CORRUPT alarm in the log. The alarm refuses them.
+/// The applied entries, without those that an alarm refuses: CORRUPT refuses compactions and changes of leases, and
+/// NOSPACE refuses grants.
 fn admitted(records: &[Record]) -> Vec<&Record> {
     let applied = records.iter().filter_map(|record| match &record.observation {
         Observation::Applied { index, command, .. } => Some((*index, command, record)),
@@ -173,12 +175,16 @@ fn admitted(records: &[Record]) -> Vec<&Record> {
     });
     let log: BTreeMap<u64, _> =
         applied.clone().map(|(index, command, _)| (index, command)).collect();
-    let (mut corrupt_members, mut refused) = (BTreeSet::new(), BTreeSet::new());
+    let (mut alarms, mut refused) = (BTreeSet::new(), BTreeSet::new());
     for (index, command) in log {
-        match corruption_alarm(command) {
-            Some((member, true)) => corrupt_members.insert(member),
-            Some((member, false)) => corrupt_members.remove(&member),
-            None => !corrupt_members.is_empty() && refused.insert(index),
+        let refuses = |(kind, _): &(AlarmType, u64)| {
+            *kind == AlarmType::Corrupt
+                || lease_change(command).is_some_and(|(_, change)| change == LeaseChange::Granted)
+        };
+        match alarm_change(command) {
+            Some((alarm, true)) => alarms.insert(alarm),
+            Some((alarm, false)) => alarms.remove(&alarm),
+            None => alarms.iter().any(refuses) && refused.insert(index),
         };
     }
     applied.filter(|(index, ..)| !refused.contains(index)).map(|(.., record)| record).collect()

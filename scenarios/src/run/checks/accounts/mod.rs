@@ -9,6 +9,8 @@ mod calls;
 mod model;
 
 use std::fmt::Debug;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use detcd_api::authpb::permission::Type;
@@ -19,7 +21,7 @@ use jepsen_like::workload::{WINDOW_BYTES, World};
 
 use self::calls::{Answer, Caller, Names, Watch, password, permission};
 use self::model::{Account, Change, ROLES, Span};
-use super::findings::Findings;
+use super::findings::{DETAILS, Findings};
 use crate::dice::Dice;
 use crate::run::cluster::members::Members;
 use crate::workload::{Endpoints, Machine, StopSign, Tasks};
@@ -42,11 +44,23 @@ const REFUSALS: [Error; 9] = [
     Error::UserNotFound,
 ];
 
-pub(crate) fn start(tasks: &mut Tasks, machine: Machine, members: &Members, findings: &Findings) {
+/// The name under which reports count the complete rounds of this check.
+pub(crate) const ACCOUNT_CHECKED: &str =
+    "a user's requests were checked after a change of its account";
+
+/// Counts the complete rounds in `rounds`.
+pub(crate) fn start(
+    tasks: &mut Tasks,
+    machine: Machine,
+    members: &Members,
+    findings: &Findings,
+    rounds: &Arc<AtomicU64>,
+) {
     let check = Check {
         machine: machine.clone(),
         members: members.endpoints.clone(),
         findings: findings.clone(),
+        rounds: rounds.clone(),
         names: Names(0),
         account: Account::default(),
         root: None,
@@ -60,6 +74,7 @@ struct Check {
     machine: Machine,
     members: Endpoints,
     findings: Findings,
+    rounds: Arc<AtomicU64>,
     names: Names,
     account: Account,
     /// The last connection as root, if its checks were complete.
@@ -100,7 +115,9 @@ impl Check {
                 self.root = Some(root.clone());
                 self.check_user(&root, &mut dice).await
             };
-            _ = machine.timeout(patience, checks).await;
+            if machine.timeout(patience, checks).await == Ok(Some(())) {
+                self.rounds.fetch_add(1, Ordering::Relaxed);
+            }
         }
     }
 
@@ -127,8 +144,10 @@ impl Check {
         };
         if answer != expected {
             let (user, account) = (self.names.user(), &self.account);
-            let message =
-                format!("{request} gave {answer:?} instead of {expected:?}; {user} is {account:?}");
+            let (request, span) = request.split_once(" of ").unwrap_or((request, ""));
+            let message = format!(
+                "{request} gave {answer:?} instead of {expected:?}{DETAILS}{span} {user} is {account:?}"
+            );
             self.findings.add("accounts", message);
         }
         (answer == expected).then_some(())

@@ -8,13 +8,14 @@ use sim::SimRuntime;
 use tonic::Request;
 use tonic::metadata::MetadataValue;
 
+use super::requests::answer;
 use super::{Instructor, within};
 use crate::run::checks::findings::seconds;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
 impl Instructor {
     /// Returns the leader of a cluster that has at least this many members.
-    fn leader_among(&self, members: usize) -> Checked<usize> {
+    pub(super) fn leader_among(&self, members: usize) -> Checked<usize> {
         if self.members.count() < members {
             return Err(Trouble::Unsuitable);
         }
@@ -53,9 +54,9 @@ impl Instructor {
         let client = self.connect(member).await?;
         let mut request = Request::new(stream::pending::<WatchRequest>());
         request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
-        let watch = client.watch().watch(request).await;
+        let watch = answer(client.watch().watch(request)).await;
         let refused = |_| Trouble::Violation(format!("member {member} refuses a watch"));
-        let mut responses = watch.map_err(refused)?.into_inner();
+        let mut responses = watch.map_err(refused)?;
 
         self.members.cluster.isolate(member);
         // The member waits two election timeouts for its leader, and three more for another one.
@@ -65,8 +66,8 @@ impl Instructor {
         require(error == Some(Error::NoLeader), || {
             format!("a watch on member {member} does not lose its leader within {}", seconds(limit))
         })?;
-        let status = client.maintenance().status(StatusRequest {}).await;
-        require(status.is_ok_and(|status| status.get_ref().leader == 0), || {
+        let status = answer(client.maintenance().status(StatusRequest {})).await;
+        require(status.is_ok_and(|status| status.leader == 0), || {
             format!("the status of member {member} does not show that it has no leader")
         })
     }

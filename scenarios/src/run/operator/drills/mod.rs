@@ -1,6 +1,7 @@
 //! Executes drills, which check promises that hold only in a healthy cluster: how soon it reacts, and which requests it
 //! refuses. Under faults, any delay and any error is allowed, so the history checkers cannot check these promises.
 
+mod idle;
 mod leadership;
 mod requests;
 
@@ -41,8 +42,7 @@ impl Instructor {
         }
         for attempt in 1..ATTEMPTS {
             match self.attempt(drill).await {
-                Err(Trouble::Violation(_))
-                    if !matches!(drill, Drill::Learner | Drill::Downgrade) => {}
+                Err(Trouble::Violation(_)) if drill.is_timed() => {}
                 result => return result,
             }
             self.members.cluster.heal_all();
@@ -59,6 +59,8 @@ impl Instructor {
             Drill::Isolation => self.isolation().await,
             Drill::Crowd => self.crowd().await,
             Drill::Learner => self.learner().await,
+            Drill::Degraded => self.degraded().await,
+            Drill::Idle => self.idle().await,
             Drill::Downgrade => self.downgrade().await,
         }
     }

@@ -11,7 +11,7 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use tonic::{Response, Status};
 
-use super::{Instructor, PATIENCE};
+use super::{ATTEMPTS, Instructor, PATIENCE};
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
 const CROWD_CLIENTS: usize = 9;
@@ -21,7 +21,7 @@ const HEALTH_INTERVAL: Duration = Duration::from_secs(5);
 /// The leader sets the cluster version at least this often.
 const VERSION_INTERVAL: Duration = Duration::from_secs(4);
 
-async fn answer<T>(
+pub(super) async fn answer<T>(
     call: impl Future<Output = Result<Response<T>, Status>> + Send,
 ) -> Result<T, Status> {
     let answer = SimRuntime::timeout(PATIENCE, call).await;
@@ -42,6 +42,18 @@ fn refused<T>(request: &str, answer: Result<T, Status>, expected: Error) -> Chec
 impl Instructor {
     /// Requests that wait for the same entry or the same read index all get their answers.
     pub(super) async fn crowd(&mut self) -> Checked {
+        // Each member first shows that its connections have recovered from the faults.
+        for member in self.members.all() {
+            let mut kv = self.connect(member).await?.kv();
+            for _ in 0..ATTEMPTS {
+                let range = RangeRequest { key: "crowd".into(), ..Default::default() };
+                if answer(kv.put(PutRequest::new("crowd", ""))).await.is_ok()
+                    && answer(kv.range(range)).await.is_ok()
+                {
+                    break;
+                }
+            }
+        }
         let mut clients = Vec::new();
         for _ in 0..CROWD_CLIENTS {
             let member = self.any_member();
@@ -65,7 +77,6 @@ impl Instructor {
     pub(super) async fn learner(&mut self) -> Checked {
         let member = self.any_member();
         let mut cluster = self.connect(member).await?.cluster();
-        let urls = |host: u8| vec![format!("http://10.0.9.{host}:2380")];
         let add = |host| MemberAddRequest { peer_ur_ls: urls(host), is_learner: true };
         let mut added = answer(cluster.member_add(add(1))).await;
         if added.as_ref().is_err_and(|status| Error::from_status(status) == Some(Error::Unhealthy))
@@ -102,6 +113,27 @@ impl Instructor {
         )
     }
 
+    /// The leader refuses the changes that would cost the quorum, and accepts the removal of the dead member.
+    pub(super) async fn degraded(&mut self) -> Checked {
+        let leader = self.leader_among(3)?;
+        let followers: Vec<usize> = self.members.all().filter(|it| *it != leader).collect();
+        let [dead, alive] = followers[..] else { return Err(Trouble::Unsuitable) };
+        let removal = |member| {
+            self.members.id(member).map(|id| MemberRemoveRequest { id }).ok_or(Trouble::Unsuitable)
+        };
+        let (remove_dead, remove_alive) = (removal(dead)?, removal(alive)?);
+        self.members.cluster.kill(dead);
+        SimRuntime::sleep(HEALTH_INTERVAL + 4 * self.election_timeout).await;
+        let member = *self.dice.pick(&[leader, alive]);
+        let mut cluster = self.connect(member).await?.cluster();
+        let add = MemberAddRequest { peer_ur_ls: urls(1), is_learner: false };
+        refused("adding a voter", answer(cluster.member_add(add)).await, Error::Unhealthy)?;
+        let removed = answer(cluster.member_remove(remove_alive)).await;
+        refused("removing the running follower", removed, Error::Unhealthy)?;
+        accepted("removing the dead follower", answer(cluster.member_remove(remove_dead)).await)
+            .map(drop)
+    }
+
     /// The cluster accepts one downgrade, to the version before its own.
     pub(super) async fn downgrade(&mut self) -> Checked {
         let member = self.any_member();
@@ -127,6 +159,11 @@ impl Instructor {
         require(is_shown, || "the status does not show the downgrade".to_owned())?;
         accepted("cancelling the downgrade", answer(client.downgrade(cancel)).await).map(drop)
     }
+}
+
+/// The peer URLs of a machine that does not exist.
+fn urls(host: u8) -> Vec<String> {
+    vec![format!("http://10.0.9.{host}:2380")]
 }
 
 /// The members' minor version, and the one before it.

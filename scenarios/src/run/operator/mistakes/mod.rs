@@ -3,13 +3,14 @@
 //! The mistakes break Raft's assumptions on purpose. So the history ends before them, and the checks here compare the
 //! members' keys.
 
-use std::io;
+mod files;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::PutRequest;
 use detcd_machine::LiveKey;
-use detcd_node::runtime::Disk;
+use detcd_node::config::ClusterState;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::{ClientHost, Cluster};
@@ -52,6 +53,8 @@ impl CarelessOperator {
             Mistake::RollingRestore => self.rolling_restore().await,
             Mistake::RollBackDisk => self.roll_back_disk().await,
             Mistake::FoundAgain => self.found_again().await,
+            Mistake::MixUpFiles => self.mix_up_files().await,
+            Mistake::WrongFlags => self.wrong_flags().await,
         }
     }
 
@@ -117,30 +120,26 @@ impl CarelessOperator {
         Ok(())
     }
 
-    /// The follower receives the lost entries again, provided that the other voters are a quorum.
-    async fn roll_back_disk(&mut self) -> Checked {
-        let leader = self.members.leader().ok_or(Trouble::Unsuitable)?;
-        let follower = self.pick(|member| member != leader)?;
-        if 2 * (self.voters().len() - 1) <= self.members.count() {
-            return Err(Trouble::Unsuitable);
-        }
-        let before = self.keys(follower)?;
-        let disk = self.members.host(follower).disk().clone();
-        self.cluster().kill(follower);
-        let read = |name: String| Some((disk.current_bytes(&name)?, name));
-        let files: Vec<_> = disk.names().into_iter().filter_map(read).collect();
-        self.cluster().restart(follower);
-        self.write_some(&[leader], "after the copy").await;
-        for member in self.voters().into_iter().chain([follower]) {
-            self.write(member, "after the copy").await?;
-        }
-        let voters = self.voters();
-        self.cluster().lose_disk(follower);
-        put_back(&disk.mount(), &files).expect("the disk has no fault");
-        self.pause().await;
-        self.cluster().restart(follower);
-        self.wait_until(self.limit, || self.has(follower, "after the copy")).await;
-        voters.into_iter().try_for_each(|member| self.has_only(member, &before, "after the copy"))
+    /// A member with data ignores the flags that only a first start needs.
+    async fn wrong_flags(&mut self) -> Checked {
+        let founders = self.cluster().founders();
+        let member = self.pick(|member| member <= founders)?;
+        let (before, voters) = (self.keys(member)?, self.voters());
+        let (is_alone, joins) = (self.dice.percent(50), self.dice.percent(50));
+        self.cluster().kill(member);
+        self.cluster().restart_founder_with(member, |config| {
+            config.initial_cluster_token = "another-cluster".to_owned();
+            if is_alone {
+                let own = format!("{}=", config.name);
+                let entries = config.initial_cluster.split(',').filter(|it| it.starts_with(&own));
+                config.initial_cluster = entries.collect::<Vec<_>>().join(",");
+            }
+            if joins {
+                config.initial_cluster_state = ClusterState::Existing;
+            }
+        });
+        self.write(member, "same cluster").await?;
+        self.converges(&voters, &before, "same cluster").await
     }
 
     /// The founder acknowledges nothing while its former peers can reach it.
@@ -232,6 +231,12 @@ impl CarelessOperator {
         self.keys(member).is_ok_and(|keys| keys.iter().any(|live| live.key == key))
     }
 
+    /// Waits until the members have the key `added`, and checks that their other keys are those of `before`.
+    async fn converges(&self, members: &[usize], before: &[LiveKey], added: &str) -> Checked {
+        self.wait_until(self.limit, || members.iter().all(|member| self.has(*member, added))).await;
+        members.iter().try_for_each(|member| self.has_only(*member, before, added))
+    }
+
     /// Checks that the member has the keys `before` and the key `added`, and no others.
     fn has_only(&self, member: usize, before: &[LiveKey], added: &str) -> Checked {
         let (new, old): (Vec<_>, Vec<_>) =
@@ -245,13 +250,4 @@ impl CarelessOperator {
             Err(Trouble::Violation(format!("member {member} gained or lost {key:?}")))
         })
     }
-}
-
-fn put_back(disk: &dyn Disk, files: &[(Vec<u8>, String)]) -> io::Result<()> {
-    for (bytes, name) in files {
-        let file = disk.open(name, true)?;
-        file.write_at(0, bytes)?;
-        file.sync()?;
-    }
-    disk.sync_dir()
 }

@@ -1,0 +1,86 @@
+//! The mistakes that replace the files of a follower.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use detcd_node::runtime::Disk;
+
+use super::{ATTEMPT, CarelessOperator, Checked, Trouble, require};
+
+/// The content of each file, by its name.
+type Files = BTreeMap<String, Vec<u8>>;
+
+impl CarelessOperator {
+    /// The follower receives the lost entries again.
+    pub(super) async fn roll_back_disk(&mut self) -> Checked {
+        let (leader, follower) = self.leader_and_spare_follower()?;
+        let (before, voters) = (self.keys(follower)?, self.voters());
+        self.cluster().kill(follower);
+        let files = self.files(follower);
+        self.cluster().restart(follower);
+        self.write_some(&[leader], "after the copy").await;
+        for member in voters.iter().copied().chain([follower]) {
+            self.write(member, "after the copy").await?;
+        }
+        self.restart_on(follower, &files).await;
+        self.converges(&voters, &before, "after the copy").await
+    }
+
+    /// The follower refuses another member's files. With missing files, it refuses to start or catches up.
+    pub(super) async fn mix_up_files(&mut self) -> Checked {
+        let (leader, follower) = self.leader_and_spare_follower()?;
+        let (before, voters) = (self.keys(follower)?, self.voters());
+        self.cluster().kill(follower);
+        let own = self.files(follower);
+        let (part, is_foreign) = (*self.dice.pick(&["state.redb", "wal-"]), self.dice.percent(50));
+        let mut files = own.clone();
+        files.retain(|name, _| !name.starts_with(part));
+        if is_foreign {
+            files.extend(self.files(leader).into_iter().filter(|(name, _)| name.starts_with(part)));
+        }
+        self.write(leader, "after the mix-up").await?;
+        self.restart_on(follower, &files).await;
+        let has_stopped = || !self.members.is_up(follower);
+        self.wait_until(self.limit, || has_stopped() || self.has(follower, "after the mix-up"))
+            .await;
+        self.wait_until(ATTEMPT, has_stopped).await;
+        if has_stopped() {
+            self.restart_on(follower, &own).await;
+        } else {
+            require(!is_foreign, || {
+                format!("member {follower} runs with `{part}*` of member {leader}")
+            })?;
+        }
+        self.converges(&voters, &before, "after the mix-up").await
+    }
+
+    /// The other voters are a quorum without the follower.
+    fn leader_and_spare_follower(&mut self) -> Checked<(usize, usize)> {
+        let leader = self.members.leader().ok_or(Trouble::Unsuitable)?;
+        let follower = self.pick(|member| member != leader)?;
+        let is_spare = 2 * (self.voters().len() - 1) > self.members.count();
+        is_spare.then_some((leader, follower)).ok_or(Trouble::Unsuitable)
+    }
+
+    fn files(&self, member: usize) -> Files {
+        let disk = self.members.host(member).disk().clone();
+        let read = |name: String| disk.current_bytes(&name).map(|bytes| (name, bytes));
+        disk.names().into_iter().filter_map(read).collect()
+    }
+
+    async fn restart_on(&mut self, member: usize, files: &Files) {
+        self.cluster().lose_disk(member);
+        write_all(&self.members.host(member).disk().mount(), files).expect("the disk has no fault");
+        self.pause().await;
+        self.cluster().restart(member);
+    }
+}
+
+fn write_all(disk: &dyn Disk, files: &Files) -> io::Result<()> {
+    for (name, bytes) in files {
+        let file = disk.open(name, true)?;
+        file.write_at(0, bytes)?;
+        file.sync()?;
+    }
+    disk.sync_dir()
+}
