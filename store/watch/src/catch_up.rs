@@ -64,6 +64,8 @@ impl Subscription {
         let through = batch.through;
         assert!(from <= through, "a reading from {from} covers only up to {through}");
         assert!(through <= to, "a reading up to {to} covers {through}");
+        let is_sorted = batch.revisions.is_sorted_by_key(|(revision, _)| revision);
+        assert!(is_sorted, "the events from {from} to {through} are out of order");
         let limits = self.hub.limits();
         let mut bytes = 0;
         let mut caught_up = Vec::new();

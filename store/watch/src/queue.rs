@@ -70,10 +70,9 @@ impl Output {
 }
 
 impl Delivery {
-    fn assert_ordered(&self) {
-        let revisions = self.events.iter().map(|event| event.kv.mod_revision);
-        assert!(!self.events.is_empty(), "a delivery without events would read as progress");
-        assert!(revisions.chain([self.revision]).is_sorted(), "the events are out of order");
+    fn assert_valid(&self) {
+        let last = self.events.last().expect("a delivery without events would read as progress");
+        assert!(last.kv.mod_revision <= self.revision, "an event is newer than its delivery");
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -117,7 +116,7 @@ struct State {
 impl State {
     fn push(&mut self, output: Output) {
         if let Output::Events(delivery) = &output {
-            delivery.assert_ordered();
+            delivery.assert_valid();
         }
         self.bytes += output.bytes();
         self.control_count += usize::from(!output.is_events());

@@ -92,7 +92,7 @@ impl Caller {
                 answer(auth.user_delete(self.request(AuthUserDeleteRequest { name })).await)
                     .map(drop)
             }
-            Change::ChangePassword => {
+            Change::SetPassword => {
                 let request =
                     AuthUserChangePasswordRequest { name, password, ..Default::default() };
                 answer(auth.user_change_password(self.request(request)).await).map(drop)

@@ -107,7 +107,7 @@ impl Check {
             self.root = Some(root);
             let checks = async {
                 // A snapshot may hide that the user was deleted, so a member may end the watch after a new password.
-                if let Some((watch, root)) = watching.filter(|_| change != Change::ChangePassword) {
+                if let Some((watch, root)) = watching.filter(|_| change != Change::SetPassword) {
                     self.check_watch(watch, &root).await;
                 }
                 let root = self.connect(&mut dice).await?;

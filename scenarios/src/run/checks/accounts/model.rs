@@ -40,7 +40,7 @@ impl Span {
 pub(super) enum Change {
     AddUser,
     DeleteUser,
-    ChangePassword,
+    SetPassword,
     AddRole(usize),
     DeleteRole(usize),
     GrantRole(usize),
@@ -74,7 +74,7 @@ impl Account {
             (unless(has_role) / 2 + 1, Change::GrantRole(role)),
             (24, Change::GrantPermission(role, Span::draw(dice), kind)),
             (6, Change::RevokePermission(role, known.unwrap_or_else(|| Span::draw(dice)))),
-            (4, Change::ChangePassword),
+            (4, Change::SetPassword),
             (3, Change::RevokeRole(role)),
             (3, Change::DeleteRole(role)),
             (3, Change::DeleteUser),
@@ -89,7 +89,7 @@ impl Account {
             Change::AddUser if user.is_some() => return Err(Error::UserAlreadyExist),
             Change::AddUser => (*user, *password) = (Some(BTreeSet::new()), *password + 1),
             Change::DeleteUser => _ = user.take().ok_or(Error::UserNotFound)?,
-            Change::ChangePassword => {
+            Change::SetPassword => {
                 *password += user.as_ref().map(|_| 1).ok_or(Error::UserNotFound)?
             }
             Change::AddRole(role) if roles.contains_key(&role) => {
