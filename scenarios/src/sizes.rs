@@ -6,6 +6,8 @@ use detcd_node::config::Config;
 
 /// The default size of a log segment in simulations. It is small, so that a run fills several segments.
 const SEGMENT_BYTES: u64 = 64 << 10;
+/// The ratio of the member's default limits for the bytes and the rows of a chunk.
+const BYTES_PER_ROW: usize = 1 << 10;
 
 /// Overrides for a member's size limits. A field that is `None` keeps the member's default, except that `segment_bytes`
 /// defaults to `SEGMENT_BYTES`.
@@ -32,6 +34,7 @@ impl Sizes {
         let sizes = &mut config.sizes;
         if let Some(rows) = self.chunk_rows {
             sizes.chunk_rows = rows;
+            sizes.chunk_bytes = rows.saturating_mul(BYTES_PER_ROW);
             sizes.txn_attempts = sizes.txn_attempts.min(rows);
             // Commits several changes at once, because one commit per change would take most of the run's time.
             sizes.flush_changes = 5 * rows;

@@ -17,7 +17,8 @@ pub struct Sizes {
     /// Maximum number of keys or rows in a chunk; at least 1. Range reads, compactions, hashes of the key space,
     /// defragmentations, restarts and lagging watchers read the database in chunks.
     pub chunk_rows: usize,
-    /// A chunk ends when its rows reach this size in bytes, even if it has fewer than `chunk_rows` rows.
+    /// A chunk ends when its rows reach this size in bytes, even if it has fewer than `chunk_rows` rows. Also limits
+    /// the messages of a snapshot transfer, and the queue of a watch stream.
     pub chunk_bytes: usize,
     /// `--compaction-batch-limit`: maximum number of keys or rows in one step of a compaction. With 0, a step visits
     /// one chunk of the index, or removes five chunks of rows.
@@ -42,7 +43,8 @@ pub struct Sizes {
     /// [`flush_interval`](super::Config::flush_interval) has elapsed; at least 1.
     pub flush_changes: usize,
     /// Maximum size in bytes of the changes that wait for a database commit. Above it, the member stops applying
-    /// entries until some changes are committed.
+    /// entries until some changes are committed. Also limits the entries that wait for the log's writer, and the
+    /// revisions that a compaction sorts together.
     pub pending_bytes: usize,
 }
 

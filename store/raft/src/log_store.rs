@@ -23,13 +23,11 @@ use crate::observer::{Observation, Observer, Vote};
 /// A placeholder candidate id that no member has. Voting for it keeps this member from voting for a real candidate in
 /// the same term.
 const NOBODY: u64 = 0;
-/// Maximum number of decoded entries in the cache of the log's tail. The cache serves most reads, because applying and
-/// replicating usually need the newest entries.
-const RECENT_ENTRIES_MAX: usize = 4096;
-/// Maximum total size of the decoded entries in memory, in bytes.
-const RECENT_BYTES_MAX: usize = 16 << 20;
-/// Maximum size of the entries that one read returns, in bytes. A single larger entry is still returned.
-const READ_BYTES_MAX: usize = 1 << 20;
+/// The cache of decoded entries has the size of the log's own cache, and at most one entry per this many bytes. It
+/// serves most reads, because applying and replicating usually need the newest entries.
+const BYTES_PER_RECENT_ENTRY: usize = 4096;
+/// One read returns at most this fraction of the cache's size, but at least one entry.
+const READS_PER_CACHE: usize = 16;
 
 /// openraft's log storage. Clones share the log.
 #[derive(Clone)]
@@ -46,6 +44,7 @@ struct Shared<R: Runtime> {
     /// The newest entries, without gaps, up to the end of the log.
     recent: VecDeque<Entry<R>>,
     recent_bytes: usize,
+    recent_bytes_max: usize,
     effective: EffectiveMembership,
 }
 
@@ -72,6 +71,7 @@ impl<R: Runtime> LogStore<R> {
             transfers: SnapshotTransfers::default(),
             recent: VecDeque::new(),
             recent_bytes: 0,
+            recent_bytes_max: log.options().cache_bytes_max,
             effective: EffectiveMembership::default(),
         };
         Ok(Self { log, observer, shared: Arc::new(Mutex::new(shared)) })
@@ -196,12 +196,13 @@ impl<R: Runtime> LogStore<R> {
         }
     }
 
-    /// Returns the first entries of `start..end`: as many as fit into `bytes_max` bytes, but at least one. Returns
+    /// Returns the first entries of `start..end`: as many as fit into one read, but at least one. Returns
     /// nothing if the entry at `start` was purged.
     ///
     /// A request for purged entries is not an error. While openraft replicates a range to a lagging follower, it
     /// protects only the end of the range from purging. If the start is purged, the follower needs a snapshot.
-    async fn read(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<Entry<R>>> {
+    async fn read(&self, start: u64, end: u64) -> io::Result<Vec<Entry<R>>> {
+        let bytes_max = self.log.options().cache_bytes_max / READS_PER_CACHE;
         if let Some(entries) = self.shared().read_recent(start, end, bytes_max) {
             return Ok(entries);
         }
@@ -249,7 +250,8 @@ impl<R: Runtime> Shared<R> {
         }
         self.recent_bytes += command_bytes::<R>(&entry);
         self.recent.push_back(entry);
-        while self.recent.len() > RECENT_ENTRIES_MAX || self.recent_bytes > RECENT_BYTES_MAX {
+        let entries_max = self.recent_bytes_max / BYTES_PER_RECENT_ENTRY;
+        while self.recent.len() > entries_max || self.recent_bytes > self.recent_bytes_max {
             self.drop_oldest();
         }
     }
@@ -294,7 +296,7 @@ impl<R: Runtime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
         .min(next);
         let mut entries = Vec::new();
         while start < end {
-            let part = self.read(start, end, READ_BYTES_MAX).await?;
+            let part = self.read(start, end).await?;
             let Some(last) = part.last() else { break };
             assert_eq!(last.index() + 1, start + part.len() as u64, "a read has no gaps");
             assert!(last.index() < end, "a read up to {end} returns {}", last.index());
@@ -305,7 +307,7 @@ impl<R: Runtime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry<R>>> {
-        self.read(start, end, READ_BYTES_MAX).await
+        self.read(start, end).await
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<RaftVote>> {

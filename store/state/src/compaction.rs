@@ -10,12 +10,10 @@ use openraft_rt::Instant;
 
 use super::State;
 
-/// Maximum number of revisions that are sorted together. They take 64 MB.
-const COLLECTED_MAX: usize = 4_000_000;
 /// Without `--compaction-batch-limit`, one step removes this many chunks of rows.
 const CHUNKS_PER_STEP: usize = 5;
-/// After this many removals, the compaction waits for their commit. A larger backlog would delay writes.
-const UNCOMMITTED_MAX: usize = 20_000;
+/// When removals for this many commits are pending, the compaction waits. A larger backlog would delay writes.
+const COMMITS_AHEAD: usize = 2;
 
 /// Rows that the index has dropped, but that are still in the database.
 #[derive(Default)]
@@ -65,7 +63,7 @@ impl<R: Runtime> State<R> {
     async fn collect(&self, epoch: u64) -> Garbage {
         let mut garbage = Garbage::default();
         while garbage.completion.is_none()
-            && garbage.revisions.len() < COLLECTED_MAX
+            && size_of_val(garbage.revisions.as_slice()) <= self.sizes().pending_bytes
             && let Some(changes) = self.compact_index(epoch)
         {
             for change in changes {
@@ -109,14 +107,15 @@ impl<R: Runtime> State<R> {
         });
         let removals = sorted.await.into_iter().map(|revision| Change::Remove { revision });
         let mut changes = removals.chain(completion).peekable();
+        let uncommitted_max = self.sizes().flush_changes.saturating_mul(COMMITS_AHEAD);
         let mut uncommitted = 0;
         while changes.peek().is_some() {
-            if uncommitted >= UNCOMMITTED_MAX {
+            if uncommitted >= uncommitted_max {
                 // The storage reports its own failure, which stops the member.
                 let _ = self.storage.flush().await;
                 uncommitted = 0;
             }
-            uncommitted += rows.min(UNCOMMITTED_MAX);
+            uncommitted += rows.min(uncommitted_max);
             self.storage.room().await;
             if !self.stage_removals(changes.by_ref().take(rows).collect(), epoch) {
                 return;

@@ -24,9 +24,6 @@ use super::shared::{Receiver, Shared};
 use super::snapshot::SnapshotReader;
 use super::value_checksum::first_from;
 
-/// A read that returns more rows than this does not add them to the cache.
-const KEPT_ROWS_MAX: usize = 500;
-
 /// A handle to the durable state of a member. All clones refer to the same state.
 pub struct Storage<R: Runtime> {
     pub(super) shared: Arc<Shared<R>>,
@@ -326,7 +323,7 @@ impl<R: Runtime> Storage<R> {
     ) -> Result<BTreeMap<Revision, Row>, Error> {
         let found = self.shared.guard(|| self.shared.view()?.select(revisions))?;
         // Large reads are not cached, because they would evict most other rows.
-        if found.len() <= KEPT_ROWS_MAX {
+        if found.len() <= self.shared.options.sizes.chunk_rows.div_ceil(2) {
             let rows = found.iter().map(|(revision, row)| (*revision, row.clone()));
             self.shared.state().rows.keep(epoch, rows);
         }

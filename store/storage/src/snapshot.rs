@@ -52,19 +52,20 @@ impl<R: Runtime> SnapshotReader<R> {
         self.last_applied()
     }
 
-    /// The next chunk of at most `bytes_max` bytes; `None` after the last one.
+    /// The next chunk of at most `bytes_max` and at most `chunk_bytes` bytes; `None` after the last one.
     pub async fn next_chunk(&mut self, bytes_max: usize) -> Result<Option<Bytes>, Error> {
         let mut source = self.source.take().ok_or(Error::Interrupted)?;
+        let bytes_max = bytes_max.min(self.shared.options.sizes.chunk_bytes).max(1);
         let shared = Arc::clone(&self.shared);
         let source = R::blocking(move || {
             shared.guard(|| {
-                source.fill(bytes_max.max(1))?;
+                source.fill(bytes_max)?;
                 Ok(source)
             })
         })
         .await?;
         let source = self.source.insert(source);
-        Ok(source.encoder.chunk(bytes_max.max(1)))
+        Ok(source.encoder.chunk(bytes_max))
     }
 }
 

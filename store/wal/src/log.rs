@@ -247,6 +247,10 @@ impl<R: Runtime> Log<R> {
         self.handle.shared.state().log_ids.purged()
     }
 
+    pub fn options(&self) -> Options {
+        self.handle.options
+    }
+
     pub fn meter(&self) -> &LogMeter {
         &self.handle.meter
     }

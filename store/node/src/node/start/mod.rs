@@ -264,7 +264,7 @@ async fn assemble<R: Runtime>(
     if state.with_machine(|machine| machine.removed_members().contains(&member_id)) {
         return Err(BootstrapError::Removed.into());
     }
-    let hub = Hub::new(Arc::new(StateHistory::new(state.clone())), watch::Limits::default());
+    let hub = Hub::new(Arc::new(StateHistory::new(state.clone())), watch_limits(config));
     let removed = Stop::default();
     let tokens =
         Tokens::<R>::new(config).map_err(|error| StartError::Config(vec![error.to_string()]))?;
@@ -307,4 +307,14 @@ async fn assemble<R: Runtime>(
     let lessor =
         Lessor::new(deadlines, state.clone(), raft.clone(), local.clone(), election_timeout);
     Ok(Parts { raft, memberships, local, lessor, state, hub, tokens, peers, removed, log })
+}
+
+fn watch_limits(config: &Config) -> watch::Limits {
+    let (rows, bytes) = (config.sizes.chunk_rows, config.sizes.chunk_bytes);
+    watch::Limits {
+        queue_bytes_max: bytes,
+        batch_revisions_max: rows,
+        batch_bytes_max: bytes,
+        batch_watchers_max: rows.min(watch::Limits::default().batch_watchers_max),
+    }
 }

@@ -11,6 +11,9 @@ use detcd_wal as wal;
 use super::Opened;
 use crate::node::{Environment, StartError};
 
+/// The log's writer takes at most this fraction of its queue for one fsync.
+const BATCHES_PER_QUEUE: usize = 8;
+
 pub(super) struct Recovered<R: Runtime> {
     pub(super) log: wal::Log<R>,
     pub(super) log_store: LogStore<R>,
@@ -28,7 +31,8 @@ pub(super) async fn recover<R: Runtime>(
     let options = wal::Options {
         segment_bytes_max: config.wal_segment_bytes,
         cache_bytes_max: config.sizes.log_cache_bytes,
-        ..wal::Options::default()
+        batch_bytes_max: config.sizes.pending_bytes / BATCHES_PER_QUEUE,
+        queue_bytes_max: config.sizes.pending_bytes.max(1),
     };
     let (log, found) = wal::Log::<R>::open(environment.disk.clone(), identity, options).await?;
     opened.log = Some(log.clone());
