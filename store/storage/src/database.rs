@@ -52,9 +52,9 @@ pub(super) struct Database {
     redb: Option<redb::Database>,
     /// Whether an error has occurred. If so, nothing more may be written.
     doomed: AtomicBool,
-    /// Whether [`Self::create`] made the file. Such a file is used only after [`Self::close`] has completed it.
-    is_new: bool,
-    /// Set when a new database is dropped, to keep redb from writing to the file.
+    /// Whether nobody will open the file again, unless [`Self::close`] completes it.
+    is_disposable: AtomicBool,
+    /// Set when a disposable database is dropped, to keep redb from using the file.
     is_abandoned: Arc<AtomicBool>,
     file: Arc<dyn File>,
     name: String,
@@ -86,8 +86,8 @@ impl Database {
     pub(super) fn create(disk: &dyn Disk, name: &str, cache_bytes: usize) -> Result<Self, Error> {
         let file = disk.open(name, true).map_err(io_error(name, "create the file"))?;
         file.set_len(0).map_err(io_error(name, "empty the file"))?;
-        let mut database = Self::with_file(file, name, cache_bytes)?;
-        database.is_new = true;
+        let database = Self::with_file(file, name, cache_bytes)?;
+        database.dispose();
         Ok(database)
     }
 
@@ -100,7 +100,7 @@ impl Database {
         Ok(Self {
             redb: Some(redb),
             doomed: AtomicBool::new(false),
-            is_new: false,
+            is_disposable: AtomicBool::new(false),
             is_abandoned,
             file,
             name: name.to_owned(),
@@ -211,6 +211,12 @@ impl Database {
         self.file.sync().map_err(io_error(&self.name, "sync"))
     }
 
+    /// Makes dropping the database skip redb's last commit. The last reader may drop it on a runtime thread, where that
+    /// commit would stall other tasks.
+    pub(super) fn dispose(&self) {
+        self.is_disposable.store(true, Ordering::Relaxed);
+    }
+
     /// Prevents all further writes, including those that dropping the database would cause.
     pub(super) fn doom(&self) {
         self.doomed.store(true, Ordering::Relaxed);
@@ -245,7 +251,7 @@ impl Database {
 impl Drop for Database {
     fn drop(&mut self) {
         let Some(redb) = self.redb.take() else { return };
-        self.is_abandoned.store(self.is_new, Ordering::Relaxed);
+        self.is_abandoned.store(*self.is_disposable.get_mut(), Ordering::Relaxed);
         if self.doomed.load(Ordering::Relaxed) {
             // Closing would write to a damaged file or a failed disk. Leaking the database does no harm, because the
             // member is about to stop.

@@ -14,7 +14,7 @@ use super::page_checksums::PageChecksums;
 pub(super) struct RedbFile {
     file: Arc<dyn File>,
     pages: PageChecksums,
-    /// Once this is set, writes and syncs fail without touching the disk.
+    /// Once this is set, all calls fail without touching the disk.
     is_abandoned: Arc<AtomicBool>,
 }
 
@@ -23,7 +23,7 @@ impl RedbFile {
         Self { file, pages: PageChecksums::default(), is_abandoned }
     }
 
-    fn writable(&self) -> io::Result<&dyn File> {
+    fn usable(&self) -> io::Result<&dyn File> {
         if self.is_abandoned.load(Ordering::Relaxed) {
             return Err(io::Error::other("the file is abandoned"));
         }
@@ -33,25 +33,25 @@ impl RedbFile {
 
 impl redb::StorageBackend for RedbFile {
     fn len(&self) -> io::Result<u64> {
-        self.file.len()
+        self.usable()?.len()
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.file.read_at(offset, out)?;
+        self.usable()?.read_at(offset, out)?;
         self.pages.verify(offset, out)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.pages.truncate(len);
-        self.writable()?.set_len(len)
+        self.usable()?.set_len(len)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.writable()?.sync()
+        self.usable()?.sync()
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.writable()?.write_at(offset, data)?;
+        self.usable()?.write_at(offset, data)?;
         self.pages.written(offset, data);
         Ok(())
     }

@@ -210,7 +210,7 @@ impl<R: Runtime> Shared<R> {
         size: Size,
     ) -> Option<Arc<Database>> {
         let mut state = self.state();
-        let old = state.database.replace(database);
+        let old = state.database.replace(database).inspect(|old| old.dispose());
         state.rows.clear();
         state.queue.clear();
         state.size = size;
@@ -231,7 +231,7 @@ impl<R: Runtime> Shared<R> {
         let mut state = self.state();
         state.size = size;
         state.defragments.done = number;
-        state.database.replace(database)
+        state.database.replace(database).inspect(|old| old.dispose())
     }
 
     /// Refuses a snapshot that is older than the applied state.

@@ -120,6 +120,17 @@ async fn concurrent_defragmentations_succeed_and_open_readers_finish() {
 }
 
 #[tokio::test]
+async fn the_last_reader_of_a_replaced_database_closes_it_without_disk_calls() {
+    let disk = TestDisk::new();
+    let member = member_with(&disk, &history_with_compaction(&mut Rng(52), 40)).await;
+    let reader = member.storage.snapshot().await.unwrap();
+    member.storage.defragment().await.unwrap();
+    let before = disk.operations();
+    drop(reader);
+    assert_eq!(disk.operations(), before);
+}
+
+#[tokio::test]
 async fn a_snapshot_installed_during_defragmentation_is_kept() {
     let history = large_history(&mut Rng(53), 400);
     let source = member_with(&TestDisk::new(), &history).await;
