@@ -21,13 +21,28 @@ named! {
         Idle = "idle",
         /// A downgrade is enabled and cancelled.
         Downgrade = "downgrade",
+        /// Single requests of each kind reach every member.
+        Latency = "latency",
+        /// The leader's links to its followers fail, but a quorum stays connected.
+        FlakyLinks = "flaky-links",
+        /// A quorum is killed and restarted.
+        Outage = "outage",
+        /// Every member is asked for its health and its metrics.
+        Monitoring = "monitoring",
+        /// The alarm NOSPACE is raised and cleared by hand.
+        Alarm = "alarm",
+        /// A follower is down during many simultaneous writes, and returns.
+        CatchUp = "catch-up",
     }
 }
 
 impl Drill {
     /// Whether late effects of the faults can make an attempt fail.
     pub(crate) fn is_timed(self) -> bool {
-        matches!(self, Self::Failover | Self::Transfer | Self::Isolation | Self::Idle)
+        !matches!(
+            self,
+            Self::Crowd | Self::Learner | Self::Degraded | Self::Downgrade | Self::Alarm
+        )
     }
 
     /// The name under which reports count the runs with this drill.

@@ -17,6 +17,8 @@ named! {
         MixUpFiles = "mix-up-files",
         /// A founder with data restarts with the flags of another cluster.
         WrongFlags = "wrong-flags",
+        /// A value in a follower's database is changed, and its checksums stay valid.
+        EditDatabase = "edit-database",
     }
 }
 

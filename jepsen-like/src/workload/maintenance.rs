@@ -11,7 +11,7 @@ use tonic::Status;
 
 use super::login::Caller;
 use super::session::member_id;
-use super::{Endpoints, Recorder, SavedSnapshot, Session, World};
+use super::{Endpoints, Recorder, SavedSnapshot, Session, StopSign, World};
 use crate::history::{
     AlarmKind, Blob, MaintenanceLine, MaintenanceRecord, MemberId, Micros, PutRequest, Request,
 };
@@ -163,8 +163,18 @@ fn kind(alarm: &AlarmMember) -> Option<AlarmKind> {
 
 /// Writes up to `puts` large values, until the cluster has no space left.
 pub async fn fill<W: World>(session: &mut Session<W>, members: &Endpoints, keys: usize, puts: u64) {
+    fill_until(session, members, (keys, puts), &StopSign::default()).await;
+}
+
+/// Like [`fill`], but also ends when `stop` is raised.
+pub async fn fill_until<W: World>(
+    session: &mut Session<W>,
+    members: &Endpoints,
+    (keys, puts): (usize, u64),
+    stop: &StopSign,
+) {
     let mut member = members.at(0);
-    for count in 0..puts {
+    for count in (0..puts).take_while(|_| !stop.is_raised()) {
         let op = session.recorder().new_op();
         let mut value = op.to_string().into_bytes();
         value.resize(LARGE_BYTES, b'.');

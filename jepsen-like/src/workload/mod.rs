@@ -44,7 +44,9 @@ pub use self::knowledge::Knowledge;
 pub use self::lease_holder::{Holder, grant_many};
 pub use self::locker::{Locker, Wanted};
 pub use self::login::Login;
-pub use self::maintenance::{MaintenanceSession, MaintenanceSession as Caretaker, fill};
+pub use self::maintenance::{
+    MaintenanceSession, MaintenanceSession as Caretaker, fill, fill_until,
+};
 pub use self::membership::{Ask, Asked, Operator};
 pub use self::mix::Mix;
 pub use self::plan::Workload;

@@ -91,10 +91,11 @@ fn rare_settings(dice: &mut Dice, cluster: &mut ClusterPlan) {
     cluster.sizes.pending_bytes = dice.percent(15).then(|| *dice.pick(&[500, 5_000]));
     // The checks after a mistake and after overwrites expect the default settings.
     if cluster.mistake.is_none() && cluster.overwrites == 0 {
-        cluster.drill = dice.percent(75).then(|| *dice.pick(Drill::ALL));
+        cluster.drill = dice.percent(90).then(|| *dice.pick(Drill::ALL));
         cluster.discovery = dice.percent(3) && !cluster.tls;
         cluster.quota = if dice.percent(6) { QUOTA } else { 0 };
-        cluster.auto_disarm = cluster.quota > 0 && dice.percent(50);
+        let has_alarms = cluster.quota > 0 || cluster.drill == Some(Drill::Alarm);
+        cluster.auto_disarm = has_alarms && dice.percent(50);
         if dice.percent(15) {
             cluster.corruption_checks = dice.millis(300..=2_000);
         }
@@ -117,6 +118,8 @@ fn mistake(dice: &mut Dice, members: usize) -> Option<Mistake> {
             Mistake::MixUpFiles,
             Mistake::MixUpFiles,
             Mistake::WrongFlags,
+            Mistake::EditDatabase,
+            Mistake::EditDatabase,
         ],
     };
     dice.percent(if members == 1 { 40 } else { 22 }).then(|| *dice.pick(choices))

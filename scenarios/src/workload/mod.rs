@@ -7,7 +7,7 @@ mod snapshot_restore;
 pub use jepsen_like::workload::{
     Administrator, Ask, Asked, Caretaker, Client, ClientSetup, Crew, Endpoints, Holder, Knowledge,
     Locker, Login, MaintenanceSession, Observer, Progress, Recorder, SavedSnapshot, StopSign,
-    Tally, Tasks, User, Version, Wanted, Watcher, burst, fill, grant_many, set_up,
+    Tally, Tasks, User, Version, Wanted, Watcher, burst, fill, fill_until, grant_many, set_up,
 };
 
 pub(crate) use self::commands::{

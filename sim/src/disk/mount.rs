@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use detcd_node::runtime::{Disk, File};
 
+use crate::context;
 use crate::disk::SECTOR_BYTES;
 use crate::disk::call::Call;
 use crate::disk::device::Shared;
@@ -12,6 +13,7 @@ use crate::disk::directory::FileId;
 use crate::disk::fault_sites::{Place, Strike};
 use crate::disk::state::{State, eio};
 use crate::memory::uncharged;
+use crate::runtime::is_in_blocking_work;
 use crate::trace::Value;
 
 /// The disk of a machine for one of its processes. All calls fail after this process has ended.
@@ -68,6 +70,9 @@ impl Mount {
     ) -> io::Result<T> {
         let mut state = self.state_of_living()?;
         state.counters.operations += 1;
+        if !is_in_blocking_work() && context::machine_name().is_some_and(|it| state.is_in(&it)) {
+            state.counters.outside_blocking += 1;
+        }
         let place = target.place(call, &mut state);
         state.sites.called(place);
         if !state.loses_power(place) {

@@ -25,6 +25,8 @@ pub struct Counters {
     /// Syncs of files and of the directory.
     pub syncs: u64,
     pub crashes: u64,
+    /// Operations of the current process outside blocking work. In production, each would stall a runtime thread.
+    pub outside_blocking: u64,
 }
 
 pub(super) fn eio() -> io::Error {
@@ -149,6 +151,10 @@ impl State {
         Ok(())
     }
 
+    pub(super) fn is_in(&self, machine: &str) -> bool {
+        self.key == Key::of("disk").text(machine)
+    }
+
     /// Drops files without a name and without open handles.
     pub(super) fn collect(&mut self) {
         let named = self.directory.files();
@@ -216,6 +222,7 @@ impl State {
     pub(super) fn kill(&mut self) {
         self.generation += 1;
         self.power_until = None;
+        self.counters.outside_blocking = 0;
         for stored in self.files.values_mut() {
             stored.handles = 0;
         }

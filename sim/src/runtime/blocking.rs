@@ -44,6 +44,10 @@ pub(crate) fn in_blocking_time(account: impl FnOnce(&mut BlockingTime)) {
     });
 }
 
+pub(crate) fn is_in_blocking_work() -> bool {
+    TIME.get().is_some()
+}
+
 pub(super) async fn blocking<T, W>(work: W) -> T
 where
     T: Send + 'static,

@@ -29,7 +29,7 @@ pub use self::run::run;
 pub(crate) use self::sleep::wake_at;
 pub use self::sleep::{Elapsed, Sleep, Timeout};
 
-pub(crate) use self::blocking::in_blocking_time;
+pub(crate) use self::blocking::{in_blocking_time, is_in_blocking_work};
 pub(crate) use self::panics::{Caught, message};
 
 /// The runtime of the machine on which the calling task runs.

@@ -211,6 +211,11 @@ impl<R: Runtime> LogStore<R> {
             Err(wal::Error::Refused(wal::Refusal::Purged { .. })) => return Ok(entries),
             read => read.map_err(fatal)?,
         };
+        let bytes: usize = read.iter().map(|entry| entry.payload.len()).sum();
+        assert!(
+            read.len() <= 1 || bytes <= bytes_max,
+            "a read returns {bytes} of {bytes_max} bytes"
+        );
         for stored in read {
             entries.push(codec::entry_from_wal::<R>(stored).map_err(fatal)?);
         }

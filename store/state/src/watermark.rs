@@ -46,8 +46,10 @@ impl<T: Copy + Ord> Watermark<T> {
                 return Poll::Ready(());
             }
             inner.last_ticket += 1;
+            let is_first = waiter.key.is_none();
             let key = *waiter.key.get_or_insert((value, inner.last_ticket));
-            inner.waiting.insert(key, task.waker().clone());
+            let replaced = inner.waiting.insert(key, task.waker().clone());
+            assert!(!is_first || replaced.is_none(), "two tasks have the same ticket");
             Poll::Pending
         })
         .await;

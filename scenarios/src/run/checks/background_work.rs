@@ -28,6 +28,19 @@ const PERIOD_MAX: Duration = Duration::from_secs(10);
 pub(super) const REVISIONS_MAX: i64 = 1_000;
 
 impl Liveness {
+    /// A disk call on a runtime thread takes no simulated time. In production, it stalls the heartbeats. A process
+    /// that is stopping may block.
+    pub(super) fn blocking_calls(&self) {
+        for member in self.members.all().filter(|member| self.members.is_up(*member)) {
+            let count = self.members.host(member).disk().counters().outside_blocking;
+            if count > 0 {
+                let message =
+                    format!("member {member} made {count} disk calls on a runtime thread");
+                self.findings.add("blocking calls", message);
+            }
+        }
+    }
+
     /// Checks that automatic compaction keeps the history of its period, and removes older history.
     pub(super) async fn automatic_compaction(&self, plan: &Plan) -> Option<()> {
         let period = plan.cluster.auto_compaction;

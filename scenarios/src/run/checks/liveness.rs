@@ -73,6 +73,7 @@ impl Liveness {
         let running = || self.members.all().filter(|member| self.members.is_up(*member)).collect();
         if self.converge(running, self.step_deadline()).await.is_some() {
             self.bounded(plan).await;
+            self.blocking_calls();
             self.settled_disk(plan).await;
             if !plan.cluster.quick_end {
                 self.calm(plan).await;

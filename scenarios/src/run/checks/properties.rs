@@ -7,6 +7,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
             "Users, roles, tokens and watches follow every acknowledged change of an account."
         }
         "availability" => "A member that `check serves` selects answers a request in time.",
+        "blocking calls" => "A running member makes its disk calls outside the runtime's threads.",
         "bounded growth" => "An idle member keeps no surplus log entries, watch events or leases.",
         "clean stop" => {
             "A member stops on request, and its database then contains every applied entry."

@@ -36,10 +36,9 @@ pub(crate) async fn run(
     } else {
         let drill = cluster.drill.filter(|_| cluster.speeds.is_default())?;
         members.log.note(&drill.description());
-        let (client, election_timeout) = (members.client("instructor"), cluster.election_timeout);
+        let (client, plan) = (members.client("instructor"), cluster.clone());
         let host = client.host().clone();
-        let conducting =
-            host.spawn(Instructor { members, client, dice, election_timeout }.conduct(drill));
+        let conducting = host.spawn(Instructor { members, client, dice, plan }.conduct(drill));
         (
             "drill",
             drill.name(),

@@ -7,7 +7,7 @@ use sim::SimRuntime;
 use crate::dice::Dice;
 use crate::run::steps::Steps;
 use crate::step::{Maintenance, Who};
-use crate::workload::{Login, Machine, MaintenanceSession, Recorder, Session, fill};
+use crate::workload::{Login, Machine, MaintenanceSession, Recorder, Session, fill_until};
 
 /// The time limit of each attempt to delete all keys.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(5);
@@ -61,8 +61,10 @@ impl Steps {
     pub(crate) fn fill(&self, puts: u64) {
         let Some(maintenance_client) = &self.maintenance_client else { return };
         let (mut session, keys) = (maintenance_client.session(), self.keys);
-        let members = self.members.endpoints.clone();
-        drop(SimRuntime::spawn(async move { fill(&mut session, &members, keys, puts).await }));
+        let (members, over) = (self.members.endpoints.clone(), self.over.clone());
+        drop(SimRuntime::spawn(async move {
+            fill_until(&mut session, &members, (keys, puts), &over).await;
+        }));
     }
 
     /// Deletes all keys, through the first member that accepts the request.

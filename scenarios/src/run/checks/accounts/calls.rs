@@ -6,6 +6,7 @@ use detcd_api::etcdserverpb::*;
 use detcd_api::{Client, Error};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::model::{Change, Span};
@@ -62,6 +63,8 @@ impl Caller {
         if let Some(token) = self.token.parse().ok().filter(|_| !self.token.is_empty()) {
             request.metadata_mut().insert("token", token);
         }
+        // Only the member may set this header, so it must have no effect.
+        request.metadata_mut().insert("detcd-certificate-user", MetadataValue::from_static("root"));
         request
     }
 

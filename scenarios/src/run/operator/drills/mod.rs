@@ -1,8 +1,11 @@
 //! Executes drills, which check promises that hold only in a healthy cluster: how soon it reacts, and which requests it
 //! refuses. Under faults, any delay and any error is allowed, so the history checkers cannot check these promises.
 
+mod catch_up;
 mod idle;
+mod latency;
 mod leadership;
+mod monitoring;
 mod requests;
 
 use std::time::Duration;
@@ -14,7 +17,7 @@ use sim::{ClientHost, SimRuntime};
 
 use super::mistakes::{Checked, Trouble};
 use crate::dice::Dice;
-use crate::plan::Drill;
+use crate::plan::{ClusterPlan, Drill};
 use crate::run::cluster::members::Members;
 
 const POLL: Duration = Duration::from_millis(10);
@@ -28,7 +31,7 @@ pub(crate) struct Instructor {
     pub(crate) members: Members,
     pub(crate) client: ClientHost,
     pub(crate) dice: Dice,
-    pub(crate) election_timeout: Duration,
+    pub(crate) plan: ClusterPlan,
 }
 
 impl Instructor {
@@ -47,7 +50,7 @@ impl Instructor {
             }
             self.members.cluster.heal_all();
             self.members.all().for_each(|member| self.members.cluster.restart(member));
-            SimRuntime::sleep(self.election_timeout * 5 * attempt).await;
+            SimRuntime::sleep(self.plan.election_timeout * 5 * attempt).await;
         }
         self.attempt(drill).await
     }
@@ -62,11 +65,25 @@ impl Instructor {
             Drill::Degraded => self.degraded().await,
             Drill::Idle => self.idle().await,
             Drill::Downgrade => self.downgrade().await,
+            Drill::Latency => self.latency().await,
+            Drill::FlakyLinks => self.flaky_links().await,
+            Drill::Outage => self.outage().await,
+            Drill::Monitoring => self.monitoring().await,
+            Drill::Alarm => self.alarm().await,
+            Drill::CatchUp => self.catch_up().await,
         }
     }
 
     fn any_member(&mut self) -> usize {
         *self.dice.pick(&self.members.serving())
+    }
+
+    fn followers_of(&self, leader: usize) -> Vec<usize> {
+        self.members.all().filter(|member| *member != leader).collect()
+    }
+
+    fn heartbeats_in(&self, span: Duration) -> u64 {
+        span.div_duration_f64(self.plan.heartbeat).ceil() as u64
     }
 
     async fn connect(&self, member: usize) -> Checked<Client<Channel>> {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use detcd_api::Error;
+use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::downgrade_request::DowngradeAction;
 use detcd_api::etcdserverpb::*;
 use detcd_machine::Version;
@@ -20,6 +21,8 @@ const CROWD_ROUNDS: usize = 3;
 const HEALTH_INTERVAL: Duration = Duration::from_secs(5);
 /// The leader sets the cluster version at least this often.
 const VERSION_INTERVAL: Duration = Duration::from_secs(4);
+/// A member that clears its own NOSPACE alarm does so within this time.
+const DISARM_INTERVAL: Duration = Duration::from_secs(6);
 
 pub(super) async fn answer<T>(
     call: impl Future<Output = Result<Response<T>, Status>> + Send,
@@ -28,7 +31,7 @@ pub(super) async fn answer<T>(
     Ok(answer.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner())
 }
 
-fn accepted<T>(request: &str, answer: Result<T, Status>) -> Checked<T> {
+pub(super) fn accepted<T>(request: &str, answer: Result<T, Status>) -> Checked<T> {
     answer.map_err(|status| Trouble::Violation(format!("{request} fails: {}", status.message())))
 }
 
@@ -81,7 +84,7 @@ impl Instructor {
         let mut added = answer(cluster.member_add(add(1))).await;
         if added.as_ref().is_err_and(|status| Error::from_status(status) == Some(Error::Unhealthy))
         {
-            SimRuntime::sleep(HEALTH_INTERVAL + 4 * self.election_timeout).await;
+            SimRuntime::sleep(HEALTH_INTERVAL + 4 * self.plan.election_timeout).await;
             added = answer(cluster.member_add(add(1))).await;
         }
         let MemberAddResponse { member, members, .. } = accepted("adding a learner", added)?;
@@ -113,25 +116,72 @@ impl Instructor {
         )
     }
 
-    /// The leader refuses the changes that would cost the quorum, and accepts the removal of the dead member.
+    /// The leader refuses the changes that would cost the quorum, and accepts the others.
     pub(super) async fn degraded(&mut self) -> Checked {
         let leader = self.leader_among(3)?;
-        let followers: Vec<usize> = self.members.all().filter(|it| *it != leader).collect();
-        let [dead, alive] = followers[..] else { return Err(Trouble::Unsuitable) };
+        let followers = self.followers_of(leader);
+        let (dead, alive) = (followers[0], followers[1]);
         let removal = |member| {
             self.members.id(member).map(|id| MemberRemoveRequest { id }).ok_or(Trouble::Unsuitable)
         };
         let (remove_dead, remove_alive) = (removal(dead)?, removal(alive)?);
+        let add = MemberAddRequest { peer_ur_ls: urls(1), is_learner: false };
         self.members.cluster.kill(dead);
-        SimRuntime::sleep(HEALTH_INTERVAL + 4 * self.election_timeout).await;
+        SimRuntime::sleep(HEALTH_INTERVAL + 4 * self.plan.election_timeout).await;
         let member = *self.dice.pick(&[leader, alive]);
         let mut cluster = self.connect(member).await?.cluster();
-        let add = MemberAddRequest { peer_ur_ls: urls(1), is_learner: false };
-        refused("adding a voter", answer(cluster.member_add(add)).await, Error::Unhealthy)?;
+        // Four running voters are a quorum of six.
+        if followers.len() >= 4 {
+            return accepted("adding a voter", answer(cluster.member_add(add)).await).map(drop);
+        }
+        if followers.len() > 2 {
+            return Err(Trouble::Unsuitable);
+        }
+        refused("adding a voter", answer(cluster.member_add(add.clone())).await, Error::Unhealthy)?;
         let removed = answer(cluster.member_remove(remove_alive)).await;
         refused("removing the running follower", removed, Error::Unhealthy)?;
-        accepted("removing the dead follower", answer(cluster.member_remove(remove_dead)).await)
+        if self.dice.percent(50) {
+            let removed = answer(cluster.member_remove(remove_dead)).await;
+            return accepted("removing the dead follower", removed).map(drop);
+        }
+        self.members.cluster.restart(dead);
+        SimRuntime::sleep(HEALTH_INTERVAL / 2).await;
+        let added = answer(cluster.member_add(add.clone())).await;
+        refused("adding a voter soon after a restart", added, Error::Unhealthy)?;
+        SimRuntime::sleep(HEALTH_INTERVAL + 4 * self.plan.election_timeout).await;
+        accepted("adding a voter after the restart", answer(cluster.member_add(add)).await)
             .map(drop)
+    }
+
+    /// NOSPACE stops the requests that need space, until an operator clears it or the member may do so itself.
+    pub(super) async fn alarm(&mut self) -> Checked {
+        if self.plan.quota > 0 {
+            return Err(Trouble::Unsuitable);
+        }
+        let (member, full) = (self.any_member(), self.any_member());
+        let member_id = self.members.id(full).ok_or(Trouble::Unsuitable)?;
+        let client = self.connect(member).await?;
+        let (mut kv, mut maintenance) = (client.kv(), client.maintenance());
+        let request = |action: AlarmAction| AlarmRequest {
+            action: action.into(),
+            member_id,
+            alarm: AlarmType::Nospace.into(),
+        };
+        let raised = answer(maintenance.alarm(request(AlarmAction::Activate))).await;
+        accepted("raising the alarm", raised)?;
+        SimRuntime::sleep(DISARM_INTERVAL).await;
+        let put = PutRequest::new("alarm", "");
+        if !self.plan.auto_disarm {
+            refused("a put", answer(kv.put(put.clone())).await, Error::NoSpace)?;
+            let grant =
+                answer(client.lease().lease_grant(LeaseGrantRequest { ttl: 5, id: 0 })).await;
+            refused("a lease grant", grant, Error::NoSpace)?;
+            let delete = DeleteRangeRequest { key: "alarm".into(), ..Default::default() };
+            accepted("a deletion", answer(kv.delete_range(delete)).await)?;
+            let cleared = answer(maintenance.alarm(request(AlarmAction::Deactivate))).await;
+            accepted("clearing the alarm", cleared)?;
+        }
+        accepted("a put after the alarm", answer(kv.put(put)).await).map(drop)
     }
 
     /// The cluster accepts one downgrade, to the version before its own.
@@ -146,7 +196,7 @@ impl Instructor {
         let cancel = request(DowngradeAction::Cancel, "");
         let validate = request(DowngradeAction::Validate, &before);
         if answer(client.downgrade(validate.clone())).await.is_err() {
-            SimRuntime::sleep(VERSION_INTERVAL + 4 * self.election_timeout).await;
+            SimRuntime::sleep(VERSION_INTERVAL + 4 * self.plan.election_timeout).await;
             accepted("validating a downgrade", answer(client.downgrade(validate)).await)?;
         }
         accepted("cancelling no downgrade", answer(client.downgrade(cancel.clone())).await)?;

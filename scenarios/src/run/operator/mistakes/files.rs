@@ -55,7 +55,7 @@ impl CarelessOperator {
     }
 
     /// The other voters are a quorum without the follower.
-    fn leader_and_spare_follower(&mut self) -> Checked<(usize, usize)> {
+    pub(super) fn leader_and_spare_follower(&mut self) -> Checked<(usize, usize)> {
         let leader = self.members.leader().ok_or(Trouble::Unsuitable)?;
         let follower = self.pick(|member| member != leader)?;
         let is_spare = 2 * (self.voters().len() - 1) > self.members.count();

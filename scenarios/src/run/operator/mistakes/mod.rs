@@ -3,6 +3,7 @@
 //! The mistakes break Raft's assumptions on purpose. So the history ends before them, and the checks here compare the
 //! members' keys.
 
+mod edited_database;
 mod files;
 
 use std::sync::Arc;
@@ -55,6 +56,7 @@ impl CarelessOperator {
             Mistake::FoundAgain => self.found_again().await,
             Mistake::MixUpFiles => self.mix_up_files().await,
             Mistake::WrongFlags => self.wrong_flags().await,
+            Mistake::EditDatabase => self.edit_database().await,
         }
     }
 

@@ -1,0 +1,134 @@
+//! The mistake that only a comparison of the members' data reveals.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use detcd_api::etcdserverpb::alarm_request::AlarmAction;
+use detcd_api::etcdserverpb::{AlarmMember, AlarmRequest, AlarmType, CompactionRequest};
+use detcd_machine::{Change, KeyValue, Revision, Row};
+use detcd_node::config::Config;
+use detcd_node::runtime::Disk;
+use detcd_node::storage::{self, Storage};
+use detcd_node::wal::{self, Log};
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
+
+use super::{ATTEMPT, CarelessOperator, Checked, Trouble, require};
+
+const KEY: &str = "edited";
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// Longer than any flush interval.
+const COMMIT_TIME: Duration = Duration::from_millis(1_500);
+
+/// Only one corruption check is enabled, because the checks would cover for each other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Check {
+    Initial,
+    Periodic,
+    Compaction,
+}
+
+impl Check {
+    fn enable(self, config: &mut Config) {
+        config.auto_compaction = Config::default().auto_compaction;
+        // A snapshot from the leader would repair the database.
+        config.snapshot_count = Config::default().snapshot_count;
+        match self {
+            Self::Initial => config.initial_corrupt_check = true,
+            Self::Periodic => config.corrupt_check_time = CHECK_INTERVAL,
+            Self::Compaction => {
+                (config.compact_hash_check, config.compact_hash_check_time) =
+                    (true, CHECK_INTERVAL);
+            }
+        }
+    }
+}
+
+impl CarelessOperator {
+    /// The follower refuses to start, or the leader raises the alarm for it.
+    pub(super) async fn edit_database(&mut self) -> Checked {
+        let voters = self.voters();
+        if !voters.iter().copied().eq(1..=self.cluster().founders())
+            || !self.client.slack().is_zero()
+        {
+            return Err(Trouble::Unsuitable);
+        }
+        let check = *self.dice.pick(&[Check::Initial, Check::Periodic, Check::Compaction]);
+        voters.iter().for_each(|member| self.cluster().kill(*member));
+        for member in &voters {
+            self.cluster().restart_founder_with(*member, |config| check.enable(config));
+        }
+        for member in &voters {
+            self.write(*member, KEY).await?;
+        }
+        SimRuntime::sleep(COMMIT_TIME).await;
+        let (leader, follower) = self.leader_and_spare_follower()?;
+        let live = self.keys(leader)?.into_iter().find(|live| live.key == KEY);
+        let revision = live.ok_or(Trouble::Unsuitable)?.mod_revision;
+
+        self.cluster().kill(follower);
+        let disk = self.members.host(follower).disk().clone();
+        edit(Arc::new(disk.mount()), revision).await.ok_or(Trouble::Unsuitable)?;
+        disk.kill();
+        self.cluster().restart_founder_with(follower, |config| check.enable(config));
+        if check == Check::Initial {
+            self.wait_until(self.limit, || !self.members.is_up(follower)).await;
+            return require(!self.members.is_up(follower), || {
+                format!("member {follower} starts with a wrong value")
+            });
+        }
+        let member_id = self.members.id(follower).ok_or(Trouble::Unsuitable)?;
+        let expected = [AlarmMember { member_id, alarm: AlarmType::Corrupt.into() }];
+        let compacted = (check == Check::Compaction).then_some(revision);
+        let alarms = self.wait_for_alarms(leader, compacted).await.unwrap_or_default();
+        require(alarms == expected, || {
+            format!("the {check:?} check raises {alarms:?} for a wrong value on member {follower}")
+        })
+    }
+
+    /// First compacts the history up to the revision `compacted`, if there is one.
+    async fn wait_for_alarms(
+        &self,
+        member: usize,
+        compacted: Option<i64>,
+    ) -> Option<Vec<AlarmMember>> {
+        let waiting = async {
+            let client = self.client.api(member, ATTEMPT).await.ok()?;
+            if let Some(revision) = compacted {
+                client.kv().compact(CompactionRequest { revision, physical: false }).await.ok()?;
+            }
+            loop {
+                SimRuntime::sleep(CHECK_INTERVAL).await;
+                let list = AlarmRequest { action: AlarmAction::Get.into(), ..Default::default() };
+                let alarms = client.maintenance().alarm(list).await.ok()?.into_inner().alarms;
+                if !alarms.is_empty() {
+                    return Some(alarms);
+                }
+            }
+        };
+        SimRuntime::timeout(self.limit, waiting).await.ok()?
+    }
+}
+
+/// Replaces the value that was put at `revision`. Returns `None` if the database lacks that value.
+async fn edit(disk: Arc<dyn Disk>, revision: i64) -> Option<()> {
+    let identity = Log::<SimRuntime>::identify(disk.clone()).await.ok()??;
+    let (log, _) =
+        Log::<SimRuntime>::open(disk.clone(), identity, wal::Options::default()).await.ok()?;
+    let wal::Identity { cluster_id, member_id } = identity;
+    let (identity, options) =
+        (storage::Identity { cluster_id, member_id }, storage::Options::default());
+    let (storage, _) =
+        Storage::<SimRuntime>::open(disk, identity, options, log.watch_durable()).await.ok()?;
+    let revision = Revision { main: revision, sub: 0 };
+    let Row::Value(old) = storage.fetch(vec![revision]).await.ok()?.remove(&revision)? else {
+        return None;
+    };
+    let row = Row::Value(Arc::new(KeyValue { value: "wrong".into(), ..KeyValue::clone(&old) }));
+    for change in [Change::Remove { revision }, Change::Put { revision, row }] {
+        storage.stage(storage.durable()?, vec![change]);
+        storage.flush().await.ok()?;
+    }
+    storage.stop().await;
+    Some(())
+}
