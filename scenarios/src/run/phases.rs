@@ -18,6 +18,7 @@ use sim::network::NetworkOptions;
 use sim::trace::{Digest, Origin, Recording};
 use sim::{SimRuntime, Trace, World};
 
+use super::background::Background;
 use super::checks::accounts;
 use super::checks::allowed_stops::is_full_disk;
 use super::checks::findings::{Findings, seconds};
@@ -260,7 +261,9 @@ impl Run {
             let watchers = crew.watchers(&progress, &hurry);
             let (operating, operator) = self.start_operator();
             let holders = crew.holders();
-            self.steps().run(&self.plan).await;
+            let steps = self.steps();
+            let requests = steps.requests.clone();
+            steps.run(&self.plan).await;
             let mut dice = quorum_recovery::dice(&self.world);
             let core = self.core(&mut dice);
             match &core {
@@ -285,6 +288,10 @@ impl Run {
             watchers.stop().await;
             for snapshot in self.recorder.take_snapshots() {
                 self.recorder.upkeep(restore_saved(&self.world, &snapshot).await);
+            }
+            if self.plan.cluster.has_epilogue() {
+                // The members' records end here, so no later answer may enter the history.
+                requests.ended().await;
             }
             if self.plan.cluster.mistake.is_some() {
                 SimRuntime::sleep(REQUESTS_END + 4 * self.plan.cluster.speeds.slack()).await;
@@ -393,6 +400,7 @@ impl Run {
             changes: self.changes.clone(),
             selector: Selector::new(self.members.clone()),
             sessions: (0..needed).map(session).collect(),
+            requests: Background::default(),
             keys: self.plan.workload.keys,
             findings: self.findings.clone(),
             maintenance_client,

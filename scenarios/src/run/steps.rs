@@ -6,6 +6,7 @@ use jepsen_like::history::{CompactRequest, Request};
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
 
+use super::background::Background;
 use super::checks::findings::Findings;
 use super::checks::healthy_cluster::{self, may_depose, settling_time};
 use super::checks::serving_check::probe_request;
@@ -28,6 +29,7 @@ pub struct Steps {
     pub(super) changes: Changes,
     /// Sessions for the steps that send requests.
     pub(super) sessions: Vec<Session>,
+    pub(super) requests: Background,
     pub(super) keys: usize,
     pub(super) findings: Findings,
     /// The machine that sends maintenance requests, if the plan has any.
@@ -130,7 +132,7 @@ impl Steps {
             let members = self.members.clone();
             let member = members.leader().unwrap_or(1);
             members.steps.note_attempt(OtherKind::Compact);
-            drop(SimRuntime::spawn(async move {
+            self.requests.spawn(async move {
                 let request = Request::Compact(CompactRequest { revision, physical: false });
                 let patience = Duration::from_secs(2);
                 if session.call(member, request, patience).await.is_some() {
@@ -141,7 +143,7 @@ impl Steps {
                         .steps
                         .count_skipped(OtherKind::Compact, "the request was not acknowledged");
                 }
-            }));
+            });
         } else {
             self.members.steps.skip_current("there was nothing to compact".to_owned());
         }
@@ -152,9 +154,7 @@ impl Steps {
         for member in self.selector.resolve(via, dice).await {
             for mut session in self.sessions.split_off(self.sessions.len().saturating_sub(count)) {
                 let request = probe_request(probe, &session);
-                drop(SimRuntime::spawn(
-                    async move { session.call(member, request, PATIENCE).await },
-                ));
+                self.requests.spawn(async move { session.call(member, request, PATIENCE).await });
             }
         }
     }
@@ -165,9 +165,9 @@ impl Steps {
         for _ in 0..GRANTERS {
             let Some(mut session) = self.sessions.pop() else { return };
             let members = self.members.endpoints.clone();
-            drop(SimRuntime::spawn(async move {
+            self.requests.spawn(async move {
                 grant_many(&mut session, &members, share, ttl).await;
-            }));
+            });
         }
     }
 
@@ -178,9 +178,9 @@ impl Steps {
             let Some(mut session) = self.sessions.pop() else { return };
             let (members, keys) = (self.members.endpoints.clone(), self.keys);
             let (share, over) = (puts.div_ceil(LANES), self.over.clone());
-            drop(SimRuntime::spawn(async move {
+            self.requests.spawn(async move {
                 burst(&mut session, &members, keys, (share, bytes), &over).await;
-            }));
+            });
         }
     }
 }

@@ -1,8 +1,6 @@
 //! Executes the steps that send requests of an operator, such as `defragment`. The requests run in the background.
 
 use jepsen_like::history::{DeleteRangeRequest, Request};
-use openraft_rt::AsyncRuntime;
-use sim::SimRuntime;
 
 use crate::dice::Dice;
 use crate::run::steps::Steps;
@@ -38,7 +36,7 @@ impl Steps {
             let mut operator = MaintenanceSession { session: maintenance_client.session(), member };
             let members = self.members.clone();
             members.steps.note_attempt(upkeep);
-            drop(SimRuntime::spawn(async move {
+            self.requests.spawn(async move {
                 let is_done = match upkeep {
                     Maintenance::Defragment => operator.defragment().await,
                     Maintenance::SaveSnapshot => operator.save_snapshot().await,
@@ -53,7 +51,7 @@ impl Steps {
                         members.steps.count_skipped(upkeep, "the request was not acknowledged")
                     }
                 }
-            }));
+            });
         }
     }
 
@@ -62,9 +60,9 @@ impl Steps {
         let Some(maintenance_client) = &self.maintenance_client else { return };
         let (mut session, keys) = (maintenance_client.session(), self.keys);
         let (members, over) = (self.members.endpoints.clone(), self.over.clone());
-        drop(SimRuntime::spawn(async move {
+        self.requests.spawn(async move {
             fill_until(&mut session, &members, (keys, puts), &over).await;
-        }));
+        });
     }
 
     /// Deletes all keys, through the first member that accepts the request.
@@ -72,7 +70,7 @@ impl Steps {
         let Some(maintenance_client) = &self.maintenance_client else { return };
         let mut session = maintenance_client.session();
         let members: Vec<usize> = self.members.all().collect();
-        drop(SimRuntime::spawn(async move {
+        self.requests.spawn(async move {
             let all = DeleteRangeRequest {
                 key: vec![0].into(),
                 range_end: vec![0].into(),
@@ -84,7 +82,7 @@ impl Steps {
                     return;
                 }
             }
-        }));
+        });
     }
 }
 
