@@ -113,7 +113,7 @@ impl Plan {
         self.steps.iter().any(|step| matches!(step.action, Action::Membership(_)))
     }
 
-    pub(crate) fn exceeds_quota(&self) -> bool {
+    pub(crate) fn may_exceed_quota(&self) -> bool {
         self.cluster.quota > 0
             && self.steps.iter().any(|step| matches!(step.action, Action::Fill(_)))
     }

@@ -111,8 +111,8 @@ impl World {
         branch::streams(self.streams)
     }
 
-    /// From the true time `at` on, links, disks, members and later callers of [`Self::streams`] make other random choices.
-    /// Each `number` gives different ones.
+    /// From the true time `at` on, links, disks, members and later callers of [`Self::streams`] make other random
+    /// choices. Each `number` gives different ones.
     pub fn branch(&self, at: Duration, number: u64) {
         branch::set(nanos(at), number);
     }

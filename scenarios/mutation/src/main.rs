@@ -88,7 +88,7 @@ fn run(arguments: &Arguments) -> Result<(), Error> {
         if let Some(id) = arguments.ids.iter().find(|id| !is_built(id)) {
             return Err(Error::BrokenMutant(id.clone()));
         }
-        if !arguments.resume {
+        if !arguments.resume && arguments.ids.is_empty() && arguments.half.is_none() {
             results.clear();
         }
         mutants.retain(|mutant| {
@@ -107,8 +107,6 @@ fn run(arguments: &Arguments) -> Result<(), Error> {
     let (summary, path) = results.write_report(&drawn)?;
     writeln!(io::stdout(), "{summary}\nreport in {}", path.display()).map_err(Error::at(&path))?;
     let least = arguments.least.into();
-    results
-        .lowest_percent(&drawn)
-        .filter(|found| *found < least)
-        .map_or(Ok(()), |found| Err(Error::TooFew { found, least }))
+    let found = results.lowest_percent(&drawn).unwrap_or(0);
+    if found < least { Err(Error::TooFew { found, least }) } else { Ok(()) }
 }

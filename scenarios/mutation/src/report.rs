@@ -96,11 +96,14 @@ impl Results {
         for (half, name) in HALVES {
             let own = || tried.iter().filter(move |mutant| mutant.half() == half);
             let score = self.score(mutants, half);
-            let Some(percent) = score.percent() else { continue };
+            let percent = score.percent().map_or_else(String::new, |it| format!("{it}%"));
             let Score { found, stuck, harmless, blind } = score;
             let all = found + harmless + blind;
+            if all == 0 {
+                continue;
+            }
             totals += &format!(
-                "| {name} | {all} | {found} | {stuck} | {harmless} | {blind} | {percent}% |\n"
+                "| {name} | {all} | {found} | {stuck} | {harmless} | {blind} | {percent} |\n"
             );
             lists += &format!("\n## The {name} half\n\n| id | place | change | result |\n");
             lists += "|---|---|---|---|\n";

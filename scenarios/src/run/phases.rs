@@ -418,7 +418,7 @@ impl Run {
             findings: self.findings.clone(),
             healed: Vec::new(),
             asked_from: Duration::ZERO,
-            may_lack_space: self.plan.exceeds_quota(),
+            may_lack_space: self.plan.may_exceed_quota(),
             may_be_corrupt: self.plan.raises_corrupt(),
             limit: LIVENESS_LIMIT + self.election_limit(),
         }

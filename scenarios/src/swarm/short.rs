@@ -92,6 +92,10 @@ fn rare_settings(dice: &mut Dice, cluster: &mut ClusterPlan) {
     // The checks after a mistake and after overwrites expect the default settings.
     if cluster.mistake.is_none() && cluster.overwrites == 0 {
         cluster.drill = dice.percent(90).then(|| *dice.pick(Drill::ALL));
+        if cluster.drill == Some(Drill::CatchUp) {
+            // The drill limits the traffic only if the follower needs no snapshot.
+            cluster.snapshot_count = *dice.pick(&[20, 1_000]);
+        }
         cluster.discovery = dice.percent(3) && !cluster.tls;
         cluster.quota = if dice.percent(6) { QUOTA } else { 0 };
         let has_alarms = cluster.quota > 0 || cluster.drill == Some(Drill::Alarm);

@@ -236,6 +236,11 @@ impl SimDisk {
         self.shared.state().sites.all_struck()
     }
 
+    /// Counts the calls of the current process outside blocking work. In production, each would stall a runtime thread.
+    pub fn calls_outside_blocking(&self) -> u64 {
+        self.shared.state().outside_blocking
+    }
+
     pub fn counters(&self) -> Counters {
         self.shared.state().counters
     }

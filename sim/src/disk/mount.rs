@@ -71,7 +71,7 @@ impl Mount {
         let mut state = self.state_of_living()?;
         state.counters.operations += 1;
         if !is_in_blocking_work() && context::machine_name().is_some_and(|it| state.is_in(&it)) {
-            state.counters.outside_blocking += 1;
+            state.outside_blocking += 1;
         }
         let place = target.place(call, &mut state);
         state.sites.called(place);

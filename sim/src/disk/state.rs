@@ -25,8 +25,6 @@ pub struct Counters {
     /// Syncs of files and of the directory.
     pub syncs: u64,
     pub crashes: u64,
-    /// Operations of the current process outside blocking work. In production, each would stall a runtime thread.
-    pub outside_blocking: u64,
 }
 
 pub(super) fn eio() -> io::Error {
@@ -46,6 +44,7 @@ pub(super) struct State {
     pub(super) faults: Faults,
     pub(super) timing: Timing,
     pub(super) counters: Counters,
+    pub(super) outside_blocking: u64,
     /// A scheduled power loss: it happens when `counters.operations` reaches this number.
     pub(super) power_until: Option<u64>,
     /// Set by `SimDisk::flip_bit`, `break_sector` and `misplace_sector`.
@@ -78,6 +77,7 @@ impl State {
             faults: Faults::default(),
             timing,
             counters: Counters::default(),
+            outside_blocking: 0,
             power_until: None,
             is_damaged: false,
             strays: Vec::new(),
@@ -222,7 +222,7 @@ impl State {
     pub(super) fn kill(&mut self) {
         self.generation += 1;
         self.power_until = None;
-        self.counters.outside_blocking = 0;
+        self.outside_blocking = 0;
         for stored in self.files.values_mut() {
             stored.handles = 0;
         }

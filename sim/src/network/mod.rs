@@ -195,6 +195,11 @@ impl SimNetwork {
         self.update(|state, wakers| state.host_up(host, wakers));
     }
 
+    /// The number of connection attempts, including those that failed.
+    pub fn dials(&self) -> u64 {
+        self.update(|state, _| state.dials())
+    }
+
     pub fn counters(&self) -> Counters {
         self.update(|state, _| state.counters())
     }

@@ -19,8 +19,6 @@ const EPHEMERAL_PORT_MIN: u16 = 32_768;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Connection attempts, including those that failed.
-    pub dials: u64,
     pub connections: u64,
     pub segments: u64,
     pub bytes: u64,
@@ -169,8 +167,11 @@ impl State {
     pub(super) fn dial(&mut self, client: HostId, server: HostId) -> Key {
         let dialed = self.dialed.entry((client, server)).or_insert(0);
         *dialed += 1;
-        self.counters.dials += 1;
         Key::of("dial").number(client.number()).number(server.number()).number(*dialed)
+    }
+
+    pub(super) fn dials(&self) -> u64 {
+        self.dialed.values().sum()
     }
 
     /// Opens a connection after its first packet has reached the server.

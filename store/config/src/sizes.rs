@@ -15,7 +15,8 @@ use std::time::Duration;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sizes {
     /// Maximum number of keys or rows in a chunk; at least 1. Range reads, compactions, hashes of the key space,
-    /// defragmentations, restarts and lagging watchers read the database in chunks.
+    /// defragmentations, restarts and lagging watchers read the database in chunks. A read of more than half a chunk
+    /// is not cached.
     pub chunk_rows: usize,
     /// A chunk ends when its rows reach this size in bytes, even if it has fewer than `chunk_rows` rows. Also limits
     /// the messages of a snapshot transfer, and the queue of a watch stream.
@@ -37,10 +38,11 @@ pub struct Sizes {
     /// the same pages.
     pub page_cache_bytes: usize,
     /// Size of the cache for durable log entries in bytes. 0 means no cache, so lagging followers are served from the
-    /// disk.
+    /// disk. The decoded entries have a second cache of this size, and one read of the log returns a sixteenth of it.
     pub log_cache_bytes: usize,
     /// Number of pending changes that triggers a database commit before
-    /// [`flush_interval`](super::Config::flush_interval) has elapsed; at least 1.
+    /// [`flush_interval`](super::Config::flush_interval) has elapsed; at least 1. A compaction waits when twice as many
+    /// of its removals are pending.
     pub flush_changes: usize,
     /// Maximum size in bytes of the changes that wait for a database commit. Above it, the member stops applying
     /// entries until some changes are committed. Also limits the entries that wait for the log's writer, and the

@@ -26,7 +26,7 @@ const NOBODY: u64 = 0;
 /// The cache of decoded entries has the size of the log's own cache, and at most one entry per this many bytes. It
 /// serves most reads, because applying and replicating usually need the newest entries.
 const BYTES_PER_RECENT_ENTRY: usize = 4096;
-/// One read returns at most this fraction of the cache's size, but at least one entry.
+/// This many reads of the maximum size would fill the cache.
 const READS_PER_CACHE: usize = 16;
 
 /// openraft's log storage. Clones share the log.

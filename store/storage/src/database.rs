@@ -212,7 +212,7 @@ impl Database {
     }
 
     /// Makes dropping the database skip redb's last commit. The last reader may drop it on a runtime thread, where that
-    /// commit would stall other tasks.
+    /// commit would stall other tasks. That thread still waits while the kernel frees the file's blocks.
     pub(super) fn dispose(&self) {
         self.is_disposable.store(true, Ordering::Relaxed);
     }

@@ -10,7 +10,8 @@ use crate::workload::{MaintenanceSession, Session};
 const PATIENCE: Duration = Duration::from_secs(2);
 
 impl Liveness {
-    /// Disarms all alarms through `member`, and deletes all keys if space may be short. The caller retries if a step fails.
+    /// Disarms all alarms through `member`, and deletes all keys if space may be short. The caller retries if a step
+    /// fails.
     pub(super) async fn clear_alarms(&mut self, member: usize) {
         let (machine, recorder) = (self.session.machine().clone(), self.session.recorder().clone());
         let spare = Session::new(machine, &recorder);

@@ -32,7 +32,7 @@ impl Liveness {
     /// that is stopping may block.
     pub(super) fn blocking_calls(&self) {
         for member in self.members.all().filter(|member| self.members.is_up(*member)) {
-            let count = self.members.host(member).disk().counters().outside_blocking;
+            let count = self.members.host(member).disk().calls_outside_blocking();
             if count > 0 {
                 let message =
                     format!("member {member} made {count} disk calls on a runtime thread");

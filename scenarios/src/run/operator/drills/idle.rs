@@ -56,7 +56,7 @@ impl Instructor {
     /// Counts the syncs, connection attempts and transferred bytes so far.
     fn costs(&self) -> [u64; 3] {
         let syncs = |member| self.members.host(member).disk().counters().syncs;
-        let network = self.members.world.network().counters();
-        [self.members.all().map(syncs).sum(), network.dials, network.bytes]
+        let network = self.members.world.network();
+        [self.members.all().map(syncs).sum(), network.dials(), network.counters().bytes]
     }
 }

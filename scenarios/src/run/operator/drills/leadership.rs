@@ -79,7 +79,7 @@ impl Instructor {
         dead.truncate((count - 1) / 2);
         dead.push(leader);
         dead.iter().for_each(|member| members.cluster.kill(*member));
-        let dials = || members.world.network().counters().dials;
+        let dials = || members.world.network().dials();
         let before = dials();
         SimRuntime::sleep(timeout * 4).await;
         let (dials, links) = (dials() - before, (count - dead.len()) * dead.len());

@@ -43,11 +43,13 @@ impl Instructor {
         if !is_whole || !members.roster.learners().is_empty() {
             return Err(Trouble::Unsuitable);
         }
+        let dice = self.dice.clone();
         for attempt in 1..ATTEMPTS {
             match self.attempt(drill).await {
                 Err(Trouble::Violation(_)) if drill.is_timed() => {}
                 result => return result,
             }
+            self.dice = dice.clone();
             self.members.cluster.heal_all();
             self.members.all().for_each(|member| self.members.cluster.restart(member));
             SimRuntime::sleep(self.plan.election_timeout * 5 * attempt).await;

@@ -168,7 +168,10 @@ impl Instructor {
             alarm: AlarmType::Nospace.into(),
         };
         let raised = answer(maintenance.alarm(request(AlarmAction::Activate))).await;
-        accepted("raising the alarm", raised)?;
+        let alarms = accepted("raising the alarm", raised)?.alarms;
+        require(alarms.iter().any(|alarm| alarm.member_id == member_id), || {
+            "the answer does not list the raised alarm".to_owned()
+        })?;
         SimRuntime::sleep(DISARM_INTERVAL).await;
         let put = PutRequest::new("alarm", "");
         if !self.plan.auto_disarm {

@@ -7,11 +7,13 @@ use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::{AlarmMember, AlarmRequest, AlarmType, CompactionRequest};
 use detcd_machine::{Change, KeyValue, Revision, Row};
 use detcd_node::config::Config;
+use detcd_node::observer::Observation;
 use detcd_node::runtime::Disk;
 use detcd_node::storage::{self, Storage};
 use detcd_node::wal::{self, Log};
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
+use sim::cluster::Record;
 
 use super::{ATTEMPT, CarelessOperator, Checked, Trouble, require};
 
@@ -33,14 +35,11 @@ impl Check {
         config.auto_compaction = Config::default().auto_compaction;
         // A snapshot from the leader would repair the database.
         config.snapshot_count = Config::default().snapshot_count;
-        match self {
-            Self::Initial => config.initial_corrupt_check = true,
-            Self::Periodic => config.corrupt_check_time = CHECK_INTERVAL,
-            Self::Compaction => {
-                (config.compact_hash_check, config.compact_hash_check_time) =
-                    (true, CHECK_INTERVAL);
-            }
-        }
+        config.initial_corrupt_check = self == Self::Initial;
+        config.corrupt_check_time =
+            if self == Self::Periodic { CHECK_INTERVAL } else { Duration::ZERO };
+        config.compact_hash_check = self == Self::Compaction;
+        config.compact_hash_check_time = CHECK_INTERVAL;
     }
 }
 
@@ -73,8 +72,12 @@ impl CarelessOperator {
         self.cluster().restart_founder_with(follower, |config| check.enable(config));
         if check == Check::Initial {
             self.wait_until(self.limit, || !self.members.is_up(follower)).await;
-            return require(!self.members.is_up(follower), || {
-                format!("member {follower} starts with a wrong value")
+            let is_refusal = |record: &Record| {
+                matches!(&record.observation, Observation::Failed { reason }
+                    if record.member == follower && reason.contains("data inconsistency"))
+            };
+            return require(self.members.records().iter().any(is_refusal), || {
+                format!("member {follower} does not report its wrong value at the start")
             });
         }
         let member_id = self.members.id(follower).ok_or(Trouble::Unsuitable)?;

@@ -310,11 +310,13 @@ async fn assemble<R: Runtime>(
 }
 
 fn watch_limits(config: &Config) -> watch::Limits {
-    let (rows, bytes) = (config.sizes.chunk_rows, config.sizes.chunk_bytes);
+    let most = watch::Limits::default();
+    let rows = config.sizes.chunk_rows;
+    let bytes = config.sizes.chunk_bytes.clamp(1, most.queue_bytes_max);
     watch::Limits {
         queue_bytes_max: bytes,
         batch_revisions_max: rows,
         batch_bytes_max: bytes,
-        batch_watchers_max: rows.min(watch::Limits::default().batch_watchers_max),
+        batch_watchers_max: rows.min(most.batch_watchers_max),
     }
 }

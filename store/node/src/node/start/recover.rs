@@ -11,7 +11,7 @@ use detcd_wal as wal;
 use super::Opened;
 use crate::node::{Environment, StartError};
 
-/// The log's writer takes at most this fraction of its queue for one fsync.
+/// The log's writer needs this many fsyncs for a full queue.
 const BATCHES_PER_QUEUE: usize = 8;
 
 pub(super) struct Recovered<R: Runtime> {
