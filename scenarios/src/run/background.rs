@@ -1,6 +1,7 @@
 //! Runs the requests of steps while the script continues.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use openraft_rt::AsyncRuntime;
@@ -11,21 +12,21 @@ const POLL: Duration = Duration::from_millis(100);
 /// A set of tasks. Clones share the set.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Background {
-    /// Each running task holds a clone of the inner `Arc`.
-    tasks: Arc<Arc<()>>,
+    running: Arc<AtomicUsize>,
 }
 
 impl Background {
     pub(super) fn spawn(&self, task: impl Future + Send + 'static) {
-        let running = Arc::clone(&*self.tasks);
+        let running = Arc::clone(&self.running);
+        running.fetch_add(1, Ordering::Relaxed);
         drop(SimRuntime::spawn(async move {
             task.await;
-            drop(running);
+            running.fetch_sub(1, Ordering::Relaxed);
         }));
     }
 
     pub(super) async fn ended(&self) {
-        while Arc::strong_count(&*self.tasks) > 1 {
+        while self.running.load(Ordering::Relaxed) > 0 {
             SimRuntime::sleep(POLL).await;
         }
     }
