@@ -8,6 +8,8 @@ use detcd_node::config::Config;
 const SEGMENT_BYTES: u64 = 64 << 10;
 /// The ratio of the member's default limits for the bytes and the rows of a chunk.
 const BYTES_PER_ROW: usize = 1 << 10;
+/// With tiny sizes, a member syncs after each chunk of a snapshot, or several times per entry of its backlog.
+const EXTRA_SYNCS: u32 = 1_000;
 
 /// Overrides for a member's size limits. A field that is `None` keeps the member's default, except that `segment_bytes`
 /// defaults to `SEGMENT_BYTES`.
@@ -26,6 +28,13 @@ pub struct Sizes {
 }
 
 impl Sizes {
+    /// How many more syncs a recovery may need than with the default sizes.
+    pub(crate) fn extra_syncs(&self) -> u32 {
+        let syncs_snapshot_chunks = self.chunk_rows.is_some() && self.cache_bytes.is_some();
+        let commits_single_entries = self.pending_bytes.is_some();
+        if syncs_snapshot_chunks || commits_single_entries { EXTRA_SYNCS } else { 0 }
+    }
+
     pub(crate) fn apply(&self, config: &mut Config) {
         config.wal_segment_bytes = self.segment_bytes.unwrap_or(SEGMENT_BYTES);
         if let Some(interval) = self.checkpoint_interval {

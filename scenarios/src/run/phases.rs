@@ -224,7 +224,7 @@ impl Run {
     }
 
     async fn epilogue(&self) -> Option<String> {
-        let limit = LIVENESS_LIMIT + self.election_limit();
+        let limit = self.recovery_limit();
         epilogue::run(&self.plan, &self.members, &self.recorder, &self.findings, limit).await
     }
 
@@ -314,6 +314,11 @@ impl Run {
 
     fn election_limit(&self) -> Duration {
         (self.plan.cluster.election_timeout + self.plan.cluster.speeds.slack()) * ELECTION_TIMEOUTS
+    }
+
+    fn recovery_limit(&self) -> Duration {
+        let cluster = &self.plan.cluster;
+        LIVENESS_LIMIT + self.election_limit() + cluster.speeds.syncs(cluster.sizes.extra_syncs())
     }
 
     pub async fn first_leader(&self) -> bool {
@@ -420,7 +425,7 @@ impl Run {
             asked_from: Duration::ZERO,
             may_lack_space: self.plan.may_exceed_quota(),
             may_be_corrupt: self.plan.raises_corrupt(),
-            limit: LIVENESS_LIMIT + self.election_limit(),
+            limit: self.recovery_limit(),
         }
     }
 

@@ -51,7 +51,8 @@ pub(crate) async fn discover(members: &Members, findings: &Findings) {
 /// Waits until all founders have bootstrapped, then stops the discovery service: they must not need it again.
 async fn end_discovery(members: &Members, service: &Host, findings: &Findings) {
     let healed = members.world.true_time();
-    while let Some(founder) = members.all().find(|founder| !members.status(*founder).has_begun) {
+    // A founder that loses power before its log is durable bootstraps again.
+    while let Some(founder) = members.all().find(|founder| members.status(*founder).durable == 0) {
         if members.world.true_time() > healed + LIMIT {
             let limit = crate::run::checks::findings::seconds(LIMIT);
             let text = format!("member {founder} did not discover its peers within {limit}");
@@ -61,6 +62,14 @@ async fn end_discovery(members: &Members, service: &Host, findings: &Findings) {
         SimRuntime::sleep(POLL).await;
     }
     service.power_loss();
+}
+
+/// Starts the service again. A founder with an empty disk cannot know that it has bootstrapped before, so it waits for
+/// the service.
+pub(super) fn revive(members: &Members) {
+    if let Some(service) = members.cluster.discovery().filter(|it| !it.host().is_running()) {
+        service.host().restart();
+    }
 }
 
 /// Drops the service's responses but not the founder's requests, so the founder cannot tell whether it registered.

@@ -194,6 +194,7 @@ fn disk_for<T: Send + 'static>(
 
 /// Kills a member and erases its disk. Does nothing if the member has not joined or was removed.
 pub(crate) fn lose_disk(members: &Members, member: usize) {
+    super::discovery::revive(members);
     if members.cluster.is_here(member) {
         members.processes.kill_and_erase_disk(member);
         // A restarted member may stop at once, because it must not join the cluster with an empty disk.

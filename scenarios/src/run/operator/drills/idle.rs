@@ -42,7 +42,9 @@ impl Instructor {
         }
         let heartbeats = self.heartbeats_in(IDLE.saturating_sub(SETTLING));
         let followers = self.members.count() as u64 - 1;
-        let bytes = heartbeats * BYTES_PER_HEARTBEAT * followers;
+        // TLS adds a handshake, and a header and a tag per message.
+        let bytes =
+            heartbeats * BYTES_PER_HEARTBEAT * followers * if self.plan.tls { 2 } else { 1 };
         // The leader asks each follower for its version on a new connection.
         let limits = [("syncs", 0), ("new connections", followers), ("bytes of traffic", bytes)];
         let costs = self.costs().into_iter().zip(before).map(|(after, before)| after - before);
