@@ -6,7 +6,7 @@ use detcd_node::config::Config;
 
 /// The default size of a log segment in simulations. It is small, so that a run fills several segments.
 const SEGMENT_BYTES: u64 = 64 << 10;
-/// The ratio of the member's default limits for the bytes and the rows of a chunk.
+/// A chunk may hold this many bytes per row, as with the member's default limits.
 const BYTES_PER_ROW: usize = 1 << 10;
 /// With tiny sizes, a member syncs after each chunk of a snapshot, or several times per entry of its backlog.
 const EXTRA_SYNCS: u32 = 1_000;

@@ -111,8 +111,8 @@ impl World {
         branch::streams(self.streams)
     }
 
-    /// From the true time `at` on, links, disks, members and later callers of [`Self::streams`] make other random
-    /// choices. Each `number` gives different ones.
+    /// Changes all random choices after the true time `at`. Each `number` gives different choices. This affects links,
+    /// disks, members, and later callers of [`Self::streams`].
     pub fn branch(&self, at: Duration, number: u64) {
         branch::set(nanos(at), number);
     }

@@ -1,4 +1,4 @@
-//! Runs the requests of steps while the script continues.
+//! Tracks the background tasks that steps such as `send` start, so that a run can wait for their end.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -23,10 +23,10 @@ use crate::observer::{Observation, Observer, Vote};
 /// A placeholder candidate id that no member has. Voting for it keeps this member from voting for a real candidate in
 /// the same term.
 const NOBODY: u64 = 0;
-/// The cache of decoded entries has the size of the log's own cache, and at most one entry per this many bytes. It
-/// serves most reads, because applying and replicating usually need the newest entries.
+/// The size of the log's cache, divided by this number, is the maximum number of decoded entries in memory. These
+/// entries serve most reads, because applying and replicating usually need the newest entries.
 const BYTES_PER_RECENT_ENTRY: usize = 4096;
-/// This many reads of the maximum size would fill the cache.
+/// The size of the log's cache, divided by this number, is the maximum size of one read.
 const READS_PER_CACHE: usize = 16;
 
 /// openraft's log storage. Clones share the log.

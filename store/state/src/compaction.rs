@@ -12,7 +12,7 @@ use super::State;
 
 /// Without `--compaction-batch-limit`, one step removes this many chunks of rows.
 const CHUNKS_PER_STEP: usize = 5;
-/// When removals for this many commits are pending, the compaction waits. A larger backlog would delay writes.
+/// A compaction waits when its pending removals would fill this many commits. A larger backlog would delay writes.
 const COMMITS_AHEAD: usize = 2;
 
 /// Rows that the index has dropped, but that are still in the database.

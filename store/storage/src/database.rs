@@ -52,7 +52,7 @@ pub(super) struct Database {
     redb: Option<redb::Database>,
     /// Whether an error has occurred. If so, nothing more may be written.
     doomed: AtomicBool,
-    /// Whether nobody will open the file again, unless [`Self::close`] completes it.
+    /// Whether the file is useless after a drop: it was replaced, or it is new and still needs [`Self::close`].
     is_disposable: AtomicBool,
     /// Set when a disposable database is dropped, to keep redb from using the file.
     is_abandoned: Arc<AtomicBool>,
@@ -211,8 +211,9 @@ impl Database {
         self.file.sync().map_err(io_error(&self.name, "sync"))
     }
 
-    /// Makes dropping the database skip redb's last commit. The last reader may drop it on a runtime thread, where that
-    /// commit would stall other tasks. That thread still waits while the kernel frees the file's blocks.
+    /// Marks the file as no longer needed, so that redb does not commit when the database is dropped. The last reader
+    /// may drop the database on a runtime thread, where a commit would stall other tasks. Closing a large deleted file
+    /// can still block that thread.
     pub(super) fn dispose(&self) {
         self.is_disposable.store(true, Ordering::Relaxed);
     }

@@ -12,9 +12,9 @@ use crate::workload::is_compaction;
 
 /// Longer than the interval at which the leader compares the members' versions.
 const IDLE: Duration = Duration::from_secs(5);
-/// Earlier changes are committed to the database in this part of `IDLE`.
+/// The drill waits this long before it counts costs, because the members first commit their earlier changes.
 const SETTLING: Duration = Duration::from_secs(2);
-/// The traffic between the leader and one follower in a heartbeat interval, in bytes.
+/// The maximum traffic between the leader and one follower in a heartbeat interval, in bytes.
 const BYTES_PER_HEARTBEAT: u64 = 300;
 
 impl Instructor {

@@ -19,7 +19,7 @@ use crate::run::checks::findings::seconds;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
 const KEY: &str = "latency";
-/// Several round trips and syncs fit into this time, but no timer of the member does.
+/// Several round trips and syncs fit into this time, but the default heartbeat interval does not.
 const LIMIT: Duration = Duration::from_millis(45);
 /// The limit of a request that commits or reads the database.
 const DATABASE_LIMIT: Duration = Duration::from_millis(400);

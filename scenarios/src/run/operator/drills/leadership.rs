@@ -13,7 +13,7 @@ use super::{Instructor, within};
 use crate::run::checks::findings::seconds;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
-/// How often a member may dial a dead peer in one heartbeat interval.
+/// The maximum number of connection attempts to a dead peer, per member and heartbeat interval.
 const DIALS_PER_HEARTBEAT: u64 = 3;
 
 impl Instructor {

@@ -153,7 +153,7 @@ impl Instructor {
             .map(drop)
     }
 
-    /// NOSPACE stops the requests that need space, until an operator clears it or the member may do so itself.
+    /// NOSPACE stops the requests that need space, until an operator or `auto-disarm` clears the alarm.
     pub(super) async fn alarm(&mut self) -> Checked {
         if self.plan.quota > 0 {
             return Err(Trouble::Unsuitable);

@@ -22,7 +22,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Longer than any flush interval.
 const COMMIT_TIME: Duration = Duration::from_millis(1_500);
 
-/// Only one corruption check is enabled, because the checks would cover for each other.
+/// A corruption check. A run enables only one, because a working check would hide a broken one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Check {
     Initial,
@@ -44,7 +44,7 @@ impl Check {
 }
 
 impl CarelessOperator {
-    /// The follower refuses to start, or the leader raises the alarm for it.
+    /// The edited follower must refuse to start, or the leader must raise the alarm CORRUPT for that follower.
     pub(super) async fn edit_database(&mut self) -> Checked {
         let voters = self.voters();
         if !voters.iter().copied().eq(1..=self.cluster().founders())

@@ -11,7 +11,7 @@ use detcd_wal as wal;
 use super::Opened;
 use crate::node::{Environment, StartError};
 
-/// The log's writer needs this many fsyncs for a full queue.
+/// The size of the log's write queue, divided by this number, is the maximum size of one write batch.
 const BATCHES_PER_QUEUE: usize = 8;
 
 pub(super) struct Recovered<R: Runtime> {
