@@ -33,6 +33,10 @@ named! {
         Alarm = "alarm",
         /// A follower is down during many simultaneous writes, and returns.
         CatchUp = "catch-up",
+        /// Clients use a gRPC proxy with a namespace, a cache and a registration.
+        Proxy = "proxy",
+        /// The members take over the data directories of etcd members that were killed.
+        Takeover = "takeover",
     }
 }
 
@@ -41,7 +45,12 @@ impl Drill {
     pub(crate) fn is_timed(self) -> bool {
         !matches!(
             self,
-            Self::Crowd | Self::Learner | Self::Degraded | Self::Downgrade | Self::Alarm
+            Self::Crowd
+                | Self::Learner
+                | Self::Degraded
+                | Self::Downgrade
+                | Self::Alarm
+                | Self::Takeover
         )
     }
 

@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use scenario_language::named;
+
 pub use crate::drill::Drill;
 pub use crate::floor::{Counter, Floor};
 pub use crate::mistake::Mistake;
@@ -13,6 +15,15 @@ pub use crate::speeds::Speeds;
 pub use crate::step::{Action, Step};
 use crate::step::{MachineFault, Maintenance, MembershipChange};
 pub use jepsen_like::workload::{Mix, Workload};
+
+named! {
+    pub enum Proxy {
+        /// `detcd gateway`.
+        Gateway = "gateway",
+        /// `detcd grpc-proxy`.
+        Grpc = "grpc",
+    }
+}
 
 /// Everything about a run except its seed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,6 +67,10 @@ pub struct ClusterPlan {
     pub tls: bool,
     /// Whether the initial members bootstrap through a discovery service, with faults injected meanwhile.
     pub discovery: bool,
+    /// The proxy between the members and the clients of the workload.
+    pub proxy: Option<Proxy>,
+    /// Whether the members write audit logs.
+    pub audit: bool,
     pub speeds: Speeds,
     pub sizes: Sizes,
     /// The number of writes in each round of the growth check; 0 disables the check. At the end of a run, this check
@@ -85,6 +100,8 @@ impl Default for ClusterPlan {
             clock_offsets: Duration::ZERO,
             tls: false,
             discovery: false,
+            proxy: None,
+            audit: false,
             speeds: Speeds::default(),
             sizes: Sizes::default(),
             overwrites: 0,

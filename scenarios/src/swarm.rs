@@ -8,6 +8,7 @@
 //! Most seeds get a short plan with little load, whose faults follow each other closely or wait for events. The other
 //! seeds get a long plan, for the states that only load and time produce.
 
+mod companions;
 mod data_corruption;
 mod disk_calls;
 mod disk_loss;

@@ -150,6 +150,14 @@ pub const GUARANTEES: &[(&str, &[Guarantee])] = &[
         ],
     ),
     (
+        "audit",
+        &[
+            ("TRUE", "Each line of an audit log describes a committed change."),
+            ("COMPLETE", "An audit log has a line or a gap for each change."),
+            ("EXACT", "Only a crash or a snapshot causes a gap, a torn line or a repeated line."),
+        ],
+    ),
+    (
         "alarms",
         &[
             ("REFUSED_WHILE_ACTIVE", "Requests that an active alarm forbids are refused."),

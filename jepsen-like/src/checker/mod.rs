@@ -12,6 +12,7 @@
 //! | [`hashes`] | members report the same hash for the same part of the history |
 //! | [`snapshots`] | a snapshot contains the committed state at its revision |
 //! | [`local_state`] | a member's responses and snapshots agree with the entries that it has applied |
+//! | [`audit`] | an audit log lists exactly the committed changes, or names its gaps |
 //! | [`alarms`] | an active alarm blocks exactly the requests that it forbids |
 //! | [`access`] | a request is admitted exactly if its user has the permission |
 //! | [`lease`] | a lease lives as long as promised, and its end deletes its keys |
@@ -27,6 +28,7 @@
 
 pub mod access;
 pub mod alarms;
+pub mod audit;
 pub mod convergence;
 pub mod durability;
 pub mod election;
@@ -69,6 +71,7 @@ pub fn check(history: &History, options: &Options) -> Report {
         ("election", election::check(history, committed)),
         ("snapshots", snapshots::check(history, committed)),
         ("local_state", local_state::check(history, &operations)),
+        ("audit", audit::check(history, committed)),
         ("alarms", alarms::check(history, &operations)),
         ("validity", validity::check(history, &operations, options)),
     ]);

@@ -40,6 +40,14 @@ pub enum MaintenanceRecord {
         done: bool,
     },
     Defragmented,
+    /// The content of a member's audit log.
+    Audit {
+        /// The log must cover all revisions up to this one.
+        revision: i64,
+        /// `--audit-log-exclude-prefixes`.
+        excluded: Vec<String>,
+        text: String,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -21,6 +21,7 @@ use sim::{SimRuntime, Trace, World};
 use super::background::Background;
 use super::checks::accounts;
 use super::checks::allowed_stops::is_full_disk;
+use super::checks::audit_logs;
 use super::checks::findings::{Findings, seconds};
 use super::checks::judge;
 use super::checks::liveness::Liveness;
@@ -29,6 +30,7 @@ use super::checks::panic_verdict;
 use super::checks::quorum_recovery;
 use super::cluster::member_events;
 use super::cluster::members::Members;
+use super::cluster::proxy;
 use super::faults::discovery;
 use super::faults::fault_log::FaultRecord;
 use super::faults::fault_sites::{self, Calls};
@@ -44,13 +46,13 @@ use super::step_counts::{Spared, Struck};
 use super::steps::Steps;
 use crate::dice::Dice;
 use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
-use crate::plan::Plan;
+use crate::plan::{Plan, Proxy};
 use crate::step::{Action, StepKind};
 use crate::workload::{
-    ClientSetup, Machine, Operator, Progress, Recorder, Session, StopSign, Tasks, Version,
-    restore_saved, set_up,
+    ClientSetup, Endpoints, Machine, Operator, Progress, Recorder, Session, StopSign, Tasks,
+    Version, restore_saved, set_up,
 };
-use sim::cluster::{Cluster, Record, Status};
+use sim::cluster::{ClientHost, Cluster, PROXY, Record, Status};
 
 /// The time limit for the first election and for recovery, in election timeouts. On slow machines, each timeout is
 /// extended by the duration of a slow request.
@@ -244,7 +246,7 @@ impl Run {
             if self.plan.resizes_cluster() {
                 SimRuntime::sleep(WARM_UP).await;
             }
-            let crew = self.crew();
+            let crew = self.workload_crew().await;
             let checker = crew.session(&self.machine("checker"));
             let (progress, hurry) = (Progress::default(), StopSign::default());
             let clients = crew.clients();
@@ -286,9 +288,7 @@ impl Run {
             }
             operating.stop().await;
             watchers.stop().await;
-            for snapshot in self.recorder.take_snapshots() {
-                self.recorder.upkeep(restore_saved(&self.world, &snapshot).await);
-            }
+            self.record_files().await;
             if self.plan.cluster.has_epilogue() {
                 // The members' records end here, so no later answer may enter the history.
                 requests.ended().await;
@@ -296,6 +296,16 @@ impl Run {
             if self.plan.cluster.mistake.is_some() {
                 SimRuntime::sleep(REQUESTS_END + 4 * self.plan.cluster.speeds.slack()).await;
             }
+        }
+    }
+
+    /// Adds the saved snapshots and the audit logs to the history.
+    async fn record_files(&self) {
+        for snapshot in self.recorder.take_snapshots() {
+            self.recorder.upkeep(restore_saved(&self.world, &snapshot).await);
+        }
+        if self.plan.cluster.audit {
+            audit_logs::record(&self.members, &self.recorder).await;
         }
     }
 
@@ -349,6 +359,23 @@ impl Run {
             workload: self.plan.workload.clone(),
             version: Version::NEWEST,
         }
+    }
+
+    /// Starts the plan's proxy, if any. The workload then knows no other endpoint; steps and checks still do.
+    async fn workload_crew(&self) -> ClientSetup<impl Fn(&str) -> Machine> {
+        let ClientSetup { recorder, mut members, workload, version, .. } = self.crew();
+        let mut proxy = None;
+        if let Some(kind) = self.plan.cluster.proxy {
+            let flags = if kind == Proxy::Grpc { "--endpoints-auto-sync-interval=3s" } else { "" };
+            proxy = Some(proxy::start(&self.members, kind, "proxy", flags).await.0);
+            members = Endpoints::new([PROXY]);
+        }
+        let machine = move |name: &str| {
+            let client =
+                proxy.iter().cloned().fold(self.members.client(name), ClientHost::with_proxy);
+            Machine::new(client, &self.world)
+        };
+        ClientSetup { machine, recorder, members, workload, version }
     }
 
     async fn users_are_set_up(&self) -> bool {

@@ -66,6 +66,12 @@ fn print_cluster(out: &mut Formatter<'_>, cluster: &ClusterPlan) -> fmt::Result 
     if cluster.tls {
         writeln!(out, "tls yes")?;
     }
+    if let Some(proxy) = cluster.proxy {
+        writeln!(out, "proxy {}", proxy.name())?;
+    }
+    if cluster.audit {
+        writeln!(out, "audit yes")?;
+    }
     if cluster.discovery {
         writeln!(out, "discovery yes")?;
     }

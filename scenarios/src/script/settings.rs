@@ -8,7 +8,7 @@ use std::time::Duration;
 use scenario_language::{Cursor, MEMBERS_MAX, ParseError, Parsed, Span, suggestion};
 
 use super::parse::Parser;
-use crate::plan::{Drill, Mistake, Mix, Plan};
+use crate::plan::{Drill, Mistake, Mix, Plan, Proxy};
 use crate::step::StepKind;
 
 /// The shortest auto-compaction period. Members sample the revision ten times per period, and a sample takes at least a
@@ -43,7 +43,8 @@ const SETTINGS: &[&[&str]] = &[
     &["snapshot-count"],
     &["election-timeout"],
     &["heartbeat"],
-    &["tls"],
+    &["tls", "proxy"],
+    &["audit"],
     &["discovery"],
     &["quota"],
     &["auto-disarm"],
@@ -99,6 +100,8 @@ impl Parser {
             }
             "drill" => cluster.drill = Some(line.one_of("a drill", Drill::ALL, Drill::name)?),
             "tls" => cluster.tls = yes(line)?,
+            "proxy" => cluster.proxy = Some(line.one_of("a proxy", Proxy::ALL, Proxy::name)?),
+            "audit" => cluster.audit = yes(line)?,
             "discovery" => cluster.discovery = yes(line)?,
             "max-request-bytes" => {
                 cluster.max_request_bytes = line.count(1..=REQUEST_BYTES_MAX)?;

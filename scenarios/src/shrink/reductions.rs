@@ -139,7 +139,7 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
             plan.steps.iter_mut().for_each(|step| renumber(&mut step.action, members));
         })
     });
-    let changes: [fn(&mut ClusterPlan); 9] = [
+    let changes: [fn(&mut ClusterPlan); 11] = [
         |cluster| {
             let ClusterPlan { members, quick_end, .. } = *cluster;
             *cluster = ClusterPlan { members, quick_end, ..ClusterPlan::default() };
@@ -152,6 +152,8 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
         |cluster| cluster.sizes = Default::default(),
         |cluster| cluster.clock_offsets = Duration::ZERO,
         |cluster| (cluster.tls, cluster.discovery) = (false, false),
+        |cluster| cluster.proxy = None,
+        |cluster| cluster.audit = false,
     ];
     smaller.chain(changes.map(|change| changed(plan, |plan| change(&mut plan.cluster)))).collect()
 }

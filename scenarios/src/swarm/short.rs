@@ -6,8 +6,8 @@ use sim::Streams;
 
 use super::episodes::Episodes;
 use super::{
-    ABOUT, NAME, Schedule, clock_offsets, data_corruption, disk_calls, disk_loss, maintenance,
-    misdirected_writes, small_limits, source, speeds, workload,
+    ABOUT, NAME, Schedule, clock_offsets, companions, data_corruption, disk_calls, disk_loss,
+    maintenance, misdirected_writes, small_limits, source, speeds, workload,
 };
 use crate::dice::Dice;
 use crate::plan::{Action, ClusterPlan, Counter, Drill, Floor, Mistake, Plan, Step, Workload};
@@ -54,6 +54,7 @@ pub(super) fn plan(streams: &Streams) -> Plan {
     timed.extend(maintenance::draw(dice("swarm upkeep"), members, stretched));
     steps.extend(timed.into_iter().map(sped_up));
     steps.sort_by_key(|step| *step.at.start());
+    companions::draw(dice("short companions"), &mut cluster, &mut workload, &steps);
 
     let floors = vec![Floor { counter: Counter::Faults, at_least: 1 }];
     let (name, about) = (NAME.to_owned(), ABOUT.to_owned());

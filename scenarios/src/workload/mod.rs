@@ -15,8 +15,8 @@ pub(crate) use self::commands::{
 };
 pub(crate) use self::machine::Connection;
 pub use self::machine::Machine;
-pub(crate) use self::snapshot_restore::restore_onto;
 pub use self::snapshot_restore::restore_saved;
+pub(crate) use self::snapshot_restore::{HASH_BYTES, restore_onto};
 
 pub type Session = jepsen_like::workload::Session<Machine>;
 pub type Operator = jepsen_like::workload::Operator<Machine>;

@@ -16,7 +16,7 @@ use sim::disk::SimDisk;
 use sim::{SimRuntime, World};
 
 /// A snapshot file ends with the SHA-256 hash of the database.
-const HASH_BYTES: usize = 32;
+pub(crate) const HASH_BYTES: usize = 32;
 
 /// Restores a snapshot on a new disk and returns its content.
 ///

@@ -13,6 +13,8 @@ use super::{CLIENT_PORT, Cluster, ClusterConfig};
 use crate::process::{Host, World};
 use crate::runtime::{SimRuntime, run};
 
+/// The member number under which a client reaches its proxy.
+pub const PROXY: usize = 0;
 /// The minimum interval between pings that members accept by default.
 pub(super) const PING_DISTANCE: Duration = Duration::from_secs(1);
 pub(super) const KEEP_ALIVE: KeepAlive = KeepAlive {
@@ -44,6 +46,7 @@ where
 #[derive(Debug, Clone)]
 pub struct ClientHost {
     pub(super) host: Host,
+    pub(super) proxy: Option<Host>,
     pub(super) roster: Roster,
     pub(super) slack: Duration,
     pub(super) uses_tls: bool,
@@ -52,6 +55,12 @@ pub struct ClientHost {
 impl ClientHost {
     pub fn host(&self) -> &Host {
         &self.host
+    }
+
+    /// Makes [`PROXY`] the number of this machine, which must listen on the members' client port.
+    #[must_use]
+    pub fn with_proxy(self, proxy: Host) -> Self {
+        Self { proxy: Some(proxy), ..self }
     }
 
     /// The extra time that a response may take because the simulated machines are slow.
@@ -80,7 +89,8 @@ impl ClientHost {
         limit: Duration,
         window_bytes: u32,
     ) -> Result<Channel, ConnectError> {
-        let Some(machine) = self.roster.host(member) else { return Err(ConnectError::Gone) };
+        let machine = if member == PROXY { self.proxy.clone() } else { self.roster.host(member) };
+        let machine = machine.ok_or(ConnectError::Gone)?;
         let address = format!("{}:{CLIENT_PORT}", machine.ip());
         let network: Box<dyn Network> = if self.uses_tls {
             Box::new(SecureNetwork::of(&self.host))

@@ -3,11 +3,13 @@
 //! This module starts members, injects faults, and collects the members' observations. Members are numbered from 1.
 //! Workloads and checks are left to the callers.
 
+mod audit;
 mod client;
 mod discovery;
 mod disk_content;
 mod membership;
 mod observed;
+mod process;
 mod roster;
 mod running_members;
 mod tls;
@@ -16,22 +18,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use detcd_audit::Filter;
 use detcd_node::config::Config;
 use detcd_node::inspect;
-use detcd_node::node::{self, Ending, Environment};
-use detcd_node::stop::Stop;
-use openraft_rt::{AsyncRuntime, Select2};
 
 use crate::network::Farewell;
-use crate::process::{Hardware, Host, Surroundings, World};
-use crate::runtime::SimRuntime;
+use crate::process::{Hardware, Host, World};
 
+use audit::AuditDisks;
 use running_members::{Access, Live};
 
-use membership::{SUPERVISION_PAUSE, Settings, Whereabouts, founder};
+use membership::{Settings, Whereabouts, founder};
 use roster::Roster;
 
-pub use client::{ClientHost, ConnectError, run_client};
+pub use client::{ClientHost, ConnectError, PROXY, run_client};
 pub use discovery::DiscoveryService;
 pub use disk_content::{Content, DiskCopy, FileSize, LogEntry, View};
 pub use membership::Newcomer;
@@ -52,6 +52,8 @@ pub struct ClusterConfig {
     pub uses_tls: bool,
     /// Whether the founders find each other through a [`DiscoveryService`].
     pub uses_discovery: bool,
+    /// The filter of the audit logs. `None` turns them off.
+    pub audit: Option<Filter>,
 }
 
 impl ClusterConfig {
@@ -81,14 +83,15 @@ impl Default for ClusterConfig {
             slack: Duration::ZERO,
             uses_tls: false,
             uses_discovery: false,
+            audit: None,
         }
     }
 }
 
-const CLIENT_PORT: u16 = 2379;
+pub const CLIENT_PORT: u16 = 2379;
 const PEER_PORT: u16 = 2380;
 
-fn member_ip(member: usize) -> String {
+pub fn member_ip(member: usize) -> String {
     format!("10.0.0.{member}")
 }
 
@@ -115,6 +118,7 @@ pub struct Cluster {
     observed: Observed,
     live: Live,
     discovery: Option<DiscoveryService>,
+    audit_disks: AuditDisks,
 }
 
 impl Cluster {
@@ -131,6 +135,7 @@ impl Cluster {
             whereabouts: Whereabouts::default(),
             observed: Observed::new(world.clone()),
             live: Live::default(),
+            audit_disks: AuditDisks::default(),
             discovery: config.uses_discovery.then(|| DiscoveryService::boot(world, config)),
         };
         for member in 1..=config.members {
@@ -190,6 +195,11 @@ impl Cluster {
     /// Inspects a running member, listing at most `keys_max` keys. `None` if the member is down or still starting.
     pub fn look(&self, member: usize, keys_max: usize) -> Option<inspect::View> {
         self.live.access(member).map(|access| access.window.look(keys_max))
+    }
+
+    /// The durable content of a member's audit log.
+    pub fn audit_log(&self, member: usize) -> String {
+        self.audit_disks.of(&self.world, member).text()
     }
 
     /// Applies `edit` to a member's config and reloads it. An accepted config also survives restarts. Returns `None` if
@@ -305,65 +315,6 @@ impl Cluster {
         let host = self.world.host_with(name, &ip, self.config.hardware.clone());
         tls::install_certificates(&host);
         let ClusterConfig { slack, uses_tls, .. } = *self.config;
-        ClientHost { host, roster: self.roster.clone(), slack, uses_tls }
-    }
-
-    /// Starts the process of a member. It runs until the member fails, is removed or is killed.
-    fn start(&self, member: usize, settings: Settings) {
-        let Self { observed, live, discovery, .. } = self.clone();
-        let host = self.host(member);
-        tls::install_certificates(&host);
-        observed.started(member);
-        let disk = host.disk().clone();
-        host.start(move |around: Surroundings| {
-            let (settings, observed, live, disk) =
-                (settings.clone(), observed.clone(), live.clone(), disk.clone());
-            let discovery = discovery.clone();
-            async move {
-                if let Some(service) = discovery {
-                    service.prepared().await;
-                }
-                loop {
-                    let around = around.clone();
-                    let environment = Environment {
-                        network: Arc::new(around.network),
-                        disk: Arc::new(around.disk),
-                        observer: observed.observer(member, disk.clone()),
-                    };
-                    match node::start::<SimRuntime>(settings.now(), environment).await {
-                        Ok(node) => {
-                            let (window, reloader) = (node.window(), node.reloader());
-                            let terminate = Stop::default();
-                            let access =
-                                Access { window, reloader, settings, terminate: terminate.clone() };
-                            let _lit = live.shine(member, access);
-                            let ended = SimRuntime::select2(
-                                Box::pin(node.ended()),
-                                Box::pin(terminate.stopped()),
-                            )
-                            .await;
-                            match ended {
-                                Select2::First(Ending::Failed(reason)) => {
-                                    observed.failed(member, &reason)
-                                }
-                                Select2::First(Ending::Removed) => {
-                                    observed.removed(member);
-                                    node.stop().await;
-                                }
-                                Select2::Second(()) => node.stop().await,
-                            }
-                        }
-                        Err(error) if settings.is_worth_another_start(&error) => {
-                            SimRuntime::sleep(SUPERVISION_PAUSE).await;
-                            continue;
-                        }
-                        Err(error) if error.is_removal() => observed.removed(member),
-                        Err(error) => observed.failed(member, &error.to_string()),
-                    }
-                    break;
-                }
-                observed.ended(member);
-            }
-        });
+        ClientHost { host, proxy: None, roster: self.roster.clone(), slack, uses_tls }
     }
 }

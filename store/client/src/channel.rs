@@ -47,7 +47,7 @@ type Interceptor = dyn Fn(Request<Body>) -> (Request<Body>, OnResponse) + Send +
 /// channel never sends a request twice, because a failed write may have taken effect.
 #[derive(Clone)]
 pub struct Channel {
-    failover: Arc<Failover<Authority, Connection>>,
+    failover: Arc<Failover<TokioRuntime, Authority, Connection>>,
     connector: Arc<Connector>,
     interceptor: Option<Arc<Interceptor>>,
 }

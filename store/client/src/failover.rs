@@ -4,9 +4,10 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use detcd_runtime::Runtime;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use tokio::time::{Instant, sleep_until, timeout};
+use openraft_rt::Instant as _;
 
 /// How long a round that has a fallback waits for a better connection.
 const FALLBACK_WAIT: Duration = Duration::from_secs(1);
@@ -23,8 +24,8 @@ pub enum Candidate<C> {
 /// errors.
 ///
 /// An attempt begins when the previous one has ended or has used up its `head_start`.
-pub async fn dial_round<C>(
-    attempts: Vec<impl Future<Output = Result<Candidate<C>, String>>>,
+pub async fn dial_round<R: Runtime, C: Send>(
+    attempts: Vec<impl Future<Output = Result<Candidate<C>, String>> + Send>,
     head_start: Option<Duration>,
 ) -> Result<C, Vec<String>> {
     let (mut waiting, mut running) = (VecDeque::from(attempts), FuturesUnordered::new());
@@ -36,7 +37,7 @@ pub async fn dial_round<C>(
             false => head_start,
         };
         let ended = match limit {
-            Some(limit) => timeout(limit, running.next()).await.unwrap_or(None),
+            Some(limit) => R::timeout(limit, running.next()).await.unwrap_or(None),
             None => running.next().await,
         };
         match ended {
@@ -51,17 +52,17 @@ pub async fn dial_round<C>(
 
 /// Shares one connection `C` among callers. When it fails, the endpoints `E` after its own are tried in turn.
 #[derive(Debug)]
-pub struct Failover<E, C> {
+pub struct Failover<R: Runtime, E, C> {
     /// The first one is tried next.
     endpoints: Mutex<VecDeque<E>>,
     /// The lock is held while dialing, so that only one caller dials at a time.
     current: tokio::sync::Mutex<Option<C>>,
     /// When the last round ended, if it reached no endpoint.
-    failed_at: Mutex<Option<Instant>>,
+    failed_at: Mutex<Option<R::Instant>>,
     round_pause: Option<Duration>,
 }
 
-impl<E: Clone, C: Clone> Failover<E, C> {
+impl<R: Runtime, E: Clone + Send + Sync, C: Clone + Send> Failover<R, E, C> {
     /// With a `round_pause`, failed rounds are at least that far apart. Callers that have waited for such a round then
     /// fail without a round of their own, and so with an empty list of errors.
     pub fn new(endpoints: Vec<E>, round_pause: Option<Duration>) -> Self {
@@ -106,12 +107,12 @@ impl<E: Clone, C: Clone> Failover<E, C> {
     }
 
     /// Returns the current connection if it is usable. Otherwise dials each endpoint at most once.
-    pub async fn connection<F: Future<Output = Result<C, String>>>(
+    pub async fn connection<F: Future<Output = Result<C, String>> + Send>(
         &self,
         is_usable: impl FnOnce(&C) -> bool,
-        dial: impl Fn(E) -> F,
+        dial: impl Fn(E) -> F + Sync,
     ) -> Result<C, Vec<String>> {
-        let asked = Instant::now();
+        let asked = R::Instant::now();
         let mut current = self.current.lock().await;
         current.take_if(|connection| !is_usable(connection));
         if let Some(connection) = &*current {
@@ -122,15 +123,15 @@ impl<E: Clone, C: Clone> Failover<E, C> {
             if failed_at > asked {
                 return Err(Vec::new());
             }
-            sleep_until(failed_at + pause).await;
+            R::sleep_until(failed_at + pause).await;
         }
         let attempts = self.endpoints().into_iter().map(|endpoint| async {
             // If the dial hangs and the caller gives up, the next round begins at another endpoint.
             self.rotate();
             dial(endpoint).await.map(Candidate::Good)
         });
-        let dialed = dial_round(attempts.collect(), None).await;
-        *lock(&self.failed_at) = dialed.is_err().then(Instant::now);
+        let dialed = dial_round::<R, _>(attempts.collect(), None).await;
+        *lock(&self.failed_at) = dialed.is_err().then(R::Instant::now);
         Ok(current.insert(dialed?).clone())
     }
 
@@ -149,6 +150,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 mod tests {
     use std::future::{pending, ready};
 
+    use detcd_runtime::tokio::TokioRuntime;
     use futures_util::FutureExt as _;
 
     use super::*;
@@ -159,13 +161,14 @@ mod tests {
         let fallback = || ready(Ok(Candidate::Fallback("learner"))).boxed();
         let good = ready(Ok(Candidate::Good("voter"))).boxed();
         let head_start = Some(Duration::from_millis(1));
-        assert_eq!(dial_round(vec![silent(), fallback(), good], head_start).await, Ok("voter"));
-        assert_eq!(dial_round(vec![fallback(), silent()], head_start).await, Ok("learner"));
+        let round = |attempts| dial_round::<TokioRuntime, _>(attempts, head_start);
+        assert_eq!(round(vec![silent(), fallback(), good]).await, Ok("voter"));
+        assert_eq!(round(vec![fallback(), silent()]).await, Ok("learner"));
     }
 
     #[tokio::test]
     async fn a_cancelled_dial_and_a_failed_connection_each_lead_to_the_next_endpoint() {
-        let failover = Failover::new(vec![1, 2, 3], None);
+        let failover = Failover::<TokioRuntime, _, _>::new(vec![1, 2, 3], None);
         assert_eq!(failover.connection(|_| true, |_| pending()).now_or_never(), None);
         for (is_usable, expected) in [(true, 2), (true, 2), (false, 3)] {
             assert_eq!(failover.connection(|_| is_usable, |it| ready(Ok(it))).await, Ok(expected));

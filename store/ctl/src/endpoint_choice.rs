@@ -64,7 +64,7 @@ async fn round(endpoints: &[String], transport: &Transport) -> Result<Reached, V
             Candidate::Fallback((at, connection))
         })
     });
-    dial_round(attempts.collect(), Some(HEAD_START)).await
+    dial_round::<TokioRuntime, _>(attempts.collect(), Some(HEAD_START)).await
 }
 
 /// Asks with a health check, which needs neither a login nor a quorum.

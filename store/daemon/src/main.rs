@@ -209,7 +209,10 @@ async fn start(
         Some(tracing) => Arc::new(tracing.start()),
         None => Arc::new(NoObserver),
     };
-    let audit = audit.map(|audit| audit.start(&place.member())).transpose()?;
+    let audit = match audit {
+        Some(audit) => Some(audit.start(disk.clone()).await?),
+        None => None,
+    };
     let observer = match &audit {
         Some(audit) => audit.observer(observer),
         None => observer,

@@ -1,13 +1,11 @@
 //! Finds the endpoints of a proxy, in DNS or in its flags.
 
-use std::net::{SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 
 use detcd_config::Url;
-use detcd_runtime::UNIX_PREFIX;
-use detcd_runtime::tokio::TokioRuntime;
+use detcd_runtime::{Network, Runtime, UNIX_PREFIX};
 use detcd_tls::Dialer;
-use tokio::net::lookup_host;
-use tokio::time::timeout;
+use futures_util::FutureExt as _;
 
 use crate::DIAL_LIMIT;
 use crate::flags::Addresses;
@@ -21,13 +19,15 @@ pub(crate) struct Endpoint {
 
 /// Returns the discovered endpoints, or else `--endpoints`; never empty. `is_secure` makes `https` the default scheme
 /// for `--endpoints`. `verifier` checks the certificates of discovered endpoints.
-pub(crate) async fn endpoints(
+pub(crate) async fn endpoints<R: Runtime>(
+    network: &dyn Network,
     flags: &Addresses,
     is_secure: bool,
     verifier: Option<&Dialer>,
 ) -> Result<Vec<Endpoint>, String> {
-    let mut endpoints =
-        discover(flags, verifier).await.map_err(|problem| format!("--discovery-srv: {problem}"))?;
+    let mut endpoints = discover::<R>(flags, verifier)
+        .await
+        .map_err(|problem| format!("--discovery-srv: {problem}"))?;
     if endpoints.is_empty() {
         let scheme = if is_secure { "https://" } else { "http://" };
         for text in &flags.endpoints {
@@ -38,14 +38,17 @@ pub(crate) async fn endpoints(
         }
     }
     for Endpoint { url, .. } in &endpoints {
-        if leads_to(url, &flags.listen_addr).await {
+        if leads_to(network, url, &flags.listen_addr).await {
             return Err(format!("the endpoint {url} is this proxy; change it or --listen-addr"));
         }
     }
     Ok(endpoints)
 }
 
-async fn discover(flags: &Addresses, verifier: Option<&Dialer>) -> Result<Vec<Endpoint>, String> {
+async fn discover<R: Runtime>(
+    flags: &Addresses,
+    verifier: Option<&Dialer>,
+) -> Result<Vec<Endpoint>, String> {
     let mut endpoints = Vec::new();
     if flags.discovery_srv.is_empty() {
         return Ok(endpoints);
@@ -55,7 +58,7 @@ async fn discover(flags: &Addresses, verifier: Option<&Dialer>) -> Result<Vec<En
     {
         let url = Url::parse(&target.url()).map_err(|error| error.to_string())?;
         if !flags.insecure_discovery
-            && let Err(problem) = verify(&url, verifier).await
+            && let Err(problem) = verify::<R>(&url, verifier).await
         {
             tracing::warn!(%url, "ignoring a discovered endpoint: {problem}");
             continue;
@@ -68,28 +71,40 @@ async fn discover(flags: &Addresses, verifier: Option<&Dialer>) -> Result<Vec<En
     Ok(endpoints)
 }
 
-async fn verify(url: &Url, verifier: Option<&Dialer>) -> Result<(), String> {
+async fn verify<R: Runtime>(url: &Url, verifier: Option<&Dialer>) -> Result<(), String> {
     if !url.is_secure() {
         return Err("it has no TLS, and --insecure-discovery is not set".to_owned());
     }
     let Some(verifier) = verifier else { return Ok(()) };
-    let connected = timeout(DIAL_LIMIT, verifier.connect::<TokioRuntime>(url)).await;
+    let connected = R::timeout(DIAL_LIMIT, verifier.connect::<R>(url).boxed()).await;
     connected.map_err(|_| "it does not answer")?.map(drop).map_err(|error| error.to_string())
 }
 
 /// Whether `url` points back at this proxy's `listen_address`. False if the host cannot be resolved.
-pub(crate) async fn leads_to(url: &Url, listen_address: &str) -> bool {
-    if url.address().starts_with(UNIX_PREFIX) {
-        return false;
+pub(crate) async fn leads_to(network: &dyn Network, url: &Url, listen_address: &str) -> bool {
+    let own = resolve(network, listen_address).await;
+    for target in resolve(network, &url.address()).await {
+        let is_wildcard =
+            |own: &SocketAddr| own.port() == target.port() && own.ip().is_unspecified();
+        // Binding succeeds only if the IP address belongs to this machine.
+        let any_port = SocketAddr::new(target.ip(), 0).to_string();
+        if own.contains(&target)
+            || (own.iter().any(is_wildcard) && network.listen(&any_port).await.is_ok())
+        {
+            return true;
+        }
     }
-    let resolve = async |address: &str| -> Vec<SocketAddr> {
-        lookup_host(address).await.into_iter().flatten().collect()
+    false
+}
+
+async fn resolve(network: &dyn Network, address: &str) -> Vec<SocketAddr> {
+    if let Ok(address) = address.parse() {
+        return vec![address];
+    }
+    let parts = address.rsplit_once(':').filter(|_| !address.starts_with(UNIX_PREFIX));
+    let Some((host, Ok(port))) = parts.map(|(host, port)| (host, port.parse())) else {
+        return Vec::new();
     };
-    let (targets, own) = (resolve(&url.address()).await, resolve(listen_address).await);
-    // Binding succeeds only if the IP address belongs to this machine.
-    let is_local = |target: &SocketAddr| UdpSocket::bind((target.ip(), 0)).is_ok();
-    own.iter().any(|own| {
-        let mut targets = targets.iter().filter(|target| target.port() == own.port());
-        targets.any(|target| target == own || (own.ip().is_unspecified() && is_local(target)))
-    })
+    let ips = network.addresses_of(host).await.unwrap_or_default();
+    ips.into_iter().map(|ip| SocketAddr::new(ip, port)).collect()
 }

@@ -1,11 +1,10 @@
 //! TLS towards clients and towards members. It reuses the member's TLS code.
 
-use std::sync::Arc;
-
 use detcd_config::{Config, TlsOptions};
-use detcd_runtime::tokio::{ReadOnlyDirectory, TcpNetwork, TokioRuntime};
+use detcd_runtime::Runtime;
 use detcd_tls::{Acceptor, Credentials, Dialer};
 
+use crate::Environment;
 use crate::flags::GrpcProxy;
 
 /// The options for connections to members. `None` if no flag asks for TLS.
@@ -22,18 +21,24 @@ pub(crate) fn towards_members(flags: &GrpcProxy) -> Option<TlsOptions> {
 }
 
 /// Builds the dialer for members. If `options` is `None`, `https` endpoints are verified against the system's CAs.
-pub(crate) async fn dialer(options: Option<TlsOptions>) -> Result<Dialer, String> {
+pub(crate) async fn dialer<R: Runtime>(
+    environment: &Environment,
+    options: Option<TlsOptions>,
+) -> Result<Dialer, String> {
     let has_files = options.is_some();
     let config = Config { peer_tls: options.unwrap_or_default(), ..Config::default() };
-    let credentials = credentials(&config, &config.peer_tls);
+    let credentials = Credentials::new(environment.disk.clone(), &config, &config.peer_tls);
     if has_files {
-        credentials.check::<TokioRuntime>().await.map_err(|error| error.to_string())?;
+        credentials.check::<R>().await.map_err(|error| error.to_string())?;
     }
-    Ok(Dialer::new(Arc::new(TcpNetwork), credentials))
+    Ok(Dialer::new(environment.network.clone(), credentials))
 }
 
 /// `None` if clients connect without TLS.
-pub(crate) async fn acceptor(flags: &GrpcProxy) -> Result<Option<Acceptor>, String> {
+pub(crate) async fn acceptor<R: Runtime>(
+    environment: &Environment,
+    flags: &GrpcProxy,
+) -> Result<Option<Acceptor>, String> {
     let suites = flags.listen_cipher_suites.iter().filter(|suite| !suite.is_empty());
     let config = Config {
         client_tls: TlsOptions {
@@ -52,11 +57,7 @@ pub(crate) async fn acceptor(flags: &GrpcProxy) -> Result<Option<Acceptor>, Stri
     if flags.cert_file.is_empty() && !flags.auto_tls {
         return Ok(None);
     }
-    let credentials = credentials(&config, &config.client_tls);
-    credentials.check::<TokioRuntime>().await.map_err(|error| error.to_string())?;
+    let credentials = Credentials::new(environment.disk.clone(), &config, &config.client_tls);
+    credentials.check::<R>().await.map_err(|error| error.to_string())?;
     Ok(Some(Acceptor::for_clients(credentials)))
-}
-
-fn credentials(config: &Config, options: &TlsOptions) -> Credentials {
-    Credentials::new(Arc::new(ReadOnlyDirectory::new(".".as_ref())), config, options)
 }

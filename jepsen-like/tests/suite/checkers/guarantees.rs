@@ -7,7 +7,7 @@ use jepsen_like::history::History;
 
 use crate::checkers::support::story::{Story, done, found, get, kv, put};
 use crate::checkers::{
-    consensus, durability_and_convergence, election, lease, local_state, lock,
+    audit, consensus, durability_and_convergence, election, lease, local_state, lock,
     maintenance_and_access, membership, serializable_reads, strict_serializability, watch,
 };
 
@@ -51,6 +51,7 @@ fn falsified() -> Vec<Falsified> {
         .chain(of("hashes", stories(vec![("SAME_HASH", maintenance_and_access::hashes())])))
         .chain(of("snapshots", stories(vec![("SAME_STATE", maintenance_and_access::snapshots())])))
         .chain(of("local_state", stories(local_state::falsified())))
+        .chain(of("audit", stories(audit::falsified())))
         .chain(of("alarms", stories(maintenance_and_access::alarms())))
         .chain(of("access", maintenance_and_access::access()))
         .chain(of("linearizability", stories(vec![("LINEARIZABLE", stale)])));

@@ -5,6 +5,7 @@ mod search;
 mod size;
 mod support;
 
+mod audit;
 mod consensus;
 mod durability_and_convergence;
 mod election;

@@ -134,6 +134,9 @@ pub(super) fn upkeep(record: &MaintenanceRecord) -> String {
         MaintenanceRecord::Alarms { active } => format!("alarms {active:?}"),
         MaintenanceRecord::Disarmed { kind, done } => format!("{kind:?} disarmed: {done}"),
         MaintenanceRecord::Defragmented => "defragmented".to_owned(),
+        MaintenanceRecord::Audit { revision, text, .. } => {
+            format!("audit log up to revision {revision} with {} lines", text.lines().count())
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 pub(super) mod accounts;
 pub(super) mod alarms;
 pub(super) mod allowed_stops;
+pub(super) mod audit_logs;
 pub(super) mod background_work;
 pub(super) mod final_membership;
 pub(super) mod findings;

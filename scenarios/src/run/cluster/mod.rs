@@ -8,5 +8,6 @@ pub(super) mod links;
 pub(super) mod member_events;
 pub(super) mod members;
 pub(super) mod processes;
+pub(super) mod proxy;
 pub(super) mod quorum;
 pub(super) mod roster;

@@ -1,31 +1,53 @@
 //! Appends whole lines to the audit file and syncs them.
 
-use std::cell::Cell;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::SyncSender;
+
+use detcd_audit::AuditFile;
 
 use crate::log_file::start_cleaner;
 use crate::log_rotation::Rotation;
 
-pub(super) struct AuditFile {
+pub(super) struct RotatedFile {
     path: PathBuf,
     /// The rotation settings, and a channel that wakes the cleanup thread.
     rotation: Option<(Rotation, SyncSender<()>)>,
     /// Whether the last rotation failed and was reported.
-    has_warned: Cell<bool>,
+    has_warned: AtomicBool,
 }
 
-impl AuditFile {
+impl RotatedFile {
     pub(super) fn new(path: PathBuf, rotation: Option<Rotation>) -> io::Result<Self> {
         let cleaner = rotation.map(|rotation| start_cleaner(rotation, path.clone())).transpose()?;
-        Ok(Self { path, rotation: rotation.zip(cleaner), has_warned: Cell::new(false) })
+        Ok(Self { path, rotation: rotation.zip(cleaner), has_warned: false.into() })
     }
 
-    /// Appends and syncs `lines`. Reopens the file each time, so that logrotate can move it without sending a signal.
-    pub(super) fn append(&self, lines: &str) -> io::Result<()> {
+    /// If the file cannot be renamed, it grows beyond its limit, so that no record is lost.
+    fn rotate_if_full(&self) {
+        if let Some((rotation, cleaner)) = &self.rotation
+            && fs::metadata(&self.path).is_ok_and(|file| file.len() >= rotation.bytes_max)
+        {
+            let renamed = fs::rename(&self.path, Rotation::next_path(&self.path));
+            let has_warned = self.has_warned.swap(renamed.is_err(), Ordering::Relaxed);
+            match renamed {
+                Ok(()) => {
+                    // If the channel is full, a wake-up is already pending.
+                    let _ = cleaner.try_send(());
+                }
+                Err(_) if has_warned => {}
+                Err(error) => tracing::warn!(%error, "cannot rotate the audit log"),
+            }
+        }
+    }
+}
+
+impl AuditFile for RotatedFile {
+    /// Reopens the file each time, so that logrotate can move it without sending a signal.
+    fn append(&self, lines: &str) -> io::Result<()> {
         self.rotate_if_full();
         let mut file = open(&self.path)?;
         let length = file.metadata()?.len();
@@ -41,24 +63,6 @@ impl AuditFile {
             let _ = file.set_len(length);
         }
         written
-    }
-
-    /// If the file cannot be renamed, it grows beyond its limit, so that no record is lost.
-    fn rotate_if_full(&self) {
-        if let Some((rotation, cleaner)) = &self.rotation
-            && fs::metadata(&self.path).is_ok_and(|file| file.len() >= rotation.bytes_max)
-        {
-            let renamed = fs::rename(&self.path, Rotation::next_path(&self.path));
-            let has_warned = self.has_warned.replace(renamed.is_err());
-            match renamed {
-                Ok(()) => {
-                    // If the channel is full, a wake-up is already pending.
-                    let _ = cleaner.try_send(());
-                }
-                Err(_) if has_warned => {}
-                Err(error) => tracing::warn!(%error, "cannot rotate the audit log"),
-            }
-        }
     }
 }
 

@@ -26,6 +26,7 @@ use detcd_runtime::{Disk, Runtime};
 use detcd_state::Lineage;
 use detcd_storage::{self as storage, LastApplied, StateBuilder};
 use detcd_wal as wal;
+use futures_util::future::BoxFuture;
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry;
 use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
@@ -114,24 +115,26 @@ struct NewLog {
 /// [`conclude`]. After a crash, it must repeat both calls if [`is_staged`] returns true.
 ///
 /// `lease_ttl_min` is the minimum TTL of a lease in seconds.
-pub async fn stage<R: Runtime>(
+pub fn stage<R: Runtime>(
     disk: Arc<dyn Disk>,
     folders: Folders,
     lease_ttl_min: i64,
-) -> Result<TakenOver, TakeoverError> {
-    let old = disk.clone();
-    R::blocking(move || staging::discard(&*old)).await?;
-    match try_stage::<R>(disk.clone(), folders, lease_ttl_min).await {
-        Ok(taken) => {
-            R::blocking(move || staging::complete(&*disk)).await?;
-            Ok(taken)
+) -> BoxFuture<'static, Result<TakenOver, TakeoverError>> {
+    Box::pin(async move {
+        let old = disk.clone();
+        R::blocking(move || staging::discard(&*old)).await?;
+        match try_stage::<R>(disk.clone(), folders, lease_ttl_min).await {
+            Ok(taken) => {
+                R::blocking(move || staging::complete(&*disk)).await?;
+                Ok(taken)
+            }
+            Err(error) => {
+                // Ignore a failed cleanup, because the next attempt begins by removing leftover files.
+                let _ = R::blocking(move || staging::discard(&*disk)).await;
+                Err(error)
+            }
         }
-        Err(error) => {
-            // Ignore a failed cleanup, because the next attempt begins by removing leftover files.
-            let _ = R::blocking(move || staging::discard(&*disk)).await;
-            Err(error)
-        }
-    }
+    })
 }
 
 async fn try_stage<R: Runtime>(

@@ -1,22 +1,24 @@
 //! Chooses the endpoint for a connection.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use openraft_rt::Instant;
 
 use crate::discovery::Endpoint;
 
-pub(super) struct Balancer {
-    remotes: Vec<Remote>,
+pub(super) struct Balancer<I> {
+    remotes: Vec<Remote<I>>,
     retry_delay: Duration,
 }
 
-struct Remote {
+struct Remote<I> {
     endpoint: Endpoint,
-    failed: Option<Instant>,
+    failed: Option<I>,
     /// The `current_weight` of nginx's smooth weighted round robin: the endpoint with the most credit is picked.
     credit: i64,
 }
 
-impl Balancer {
+impl<I: Instant> Balancer<I> {
     pub(super) fn new(endpoints: Vec<Endpoint>, retry_delay: Duration) -> Self {
         let remotes =
             endpoints.into_iter().map(|endpoint| Remote { endpoint, failed: None, credit: 0 });
@@ -25,7 +27,7 @@ impl Balancer {
 
     /// Picks an endpoint not in `tried`, by priority and then by weight, and returns its index and address. Endpoints
     /// that failed within `retry_delay` come last.
-    pub(super) fn pick(&mut self, tried: &[usize], now: Instant) -> Option<(usize, String)> {
+    pub(super) fn pick(&mut self, tried: &[usize], now: I) -> Option<(usize, String)> {
         let rank = |index: &usize| {
             let Remote { failed, endpoint, .. } = &self.remotes[*index];
             (failed.is_some_and(|failed| now - failed < self.retry_delay), endpoint.priority)
@@ -52,7 +54,7 @@ impl Balancer {
     }
 
     /// Marks the endpoint as failed. Returns true unless it was already marked.
-    pub(super) fn deactivate(&mut self, index: usize, now: Instant) -> bool {
+    pub(super) fn deactivate(&mut self, index: usize, now: I) -> bool {
         self.remotes[index].failed.replace(now).is_none()
     }
 }
@@ -60,6 +62,7 @@ impl Balancer {
 #[cfg(test)]
 mod tests {
     use detcd_config::Url;
+    use openraft_rt_tokio::TokioInstant;
 
     use super::*;
 
@@ -70,10 +73,10 @@ mod tests {
             priority,
             weight,
         };
-        let (now, delay) = (Instant::now(), Duration::from_secs(60));
+        let (now, delay) = (TokioInstant::now(), Duration::from_secs(60));
         let mut balancer = Balancer::new([(1, 2), (1, 1), (2, 9)].map(endpoint).into(), delay);
         let picks =
-            |balancer: &mut Balancer, now| [(); 3].map(|()| balancer.pick(&[], now).unwrap().0);
+            |balancer: &mut Balancer<_>, now| [(); 3].map(|()| balancer.pick(&[], now).unwrap().0);
         assert_eq!(picks(&mut balancer, now), [0, 1, 0]);
         balancer.deactivate(0, now);
         assert_eq!(picks(&mut balancer, now), [1; 3]);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use detcd_api::etcdserverpb::request_op::Request;
@@ -40,7 +40,8 @@ struct Entries {
 struct Entry {
     key: Key,
     range: Option<KeyRange>,
-    asked: Instant,
+    /// The time since the start of the proxy.
+    asked: Duration,
     response: Option<Bytes>,
 }
 
@@ -92,7 +93,7 @@ impl Cache {
         &self,
         caller: &Caller,
         request: &RangeRequest,
-        now: Instant,
+        now: Duration,
     ) -> Result<Bytes, Ticket> {
         let key = (caller.clone(), encode(request));
         let mut entries = lock(&self.entries);
@@ -192,14 +193,14 @@ mod tests {
 
     const TTL: Duration = Duration::from_secs(1);
 
-    fn get(cache: &Cache, key: usize, now: Instant) -> Result<Bytes, Ticket> {
+    fn get(cache: &Cache, key: usize, now: Duration) -> Result<Bytes, Ticket> {
         let request = RangeRequest::key(key.to_string());
         cache.get(&Caller::default(), &request, now)
     }
 
     #[test]
     fn a_write_invalidates_a_pending_read_and_cached_reads_expire() {
-        let (cache, now) = (Cache::new(TTL), Instant::now());
+        let (cache, now) = (Cache::new(TTL), Duration::ZERO);
         let tickets = [1, 2].map(|key| get(&cache, key, now).unwrap_err());
         drop(cache.change(methods::PUT, &encode(&PutRequest::new("1", ""))));
         for ticket in tickets {
@@ -215,7 +216,7 @@ mod tests {
         for (bytes, count, kept) in
             [(1, 3000, ENTRIES_MAX), (RESPONSE_BYTES_MAX, 20, 15), (RESPONSE_BYTES_MAX + 1, 1, 0)]
         {
-            let (cache, now) = (Cache::new(TTL), Instant::now());
+            let (cache, now) = (Cache::new(TTL), Duration::ZERO);
             for key in 0..count {
                 cache.fill(get(&cache, key, now).unwrap_err(), &vec![0; bytes]);
             }

@@ -10,9 +10,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
+use detcd_runtime::Runtime;
 use futures_util::StreamExt as _;
 use tokio::sync::oneshot;
-use tokio::time::sleep;
 use tonic::Status;
 
 use super::caller::Caller;
@@ -29,14 +29,14 @@ const PAUSE_MAX: Duration = Duration::from_millis(500);
 type Key = (Caller, i64);
 type Waiters = Vec<oneshot::Sender<Result<Bytes, Status>>>;
 
-pub(super) struct Renewals {
-    upstream: Arc<Upstream>,
+pub(super) struct Renewals<R: Runtime> {
+    upstream: Arc<Upstream<R>>,
     /// The requests that wait for the next renewal. One `renew` task runs for each entry.
     waiting: Mutex<BTreeMap<Key, Waiters>>,
 }
 
-impl Renewals {
-    pub(super) fn new(upstream: Arc<Upstream>) -> Self {
+impl<R: Runtime> Renewals<R> {
+    pub(super) fn new(upstream: Arc<Upstream<R>>) -> Self {
         Self { upstream, waiting: Mutex::default() }
     }
 
@@ -55,7 +55,7 @@ impl Renewals {
         let LeaseKeepAliveRequest { id } = decode(request?)?;
         let (waiter, answer) = oneshot::channel();
         let begin = |key: &Key| {
-            tokio::spawn(self.clone().renew(key.clone()));
+            drop(R::spawn(self.clone().renew(key.clone())));
             Vec::new()
         };
         lock(&self.waiting).entry((caller, id)).or_insert_with_key(begin).push(waiter);
@@ -73,7 +73,7 @@ impl Renewals {
                 // The client may be gone.
                 let _ = waiter.send(answer.clone());
             }
-            sleep(PAUSE_MAX.min(Duration::from_secs(ttl) / 20)).await;
+            R::sleep(PAUSE_MAX.min(Duration::from_secs(ttl) / 20)).await;
         }
     }
 

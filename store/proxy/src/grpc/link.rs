@@ -6,15 +6,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use detcd_api::{Error, MESSAGE_BYTES_MAX};
 use detcd_config::Url;
+use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
-use detcd_runtime::tokio::TokioRuntime;
 use detcd_tls::Dialer;
 use detcd_transport::{self as grpc, Channel, KeepAlive, ServerOptions};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt as _, StreamExt as _};
 use http::Uri;
 use http::uri::PathAndQuery;
-use tokio::time::timeout;
 use tonic::client::Grpc;
 use tonic::{Status, Streaming};
 
@@ -91,20 +90,20 @@ impl Connector {
         }
     }
 
-    pub(super) async fn link(&self, url: Url) -> Result<Link, String> {
-        let (calls, watches) = tokio::try_join!(self.connect(&url), self.connect(&url))?;
+    pub(super) async fn link<R: Runtime>(&self, url: Url) -> Result<Link, String> {
+        let (calls, watches) = tokio::try_join!(self.connect::<R>(&url), self.connect::<R>(&url))?;
         Ok(Link { url, calls, watches, abandoned: Stop::default() })
     }
 
-    pub(super) async fn connect(&self, url: &Url) -> Result<Connection, String> {
-        timeout(DIAL_LIMIT, self.dial(url)).await.map_err(|_| format!("{url} does not answer"))?
+    pub(super) async fn connect<R: Runtime>(&self, url: &Url) -> Result<Connection, String> {
+        R::timeout(DIAL_LIMIT, self.dial::<R>(url).boxed())
+            .await
+            .map_err(|_| format!("{url} does not answer"))?
     }
 
-    async fn dial(&self, url: &Url) -> Result<Connection, String> {
-        let stream =
-            self.dialer.connect::<TokioRuntime>(url).await.map_err(|error| error.to_string())?;
-        let channel =
-            grpc::connect_over::<TokioRuntime>(stream, &url.address(), self.keep_alive).await;
+    async fn dial<R: Runtime>(&self, url: &Url) -> Result<Connection, String> {
+        let stream = self.dialer.connect::<R>(url).await.map_err(|error| error.to_string())?;
+        let channel = grpc::connect_over::<R>(stream, &url.address(), self.keep_alive).await;
         let connection = Connection {
             channel: channel.map_err(|error| error.to_string())?,
             origin: origin(url),

@@ -22,8 +22,8 @@ mod watch;
 use std::sync::Arc;
 
 use detcd_config::Url;
-use detcd_runtime::Network as _;
-use detcd_runtime::tokio::TcpNetwork;
+use detcd_runtime::tasks::Tasks;
+use detcd_runtime::{Network, Runtime};
 use detcd_tls::Acceptor;
 use detcd_transport::{Handler, Server, ServerOptions};
 
@@ -32,19 +32,29 @@ use self::router::Router;
 use self::service::HttpService;
 use self::upstream::Upstream;
 use crate::flags::GrpcProxy;
-use crate::{Proxy, Tasks, discovery, tls};
+use crate::{Environment, Proxy, discovery, tls};
 
 const PAGE_CONNECTIONS_MAX: usize = 128;
 
-pub(crate) async fn start(flags: GrpcProxy) -> Result<Proxy, String> {
+pub(crate) async fn start<R: Runtime>(
+    environment: Environment,
+    flags: GrpcProxy,
+) -> Result<Proxy<R>, String> {
     flags.warnings().for_each(|warning| tracing::warn!("{warning}"));
-    let (acceptor, options) = (tls::acceptor(&flags).await?, tls::towards_members(&flags));
-    let endpoints = discovery::endpoints(&flags.addresses, options.is_some(), None).await?;
-    let connector = Connector::new(tls::dialer(options).await?, &flags);
+    let acceptor = tls::acceptor::<R>(&environment, &flags).await?;
+    let (network, options) = (&*environment.network, tls::towards_members(&flags));
+    let endpoints =
+        discovery::endpoints::<R>(network, &flags.addresses, options.is_some(), None).await?;
+    let connector = Connector::new(tls::dialer::<R>(&environment, options).await?, &flags);
     let urls = endpoints.into_iter().map(|endpoint| endpoint.url).collect();
-    let (upstream, tasks) = (Arc::new(Upstream::new(urls, connector)), Tasks::default());
-    let router = Arc::new(Router::new(&flags, upstream.clone(), tasks.stop().clone()));
-    let listening = listen(&flags, &router, acceptor, &tasks).await;
+    let (upstream, tasks) = (Arc::new(Upstream::<R>::new(urls, connector)), Tasks::default());
+    let router = Arc::new(Router::new(
+        &flags,
+        &environment.host_name,
+        upstream.clone(),
+        tasks.stop().clone(),
+    ));
+    let listening = listen(network, &flags, &router, acceptor, &tasks).await;
     let (address, metrics_address) = listening.inspect_err(|_| tasks.stop().stop())?;
     tasks.until_stop(endpoint_health::leave_unhealthy(upstream.clone()));
     if let Some(interval) = nonzero(flags.endpoints_auto_sync_interval) {
@@ -56,11 +66,12 @@ pub(crate) async fn start(flags: GrpcProxy) -> Result<Proxy, String> {
 }
 
 /// Starts the listeners, and returns the bound client and metrics addresses.
-async fn listen(
+async fn listen<R: Runtime>(
+    network: &dyn Network,
     flags: &GrpcProxy,
-    router: &Arc<Router>,
+    router: &Arc<Router<R>>,
     acceptor: Option<Acceptor>,
-    tasks: &Tasks,
+    tasks: &Tasks<R>,
 ) -> Result<(String, Option<String>), String> {
     let server = |serves_calls, options, acceptor: Option<Acceptor>| {
         let plain = Server::new(
@@ -76,12 +87,12 @@ async fn listen(
         let options =
             ServerOptions { connections_max: PAGE_CONNECTIONS_MAX, ..ServerOptions::default() };
         let pages = server(false, options, acceptor.clone().filter(|_| url.is_secure()));
-        let bound = pages.listen(&TcpNetwork, &url.address(), tasks).await;
+        let bound = pages.listen(network, &url.address(), tasks).await;
         metrics_address = Some(bound.map_err(|error| format!("--metrics-addr {url}: {error}"))?);
     }
     let default = ServerOptions::default();
     let options = ServerOptions {
-        connections_max: TcpNetwork.connections_max(),
+        connections_max: network.connections_max(),
         concurrent_streams_max: flags.max_concurrent_streams,
         ping_distance: nonzero(flags.grpc_keepalive_min_time),
         keep_alive_interval: nonzero(flags.grpc_keepalive_interval)
@@ -91,7 +102,7 @@ async fn listen(
         ..default
     };
     let address = &flags.addresses.listen_addr;
-    let bound = server(true, options, acceptor).listen(&TcpNetwork, address, tasks).await;
+    let bound = server(true, options, acceptor).listen(network, address, tasks).await;
     let address = bound.map_err(|error| format!("--listen-addr {address}: {error}"))?;
     tracing::info!(address, "listening for gRPC proxy client requests");
     Ok((address, metrics_address))

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use detcd_runtime::tokio::TokioRuntime;
+use detcd_runtime::Runtime;
+use futures_util::FutureExt as _;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Limited};
 use hyper_util::rt::TokioIo;
 use serde_json::json;
-use tokio::time::timeout;
 use tonic::body::Body;
 use tonic::codegen::StdError;
 use tower_service::Service as _;
@@ -20,7 +20,11 @@ const METRICS_LIMIT: Duration = Duration::from_secs(10);
 const METRICS_BYTES_MAX: usize = 16 << 20;
 const TEXT: &str = "text/plain; charset=utf-8";
 
-pub(super) async fn answer(router: &Router, method: &Method, path: &str) -> Response<Body> {
+pub(super) async fn answer<R: Runtime>(
+    router: &Router<R>,
+    method: &Method,
+    path: &str,
+) -> Response<Body> {
     match path {
         _ if method != Method::GET && method != Method::HEAD => {
             page(StatusCode::METHOD_NOT_ALLOWED, TEXT, "Method Not Allowed\n".to_owned())
@@ -28,8 +32,8 @@ pub(super) async fn answer(router: &Router, method: &Method, path: &str) -> Resp
         "/health" | "/proxy/health" => health(&router.upstream).await,
         "/proxy/metrics" => page(StatusCode::OK, prometheus::TEXT_FORMAT, router.metrics()),
         "/metrics" => {
-            let fetched = timeout(METRICS_LIMIT, member_metrics(&router.upstream)).await;
-            match fetched.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            let fetched = R::timeout(METRICS_LIMIT, member_metrics(&router.upstream).boxed()).await;
+            match fetched.unwrap_or_else(|_| Err("the member does not answer".into())) {
                 Ok(text) => page(StatusCode::OK, prometheus::TEXT_FORMAT, text),
                 Err(error) => page(StatusCode::BAD_GATEWAY, TEXT, format!("{error}\n")),
             }
@@ -45,8 +49,8 @@ fn page(status: StatusCode, content_type: &'static str, text: String) -> Respons
     response
 }
 
-async fn health(upstream: &Upstream) -> Response<Body> {
-    let (status, reason) = match upstream.attempt(true, endpoint_health::probe).await {
+async fn health<R: Runtime>(upstream: &Upstream<R>) -> Response<Body> {
+    let (status, reason) = match upstream.attempt(true, endpoint_health::probe::<R>).await {
         Ok(()) => (StatusCode::OK, String::new()),
         Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("GET ERROR:{}", error.message())),
     };
@@ -54,22 +58,22 @@ async fn health(upstream: &Upstream) -> Response<Body> {
     page(status, "application/json", text.to_string())
 }
 
-async fn member_metrics(upstream: &Upstream) -> Result<String, StdError> {
+async fn member_metrics<R: Runtime>(upstream: &Upstream<R>) -> Result<String, StdError> {
     let url = &upstream.link().await?.url;
     let origin = link::origin(url);
     // With TLS, the dialer offers only HTTP/2. Without TLS, HTTP/1 is needed, because etcd treats HTTP/2 as gRPC.
     if url.is_secure() {
-        let mut channel = upstream.connector.connect(url).await?.channel;
+        let mut channel = upstream.connector.connect::<R>(url).await?.channel;
         let request = Request::get(format!("{origin}metrics")).body(Body::empty())?;
         std::future::poll_fn(|task| channel.poll_ready(task)).await?;
         let response = channel.call(request).await?.map(Body::new);
         return text(response).await;
     }
-    let stream = upstream.connector.dialer.connect::<TokioRuntime>(url).await?;
+    let stream = upstream.connector.dialer.connect::<R>(url).await?;
     let (mut sender, connection) =
         hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     // The task ends when the sender and the response are dropped.
-    tokio::spawn(connection);
+    drop(R::spawn(connection));
     let request = Request::get("/metrics")
         .header(header::HOST, origin.host().unwrap_or_default())
         .body(Body::empty())?;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_api::etcdserverpb as pb;
+use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use serde_json::{Value, json};
-use tokio::time::sleep;
 use tonic::Status;
 
 use super::caller::Caller;
@@ -16,8 +16,8 @@ use crate::flags::GrpcProxy;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) struct Registry {
-    upstream: Arc<Upstream>,
+pub(super) struct Registry<R: Runtime> {
+    upstream: Arc<Upstream<R>>,
     /// `--namespace` followed by `--resolver-prefix`; `None` if the proxy does not register.
     prefix: Option<String>,
     ttl: u32,
@@ -25,14 +25,14 @@ pub(super) struct Registry {
     address: String,
 }
 
-impl Registry {
-    pub(super) fn new(flags: &GrpcProxy, upstream: Arc<Upstream>) -> Self {
+impl<R: Runtime> Registry<R> {
+    pub(super) fn new(flags: &GrpcProxy, host_name: &str, upstream: Arc<Upstream<R>>) -> Self {
         let GrpcProxy { namespace, resolver_prefix, .. } = flags;
         Self {
             upstream,
             prefix: (!resolver_prefix.is_empty()).then(|| format!("{namespace}{resolver_prefix}")),
             ttl: flags.resolver_ttl,
-            name: dns_lookup::get_hostname().unwrap_or_default(),
+            name: host_name.to_owned(),
             address: flags.advertise_client_url.clone(),
         }
     }
@@ -78,10 +78,10 @@ impl Registry {
     async fn refresh_forever(&self, prefix: &str, lease: &mut Option<i64>) {
         loop {
             match self.refresh(prefix, lease).await {
-                Ok(()) => sleep(Duration::from_secs(self.ttl.into()) / 3).await,
+                Ok(()) => R::sleep(Duration::from_secs(self.ttl.into()) / 3).await,
                 Err(status) => {
                     tracing::warn!("cannot register under --resolver-prefix: {}", status.message());
-                    sleep(RETRY_PAUSE).await;
+                    R::sleep(RETRY_PAUSE).await;
                 }
             }
         }

@@ -1,12 +1,13 @@
 //! Decides which part of the proxy answers a call.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use bytes::Bytes;
 use detcd_api::etcdserverpb::RangeRequest;
+use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use futures_util::{StreamExt as _, stream};
+use openraft_rt::Instant as _;
 use tonic::Status;
 
 use super::cache::Cache;
@@ -22,25 +23,32 @@ use super::upstream::Upstream;
 use super::watch::Watches;
 use crate::flags::{GrpcProxy, SEND_BYTES_DEFAULT};
 
-pub(super) struct Router {
-    pub(super) upstream: Arc<Upstream>,
-    pub(super) registry: Registry,
+pub(super) struct Router<R: Runtime> {
+    pub(super) upstream: Arc<Upstream<R>>,
+    pub(super) registry: Registry<R>,
     pub(super) meter: Meter,
     pub(super) stop: Stop,
     pub(super) request_bytes_max: usize,
     namespace: Namespace,
     cache: Cache,
-    renewals: Arc<Renewals>,
-    watches: Arc<Watches>,
+    started: R::Instant,
+    renewals: Arc<Renewals<R>>,
+    watches: Arc<Watches<R>>,
 }
 
-impl Router {
-    pub(super) fn new(flags: &GrpcProxy, upstream: Arc<Upstream>, stop: Stop) -> Self {
+impl<R: Runtime> Router<R> {
+    pub(super) fn new(
+        flags: &GrpcProxy,
+        host_name: &str,
+        upstream: Arc<Upstream<R>>,
+        stop: Stop,
+    ) -> Self {
         let (meter, namespace) = (Meter::new(), Namespace::new(&flags.namespace));
         let request_bytes_max = nonzero(flags.max_send_bytes).unwrap_or(SEND_BYTES_DEFAULT);
         Self {
-            registry: Registry::new(flags, upstream.clone()),
+            registry: Registry::new(flags, host_name, upstream.clone()),
             cache: Cache::new(flags.cache_ttl),
+            started: R::Instant::now(),
             renewals: Arc::new(Renewals::new(upstream.clone())),
             watches: Arc::new(Watches::new(
                 upstream.clone(),
@@ -112,7 +120,7 @@ impl Router {
         if !self.cache.is_for(&range) {
             return reading.await;
         }
-        match self.cache.get(caller, &range, Instant::now()) {
+        match self.cache.get(caller, &range, self.started.elapsed()) {
             Ok(response) => {
                 // Only a member knows whether the token still has the permission. Counting transfers no values.
                 if caller.has_token() {

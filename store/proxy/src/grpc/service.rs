@@ -6,6 +6,7 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use detcd_api::Error;
+use detcd_runtime::Runtime;
 use detcd_transport::is_call;
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
@@ -23,13 +24,13 @@ use super::router::Router;
 use super::{meter, pages};
 
 #[derive(Clone)]
-pub(super) struct HttpService {
-    pub(super) router: Arc<Router>,
+pub(super) struct HttpService<R: Runtime> {
+    pub(super) router: Arc<Router<R>>,
     /// Whether this listener serves gRPC; false for `--metrics-addr`.
     pub(super) serves_calls: bool,
 }
 
-impl HttpService {
+impl<R: Runtime> HttpService<R> {
     async fn answer(self, request: http::Request<Incoming>) -> http::Response<Body> {
         let (Self { router, serves_calls }, path) = (self, request.uri().path());
         if !serves_calls || !is_call(&request) {
@@ -46,7 +47,7 @@ impl HttpService {
     }
 }
 
-impl Service<http::Request<Incoming>> for HttpService {
+impl<R: Runtime> Service<http::Request<Incoming>> for HttpService<R> {
     type Response = http::Response<Body>;
     type Error = Infallible;
     type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
@@ -62,12 +63,12 @@ impl Service<http::Request<Incoming>> for HttpService {
 }
 
 #[derive(Clone)]
-struct Call {
-    router: Arc<Router>,
+struct Call<R: Runtime> {
+    router: Arc<Router<R>>,
     method: Method,
 }
 
-impl Call {
+impl<R: Runtime> Call<R> {
     async fn answer(
         self,
         request: Request<Streaming<Bytes>>,
@@ -110,7 +111,7 @@ fn failed(mut status: Status, counted: &mut meter::Call) -> Status {
     status
 }
 
-impl StreamingService<Bytes> for Call {
+impl<R: Runtime> StreamingService<Bytes> for Call<R> {
     type Response = Bytes;
     type ResponseStream = Messages;
     type Future = BoxFuture<'static, Result<Response<Messages>, Status>>;

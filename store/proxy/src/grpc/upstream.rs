@@ -6,10 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use detcd_client::failover::Failover;
 use detcd_config::Url;
-use futures_util::{StreamExt as _, stream};
+use detcd_runtime::Runtime;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use prost::Message;
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
 use tonic::Status;
 
 use super::caller::Caller;
@@ -26,13 +26,13 @@ const ASK_LIMIT: Duration = Duration::from_secs(10);
 /// Maximum number of concurrent `Upstream::stream` calls, each of which opens its own connection.
 const STREAMS_MAX: usize = 4096;
 
-pub(super) struct Upstream {
+pub(super) struct Upstream<R: Runtime> {
     pub(super) connector: Connector,
-    failover: Failover<Url, Arc<Link>>,
+    failover: Failover<R, Url, Arc<Link>>,
     streams: Arc<Semaphore>,
 }
 
-impl Upstream {
+impl<R: Runtime> Upstream<R> {
     pub(super) fn new(endpoints: Vec<Url>, connector: Connector) -> Self {
         Self {
             connector,
@@ -58,7 +58,7 @@ impl Upstream {
     }
 
     async fn dial(&self, url: Url) -> Result<Arc<Link>, String> {
-        let linked = self.connector.link(url).await;
+        let linked = self.connector.link::<R>(url).await;
         match &linked {
             Ok(link) => tracing::info!(url = %link.url, "using endpoint"),
             Err(problem) if self.failover.is_unreachable() => tracing::debug!("{problem}"),
@@ -118,7 +118,8 @@ impl Upstream {
         caller: &Caller,
         request: &impl Message,
     ) -> Result<T, Status> {
-        let answer = timeout(ASK_LIMIT, self.unary(path, caller, &encode(request))).await;
+        let request = encode(request);
+        let answer = R::timeout(ASK_LIMIT, self.unary(path, caller, &request).boxed()).await;
         decode(answer.map_err(|_| detcd_api::Error::Timeout)??)
     }
 
@@ -134,11 +135,11 @@ impl Upstream {
         let place =
             place.map_err(|_| Status::resource_exhausted("the proxy has too many streams"))?;
         let call = |link: Arc<Link>| async move {
-            let own = match self.connector.connect(&link.url).await {
+            let own = match self.connector.connect::<R>(&link.url).await {
                 Ok(own) => own,
                 // The member may just be at its connection limit. Abandon the shared link only if a probe fails too.
                 Err(problem) => {
-                    return Err(match endpoint_health::probe(link.clone()).await {
+                    return Err(match endpoint_health::probe::<R>(link.clone()).await {
                         Ok(()) => Failure::Refused(Status::unavailable(problem)),
                         Err(_) => Failure::Unsent(problem),
                     });

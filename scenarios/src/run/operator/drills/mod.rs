@@ -6,7 +6,9 @@ mod idle;
 mod latency;
 mod leadership;
 mod monitoring;
+mod proxy;
 mod requests;
+mod takeover;
 
 use std::time::Duration;
 
@@ -73,6 +75,8 @@ impl Instructor {
             Drill::Monitoring => self.monitoring().await,
             Drill::Alarm => self.alarm().await,
             Drill::CatchUp => self.catch_up().await,
+            Drill::Proxy => self.proxy().await,
+            Drill::Takeover => self.takeover().await,
         }
     }
 

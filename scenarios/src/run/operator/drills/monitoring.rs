@@ -27,10 +27,10 @@ const COUNTERS: [&str; 7] = [
 ];
 
 /// The value of each series, by its name and labels.
-struct Metrics(BTreeMap<String, f64>);
+pub(super) struct Metrics(BTreeMap<String, f64>);
 
 impl Metrics {
-    fn parse(text: &str) -> Self {
+    pub(super) fn parse(text: &str) -> Self {
         let series = |line: &str| {
             let (name, value) = line.rsplit_once(' ')?;
             Some((name.to_owned(), value.parse().ok()?))
@@ -38,7 +38,7 @@ impl Metrics {
         Self(text.lines().filter_map(series).collect())
     }
 
-    fn get(&self, name: &str) -> Checked<u64> {
+    pub(super) fn get(&self, name: &str) -> Checked<u64> {
         let value = self.0.get(name).map(|value| *value as u64);
         value.ok_or_else(|| Trouble::Violation(format!("the metric {name} is missing")))
     }
@@ -76,7 +76,7 @@ impl Instructor {
     }
 
     /// Returns the body of a successful response.
-    async fn get(&self, member: usize, path: &str) -> Checked<String> {
+    pub(super) async fn get(&self, member: usize, path: &str) -> Checked<String> {
         let asking = async {
             let mut channel = self.client.connect(member, PATIENCE).await.ok()?;
             let request = http::Request::get(format!("http://member{path}")).body(Body::empty());

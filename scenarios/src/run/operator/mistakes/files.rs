@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use detcd_node::runtime::Disk;
+use sim::disk::SimDisk;
 
 use super::{ATTEMPT, CarelessOperator, Checked, Trouble, require};
 
@@ -63,9 +64,7 @@ impl CarelessOperator {
     }
 
     fn files(&self, member: usize) -> Files {
-        let disk = self.members.host(member).disk().clone();
-        let read = |name: String| disk.current_bytes(&name).map(|bytes| (name, bytes));
-        disk.names().into_iter().filter_map(read).collect()
+        files_of(self.members.host(member).disk())
     }
 
     async fn restart_on(&mut self, member: usize, files: &Files) {
@@ -76,7 +75,12 @@ impl CarelessOperator {
     }
 }
 
-fn write_all(disk: &dyn Disk, files: &Files) -> io::Result<()> {
+pub(crate) fn files_of(disk: &SimDisk) -> Files {
+    let read = |name: String| disk.current_bytes(&name).map(|bytes| (name, bytes));
+    disk.names().into_iter().filter_map(read).collect()
+}
+
+pub(crate) fn write_all(disk: &dyn Disk, files: &Files) -> io::Result<()> {
     for (name, bytes) in files {
         let file = disk.open(name, true)?;
         file.write_at(0, bytes)?;

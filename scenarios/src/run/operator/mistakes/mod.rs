@@ -16,6 +16,7 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::{ClientHost, Cluster};
 
+pub(super) use self::files::{files_of, write_all};
 use crate::dice::Dice;
 use crate::plan::Mistake;
 use crate::run::cluster::members::Members;

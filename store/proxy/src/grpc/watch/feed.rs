@@ -8,9 +8,9 @@ use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{
     WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
 };
+use detcd_runtime::Runtime;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::mpsc;
-use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
@@ -38,8 +38,8 @@ fn request(request: RequestUnion) -> Bytes {
 }
 
 impl UpstreamWatch {
-    pub(super) async fn open(
-        watches: &Watches,
+    pub(super) async fn open<R: Runtime>(
+        watches: &Watches<R>,
         spec: &WatchSpec,
         start_revision: i64,
     ) -> Result<Self, Status> {
@@ -71,9 +71,9 @@ impl UpstreamWatch {
     }
 
     /// Registers this watch as a feed with `watcher` as its only subscriber, and spawns the task that reads it.
-    pub(super) fn feed(
+    pub(super) fn feed<R: Runtime>(
         self,
-        watches: &Arc<Watches>,
+        watches: &Arc<Watches<R>>,
         spec: &WatchSpec,
         (watcher, subscriber): (u64, Subscriber),
         is_resumed: bool,
@@ -93,12 +93,12 @@ impl UpstreamWatch {
                 group.request_progress(watcher);
             }
         });
-        tokio::spawn(self.run(watches.clone(), spec.clone(), id, asked));
+        drop(R::spawn(self.run(watches.clone(), spec.clone(), id, asked)));
     }
 
-    async fn run(
+    async fn run<R: Runtime>(
         mut self,
-        watches: Arc<Watches>,
+        watches: Arc<Watches<R>>,
         spec: WatchSpec,
         id: u64,
         mut asked: mpsc::Receiver<()>,
@@ -114,7 +114,7 @@ impl UpstreamWatch {
                     watches.coalesced_events.inc_by(saved as u64);
                 }
                 Err(failure) => {
-                    sleep(RESUME_PAUSE).await;
+                    R::sleep(RESUME_PAUSE).await;
                     break Err(failure);
                 }
             }
@@ -139,14 +139,15 @@ impl UpstreamWatch {
     ) -> Result<Option<WatchResponse>, Failure> {
         loop {
             tokio::select! {
+                biased;
                 () = self.link.abandoned.stopped() => return Err(Failure::Lost(String::new())),
-                response = next_message(&mut self.responses) => return Ok(Some(decode(response?)?)),
                 asked = asked.recv() => {
                     let Some(()) = asked else { return Ok(None) };
                     let progress = RequestUnion::ProgressRequest(WatchProgressRequest {});
                     // If the queue is full, a progress request is already pending.
                     let _ = self.requests.try_send(request(progress));
                 }
+                response = next_message(&mut self.responses) => return Ok(Some(decode(response?)?)),
             }
         }
     }

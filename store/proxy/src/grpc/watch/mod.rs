@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use detcd_runtime::Runtime;
 use futures_util::{StreamExt as _, stream};
 use prometheus::IntCounter;
 
@@ -38,8 +39,8 @@ struct WatchSpec {
     caller: Caller,
 }
 
-pub(super) struct Watches {
-    upstream: Arc<Upstream>,
+pub(super) struct Watches<R: Runtime> {
+    upstream: Arc<Upstream<R>>,
     namespace: Namespace,
     coalesced_events: IntCounter,
     fragment_bytes: usize,
@@ -47,9 +48,9 @@ pub(super) struct Watches {
     serials: AtomicU64,
 }
 
-impl Watches {
+impl<R: Runtime> Watches<R> {
     pub(super) fn new(
-        upstream: Arc<Upstream>,
+        upstream: Arc<Upstream<R>>,
         namespace: Namespace,
         coalesced_events: IntCounter,
         fragment_bytes: usize,

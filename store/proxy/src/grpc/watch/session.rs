@@ -1,12 +1,15 @@
 //! Serves one client's watch stream. The response stream drives the session, so it pauses if the client stops reading.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::future::ready;
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 
+use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse};
+use detcd_runtime::Runtime;
 use detcd_watch::{NO_WATCHER, fragments};
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::mpsc;
@@ -29,8 +32,14 @@ struct Watcher {
     awaits_progress: bool,
 }
 
-pub(super) struct Session {
-    watches: Arc<Watches>,
+enum Work {
+    Read(Delivery),
+    Accept(Result<Bytes, Status>),
+    Resume,
+}
+
+pub(super) struct Session<R: Runtime> {
+    watches: Arc<Watches<R>>,
     caller: Caller,
     requests: Messages,
     inbox: Inbox,
@@ -46,10 +55,12 @@ pub(super) struct Session {
     ready: VecDeque<WatchResponse>,
     /// The latest header from a member, for the responses that the proxy makes itself.
     header: Option<ResponseHeader>,
+    /// The kind of work that was tried last.
+    turn: u8,
 }
 
-impl Session {
-    pub(super) fn new(watches: Arc<Watches>, caller: Caller, requests: Messages) -> Self {
+impl<R: Runtime> Session<R> {
+    pub(super) fn new(watches: Arc<Watches<R>>, caller: Caller, requests: Messages) -> Self {
         let (inbox, deliveries) = Inbox::new();
         Self {
             watches,
@@ -64,6 +75,7 @@ impl Session {
             detached: VecDeque::new(),
             ready: VecDeque::new(),
             header: None,
+            turn: 0,
         }
     }
 
@@ -72,14 +84,30 @@ impl Session {
             if let Some(response) = self.ready.pop_front() {
                 return Ok(response);
             }
-            let resumes = !self.detached.is_empty() && self.inbox.has_room();
-            // Deliberately not `biased`, so that no branch starves the others.
-            tokio::select! {
-                Some(delivery) = self.deliveries.recv() => self.read(delivery)?,
-                Some(request) = self.requests.next() => self.accept(decode(request?)?).await?,
-                () = ready(()), if resumes => self.resume().await?,
+            match poll_fn(|task| self.poll_work(task)).await {
+                Work::Read(delivery) => self.read(delivery)?,
+                Work::Accept(request) => self.accept(decode(request?)?).await?,
+                Work::Resume => self.resume().await?,
             }
         }
+    }
+
+    /// The kinds of work take turns, so that none starves the others.
+    fn poll_work(&mut self, task: &mut Context<'_>) -> Poll<Work> {
+        for _ in 0..3 {
+            self.turn = (self.turn + 1) % 3;
+            let work = match self.turn {
+                0 => self.deliveries.poll_recv(task).map(|delivery| delivery.map(Work::Read)),
+                1 => self.requests.poll_next_unpin(task).map(|request| request.map(Work::Accept)),
+                _ => Poll::Ready(
+                    (!self.detached.is_empty() && self.inbox.has_room()).then_some(Work::Resume),
+                ),
+            };
+            if let Poll::Ready(Some(work)) = work {
+                return Poll::Ready(work);
+            }
+        }
+        Poll::Pending
     }
 
     async fn accept(&mut self, request: WatchRequest) -> Result<(), Status> {
@@ -227,7 +255,7 @@ impl Session {
     }
 }
 
-impl Drop for Session {
+impl<R: Runtime> Drop for Session<R> {
     fn drop(&mut self) {
         for (serial, watcher) in &self.watchers {
             self.watches.in_group(&watcher.spec, |group| group.leave(*serial));

@@ -1,13 +1,15 @@
-//! Buffers audit records for the writer thread. A full queue drops new records and notes their revisions as a gap.
+//! Buffers audit records for the writer task. A full queue drops new records and notes their revisions as a gap.
 
 use std::mem;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::record::{Changes, Gap, GapReason, Record};
+use tokio::sync::Notify;
 
-pub(super) struct Queue {
+use crate::record::{Changes, Gap, GapReason, Record};
+
+pub(crate) struct Queue {
     state: Mutex<State>,
-    wake: Condvar,
+    wake: Notify,
     /// The queue is full at this size. Below it, a record of any size is accepted, so that even a deletion whose record
     /// exceeds the limit can be logged.
     bytes_max: usize,
@@ -25,13 +27,13 @@ struct State {
 
 impl Queue {
     /// The log already covers all revisions up to `revision`.
-    pub(super) fn new(revision: i64, bytes_max: usize) -> Self {
+    pub(crate) fn new(revision: i64, bytes_max: usize) -> Self {
         let state = Mutex::new(State { revision, ..State::default() });
-        Self { state, wake: Condvar::new(), bytes_max }
+        Self { state, wake: Notify::new(), bytes_max }
     }
 
     /// Adds the next revision. `changes` is `None` if it was filtered out.
-    pub(super) fn push(&self, revision: i64, changes: Option<Changes>) {
+    pub(crate) fn push(&self, revision: i64, changes: Option<Changes>) {
         let mut state = self.lock();
         match changes {
             Some(changes) if state.bytes < self.bytes_max => {
@@ -51,7 +53,7 @@ impl Queue {
     ///
     /// After a jump backwards, the member replays commands, and their revisions are logged a second time. These records
     /// are not always duplicates: after `--force-new-cluster`, the same revisions can belong to other commands.
-    pub(super) fn jump(&self, revision: i64, reason: GapReason) {
+    pub(crate) fn jump(&self, revision: i64, reason: GapReason) {
         let mut state = self.lock();
         if revision > state.revision {
             let first = state.revision + 1;
@@ -60,18 +62,25 @@ impl Queue {
         self.advance(&mut state, revision);
     }
 
-    pub(super) fn close(&self) {
+    pub(crate) fn close(&self) {
         self.lock().is_closed = true;
         self.wake.notify_one();
     }
 
     /// Waits for new revisions, and returns their records and the last revision. Returns `None` once the queue is
     /// closed and empty.
-    pub(super) fn take(&self) -> Option<(Vec<Record>, i64)> {
-        let woken = self.wake.wait_while(self.lock(), |state| !state.has_news && !state.is_closed);
-        let mut state = woken.unwrap_or_else(PoisonError::into_inner);
+    pub(crate) async fn take(&self) -> Option<(Vec<Record>, i64)> {
+        while self.is_idle() {
+            self.wake.notified().await;
+        }
+        let mut state = self.lock();
         state.bytes = 0;
         mem::take(&mut state.has_news).then(|| (mem::take(&mut state.records), state.revision))
+    }
+
+    fn is_idle(&self) -> bool {
+        let state = self.lock();
+        !state.has_news && !state.is_closed
     }
 
     fn advance(&self, state: &mut State, revision: i64) {
@@ -106,36 +115,36 @@ mod tests {
         Record::Changes(Changes::default())
     }
 
-    #[test]
-    fn a_full_queue_records_one_gap_and_recovers() {
+    #[tokio::test]
+    async fn a_full_queue_records_one_gap_and_recovers() {
         let queue = Queue::new(1, 1);
         (2..=100).for_each(|revision| queue.push(revision, Some(Changes::default())));
         let gap = Record::Gap(Gap { first: 3, last: 100, reason: GapReason::Overflow });
-        assert_eq!(queue.take(), Some((vec![changes(), gap], 100)));
+        assert_eq!(queue.take().await, Some((vec![changes(), gap], 100)));
         queue.push(101, Some(Changes::default()));
         queue.close();
-        assert_eq!(queue.take(), Some((vec![changes()], 101)));
-        assert_eq!(queue.take(), None);
+        assert_eq!(queue.take().await, Some((vec![changes()], 101)));
+        assert_eq!(queue.take().await, None);
     }
 
-    #[test]
-    fn gaps_with_different_reasons_stay_separate() {
+    #[tokio::test]
+    async fn gaps_with_different_reasons_stay_separate() {
         let queue = Queue::new(1, 1);
         queue.jump(5, GapReason::Start);
         queue.jump(9, GapReason::Snapshot);
         let start = Record::Gap(Gap { first: 2, last: 5, reason: GapReason::Start });
         let snapshot = Record::Gap(Gap { first: 6, last: 9, reason: GapReason::Snapshot });
-        assert_eq!(queue.take(), Some((vec![start, snapshot], 9)));
+        assert_eq!(queue.take().await, Some((vec![start, snapshot], 9)));
     }
 
-    #[test]
-    fn replayed_and_filtered_revisions_are_no_gap() {
+    #[tokio::test]
+    async fn replayed_and_filtered_revisions_are_no_gap() {
         let queue = Queue::new(7, 1);
         queue.jump(5, GapReason::Start);
         queue.push(6, Some(Changes::default()));
         (7..=8).for_each(|revision| queue.push(revision, None));
         queue.jump(20, GapReason::Snapshot);
         let gap = Record::Gap(Gap { first: 9, last: 20, reason: GapReason::Snapshot });
-        assert_eq!(queue.take(), Some((vec![changes(), gap], 20)));
+        assert_eq!(queue.take().await, Some((vec![changes(), gap], 20)));
     }
 }

@@ -1,23 +1,36 @@
 //! The records of the audit log and their JSON lines.
 
+use std::time::Duration;
+
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use chrono::{DateTime, SecondsFormat, Utc};
+use chrono::{DateTime, SecondsFormat};
 use detcd_machine::{Applied, Command, EventKind, LeaseCommand, Requester};
-use detcd_node::printable;
+use detcd_telemetry::printable;
 use serde_json::json;
 
-use super::filter::Filter;
+use crate::filter::Filter;
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Record {
+pub(crate) enum Record {
     Changes(Changes),
     Gap(Gap),
 }
 
+impl Record {
+    /// A gap gets the time `now`.
+    pub(crate) fn lines(&self, now: Duration) -> Box<dyn Iterator<Item = String> + Send + '_> {
+        match self {
+            Self::Changes(changes) => Box::new(changes.lines()),
+            Self::Gap(gap) => Box::new(std::iter::once(gap.line(now))),
+        }
+    }
+}
+
 /// The audited changes of one revision.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Changes {
-    time: DateTime<Utc>,
+pub(crate) struct Changes {
+    /// The time since the Unix epoch.
+    time: Duration,
     revision: i64,
     user: Option<String>,
     request: &'static str,
@@ -34,8 +47,9 @@ struct ChangedKey {
 
 impl Changes {
     /// Returns `None` if the filter selects none of the command's changes.
-    pub(super) fn select(
+    pub(crate) fn select(
         filter: &Filter,
+        time: Duration,
         by: &Requester,
         command: &Command,
         applied: &Applied,
@@ -71,7 +85,7 @@ impl Changes {
         });
         let keys: Vec<ChangedKey> = keys.collect();
         (!keys.is_empty()).then(|| Self {
-            time: Utc::now(),
+            time,
             revision: applied.revision,
             user: user.map(str::to_owned),
             request,
@@ -79,7 +93,7 @@ impl Changes {
         })
     }
 
-    pub(super) fn bytes_in_memory(&self) -> usize {
+    pub(crate) fn bytes_in_memory(&self) -> usize {
         size_of::<Record>()
             + self.user.as_ref().map_or(0, String::len)
             + self.keys.capacity() * size_of::<ChangedKey>()
@@ -87,7 +101,7 @@ impl Changes {
     }
 
     /// One line for each key.
-    pub(super) fn lines(&self) -> impl Iterator<Item = String> {
+    fn lines(&self) -> impl Iterator<Item = String> {
         let Self { revision, request, .. } = self;
         let (time, user) = (timestamp(self.time), json!(self.user));
         let head =
@@ -112,14 +126,14 @@ impl Changes {
 
 /// Revisions whose changes may be missing from the log. Both ends are included.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Gap {
-    pub(super) first: i64,
-    pub(super) last: i64,
-    pub(super) reason: GapReason,
+pub(crate) struct Gap {
+    pub(crate) first: i64,
+    pub(crate) last: i64,
+    pub(crate) reason: GapReason,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum GapReason {
+pub(crate) enum GapReason {
     /// At startup, the database contained revisions that the audit log had not recorded.
     Start,
     /// The member installed a snapshot from the leader, so it never applied the commands of these revisions.
@@ -129,8 +143,8 @@ pub(super) enum GapReason {
 }
 
 impl Gap {
-    pub(super) fn line(&self) -> String {
-        let (Self { first, last, .. }, time) = (self, timestamp(Utc::now()));
+    fn line(&self, time: Duration) -> String {
+        let (Self { first, last, .. }, time) = (self, timestamp(time));
         let reason = match self.reason {
             GapReason::Start => "start",
             GapReason::Snapshot => "snapshot",
@@ -142,6 +156,6 @@ impl Gap {
     }
 }
 
-fn timestamp(time: DateTime<Utc>) -> String {
-    time.to_rfc3339_opts(SecondsFormat::Micros, true)
+fn timestamp(time: Duration) -> String {
+    (DateTime::UNIX_EPOCH + time).to_rfc3339_opts(SecondsFormat::Micros, true)
 }

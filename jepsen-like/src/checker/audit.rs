@@ -1,0 +1,157 @@
+//! Audit logs: each change that passes the filter is logged at least once, or a gap line covers its revision
+//! (`docs/operate/audit-log.md`).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Deserialize;
+
+use super::strict_serializability::{Committed, Owner};
+use super::{Findings, Verdict, Violation};
+use crate::history::{
+    AccessLine, AccessRecord, Event, History, KvEventKind, MaintenanceLine, MaintenanceRecord,
+    MemberId, OpId, Outcome, Request,
+};
+use crate::observation::Fact;
+use crate::workload::Login;
+
+const CHECKER: &str = "audit";
+
+#[derive(Debug, Deserialize)]
+#[serde(untagged)]
+enum Line {
+    Change(Change),
+    Gap { first: i64, last: i64, reason: String },
+}
+
+#[derive(Debug, Deserialize)]
+struct Change {
+    revision: i64,
+    user: Option<String>,
+    request: String,
+    event: KvEventKind,
+    key: String,
+    lease: Option<String>,
+}
+
+/// The guarantee that a log breaks, and the description.
+type Problem = (&'static str, String);
+
+/// What the audit logs are compared with.
+struct Truth<'a> {
+    history: &'a History,
+    committed: &'a Committed<'a>,
+    /// The names of the users other than root, by their operations.
+    users: BTreeMap<OpId, String>,
+}
+
+pub fn check(history: &History, committed: Option<&Committed<'_>>) -> Verdict {
+    let mut findings = Findings::default();
+    for event in &history.events {
+        let Event::Upkeep(MaintenanceLine { time, member, record, .. }) = event else { continue };
+        let MaintenanceRecord::Audit { revision, excluded, text } = record else { continue };
+        let Some(committed) = committed else {
+            return Verdict::inconclusive("no order of all writes was found to compare with");
+        };
+        let truth = Truth { history, committed, users: users(history) };
+        if let Err((guarantee, problem)) = truth.compare(*member, *revision, excluded, text) {
+            let text = format!("the audit log of member {member} {problem}");
+            findings.add(Violation::new(CHECKER, guarantee, text).at(None, *time));
+        }
+    }
+    findings.verdict()
+}
+
+fn users(history: &History) -> BTreeMap<OpId, String> {
+    let user = |event: &Event| match event {
+        Event::Access(AccessLine { record: AccessRecord::As { op, user }, .. }) => {
+            Some((*op, Login::user(*user).name().to_owned()))
+        }
+        _ => None,
+    };
+    history.events.iter().filter_map(user).collect()
+}
+
+impl Truth<'_> {
+    fn compare(
+        &self,
+        member: MemberId,
+        through: i64,
+        excluded: &[String],
+        text: &str,
+    ) -> Result<(), Problem> {
+        let is_excluded = |key: &[u8]| excluded.iter().any(|it| key.starts_with(it.as_bytes()));
+        let has_restarted = self.count(member, |fact| matches!(fact, Fact::Started { .. })) > 1;
+        let has_installed =
+            self.count(member, |fact| matches!(fact, Fact::Snapshot { installed: true, .. })) > 0;
+        let (mut logged, mut gaps) = (BTreeSet::new(), Vec::new());
+        for line in text.lines() {
+            let is_expected = match serde_json::from_str(line) {
+                Ok(Line::Change(change)) => {
+                    if is_excluded(change.key.as_bytes()) || !self.has(&change) {
+                        return Err(("TRUE", format!("has the wrong line {line}")));
+                    }
+                    logged.insert((change.revision, change.key.into_bytes())) || has_restarted
+                }
+                Ok(Line::Gap { first, last, reason }) => {
+                    gaps.push(first..=last);
+                    (reason == "start" && has_restarted) || (reason == "snapshot" && has_installed)
+                }
+                Err(_) => has_restarted,
+            };
+            if !is_expected {
+                return Err(("EXACT", format!("has the needless line {line}")));
+            }
+        }
+        for kv in self.committed.state.changes().iter().map(|change| &change.kv) {
+            let revision = kv.mod_revision;
+            let is_due = revision <= through && !is_excluded(kv.key.as_bytes());
+            let is_in_gap = gaps.iter().any(|gap| gap.contains(&revision));
+            if is_due && !is_in_gap && !logged.contains(&(revision, kv.key.as_bytes().to_vec())) {
+                return Err(("COMPLETE", format!("lacks {} at revision {revision}", kv.key)));
+            }
+        }
+        Ok(())
+    }
+
+    fn count(&self, member: MemberId, is_meant: impl Fn(&Fact) -> bool) -> usize {
+        let is_meant = |event: &&Event| matches!(event, Event::Observed(seen) if seen.member == member && is_meant(&seen.fact));
+        self.history.events.iter().filter(is_meant).count()
+    }
+
+    fn has(&self, line: &Change) -> bool {
+        let Self { committed, .. } = self;
+        let Some(owner) = committed.owner(line.revision) else {
+            // No client has seen this revision.
+            return committed.may_hide_writes(u64::MAX);
+        };
+        let changes = committed.state.changes_at(line.revision);
+        let Some(change) =
+            changes.iter().find(|change| change.kv.key.as_bytes() == line.key.as_bytes())
+        else {
+            return false;
+        };
+        let lease = if let Owner::Lease(id) = owner { id } else { change.kv.lease };
+        let lease = (lease != 0).then(|| format!("{lease:016x}"));
+        change.kind == line.event && lease == line.lease && self.is_from_writer(line)
+    }
+
+    fn is_from_writer(&self, line: &Change) -> bool {
+        let Some(writer) = self.committed.writer(line.revision) else {
+            return line.request.starts_with("lease-");
+        };
+        // Another write with an unknown outcome may have had the same effect.
+        if !matches!(writer.outcome, Outcome::Ok(_)) {
+            return true;
+        }
+        let is_same_request = match writer.request {
+            Request::Put(_) => line.request == "put",
+            Request::DeleteRange(_) => line.request == "delete",
+            Request::Txn(_) => line.request == "txn",
+            Request::Lease(_) => line.request == "lease-revoke",
+            Request::Lock(_) => ["txn", "delete"].contains(&&*line.request),
+            Request::Range(_) | Request::Compact(_) => false,
+        };
+        let user = line.user.as_ref().filter(|name| **name != Login::root().name());
+        is_same_request && user == self.users.get(&writer.op)
+    }
+}

@@ -1,0 +1,52 @@
+//! Tests the checker of audit logs.
+
+use jepsen_like::history::{Event, MaintenanceLine, MaintenanceRecord};
+
+use crate::checkers::support::story::{Story, done, put};
+
+const FIRST: &str = r#"{"revision":2,"user":null,"request":"put","event":"put","key":"k"}"#;
+const SECOND: &str = r#"{"revision":3,"user":null,"request":"put","event":"put","key":"x"}"#;
+
+fn logged(excluded: &[&str], lines: &[&str]) -> Story {
+    let mut story = Story::default().ok(put("k", "1"), done(2)).ok(put("x", "2"), done(3));
+    let excluded = excluded.iter().map(ToString::to_string).collect();
+    let record = MaintenanceRecord::Audit { revision: 3, excluded, text: lines.join("\n") };
+    let time = story.tick();
+    story.event(Event::Upkeep(MaintenanceLine { time, called: time, member: 1, record }))
+}
+
+#[test]
+fn a_log_has_the_changes_that_pass_its_filter() {
+    logged(&[], &[FIRST, SECOND]).is_legal();
+    logged(&["x"], &[FIRST]).is_legal();
+    logged(&["x"], &[FIRST, SECOND]).breaks("audit", "TRUE", &[SECOND]);
+}
+
+#[test]
+fn each_field_of_a_line_is_checked() {
+    for (right, wrong) in [
+        (":3", ":4"),
+        ("null", r#""eve""#),
+        (r#""request":"put""#, r#""request":"txn""#),
+        (r#""event":"put""#, r#""event":"delete""#),
+        (r#""x""#, r#""x","lease":"0000000000000007""#),
+    ] {
+        logged(&[], &[FIRST, &SECOND.replace(right, wrong)]).breaks("audit", "TRUE", &[wrong]);
+    }
+}
+
+#[test]
+fn a_member_that_never_restarted_has_no_gap_and_no_torn_line() {
+    for line in [r#"{"event":"gap","first":3,"last":3,"reason":"start"}"#, &SECOND[..20]] {
+        logged(&[], &[FIRST, line]).breaks("audit", "EXACT", &[line]);
+    }
+}
+
+/// For each guarantee, a history that violates it.
+pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
+    vec![
+        ("TRUE", logged(&[], &[FIRST, &SECOND.replace('x', "y")])),
+        ("COMPLETE", logged(&[], &[SECOND])),
+        ("EXACT", logged(&[], &[FIRST, FIRST, SECOND])),
+    ]
+}

@@ -1,0 +1,41 @@
+//! Runs `detcd gateway` or `detcd grpc-proxy` on a machine of its own.
+
+use std::sync::Arc;
+
+use detcd_proxy::flags::Command;
+use detcd_proxy::{Environment, Proxy};
+use sim::cluster::CLIENT_PORT;
+use sim::{Host, SimRuntime};
+
+use super::members::Members;
+use crate::plan;
+
+/// Starts a proxy with further `flags`. The faults of the links to clients also affect its machine.
+pub(crate) async fn start(
+    members: &Members,
+    kind: plan::Proxy,
+    name: &str,
+    flags: &str,
+) -> (Host, Proxy<SimRuntime>) {
+    let host = members.client(name).host().clone();
+    let address = |host: Host| format!("{}:{CLIENT_PORT}", host.ip());
+    let endpoints: Vec<_> = members.all().map(|member| address(members.host(member))).collect();
+    let command = match kind {
+        plan::Proxy::Gateway => "gateway start --retry-delay=2s",
+        // The workload's clients ping every two seconds.
+        plan::Proxy::Grpc => {
+            "grpc-proxy start --grpc-keepalive-min-time=1s --dial-keepalive-time=10s --dial-keepalive-timeout=2s"
+        }
+    };
+    let (listen, endpoints) = (address(host.clone()), endpoints.join(","));
+    let line = format!("{command} --listen-addr={listen} --endpoints={endpoints} {flags}");
+    let command = Command::parse(line.split_whitespace().map(Into::into));
+    let command = command.expect("the command is a proxy").expect("the flags are valid");
+    let environment = Environment {
+        network: Arc::new(host.network()),
+        disk: Arc::new(host.disk().mount()),
+        host_name: name.to_owned(),
+    };
+    let started = host.spawn(Proxy::start_in(environment, command)).await;
+    (host, started.expect("the machine runs").expect("the port is free"))
+}

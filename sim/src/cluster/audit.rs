@@ -1,0 +1,89 @@
+//! The audit logs of the members. Each log has its own disk, which loses power at every crash of its member.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use detcd_audit::{AuditFile, AuditLog, Filter};
+use detcd_node::observer::Observer;
+use detcd_node::runtime::Disk;
+
+use crate::disk::{Mount, SimDisk};
+use crate::process::World;
+use crate::runtime::SimRuntime;
+
+const FILE: &str = "audit.log";
+
+/// The disk of each member's audit log. Clones share the disks.
+#[derive(Debug, Clone, Default)]
+pub(super) struct AuditDisks(Arc<Mutex<BTreeMap<usize, AuditDisk>>>);
+
+#[derive(Debug, Clone)]
+pub(super) struct AuditDisk {
+    disk: SimDisk,
+    is_open: Arc<AtomicBool>,
+}
+
+/// The audit log of a running member.
+pub(super) struct Audit {
+    log: AuditLog<SimRuntime>,
+    disk: AuditDisk,
+}
+
+impl AuditDisks {
+    pub(super) fn of(&self, world: &World, member: usize) -> AuditDisk {
+        let new = || AuditDisk {
+            disk: SimDisk::new(&format!("audit-{member}"), world.streams(), world.trace().clone()),
+            is_open: Arc::default(),
+        };
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .entry(member)
+            .or_insert_with(new)
+            .clone()
+    }
+}
+
+impl AuditDisk {
+    pub(super) async fn open(&self, filter: Filter) -> Audit {
+        if self.is_open.swap(true, Ordering::Relaxed) {
+            self.disk.power_loss();
+        }
+        let (file, disk) = (Arc::new(LogFile(self.disk.mount())), Arc::new(self.disk.mount()));
+        let log = AuditLog::start(file, filter, disk).await.expect("the disk has no fault");
+        Audit { log, disk: self.clone() }
+    }
+
+    pub(super) fn text(&self) -> String {
+        String::from_utf8_lossy(&self.disk.durable_bytes(FILE).unwrap_or_default()).into_owned()
+    }
+}
+
+impl Audit {
+    pub(super) fn observer(&self, next: Arc<dyn Observer>) -> Arc<dyn Observer> {
+        self.log.observer(next)
+    }
+
+    pub(super) async fn close(self) {
+        self.log.close().await;
+        self.disk.is_open.store(false, Ordering::Relaxed);
+    }
+}
+
+struct LogFile(Mount);
+
+impl AuditFile for LogFile {
+    fn append(&self, lines: &str) -> io::Result<()> {
+        let file = self.0.open(FILE, true)?;
+        let (length, mut last) = (file.len()?, *b"\n");
+        match length {
+            0 => self.0.sync_dir()?,
+            _ => file.read_at(length - 1, &mut last)?,
+        }
+        let start = if last == *b"\n" { "" } else { "\n" };
+        file.write_at(length, [start, lines].concat().as_bytes())?;
+        file.sync()
+    }
+}
