@@ -37,6 +37,14 @@ named! {
         Proxy = "proxy",
         /// The members take over the data directories of etcd members that were killed.
         Takeover = "takeover",
+        /// A snapshot is made from the files of a killed member.
+        Export = "export",
+        /// Every method gets random requests, some of them damaged.
+        RandomRequests = "random-requests",
+        /// A browser asks a member for its pages, and opens a web socket.
+        Pages = "pages",
+        /// Clients break the rules of HTTP/2.
+        RudeClients = "rude-clients",
     }
 }
 
@@ -51,6 +59,8 @@ impl Drill {
                 | Self::Downgrade
                 | Self::Alarm
                 | Self::Takeover
+                | Self::Export
+                | Self::RandomRequests
         )
     }
 

@@ -69,6 +69,10 @@ pub struct ClusterPlan {
     pub discovery: bool,
     /// The proxy between the members and the clients of the workload.
     pub proxy: Option<Proxy>,
+    /// Whether the clients of the workload use the JSON gateway.
+    pub json: bool,
+    /// The deadline that the clients of the workload send with each unary call; 0 for none.
+    pub deadline: Duration,
     /// Whether the members write audit logs.
     pub audit: bool,
     pub speeds: Speeds,
@@ -101,6 +105,8 @@ impl Default for ClusterPlan {
             tls: false,
             discovery: false,
             proxy: None,
+            json: false,
+            deadline: Duration::ZERO,
             audit: false,
             speeds: Speeds::default(),
             sizes: Sizes::default(),

@@ -46,11 +46,11 @@ use super::step_counts::{Spared, Struck};
 use super::steps::Steps;
 use crate::dice::Dice;
 use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
-use crate::plan::{Plan, Proxy};
+use crate::plan::{ClusterPlan, Plan, Proxy};
 use crate::step::{Action, StepKind};
 use crate::workload::{
-    ClientSetup, Endpoints, Machine, Operator, Progress, Recorder, Session, StopSign, Tasks,
-    Version, restore_saved, set_up,
+    ClientSetup, Endpoints, Machine, Operator, Progress, Protocol, Recorder, Session, StopSign,
+    Tasks, Version, restore_saved, set_up,
 };
 use sim::cluster::{ClientHost, Cluster, PROXY, Record, Status};
 
@@ -140,8 +140,10 @@ pub fn simulate(plan: &Plan, seed: u64, options: &Options) -> Ran {
         }
         let trace = if options.is_recorded { Trace::recorded() } else { Trace::default() };
         let world = World::new(trace, NetworkOptions::default());
-        let _logging =
-            options.log.as_ref().map(|filter| sim::log::to_stderr(world.trace(), filter));
+        let _logging = match &options.log {
+            Some(filter) => sim::log::to_stderr(world.trace(), filter),
+            None => sim::log::count_warnings(),
+        };
         Run::boot(world, plan, &options).run().await
     })
 }
@@ -370,10 +372,14 @@ impl Run {
             proxy = Some(proxy::start(&self.members, kind, "proxy", flags).await.0);
             members = Endpoints::new([PROXY]);
         }
+        let ClusterPlan { json, deadline, .. } = self.plan.cluster;
+        let findings = self.findings.clone();
+        let complain = move |problem| findings.add("JSON gateway", problem);
+        let protocol = Protocol { json: json.then(|| Arc::new(complain) as _), deadline };
         let machine = move |name: &str| {
             let client =
                 proxy.iter().cloned().fold(self.members.client(name), ClientHost::with_proxy);
-            Machine::new(client, &self.world)
+            Machine::new(client, &self.world).speaking(protocol.clone())
         };
         ClientSetup { machine, recorder, members, workload, version }
     }

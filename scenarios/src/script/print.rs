@@ -69,6 +69,12 @@ fn print_cluster(out: &mut Formatter<'_>, cluster: &ClusterPlan) -> fmt::Result 
     if let Some(proxy) = cluster.proxy {
         writeln!(out, "proxy {}", proxy.name())?;
     }
+    if cluster.json {
+        writeln!(out, "json yes")?;
+    }
+    if !cluster.deadline.is_zero() {
+        writeln!(out, "deadline {}", Span(cluster.deadline))?;
+    }
     if cluster.audit {
         writeln!(out, "audit yes")?;
     }

@@ -34,6 +34,8 @@ const OVERWRITES_MAX: u64 = 10_000;
 /// The shortest pause between a client's requests. A client without pauses would block the other clients, which share
 /// its thread.
 const PACE_MIN: Duration = Duration::from_millis(1);
+/// Deadlines are sent in milliseconds.
+const DEADLINE_MIN: Duration = Duration::from_millis(1);
 /// The shortest duration of a run. A duration of 0 would leave no time for faults.
 const DURATION_MIN: Duration = Duration::from_millis(1);
 
@@ -44,6 +46,8 @@ const SETTINGS: &[&[&str]] = &[
     &["election-timeout"],
     &["heartbeat"],
     &["tls", "proxy"],
+    &["json"],
+    &["deadline"],
     &["audit"],
     &["discovery"],
     &["quota"],
@@ -101,6 +105,8 @@ impl Parser {
             "drill" => cluster.drill = Some(line.one_of("a drill", Drill::ALL, Drill::name)?),
             "tls" => cluster.tls = yes(line)?,
             "proxy" => cluster.proxy = Some(line.one_of("a proxy", Proxy::ALL, Proxy::name)?),
+            "json" => cluster.json = yes(line)?,
+            "deadline" => cluster.deadline = line.span(DEADLINE_MIN)?,
             "audit" => cluster.audit = yes(line)?,
             "discovery" => cluster.discovery = yes(line)?,
             "max-request-bytes" => {
@@ -172,6 +178,15 @@ impl Parser {
             Some(line) if self.has_offsets() && self.plan.workload.users > 0 => {
                 let reason = "`clock-offsets` makes signed tokens of `users` invalid".to_owned();
                 Err(ParseError { line, reason })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn check_proxy(&self) -> Parsed<()> {
+        match self.settings.get("json") {
+            Some(&line) if self.plan.cluster.proxy == Some(Proxy::Grpc) => {
+                Err(ParseError { line, reason: "`proxy grpc` has no JSON gateway".to_owned() })
             }
             _ => Ok(()),
         }

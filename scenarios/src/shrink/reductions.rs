@@ -139,7 +139,7 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
             plan.steps.iter_mut().for_each(|step| renumber(&mut step.action, members));
         })
     });
-    let changes: [fn(&mut ClusterPlan); 11] = [
+    let changes: [fn(&mut ClusterPlan); 12] = [
         |cluster| {
             let ClusterPlan { members, quick_end, .. } = *cluster;
             *cluster = ClusterPlan { members, quick_end, ..ClusterPlan::default() };
@@ -153,6 +153,7 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
         |cluster| cluster.clock_offsets = Duration::ZERO,
         |cluster| (cluster.tls, cluster.discovery) = (false, false),
         |cluster| cluster.proxy = None,
+        |cluster| (cluster.json, cluster.deadline) = (false, Duration::ZERO),
         |cluster| cluster.audit = false,
     ];
     smaller.chain(changes.map(|change| changed(plan, |plan| change(&mut plan.cluster)))).collect()

@@ -1,4 +1,6 @@
-//! Draws the programs that run beside the members: a proxy and the audit log.
+//! Draws the way from the clients to the members, and whether the members write audit logs.
+
+use std::time::Duration;
 
 use crate::dice::Dice;
 use crate::plan::{Action, ClusterPlan, Proxy, Step, Workload};
@@ -28,5 +30,11 @@ pub(super) fn draw(
     if cluster.proxy == Some(Proxy::Grpc) {
         // Only watchers of the same keys share a watch.
         workload.watchers += dice.index(4);
+    } else {
+        cluster.json = dice.percent(10);
+    }
+    if dice.percent(25) {
+        let slack = Duration::from_millis(cluster.speeds.slack().as_millis() as u64);
+        cluster.deadline = slack + Duration::from_millis(*dice.pick(&[20, 300, 1_500]));
     }
 }

@@ -39,7 +39,8 @@ pub(super) fn plan(streams: &Streams) -> Plan {
     let (mut steps, duration) = Episodes::draw(dice("short episodes"), &cluster, &workload);
     if steps.iter().any(|step| matches!(step.action, Action::Burst { bytes: 1.., .. })) {
         // Watch responses above this size are split into fragments.
-        cluster.max_request_bytes = *dice("short requests").pick(&[0, 64 << 10]);
+        cluster.max_request_bytes = *dice("short requests").pick(&[0, 64 << 10, 64 << 10]);
+        workload.keys = *dice("short large keys").pick(&[workload.keys, 40]);
     }
 
     let (members, stretched) = (cluster.members, duration * SPEED_UP);

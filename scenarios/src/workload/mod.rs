@@ -1,7 +1,11 @@
 //! Runs the workload of `jepsen-like` in the simulation.
 
 mod commands;
+mod connection;
+mod json;
 mod machine;
+pub(crate) mod methods;
+pub(crate) mod random_message;
 mod snapshot_restore;
 
 pub use jepsen_like::workload::{
@@ -13,10 +17,10 @@ pub use jepsen_like::workload::{
 pub(crate) use self::commands::{
     alarm_change, automatic_compaction, commands, is_compaction, lease_change, proposed,
 };
-pub(crate) use self::machine::Connection;
+pub(crate) use self::connection::{Connection, Protocol};
 pub use self::machine::Machine;
 pub use self::snapshot_restore::restore_saved;
-pub(crate) use self::snapshot_restore::{HASH_BYTES, restore_onto};
+pub(crate) use self::snapshot_restore::{HASH_BYTES, read_snapshot, restore_onto};
 
 pub type Session = jepsen_like::workload::Session<Machine>;
 pub type Operator = jepsen_like::workload::Operator<Machine>;

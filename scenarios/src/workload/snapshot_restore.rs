@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use detcd_machine::{Revision, Row};
 use detcd_node::config::{Config, InitialCluster};
-use detcd_node::etcd_format::SnapshotContent;
+use detcd_node::etcd_format::{ImportError, SnapshotContent};
 use detcd_node::restore;
 use detcd_node::runtime::Disk;
 use detcd_node::storage::{Identity, Options, Storage};
@@ -48,6 +48,17 @@ async fn restore(world: &World, name: &str, file: &[u8]) -> (i64, Vec<KeyValue>)
     let rows = rows.unwrap_or_else(|error| panic!("{name}: {error}"));
     storage.stop().await;
     (machine.revision(), live(rows))
+}
+
+/// Reads the revision and the current keys of a snapshot file without restoring it.
+pub(crate) fn read_snapshot(file: &[u8]) -> Result<(i64, Vec<KeyValue>), ImportError> {
+    let database = &file[..file.len().saturating_sub(HASH_BYTES)];
+    let (content, mut rows) = (SnapshotContent::open(&database)?, Vec::new());
+    content.rows(|revision, row| {
+        rows.push((revision, row.to_row()));
+        Ok(())
+    })?;
+    Ok((content.state()?.revision, live(rows)))
 }
 
 /// Writes the data directory of a member of `cluster` to an empty disk.

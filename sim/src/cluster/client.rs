@@ -1,10 +1,11 @@
 //! Client machines and their connections to members.
 
+use std::io;
 use std::time::Duration;
 
 use detcd_api::Client;
 use detcd_node::grpc::{self, Channel, ChannelError, KeepAlive};
-use detcd_node::runtime::Network;
+use detcd_node::runtime::{Connection, Network};
 use openraft_rt::AsyncRuntime;
 
 use super::roster::Roster;
@@ -80,6 +81,12 @@ impl ClientHost {
         limit: Duration,
     ) -> Result<Client<Channel>, ConnectError> {
         Ok(Client::new(self.connect(member, limit).await?, http::Uri::from_static("http://member")))
+    }
+
+    /// Opens a plain byte stream to a member's client port.
+    pub async fn stream(&self, member: usize) -> io::Result<Connection> {
+        let machine = self.roster.host(member).ok_or(io::ErrorKind::HostUnreachable)?;
+        self.host.network().connect(&format!("{}:{CLIENT_PORT}", machine.ip())).await
     }
 
     /// Connects with a flow-control window of `window_bytes` per stream.

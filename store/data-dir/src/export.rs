@@ -8,6 +8,7 @@ use detcd_runtime::{Disk, File, Runtime};
 use detcd_state::{State, Step};
 use detcd_storage::{self as storage, Storage};
 use detcd_wal as wal;
+use futures_util::future::BoxFuture;
 use openraft::EntryPayload;
 
 use crate::snapshot_file::SnapshotFile;
@@ -34,36 +35,43 @@ pub enum ExportError {
 /// `disk`, which must therefore be a copy.
 ///
 /// Like `--force-new-cluster`, this includes entries that may not be committed, because clients may have seen them.
-pub async fn export<R: Runtime>(
+pub fn export<R: Runtime>(
     disk: Arc<dyn Disk>,
     target: Arc<dyn File>,
-) -> Result<(), ExportError> {
-    let owner = match wal::Log::<R>::identify(disk.clone()).await? {
-        Some(owner) => owner,
-        None => {
-            let storage::Identity { cluster_id, member_id } =
-                Storage::<R>::identify(disk.clone()).await?;
-            wal::Identity { cluster_id, member_id }
-        }
-    };
-    let (log, _) = wal::Log::<R>::open(disk.clone(), owner, wal::Options::default()).await?;
-    let identity = storage::Identity { cluster_id: owner.cluster_id, member_id: owner.member_id };
-    let exported = async {
-        let opening =
-            Storage::<R>::open(disk, identity, storage::Options::default(), log.watch_durable());
-        let (storage, _) = opening.await?;
-        let written = async {
-            let state = State::restore(storage.clone()).await?;
-            replay(&log, &state).await?;
-            write(&state, target).await
+) -> BoxFuture<'static, Result<(), ExportError>> {
+    Box::pin(async move {
+        let owner = match wal::Log::<R>::identify(disk.clone()).await? {
+            Some(owner) => owner,
+            None => {
+                let storage::Identity { cluster_id, member_id } =
+                    Storage::<R>::identify(disk.clone()).await?;
+                wal::Identity { cluster_id, member_id }
+            }
         };
-        let written = written.await;
-        storage.stop().await;
-        written
-    };
-    let exported = exported.await;
-    log.stop().await;
-    exported
+        let (log, _) = wal::Log::<R>::open(disk.clone(), owner, wal::Options::default()).await?;
+        let identity =
+            storage::Identity { cluster_id: owner.cluster_id, member_id: owner.member_id };
+        let exported = async {
+            let opening = Storage::<R>::open(
+                disk,
+                identity,
+                storage::Options::default(),
+                log.watch_durable(),
+            );
+            let (storage, _) = opening.await?;
+            let written = async {
+                let state = State::restore(storage.clone()).await?;
+                replay(&log, &state).await?;
+                write(&state, target).await
+            };
+            let written = written.await;
+            storage.stop().await;
+            written
+        };
+        let exported = exported.await;
+        log.stop().await;
+        exported
+    })
 }
 
 async fn replay<R: Runtime>(log: &wal::Log<R>, state: &State<R>) -> Result<(), ExportError> {

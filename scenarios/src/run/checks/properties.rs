@@ -16,6 +16,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "growth" => {
             "A healed cluster overwrites the same keys without growing in memory or on disk."
         }
+        "JSON gateway" => "The JSON gateway answers in the JSON form of the response's type.",
         "liveness: compaction" => "A healed cluster completes its compactions.",
         "liveness: convergence" => "Healed members reach the same state.",
         "liveness: discovery" => "Founders find each other once the discovery service works.",

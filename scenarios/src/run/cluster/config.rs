@@ -7,6 +7,7 @@ use sim::World;
 use sim::cluster::ClusterConfig;
 use sim::random::{Key, Stream};
 
+use crate::dice::Dice;
 use crate::plan::ClusterPlan;
 use crate::run::checks::audit_logs;
 
@@ -24,12 +25,23 @@ const SIGNED_TOKENS_TTL: Duration = Duration::from_secs(30);
 /// `--watch-progress-notify-interval`.
 pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The settings for signed tokens. The algorithm uses no randomness, so runs stay deterministic.
-fn signed_tokens() -> AuthToken {
+/// The settings for signed tokens. These algorithms use no randomness, so runs stay deterministic.
+fn signed_tokens(dice: &mut Dice) -> AuthToken {
+    let secret = &b"every member has this secret"[..];
+    let (method, public_key, private_key) = *dice.pick(&[
+        ("HS256", &b""[..], secret),
+        ("HS512", b"", secret),
+        ("RS256", b"", include_bytes!("../../../../sim/certificates/token.key")),
+        (
+            "EdDSA",
+            include_bytes!("../../../../sim/certificates/member.crt"),
+            include_bytes!("../../../../sim/certificates/member.key"),
+        ),
+    ]);
     AuthToken::Jwt(JwtOptions {
-        method: "HS256".to_owned(),
-        public_key: Vec::new(),
-        private_key: b"every member has this secret".to_vec(),
+        method: method.to_owned(),
+        public_key: public_key.to_vec(),
+        private_key: private_key.to_vec(),
         ttl: SIGNED_TOKENS_TTL,
     })
 }
@@ -71,9 +83,11 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     let choice = usize::try_from(flush.below(intervals)).unwrap_or(0);
     config.member.flush_interval = Duration::from_millis(FLUSH_INTERVALS_MS[choice]);
     config.member.watch_progress_notify_interval = PROGRESS_INTERVAL;
+    config.member.enable_console = true;
     let tokens = world.streams().draw(Stream::Fault, Key::of("signed tokens"));
     if tokens.below(SIGNED_TOKENS_ONE_IN) == 0 {
-        config.member.auth_token = signed_tokens();
+        config.member.auth_token =
+            signed_tokens(&mut Dice::new(world.streams().source(Stream::Fault, "token key")));
     }
     config
 }

@@ -82,6 +82,11 @@ impl Episodes {
         let (puts, bytes) = (self.dice.between(10..=60), self.dice.between(10_000..=40_000));
         self.step(format!("burst {puts} of {bytes} bytes"));
         self.wait(2);
+        if self.dice.percent(50) {
+            // With previous values, the events of this revision exceed the size of a message.
+            self.step("empty");
+            self.wait(1);
+        }
         if self.dice.percent(40) {
             self.step("compact keep 1");
         }

@@ -8,6 +8,7 @@ use detcd_machine::{AuthCommand, ClusterCommand, Command, LeaseCommand};
 use detcd_raft::{Entry, codec};
 use detcd_runtime::{Disk, Runtime};
 use detcd_wal as wal;
+use futures_util::future::BoxFuture;
 use openraft::EntryPayload;
 
 use super::{Folders, TakeoverError, source};
@@ -18,28 +19,32 @@ const READ_BYTES_MAX: usize = 1 << 20;
 ///
 /// Uncommitted entries count too, because other members may have committed them. The entries that members write for
 /// themselves at every start do not count.
-pub async fn has_changes<R: Runtime>(
+pub fn has_changes<R: Runtime>(
     disk: Arc<dyn Disk>,
     folders: Folders,
-) -> Result<bool, TakeoverError> {
-    let (applied, known) = R::blocking(move || {
-        let applied = SnapshotContent::open(&source::database(&folders)?)?.membership()?.applied;
-        let entries = source::log(&folders, applied)?.0.entries;
-        let known: BTreeSet<_> = entries.iter().map(|entry| (entry.term, entry.index)).collect();
-        Ok::<_, TakeoverError>((applied, known))
+) -> BoxFuture<'static, Result<bool, TakeoverError>> {
+    Box::pin(async move {
+        let (applied, known) = R::blocking(move || {
+            let applied =
+                SnapshotContent::open(&source::database(&folders)?)?.membership()?.applied;
+            let entries = source::log(&folders, applied)?.0.entries;
+            let known: BTreeSet<_> =
+                entries.iter().map(|entry| (entry.term, entry.index)).collect();
+            Ok::<_, TakeoverError>((applied, known))
+        })
+        .await?;
+        let Some(identity) = wal::Log::<R>::identify(disk.clone()).await? else {
+            return Err(std::io::Error::other(
+                "detcd's log is missing: set --wal-dir as for the member",
+            )
+            .into());
+        };
+        let (log, found) = wal::Log::<R>::open(disk, identity, wal::Options::default()).await?;
+        let is_whole = found.purged.is_some_and(|purged| purged.index == applied);
+        let found = if is_whole { find_change(&log, applied, &known).await } else { Ok(true) };
+        log.stop().await;
+        found
     })
-    .await?;
-    let Some(identity) = wal::Log::<R>::identify(disk.clone()).await? else {
-        return Err(std::io::Error::other(
-            "detcd's log is missing: set --wal-dir as for the member",
-        )
-        .into());
-    };
-    let (log, found) = wal::Log::<R>::open(disk, identity, wal::Options::default()).await?;
-    let is_whole = found.purged.is_some_and(|purged| purged.index == applied);
-    let found = if is_whole { find_change(&log, applied, &known).await } else { Ok(true) };
-    log.stop().await;
-    found
 }
 
 async fn find_change<R: Runtime>(

@@ -2,21 +2,30 @@
 //! refuses. Under faults, any delay and any error is allowed, so the history checkers cannot check these promises.
 
 mod catch_up;
+mod export;
 mod idle;
 mod latency;
 mod leadership;
 mod monitoring;
+mod pages;
 mod proxy;
+mod random_requests;
+mod raw;
 mod requests;
+mod rude_clients;
+mod side_effects;
 mod takeover;
 
 use std::time::Duration;
 
 use detcd_api::Client;
+use detcd_api::etcdserverpb::MemberListRequest;
 use detcd_node::grpc::Channel;
 use openraft_rt::AsyncRuntime;
 use sim::{ClientHost, SimRuntime};
 
+use self::requests::answer;
+use self::side_effects::Start;
 use super::mistakes::{Checked, Trouble};
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Drill};
@@ -60,6 +69,12 @@ impl Instructor {
     }
 
     async fn attempt(&mut self, drill: Drill) -> Checked {
+        let start = Start::now(&self.members);
+        self.perform(drill).await?;
+        start.check(&self.members, drill)
+    }
+
+    async fn perform(&mut self, drill: Drill) -> Checked {
         match drill {
             Drill::Failover => self.failover().await,
             Drill::Transfer => self.transfer().await,
@@ -75,6 +90,10 @@ impl Instructor {
             Drill::Monitoring => self.monitoring().await,
             Drill::Alarm => self.alarm().await,
             Drill::CatchUp => self.catch_up().await,
+            Drill::Export => self.export().await,
+            Drill::RandomRequests => self.random_requests().await,
+            Drill::Pages => self.pages().await,
+            Drill::RudeClients => self.rude_clients().await,
             Drill::Proxy => self.proxy().await,
             Drill::Takeover => self.takeover().await,
         }
@@ -90,6 +109,28 @@ impl Instructor {
 
     fn heartbeats_in(&self, span: Duration) -> u64 {
         span.div_duration_f64(self.plan.heartbeat).ceil() as u64
+    }
+
+    /// Waits until a member serves, which may take a retransmission after the faults or an election after a start.
+    async fn await_service(&self, member: usize) -> Checked {
+        let serves = async {
+            loop {
+                if let Ok(client) = self.connect(member).await
+                    && answer(
+                        client.cluster().member_list(MemberListRequest { linearizable: true }),
+                    )
+                    .await
+                    .is_ok()
+                {
+                    return;
+                }
+                SimRuntime::sleep(self.plan.heartbeat).await;
+            }
+        };
+        let served =
+            SimRuntime::timeout(PATIENCE * ATTEMPTS + self.plan.election_timeout * 10, serves)
+                .await;
+        served.map_err(|_| Trouble::Violation(format!("member {member} does not serve")))
     }
 
     async fn connect(&self, member: usize) -> Checked<Client<Channel>> {

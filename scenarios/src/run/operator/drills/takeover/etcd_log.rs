@@ -1,8 +1,8 @@
 //! Writes a log in etcd's format, with the tail that a killed etcd member may leave.
 
 use detcd_api::etcdserverpb::{InternalRaftRequest, PutRequest};
-use detcd_api::raftpb::{Entry, HardState};
-use detcd_api::walpb::{Metadata, Record};
+use detcd_api::raftpb::{ConfState, Entry, HardState};
+use detcd_api::walpb::{Metadata, Record, Snapshot};
 use prost::Message;
 
 use crate::dice::Dice;
@@ -12,29 +12,27 @@ const METADATA: i64 = 1;
 const ENTRY: i64 = 2;
 const STATE: i64 = 3;
 const CRC: i64 = 4;
+const SNAPSHOT: i64 = 5;
 
 /// The key of the entries that a later leader has replaced.
 const ABANDONED: &str = "takeover/abandoned";
 
-/// The last moments of an etcd cluster. A leader was elected after the entry `applied`, and has replicated `puts`.
+/// The last moments of an etcd cluster. A leader was elected after the entry `applied`, and has replicated `tail`.
 pub(super) struct Ending {
     pub(super) cluster_id: u64,
     pub(super) applied: u64,
     /// The term of the entry `applied`.
     pub(super) term: u64,
     pub(super) leader: u64,
-    pub(super) puts: u64,
-    /// This many puts are on a quorum.
+    pub(super) voters: Vec<u64>,
+    /// Entries without their terms and indexes.
+    pub(super) tail: Vec<Entry>,
+    /// This many entries of the tail are on a quorum.
     pub(super) acknowledged: u64,
 }
 
-/// The key of a put, counted from 1.
-pub(super) fn key(put: u64) -> String {
-    format!("takeover/{put}")
-}
-
 impl Ending {
-    /// Returns the log files of a member by their names. A member of the quorum has all acknowledged puts.
+    /// Returns the log files of a member by their names. A member of the quorum has all acknowledged entries.
     pub(super) fn files(
         &self,
         node_id: u64,
@@ -43,32 +41,40 @@ impl Ending {
     ) -> Vec<(String, Vec<u8>)> {
         let Self { applied, term, leader, .. } = *self;
         let mut log = Log::new(Metadata { node_id, cluster_id: self.cluster_id }, applied);
-        log.entry(term, applied, None);
+        let (blank, length) = (Entry::default(), self.tail.len() as u64);
+        let put = Some(PutRequest::new(ABANDONED, ""));
+        let data = InternalRaftRequest { put, ..Default::default() }.encode_to_vec().into();
+        let abandoned = Entry { data, ..Default::default() };
+        log.entry(term, applied, &blank);
+        if dice.percent(50) {
+            let conf_state = Some(ConfState { voters: self.voters.clone(), ..Default::default() });
+            log.record(SNAPSHOT, &Snapshot { index: applied, term, conf_state });
+        }
         log.record(STATE, &HardState { term, vote: 0, commit: applied });
         // The former leader had appended these entries alone.
         if node_id != leader && dice.percent(30) {
-            (1..=dice.between(1..=2 + self.puts))
-                .for_each(|it| log.entry(term, applied + it, Some(ABANDONED)));
+            (1..=dice.between(1..=2 + length))
+                .for_each(|it| log.entry(term, applied + it, &abandoned));
         }
         if !is_in_quorum && dice.percent(40) {
             return log.files;
         }
-        let puts = match node_id == leader {
-            true => self.puts,
-            false => dice.between(if is_in_quorum { self.acknowledged } else { 0 }..=self.puts),
+        let count = match node_id == leader {
+            true => length,
+            false => dice.between(if is_in_quorum { self.acknowledged } else { 0 }..=length),
         };
         log.record(STATE, &HardState { term: term + 1, vote: leader, commit: applied });
-        log.entry(term + 1, applied + 1, None);
-        for put in 1..=puts {
+        log.entry(term + 1, applied + 1, &blank);
+        for (index, entry) in (applied + 2..applied + 2 + count).zip(&self.tail) {
             if dice.percent(10) {
-                log.cut(applied + 1 + put);
+                log.cut(index);
             }
-            log.entry(term + 1, applied + 1 + put, Some(&key(put)));
+            log.entry(term + 1, index, entry);
         }
-        let commit = applied + dice.between(0..=1 + puts.min(self.acknowledged));
+        let commit = applied + dice.between(0..=1 + count.min(self.acknowledged));
         log.record(STATE, &HardState { term: term + 1, vote: leader, commit });
         if dice.percent(30) {
-            log.entry(term + 1, applied + 2 + puts, Some(ABANDONED));
+            log.entry(term + 1, applied + 2 + count, &abandoned);
             let length = log.bytes().len();
             log.bytes().truncate(length - 1 - dice.index(20));
         }
@@ -97,11 +103,8 @@ impl Log {
         self.record(METADATA, &self.owner.clone());
     }
 
-    /// Appends a put of `key`, or else the blank entry of a new leader.
-    fn entry(&mut self, term: u64, index: u64, key: Option<&str>) {
-        let put = key.map(|key| PutRequest::new(key.to_owned(), "value"));
-        let data = InternalRaftRequest { put, ..Default::default() }.encode_to_vec().into();
-        self.record(ENTRY, &Entry { term, index, data, ..Default::default() });
+    fn entry(&mut self, term: u64, index: u64, entry: &Entry) {
+        self.record(ENTRY, &Entry { term, index, ..entry.clone() });
     }
 
     fn record(&mut self, kind: i64, content: &impl Message) {

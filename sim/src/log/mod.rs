@@ -2,15 +2,19 @@
 //!
 //! Two runs with the same seed print the same lines.
 
+mod warnings;
+
 use std::fmt;
 use std::io;
 use std::time::Duration;
 
 use tracing::subscriber::DefaultGuard;
-use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::{EnvFilter, Layer as _};
 
+pub use self::warnings::{count_warnings, warnings};
 use crate::context;
 use crate::trace::Trace;
 
@@ -28,16 +32,15 @@ pub fn to_writer<W: io::Write>(
     filter: &str,
     writer: impl Fn() -> W + Send + Sync + 'static,
 ) -> DefaultGuard {
-    let subscriber = tracing_subscriber::fmt()
-        .with_env_filter(EnvFilter::new(filter))
+    let lines = tracing_subscriber::fmt::layer()
         .with_timer(SimulatedTime { trace: trace.clone() })
         .with_ansi(false)
         // Ignores failed writes. The subscriber would report them on standard error, which panics if that is a closed
         // pipe.
         .log_internal_errors(false)
         .with_writer(writer)
-        .finish();
-    tracing::subscriber::set_default(subscriber)
+        .with_filter(EnvFilter::new(filter));
+    tracing::subscriber::set_default(warnings::subscriber().with(lines))
 }
 
 struct SimulatedTime {

@@ -1,0 +1,142 @@
+//! Executes random requests on the cluster, and writes them as the entries of etcd's log.
+
+use detcd_api::etcdserverpb::*;
+use detcd_api::raftpb::{ConfChange, ConfChangeType, Entry, EntryType};
+use prost::Message;
+use prost_reflect::{DynamicMessage, Value};
+use serde_json::json;
+
+use crate::run::operator::drills::requests::{accepted, answer};
+use crate::run::operator::drills::{Instructor, PATIENCE, raw};
+use crate::run::operator::mistakes::{Checked, Trouble};
+use crate::workload::methods::{self, POOL};
+use crate::workload::{Connection, Protocol, random_message};
+
+const METHODS: [&str; 20] = [
+    "Put",
+    "Put",
+    "Put",
+    "Txn",
+    "Txn",
+    "DeleteRange",
+    "Range",
+    "Compact",
+    "LeaseGrant",
+    "LeaseGrant",
+    "LeaseRevoke",
+    "UserAdd",
+    "UserDelete",
+    "UserChangePassword",
+    "UserGrantRole",
+    "UserRevokeRole",
+    "RoleAdd",
+    "RoleDelete",
+    "RoleGrantPermission",
+    "RoleRevokePermission",
+];
+/// etcd chooses the ids of leases and hashes passwords before it proposes a request. No lease may expire in the drill.
+const FIXED_TTL: i64 = 3_600;
+const FIXED_HASH: &str = "aGFzaA==";
+/// A learner that never starts.
+const LEARNER: u64 = 7;
+
+/// The entries, and the state before each entry and after the last one.
+pub(super) struct Tail {
+    pub(super) entries: Vec<Entry>,
+    pub(super) states: Vec<String>,
+}
+
+impl Instructor {
+    pub(super) async fn draw_tail(&mut self, member: usize) -> Checked<Tail> {
+        let channel =
+            self.client.connect(member, PATIENCE).await.map_err(|_| Trouble::Unsuitable)?;
+        let connection = Connection::new(channel, Protocol::default());
+        let mut tail = Tail { entries: Vec::new(), states: vec![self.state(member).await?] };
+        let mut changes = [
+            ConfChangeType::ConfChangeAddLearnerNode,
+            ConfChangeType::ConfChangeUpdateNode,
+            ConfChangeType::ConfChangeRemoveNode,
+        ]
+        .into_iter();
+        for _ in 0..self.dice.below(40) {
+            let entry = match self.dice.percent(5) {
+                true => changes.next().map(change_learner),
+                false => self.execute(member, &connection).await?,
+            };
+            if let Some(entry) = entry {
+                tail.entries.push(entry);
+                tail.states.push(self.state(member).await?);
+            }
+        }
+        Ok(tail)
+    }
+
+    /// Returns `None` if the cluster refuses the request.
+    async fn execute(&mut self, member: usize, connection: &Connection) -> Checked<Option<Entry>> {
+        let method = methods::named(self.dice.pick::<&str>(&METHODS));
+        let view = self.members.cluster.look(member, 0).ok_or(Trouble::Unsuitable)?;
+        let mut request = random_message::draw(&method.input(), view.revision, &mut self.dice);
+        let id = self.dice.between(1..=2).cast_signed();
+        let fixed = [
+            ("ID", Value::I64(id)),
+            ("TTL", Value::I64(FIXED_TTL)),
+            ("password", Value::String(String::new())),
+            ("hashedPassword", Value::String(FIXED_HASH.to_owned())),
+        ];
+        for (name, value) in fixed {
+            // Most requests lack the field.
+            let _ = request.try_set_field_by_name(name, value);
+        }
+        let (path, message) = (methods::grpc_path(method), request.encode_to_vec().into());
+        if raw::call(connection, &path, None, message, PATIENCE).await.is_err() {
+            return Ok(None);
+        }
+        let kind = POOL
+            .get_message_by_name("etcdserverpb.InternalRaftRequest")
+            .expect("the API has this type");
+        let field = kind.fields().find(|field| field.kind().as_message() == Some(&method.input()));
+        let mut logged = DynamicMessage::new(kind);
+        logged.set_field(&field.expect("etcd logs this request"), Value::Message(request));
+        Ok(Some(Entry { data: logged.encode_to_vec().into(), ..Default::default() }))
+    }
+
+    /// Describes the keys, leases, users and roles.
+    pub(super) async fn state(&self, member: usize) -> Checked<String> {
+        let client = self.connect(member).await?;
+        let keys = accepted("a read", answer(client.kv().range(RangeRequest::all())).await)?;
+        let leases = accepted(
+            "the leases",
+            answer(client.lease().lease_leases(LeaseLeasesRequest {})).await,
+        )?;
+        let mut leases: Vec<i64> = leases.leases.iter().map(|lease| lease.id).collect();
+        leases.sort_unstable();
+        let keys = keys.kvs.iter().map(|kv| (&kv.key, crc32c::crc32c(&kv.encode_to_vec())));
+        let mut state = format!("keys {:?}, leases {leases:?}", keys.collect::<Vec<_>>());
+        let mut auth = client.auth();
+        for name in
+            accepted("the users", answer(auth.user_list(AuthUserListRequest {})).await)?.users
+        {
+            let user = answer(auth.user_get(AuthUserGetRequest { name: name.clone() })).await;
+            state += &format!(", user {name:?} {:?}", accepted("a user", user)?.roles);
+        }
+        for role in
+            accepted("the roles", answer(auth.role_list(AuthRoleListRequest {})).await)?.roles
+        {
+            let found = answer(auth.role_get(AuthRoleGetRequest { role: role.clone() })).await;
+            state += &format!(", role {role:?} {:?}", accepted("a role", found)?.perm);
+        }
+        Ok(state)
+    }
+}
+
+fn change_learner(kind: ConfChangeType) -> Entry {
+    let url = format!("http://10.0.9.{}:2380", kind as i32 + 1);
+    let context = json!({ "id": LEARNER, "peerURLs": [url], "isLearner": true }).to_string().into();
+    let change =
+        ConfChange { r#type: kind.into(), node_id: LEARNER, context, ..Default::default() };
+    Entry {
+        r#type: EntryType::EntryConfChange.into(),
+        data: change.encode_to_vec().into(),
+        ..Default::default()
+    }
+}

@@ -1,0 +1,53 @@
+//! Counts the warnings and errors that the store's code logs in a run.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::sync::LazyLock;
+
+use tracing::field::Field;
+use tracing::subscriber::{DefaultGuard, NoSubscriber};
+use tracing::{Dispatch, Event, Level, Subscriber};
+use tracing_subscriber::Layer;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::layer::{Context, SubscriberExt as _};
+use tracing_subscriber::registry::LookupSpan;
+
+thread_local! {
+    static COUNTS: RefCell<BTreeMap<String, u64>> = RefCell::default();
+}
+
+/// With only one subscriber, `tracing` lets a thread without a subscriber disable a log statement for all threads.
+static SECOND: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(NoSubscriber::new()));
+
+/// Counts until the guard is dropped. A run that prints its log counts too.
+pub fn count_warnings() -> DefaultGuard {
+    tracing::subscriber::set_default(subscriber())
+}
+
+/// How often this run has logged each message, without its fields.
+pub fn warnings() -> BTreeMap<String, u64> {
+    COUNTS.with_borrow(Clone::clone)
+}
+
+pub(super) fn subscriber() -> impl Subscriber + for<'a> LookupSpan<'a> {
+    LazyLock::force(&SECOND);
+    tracing_subscriber::registry()
+        .with(Counter.with_filter(Targets::new().with_target("detcd", Level::WARN)))
+}
+
+struct Counter;
+
+impl<S: Subscriber> Layer<S> for Counter {
+    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        event.record(&mut |field: &Field, value: &dyn Debug| {
+            if field.name() == "message" {
+                crate::memory::uncharged(|| {
+                    COUNTS.with_borrow_mut(|counts| {
+                        *counts.entry(format!("{value:?}")).or_default() += 1
+                    });
+                });
+            }
+        });
+    }
+}
