@@ -45,6 +45,10 @@ named! {
         Pages = "pages",
         /// Clients break the rules of HTTP/2.
         RudeClients = "rude-clients",
+        /// Leases reach their deadlines: with late renewals, in large numbers, or after a change of the leader.
+        Leases = "leases",
+        /// One kind of request is repeated, and leaves nothing behind.
+        Churn = "churn",
     }
 }
 
@@ -61,6 +65,7 @@ impl Drill {
                 | Self::Takeover
                 | Self::Export
                 | Self::RandomRequests
+                | Self::Churn
         )
     }
 

@@ -46,7 +46,7 @@ use super::step_counts::{Spared, Struck};
 use super::steps::Steps;
 use crate::dice::Dice;
 use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
-use crate::plan::{ClusterPlan, Plan, Proxy};
+use crate::plan::{ClusterPlan, Drill, Plan, Proxy};
 use crate::step::{Action, StepKind};
 use crate::workload::{
     ClientSetup, Endpoints, Machine, Operator, Progress, Protocol, Recorder, Session, StopSign,
@@ -166,7 +166,7 @@ impl Run {
             // Panics are caught only if `options.panics` is set, because only then is their source location recorded.
             world.keep_panics(panics::last);
         }
-        if plan.cluster.overwrites > 0 {
+        if plan.cluster.overwrites > 0 || plan.cluster.drill == Some(Drill::Churn) {
             world.measure_memory();
         }
         world.trace().set_origin(Origin::Pending);

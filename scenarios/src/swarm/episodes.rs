@@ -32,9 +32,10 @@ pub(super) struct Episodes {
 type Episode = fn(&mut Episodes);
 
 /// Each episode with its weight, and whether it needs several members.
-const EPISODES: [(Episode, u64, bool); 12] = [
+const EPISODES: [(Episode, u64, bool); 13] = [
     (Episodes::hit_busy_member, 12, false),
     (Episodes::interrupt_elections, 20, true),
+    (Episodes::depose_leader, 12, true),
     (Episodes::interrupt_catch_up, 14, true),
     (Episodes::interrupt_start, 4, false),
     (Episodes::change_membership, 10, false),
@@ -154,6 +155,10 @@ impl Episodes {
     fn hit_busy_member(&mut self) {
         for _ in 0..self.dice.between(1..=3) {
             self.maybe_write();
+            if self.dice.percent(25) {
+                // A write of several sectors can be torn.
+                self.step("burst 8 of 3000 bytes");
+            }
             self.hit_at(&["append", "append", "commit", "read-round", "snapshot"]);
             self.wait(3);
         }
@@ -161,7 +166,17 @@ impl Episodes {
 
     /// Takes out one leader or candidate after the other, so that the logs diverge.
     fn interrupt_elections(&mut self) {
-        if self.dice.percent(20) {
+        if self.dice.percent(25) {
+            // The member crashes while it stores its term, its vote or the first entries.
+            let (name, lasting) =
+                (self.remember(&["leader", "any"]), self.dice.between(50..=2 * self.election));
+            self.step(format!("stall-disk {name} files wal for {lasting}ms"));
+            let (verb, crash) =
+                (self.pick(&["kill", "power-loss"]), self.dice.between(1..=lasting));
+            self.later(crash, format!("{verb} {name}"));
+            self.later(lasting, format!("restart {name}"));
+        }
+        if self.dice.percent(30) {
             self.step("move-leader follower");
         } else {
             let (leader, lasting) = (self.remember(&["leader"]), self.long_time());
@@ -178,6 +193,29 @@ impl Episodes {
             self.hit(&name, lasting);
             self.now += self.dice.between(0..=lasting);
         }
+    }
+
+    /// Replaces the leader without its knowledge, and asks all members for the data that its successor has written.
+    fn depose_leader(&mut self) {
+        let (leader, lasting) = (self.remember(&["leader"]), self.long_time());
+        self.step(format!("send 2 reads through {leader}"));
+        let mut successor = lasting * 3 / 4;
+        match self.dice.below(3) {
+            0 => {
+                self.step("move-leader follower");
+                self.now += self.dice.between(1..=15);
+                successor = self.dice.between(20..=self.election / 2);
+            }
+            1 => drop(self.at_event(&["read-round"])),
+            _ => {}
+        }
+        self.hide(&leader, lasting);
+        self.later(successor, format!("send 1 writes through all except {leader}"));
+        for _ in 0..3 {
+            successor = self.dice.between(successor..=lasting.min(successor + self.election / 2));
+            self.later(successor, "send 1 reads through all");
+        }
+        self.now += lasting;
     }
 
     /// Lets a member fall behind the leader's log, and disturbs its return.

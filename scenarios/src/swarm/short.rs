@@ -29,6 +29,8 @@ pub(super) fn plan(streams: &Streams) -> Plan {
         rare_settings(&mut dice("short settings"), &mut cluster);
         if dice("short slowness").percent(25) {
             speeds::draw(dice("short speeds"), &mut cluster);
+            // A slow cluster does no drill, so it must show more often that it keeps its leader.
+            cluster.quick_end &= cluster.speeds.is_default() || dice("short slow end").percent(50);
             // The episodes of a slow cluster last longer, and must not need more messages for that.
             cluster.heartbeat = cluster.heartbeat.max(ClusterPlan::default().heartbeat);
             workload.pace += Duration::from_millis(cluster.speeds.slack().as_millis() as u64 / 4);
@@ -96,7 +98,12 @@ fn rare_settings(dice: &mut Dice, cluster: &mut ClusterPlan) {
         cluster.drill = dice.percent(90).then(|| *dice.pick(Drill::ALL));
         if cluster.drill == Some(Drill::CatchUp) {
             // The drill limits the traffic only if the follower needs no snapshot.
-            cluster.snapshot_count = *dice.pick(&[20, 1_000]);
+            cluster.snapshot_count = *dice.pick(&[1, 20, 1_000]);
+        }
+        if cluster.drill == Some(Drill::Churn) {
+            // The log must reach its final size within a few rounds, and tiny chunks would make them slow.
+            cluster.snapshot_count = 20;
+            (cluster.sizes.segment_bytes, cluster.sizes.chunk_rows) = (Some(4 << 10), None);
         }
         cluster.discovery = dice.percent(3) && !cluster.tls;
         cluster.quota = if dice.percent(6) { QUOTA } else { 0 };

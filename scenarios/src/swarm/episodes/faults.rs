@@ -55,8 +55,19 @@ impl Episodes {
     /// Injects one of the plan's faults for `lasting` milliseconds.
     pub(super) fn hit(&mut self, name: &str, lasting: u64) {
         self.ask_during_fault(name, lasting);
+        let fault = *self.dice.pick(&self.faults);
+        self.inject(fault, name, lasting);
+    }
+
+    /// Takes a member out of the cluster's sight, although it keeps its state.
+    pub(super) fn hide(&mut self, name: &str, lasting: u64) {
+        let fault = *self.dice.pick(&[Fault::Pause, Fault::Isolate, Fault::Minority, Fault::Deaf]);
+        self.inject(fault, name, lasting);
+    }
+
+    fn inject(&mut self, fault: Fault, name: &str, lasting: u64) {
         let span = format!("for {lasting}ms");
-        match *self.dice.pick(&self.faults) {
+        match fault {
             Fault::End(verb) => {
                 self.step(format!("{verb} {name}"));
                 self.later(lasting, format!("restart {name}"));

@@ -14,7 +14,7 @@ use sim::SimRuntime;
 use tonic::{Response, Status, Streaming};
 
 use super::Instructor;
-use super::requests::accepted;
+use super::requests::{accepted, answer};
 use crate::run::checks::findings::seconds;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
@@ -33,6 +33,13 @@ struct Stopwatch {
 }
 
 impl Instructor {
+    /// The first put is not timed. A snapshot does not end openraft's backoff, so the next append still waits for it.
+    pub(super) async fn quick_keys(&self, member: usize) -> Checked {
+        let stopwatch = Stopwatch { member, client: self.connect(member).await? };
+        accepted("a put", answer(stopwatch.client.kv().put(PutRequest::new(KEY, ""))).await)?;
+        stopwatch.keys().await
+    }
+
     pub(super) async fn latency(&mut self) -> Checked {
         for member in self.members.all() {
             let stopwatch = Stopwatch { member, client: self.connect(member).await? };

@@ -2,12 +2,14 @@
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{MoveLeaderRequest, StatusRequest, WatchRequest};
+use futures_util::future::join;
 use futures_util::stream;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use tonic::Request;
 use tonic::metadata::MetadataValue;
 
+use super::leases::{grant, renew};
 use super::requests::answer;
 use super::{Instructor, within};
 use crate::run::checks::findings::seconds;
@@ -94,7 +96,7 @@ impl Instructor {
         })
     }
 
-    /// A member without a quorum ends the streams that require a leader, and reports none.
+    /// A member without a quorum renews no lease, ends the streams that require a leader, and reports none.
     pub(super) async fn isolation(&mut self) -> Checked {
         self.leader_among(2)?;
         let member = self.any_member();
@@ -105,10 +107,20 @@ impl Instructor {
         let refused = |_| Trouble::Violation(format!("member {member} refuses a watch"));
         let mut responses = watch.map_err(refused)?;
 
+        let lease = match self.plan.quota {
+            0 => Some(grant(&client, self.plan.election_timeout * 8).await?.0),
+            _ => None,
+        };
+
         self.members.cluster.isolate(member);
         // The member waits two election timeouts for its leader, and three more for another one.
         let limit = self.plan.election_timeout * 6;
-        let ended = SimRuntime::timeout(limit, responses.message()).await;
+        let renewing = async { renew(&client, lease?).await.ok() };
+        let (renewed, ended) =
+            join(renewing, SimRuntime::timeout(limit, responses.message())).await;
+        require(renewed.is_none(), || {
+            format!("member {member} answers a renewal without a quorum")
+        })?;
         let error = ended.ok().and_then(|ended| Error::from_status(&ended.err()?));
         require(error == Some(Error::NoLeader), || {
             format!("a watch on member {member} does not lose its leader within {}", seconds(limit))

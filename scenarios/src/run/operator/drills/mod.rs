@@ -2,10 +2,12 @@
 //! refuses. Under faults, any delay and any error is allowed, so the history checkers cannot check these promises.
 
 mod catch_up;
+mod churn;
 mod export;
 mod idle;
 mod latency;
 mod leadership;
+mod leases;
 mod monitoring;
 mod pages;
 mod proxy;
@@ -15,6 +17,7 @@ mod requests;
 mod rude_clients;
 mod side_effects;
 mod takeover;
+mod watches;
 
 use std::time::Duration;
 
@@ -94,6 +97,8 @@ impl Instructor {
             Drill::RandomRequests => self.random_requests().await,
             Drill::Pages => self.pages().await,
             Drill::RudeClients => self.rude_clients().await,
+            Drill::Leases => self.leases().await,
+            Drill::Churn => self.churn().await,
             Drill::Proxy => self.proxy().await,
             Drill::Takeover => self.takeover().await,
         }
@@ -133,9 +138,13 @@ impl Instructor {
         served.map_err(|_| Trouble::Violation(format!("member {member} does not serve")))
     }
 
-    async fn connect(&self, member: usize) -> Checked<Client<Channel>> {
-        let connected = self.client.api(member, PATIENCE).await;
+    async fn channel(&self, member: usize) -> Checked<Channel> {
+        let connected = self.client.connect(member, PATIENCE).await;
         connected.map_err(|_| Trouble::Violation(format!("member {member} accepts no connection")))
+    }
+
+    async fn connect(&self, member: usize) -> Checked<Client<Channel>> {
+        Ok(Client::new(self.channel(member).await?, http::Uri::from_static("http://member")))
     }
 }
 

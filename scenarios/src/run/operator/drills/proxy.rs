@@ -5,18 +5,16 @@ use std::time::Duration;
 
 use detcd_api::Client;
 use detcd_api::etcdserverpb::request_op::Request;
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::*;
 use detcd_node::grpc::Channel;
-use futures_util::{StreamExt, stream};
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::PROXY;
-use tonic::{Response, Streaming};
 
 use super::Instructor;
 use super::monitoring::Metrics;
 use super::requests::{accepted, answer};
+use super::watches::{next, watch};
 use crate::plan::Proxy;
 use crate::run::cluster::proxy;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
@@ -49,7 +47,8 @@ impl Instructor {
         let member = self.any_member();
         let (proxied, direct) = (self.connect(PROXY).await?, self.connect(member).await?);
         self.get(PROXY, "/health").await?;
-        let mut watches = [watch(&proxied).await?, watch(&proxied).await?];
+        let mut watches =
+            [watch(&proxied, KEY.to_owned()).await?, watch(&proxied, KEY.to_owned()).await?];
         self.cache(&proxied, &direct).await?;
         for events in &mut watches {
             let event = next(events).await?.events.into_iter().find_map(|event| event.kv);
@@ -126,19 +125,4 @@ async fn read_twice(
 async fn value(client: &Client<Channel>, range: RangeRequest) -> Checked<Option<String>> {
     let read = accepted("a read", answer(client.kv().range(range)).await)?;
     Ok(read.kvs.first().map(|kv| String::from_utf8_lossy(&kv.value).into_owned()))
-}
-
-/// Returns a confirmed watch of `KEY`.
-async fn watch(client: &Client<Channel>) -> Checked<Streaming<WatchResponse>> {
-    let create = WatchCreateRequest { key: KEY.into(), ..Default::default() };
-    let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-    let requests = stream::iter([create]).chain(stream::pending());
-    let mut events = accepted("a watch", answer(client.watch().watch(requests)).await)?;
-    next(&mut events).await?;
-    Ok(events)
-}
-
-async fn next(events: &mut Streaming<WatchResponse>) -> Checked<WatchResponse> {
-    let next = answer(async { events.message().await.map(Response::new) }).await;
-    Ok(accepted("a watch", next)?.unwrap_or_default())
 }

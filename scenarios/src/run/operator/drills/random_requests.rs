@@ -121,9 +121,7 @@ impl Instructor {
     }
 
     async fn target(&self, member: usize, complaints: Shared<Vec<String>>) -> Checked<Target> {
-        let channel = self.client.connect(member, PATIENCE).await;
-        let channel = channel
-            .map_err(|_| Trouble::Violation(format!("member {member} accepts no connection")))?;
+        let channel = self.channel(member).await?;
         let complain = Arc::new(move |problem| complaints.lock().push(problem));
         let json =
             Connection::new(channel.clone(), Protocol { json: Some(complain), deadline: PATIENCE });

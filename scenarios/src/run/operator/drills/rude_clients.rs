@@ -7,7 +7,7 @@ use prost::Message;
 use tonic::Code;
 
 use super::{Instructor, PATIENCE, raw};
-use crate::run::operator::mistakes::{Checked, Trouble, require};
+use crate::run::operator::mistakes::{Checked, require};
 use crate::workload::{Connection, Protocol};
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -62,8 +62,7 @@ impl Instructor {
     }
 
     async fn wrong_calls(&self, member: usize) -> Checked {
-        let channel =
-            self.client.connect(member, PATIENCE).await.map_err(|_| Trouble::Unsuitable)?;
+        let channel = self.channel(member).await?;
         let connection = Connection::new(channel, Protocol::default());
         let bytes_max = match self.plan.max_request_bytes {
             0 => Config::default().max_request_bytes,

@@ -48,8 +48,7 @@ pub(super) struct Tail {
 
 impl Instructor {
     pub(super) async fn draw_tail(&mut self, member: usize) -> Checked<Tail> {
-        let channel =
-            self.client.connect(member, PATIENCE).await.map_err(|_| Trouble::Unsuitable)?;
+        let channel = self.channel(member).await?;
         let connection = Connection::new(channel, Protocol::default());
         let mut tail = Tail { entries: Vec::new(), states: vec![self.state(member).await?] };
         let mut changes = [
