@@ -69,6 +69,11 @@ impl Drill {
         )
     }
 
+    /// Whether the drill leaves the cluster in a state in which no other drill can follow.
+    pub(crate) fn is_last(self) -> bool {
+        matches!(self, Self::Degraded | Self::Downgrade | Self::Takeover | Self::RandomRequests)
+    }
+
     /// The name under which reports count the runs with this drill.
     pub(crate) fn description(self) -> String {
         format!("the cluster did the drill {}", self.name())

@@ -85,8 +85,8 @@ pub struct ClusterPlan {
     pub quick_end: bool,
     /// What the operator does wrong after all other checks.
     pub mistake: Option<Mistake>,
-    /// The task for the healed cluster after all other checks. A plan with a mistake has none.
-    pub drill: Option<Drill>,
+    /// The tasks for the healed cluster after all other checks. A plan with a mistake has none.
+    pub drills: Vec<Drill>,
 }
 
 impl Default for ClusterPlan {
@@ -113,14 +113,14 @@ impl Default for ClusterPlan {
             overwrites: 0,
             quick_end: false,
             mistake: None,
-            drill: None,
+            drills: Vec::new(),
         }
     }
 }
 
 impl ClusterPlan {
     pub(crate) fn has_epilogue(&self) -> bool {
-        self.mistake.is_some() || self.drill.is_some()
+        self.mistake.is_some() || !self.drills.is_empty()
     }
 }
 

@@ -12,6 +12,7 @@ mod companions;
 mod data_corruption;
 mod disk_calls;
 mod disk_loss;
+mod drills;
 mod episodes;
 mod kind;
 mod large_values;

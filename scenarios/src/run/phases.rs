@@ -166,7 +166,7 @@ impl Run {
             // Panics are caught only if `options.panics` is set, because only then is their source location recorded.
             world.keep_panics(panics::last);
         }
-        if plan.cluster.overwrites > 0 || plan.cluster.drill == Some(Drill::Churn) {
+        if plan.cluster.overwrites > 0 || plan.cluster.drills.contains(&Drill::Churn) {
             world.measure_memory();
         }
         world.trace().set_origin(Origin::Pending);
@@ -211,10 +211,10 @@ impl Run {
         let (is_cut_off, records) = (panic.is_some(), self.members.records());
         let is_clean = !is_cut_off && stopped.is_none() && self.findings.list().is_empty();
         let (panic, made) = match is_clean && self.plan.cluster.has_epilogue() {
-            false => (panic, None),
+            false => (panic, Vec::new()),
             true => {
                 match future::select(pin!(self.world.first_panic()), pin!(self.epilogue())).await {
-                    Either::Left((panic, _)) => (Some(panic), None),
+                    Either::Left((panic, _)) => (Some(panic), Vec::new()),
                     Either::Right((made, _)) => (None, made),
                 }
             }
@@ -223,11 +223,11 @@ impl Run {
             self.tell(panic_verdict::judge(panic, &self.members));
         }
         let mut ran = Ran { is_cut_off, ..self.finish_with(&records, stopped) };
-        ran.reached.extend(made.map(|description| (description, 1)));
+        ran.reached.extend(made.into_iter().map(|description| (description, 1)));
         ran
     }
 
-    async fn epilogue(&self) -> Option<String> {
+    async fn epilogue(&self) -> Vec<String> {
         let limit = self.recovery_limit();
         epilogue::run(&self.plan, &self.members, &self.recorder, &self.findings, limit).await
     }

@@ -107,8 +107,9 @@ fn print_cluster(out: &mut Formatter<'_>, cluster: &ClusterPlan) -> fmt::Result 
     if cluster.quick_end {
         writeln!(out, "quick-end yes")?;
     }
-    if let Some(drill) = cluster.drill {
-        writeln!(out, "drill {}", drill.name())?;
+    if !cluster.drills.is_empty() {
+        let names: Vec<_> = cluster.drills.iter().map(|drill| drill.name()).collect();
+        writeln!(out, "drill {}", names.join(" "))?;
     }
     if let Some(mistake) = cluster.mistake {
         writeln!(out, "mistake {}", mistake.name())?;

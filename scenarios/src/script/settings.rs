@@ -102,7 +102,7 @@ impl Parser {
             "mistake" => {
                 cluster.mistake = Some(line.one_of("a mistake", Mistake::ALL, Mistake::name)?)
             }
-            "drill" => cluster.drill = Some(line.one_of("a drill", Drill::ALL, Drill::name)?),
+            "drill" => cluster.drills = drills(line)?,
             "tls" => cluster.tls = yes(line)?,
             "proxy" => cluster.proxy = Some(line.one_of("a proxy", Proxy::ALL, Proxy::name)?),
             "json" => cluster.json = yes(line)?,
@@ -219,6 +219,24 @@ pub(super) fn unknown(word: &str) -> String {
 
 fn yes(line: &mut Cursor<'_>) -> Parsed<bool> {
     line.expect("yes").map(|()| true)
+}
+
+fn drills(line: &mut Cursor<'_>) -> Parsed<Vec<Drill>> {
+    let mut drills = Vec::new();
+    loop {
+        let drill = line.one_of("a drill", Drill::ALL, Drill::name)?;
+        if drills.contains(&drill) {
+            return line.error(format!("the drill `{}` is named twice", drill.name()));
+        }
+        drills.push(drill);
+        match line.peek() {
+            None => return Ok(drills),
+            Some(_) if drill.is_last() => {
+                return line.error(format!("`{}` must be the last drill", drill.name()));
+            }
+            Some(_) => {}
+        }
+    }
 }
 
 fn named_mix(line: &mut Cursor<'_>) -> Parsed<Mix> {

@@ -139,7 +139,7 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
             plan.steps.iter_mut().for_each(|step| renumber(&mut step.action, members));
         })
     });
-    let changes: [fn(&mut ClusterPlan); 12] = [
+    let changes: [fn(&mut ClusterPlan); 14] = [
         |cluster| {
             let ClusterPlan { members, quick_end, .. } = *cluster;
             *cluster = ClusterPlan { members, quick_end, ..ClusterPlan::default() };
@@ -147,7 +147,9 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
         |cluster| cluster.auto_compaction = Duration::ZERO,
         |cluster| cluster.corruption_checks = Duration::ZERO,
         |cluster| cluster.overwrites = 0,
-        |cluster| (cluster.mistake, cluster.drill) = (None, None),
+        |cluster| (cluster.mistake, cluster.drills) = (None, Vec::new()),
+        |cluster| _ = cluster.drills.pop(),
+        |cluster| _ = cluster.drills.drain(..cluster.drills.len().min(1)),
         |cluster| cluster.speeds = Default::default(),
         |cluster| cluster.sizes = Default::default(),
         |cluster| cluster.clock_offsets = Duration::ZERO,

@@ -7,7 +7,7 @@ use sim::Streams;
 use super::episodes::Episodes;
 use super::{
     ABOUT, NAME, Schedule, clock_offsets, companions, data_corruption, disk_calls, disk_loss,
-    maintenance, misdirected_writes, small_limits, source, speeds, workload,
+    drills, maintenance, misdirected_writes, small_limits, source, speeds, workload,
 };
 use crate::dice::Dice;
 use crate::plan::{Action, ClusterPlan, Counter, Drill, Floor, Mistake, Plan, Step, Workload};
@@ -95,19 +95,10 @@ fn rare_settings(dice: &mut Dice, cluster: &mut ClusterPlan) {
     cluster.sizes.pending_bytes = dice.percent(15).then(|| *dice.pick(&[500, 5_000]));
     // The checks after a mistake and after overwrites expect the default settings.
     if cluster.mistake.is_none() && cluster.overwrites == 0 {
-        cluster.drill = dice.percent(90).then(|| *dice.pick(Drill::ALL));
-        if cluster.drill == Some(Drill::CatchUp) {
-            // The drill limits the traffic only if the follower needs no snapshot.
-            cluster.snapshot_count = *dice.pick(&[1, 20, 1_000]);
-        }
-        if cluster.drill == Some(Drill::Churn) {
-            // The log must reach its final size within a few rounds, and tiny chunks would make them slow.
-            cluster.snapshot_count = 20;
-            (cluster.sizes.segment_bytes, cluster.sizes.chunk_rows) = (Some(4 << 10), None);
-        }
+        drills::draw(dice, cluster);
         cluster.discovery = dice.percent(3) && !cluster.tls;
         cluster.quota = if dice.percent(6) { QUOTA } else { 0 };
-        let has_alarms = cluster.quota > 0 || cluster.drill == Some(Drill::Alarm);
+        let has_alarms = cluster.quota > 0 || cluster.drills.contains(&Drill::Alarm);
         cluster.auto_disarm = has_alarms && dice.percent(50);
         if dice.percent(15) {
             cluster.corruption_checks = dice.millis(300..=2_000);

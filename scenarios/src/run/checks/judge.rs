@@ -140,10 +140,12 @@ pub fn doubts(plan: &Plan, ran: &Ran, report: &Report) -> Vec<Finding> {
         .collect();
     doubts.extend(idle(plan, ran).map(|message| Finding::new("run validity", message)));
     let mistake = plan.cluster.mistake.map(|it| (it.description(), "mistake", it.name()));
-    let drill = plan.cluster.drill.map(|it| (it.description(), "drill", it.name()));
-    if let Some((description, setting, name)) = mistake.or(drill).filter(|_| !is_random(plan))
-        && !ran.reached.contains_key(&description)
-    {
+    let drills = plan.cluster.drills.iter().map(|it| (it.description(), "drill", it.name()));
+    let missed = mistake
+        .into_iter()
+        .chain(drills)
+        .filter(|(description, ..)| !is_random(plan) && !ran.reached.contains_key(description));
+    for (_, setting, name) in missed {
         let message = format!("too little happened: the cluster did not suit `{setting} {name}`");
         doubts.push(Finding::new("run validity", message));
     }

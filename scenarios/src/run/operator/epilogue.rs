@@ -1,18 +1,18 @@
-//! Ends a clean run with the mistake or the drill of its plan. The history does not include this part.
+//! Ends a clean run with the mistake or the drills of its plan. The history does not include this part.
 
 use std::time::Duration;
 
 use sim::random::Stream;
 
 use super::drills::Instructor;
-use super::mistakes::{CarelessOperator, Trouble};
+use super::mistakes::{CarelessOperator, Checked, Trouble};
 use crate::dice::Dice;
 use crate::plan::Plan;
 use crate::run::checks::findings::Findings;
 use crate::run::cluster::members::Members;
 use crate::workload::{Machine, Recorder, Session};
 
-/// Returns the description of the mistake or the drill, or `None` if the cluster is in no state for it. `limit` is the
+/// Returns the descriptions of the mistake or the drills for which the cluster was in the right state. `limit` is the
 /// time limit of a recovery.
 pub(crate) async fn run(
     plan: &Plan,
@@ -20,38 +20,52 @@ pub(crate) async fn run(
     recorder: &Recorder,
     findings: &Findings,
     limit: Duration,
-) -> Option<String> {
-    let (world, cluster) = (&members.world, &plan.cluster);
+) -> Vec<String> {
+    let (world, cluster, mut made) = (&members.world, &plan.cluster, Vec::new());
     if plan.workload.users > 0 {
-        return None;
+        return made;
     }
-    let (begin, members) = (world.true_time(), members.clone());
-    let dice = Dice::new(world.streams().source(Stream::Fault, "mistake"));
-    let (checker, name, description, result) = if let Some(mistake) = cluster.mistake {
-        members.log.note(&mistake.description());
-        let client = members.client("careless-operator");
-        let session = Session::new(Machine::new(client.clone(), world), recorder);
-        let operator = CarelessOperator { members, client, session, dice, limit };
-        ("mistake", mistake.name(), mistake.description(), operator.make(mistake).await)
-    } else {
-        let drill = cluster.drill.filter(|_| cluster.speeds.is_default())?;
-        members.log.note(&drill.description());
-        let (client, plan) = (members.client("instructor"), cluster.clone());
-        let host = client.host().clone();
-        let conducting = host.spawn(Instructor { members, client, dice, plan }.conduct(drill));
-        (
-            "drill",
-            drill.name(),
-            drill.description(),
-            conducting.await.expect("a drill does not panic"),
-        )
-    };
-    match result {
-        Ok(()) => {}
-        Err(Trouble::Unsuitable) => return None,
+    let (members, dice) =
+        (members.clone(), Dice::new(world.streams().source(Stream::Fault, "mistake")));
+    // Returns whether the cluster was in the right state.
+    let report = |begin, checker, name, result: Checked| match result {
+        Ok(()) => true,
+        Err(Trouble::Unsuitable) => false,
         Err(Trouble::Violation(problem)) => {
             findings.add_since(begin, checker, format!("after `{name}`, {problem}"));
+            true
+        }
+    };
+    if let Some(mistake) = cluster.mistake {
+        members.log.note(&mistake.description());
+        let (begin, client) = (world.true_time(), members.client("careless-operator"));
+        let session = Session::new(Machine::new(client.clone(), world), recorder);
+        let result = CarelessOperator { members, client, session, dice, limit }.make(mistake).await;
+        made.extend(
+            report(begin, "mistake", mistake.name(), result).then(|| mistake.description()),
+        );
+    } else if cluster.speeds.is_default() {
+        let client = members.client("instructor");
+        for (place, drill) in cluster.drills.iter().copied().enumerate() {
+            members.log.note(&drill.description());
+            let dice = Dice::new(world.streams().source(Stream::Fault, drill.name()));
+            let instructor = Instructor {
+                members: members.clone(),
+                client: client.clone(),
+                dice,
+                plan: cluster.clone(),
+            };
+            let begin = world.true_time();
+            let result = client
+                .host()
+                .spawn(instructor.conduct(drill, place + 1 == cluster.drills.len()))
+                .await;
+            let result = result.expect("a drill does not panic");
+            made.extend(report(begin, "drill", drill.name(), result).then(|| drill.description()));
+            if !findings.list().is_empty() {
+                break;
+            }
         }
     }
-    Some(description)
+    made
 }

@@ -26,6 +26,9 @@ const DATABASE_LIMIT: Duration = Duration::from_millis(400);
 /// The limit of the first compaction, which removes the history of the whole run.
 const HISTORY_LIMIT: Duration = Duration::from_secs(60);
 
+/// The longest pause between two appends.
+const BACKOFF: Duration = Duration::from_millis(100);
+
 /// Sends requests to one member.
 struct Stopwatch {
     member: usize,
@@ -33,10 +36,11 @@ struct Stopwatch {
 }
 
 impl Instructor {
-    /// The first put is not timed. A snapshot does not end openraft's backoff, so the next append still waits for it.
+    /// The first put is not timed: openraft pauses between appends until one of them has succeeded.
     pub(super) async fn quick_keys(&self, member: usize) -> Checked {
         let stopwatch = Stopwatch { member, client: self.connect(member).await? };
         accepted("a put", answer(stopwatch.client.kv().put(PutRequest::new(KEY, ""))).await)?;
+        SimRuntime::sleep(BACKOFF).await;
         stopwatch.keys().await
     }
 

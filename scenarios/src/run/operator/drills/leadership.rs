@@ -108,7 +108,7 @@ impl Instructor {
         let mut responses = watch.map_err(refused)?;
 
         let lease = match self.plan.quota {
-            0 => Some(grant(&client, self.plan.election_timeout * 8).await?.0),
+            0 => Some(grant(&client, self.plan.election_timeout * 4).await?.0),
             _ => None,
         };
 

@@ -93,6 +93,10 @@ impl Instructor {
         self.transfer().await?;
         SimRuntime::sleep(TICK).await;
         let left = Duration::from_secs(time_left(client, id).await?.max(0).unsigned_abs());
+        accepted(
+            "a revocation",
+            answer(client.lease().lease_revoke(LeaseRevokeRequest { id })).await,
+        )?;
         require((ttl - waited - 4 * TICK..=ttl - waited + lost_at_most).contains(&left), || {
             format!(
                 "a lease of {} has {} left after {} and a new leader",

@@ -49,14 +49,30 @@ pub(crate) struct Instructor {
 }
 
 impl Instructor {
-    /// Must run on the machine `client`.
-    pub(crate) async fn conduct(mut self, drill: Drill) -> Checked {
+    /// Must run on the machine `client`. Unless the drill `is_last`, the cluster serves again afterwards.
+    pub(crate) async fn conduct(mut self, drill: Drill, is_last: bool) -> Checked {
         let members = &self.members;
         let is_whole =
             members.all().eq(members.serving()) && members.all().all(|it| members.is_up(it));
         if !is_whole || !members.roster.learners().is_empty() {
             return Err(Trouble::Unsuitable);
         }
+        let result = self.attempts(drill).await;
+        if !is_last && !matches!(result, Err(Trouble::Violation(_))) {
+            self.repair();
+            for member in self.members.all() {
+                self.await_service(member).await?;
+            }
+        }
+        result
+    }
+
+    fn repair(&self) {
+        self.members.cluster.heal_all();
+        self.members.all().for_each(|member| self.members.cluster.restart(member));
+    }
+
+    async fn attempts(&mut self, drill: Drill) -> Checked {
         let dice = self.dice.clone();
         for attempt in 1..ATTEMPTS {
             match self.attempt(drill).await {
@@ -64,8 +80,7 @@ impl Instructor {
                 result => return result,
             }
             self.dice = dice.clone();
-            self.members.cluster.heal_all();
-            self.members.all().for_each(|member| self.members.cluster.restart(member));
+            self.repair();
             SimRuntime::sleep(self.plan.election_timeout * 5 * attempt).await;
         }
         self.attempt(drill).await
