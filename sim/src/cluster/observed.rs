@@ -335,8 +335,12 @@ impl Observer for Ear {
         // Copies the bytes, because a record lives until the end of the run and would otherwise keep the member's
         // buffer allocated.
         let own = |bytes: &Bytes| uncharged(|| Bytes::copy_from_slice(bytes));
-        if let Observation::Applied { command, .. } = &mut observation {
-            *command = own(command);
+        match &mut observation {
+            Observation::Applied { command, .. } => *command = own(command),
+            Observation::Durable { reach, .. } => {
+                reach.file = uncharged(|| Arc::from(&*reach.file))
+            }
+            _ => {}
         }
         uncharged(|| {
             self.observed.record(self.member, self.incarnation, observation, Some(&self.disk));

@@ -5,5 +5,6 @@
 
 pub mod disk;
 pub mod hosts;
+pub mod jitter;
 pub mod rng;
 pub mod task;

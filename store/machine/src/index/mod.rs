@@ -133,6 +133,7 @@ impl Index {
         bound: i64,
         keys_max: usize,
     ) -> (Vec<Revision>, Option<Span>) {
+        self.recent.compact(bound);
         let mut looked_at = 0;
         let mut removed = Vec::new();
         let mut emptied: Vec<Box<[u8]>> = Vec::new();

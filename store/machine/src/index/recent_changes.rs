@@ -45,6 +45,12 @@ impl Recent {
         self.changes.push_back(change);
     }
 
+    /// Frees the keys that only a count at a revision before `revision` needs.
+    pub(crate) fn compact(&mut self, revision: i64) {
+        self.changes.drain(..self.changes.partition_point(|change| change.revision <= revision));
+        self.floor = self.floor.max(revision);
+    }
+
     /// The change in the number of live keys in `span` since `revision`. `None` if some changes since then have been
     /// evicted.
     pub(crate) fn growth_since(&self, revision: i64, span: &Span) -> Option<i64> {
@@ -77,6 +83,15 @@ mod tests {
         assert_eq!(recent.growth_since(4, &all), Some(0));
         assert_eq!(recent.growth_since(2, &b), Some(1));
         assert_eq!(recent.growth_since(0, &all), None);
+    }
+
+    #[test]
+    fn a_compaction_frees_the_keys_up_to_its_revision() {
+        let mut recent = Recent::since(1);
+        (2..=4).for_each(|revision| recent.born(revision, b"k"));
+        recent.compact(3);
+        assert_eq!(recent.changes.len(), 1);
+        assert_eq!([2, 3].map(|since| recent.growth_since(since, &Span::all())), [None, Some(1)]);
     }
 
     #[test]

@@ -15,3 +15,4 @@ mod metrics;
 mod range_stream;
 mod revocation;
 mod stop;
+mod threads;
