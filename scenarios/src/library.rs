@@ -147,6 +147,9 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("leases-expire-on-skewed-clocks"),
     script!("leases-while-one-member-grows"),
     script!("clean-stop"),
+    script!("clients-behind-a-proxy"),
+    script!("json-clients"),
+    script!("audit-log-names-its-gaps"),
 ];
 
 pub fn all() -> Result<Vec<Plan>, (&'static str, ParseErrors)> {

@@ -224,9 +224,15 @@ mod tests {
         let plans: Vec<String> = (0..1_500).map(|seed| plan(seed).to_string()).collect();
         let speeds = ["round-trip", "fsync", "bandwidth", "slow-members"];
         let sizes = ["chunk-rows", "cache-bytes", "segment-bytes", "checkpoint-interval"];
-        for setting in
-            speeds.into_iter().chain(sizes).chain(["overwrites", "tls", "auto-compaction"])
-        {
+        for setting in speeds.into_iter().chain(sizes).chain([
+            "overwrites",
+            "tls",
+            "auto-compaction",
+            "proxy",
+            "json",
+            "deadline",
+            "audit",
+        ]) {
             let count = plans.iter().filter(|plan| plan.contains(&format!("\n{setting} "))).count();
             assert!(count >= 10, "{count} of 1,500 plans set {setting}");
         }

@@ -24,6 +24,18 @@ fn the_store_passes_each_drill() {
 }
 
 #[test]
+fn drills_follow_each_other_until_one_changes_the_cluster_for_good() {
+    let plan =
+        |drills| parse("test", &format!("# A test.\nduration 1s\nquick-end yes\ndrill {drills}\n"));
+    let valid = plan("failover isolation export takeover").expect("the script is valid");
+    let judged = judge(&valid, &simulate(&valid, 1, &Options::default()));
+    assert_eq!((judged.verdict, judged.findings), (Verdict::Pass, vec![]));
+    for (drills, reason) in [("takeover idle", "must be the last"), ("idle idle", "named twice")] {
+        assert!(plan(drills).expect_err(drills).to_string().contains(reason));
+    }
+}
+
+#[test]
 fn a_drill_that_cannot_be_done_is_inconclusive() {
     assert_eq!(verdict(Drill::Failover, 1).0, Verdict::Inconclusive);
 }
