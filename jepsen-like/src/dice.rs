@@ -35,6 +35,10 @@ impl Dice {
         self.below(100) < percent
     }
 
+    pub fn shuffled<T>(&mut self, mut items: Vec<T>) -> Vec<T> {
+        (1..=items.len()).rev().map(|count| items.swap_remove(self.index(count))).collect()
+    }
+
     pub fn pick<'a, T>(&mut self, choices: &'a [T]) -> &'a T {
         assert!(!choices.is_empty(), "cannot pick from an empty list");
         &choices[self.index(choices.len())]

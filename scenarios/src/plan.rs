@@ -141,6 +141,12 @@ impl Plan {
             && self.steps.iter().any(|step| matches!(step.action, Action::Fill(_)))
     }
 
+    pub(crate) fn fills_disk(&self) -> bool {
+        self.steps
+            .iter()
+            .any(|step| matches!(step.action, Action::Machine(_, MachineFault::FillDisk { .. })))
+    }
+
     pub(crate) fn raises_corrupt(&self) -> bool {
         self.steps
             .iter()

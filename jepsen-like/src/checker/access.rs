@@ -42,8 +42,19 @@ pub fn check(history: &History, operations: &Operations<'_>) -> Verdict {
     let mut findings = Findings::default();
     let (mut admitted, mut denied) = (0, 0);
     for operation in &operations.list {
-        let Some(user) = users.get(&operation.op) else { continue };
         let Some((end, is_admitted)) = decided(operation) else { continue };
+        let Some(user) = users.get(&operation.op) else {
+            if !is_admitted {
+                let text = format!(
+                    "operation {} was denied, although it had no restricted user",
+                    operation.op
+                );
+                findings.add(
+                    Violation::new(CHECKER, "NOT_DENIED_PERMITTED", text).at(operation.op, end),
+                );
+            }
+            continue;
+        };
         if is_admitted {
             admitted += 1
         } else {

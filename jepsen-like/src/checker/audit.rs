@@ -8,10 +8,9 @@ use serde::Deserialize;
 use super::strict_serializability::{Committed, Owner};
 use super::{Findings, Verdict, Violation};
 use crate::history::{
-    AccessLine, AccessRecord, Event, History, KvEventKind, MaintenanceLine, MaintenanceRecord,
-    MemberId, OpId, Outcome, Request,
+    AccessLine, AccessRecord, AuditLog, Event, History, KvEventKind, MaintenanceLine,
+    MaintenanceRecord, OpId, Outcome, Request,
 };
-use crate::observation::Fact;
 use crate::workload::Login;
 
 const CHECKER: &str = "audit";
@@ -38,7 +37,6 @@ type Problem = (&'static str, String);
 
 /// What the audit logs are compared with.
 struct Truth<'a> {
-    history: &'a History,
     committed: &'a Committed<'a>,
     /// The names of the users other than root, by their operations.
     users: BTreeMap<OpId, String>,
@@ -48,12 +46,12 @@ pub fn check(history: &History, committed: Option<&Committed<'_>>) -> Verdict {
     let mut findings = Findings::default();
     for event in &history.events {
         let Event::Upkeep(MaintenanceLine { time, member, record, .. }) = event else { continue };
-        let MaintenanceRecord::Audit { revision, excluded, text } = record else { continue };
+        let MaintenanceRecord::Audit(log) = record else { continue };
         let Some(committed) = committed else {
             return Verdict::inconclusive("no order of all writes was found to compare with");
         };
-        let truth = Truth { history, committed, users: users(history) };
-        if let Err((guarantee, problem)) = truth.compare(*member, *revision, excluded, text) {
+        let truth = Truth { committed, users: users(history) };
+        if let Err((guarantee, problem)) = truth.compare(log) {
             let text = format!("the audit log of member {member} {problem}");
             findings.add(Violation::new(CHECKER, guarantee, text).at(None, *time));
         }
@@ -72,17 +70,9 @@ fn users(history: &History) -> BTreeMap<OpId, String> {
 }
 
 impl Truth<'_> {
-    fn compare(
-        &self,
-        member: MemberId,
-        through: i64,
-        excluded: &[String],
-        text: &str,
-    ) -> Result<(), Problem> {
+    fn compare(&self, log: &AuditLog) -> Result<(), Problem> {
+        let AuditLog { revision: through, ref excluded, has_crashed, ref text, .. } = *log;
         let is_excluded = |key: &[u8]| excluded.iter().any(|it| key.starts_with(it.as_bytes()));
-        let has_restarted = self.count(member, |fact| matches!(fact, Fact::Started { .. })) > 1;
-        let has_installed =
-            self.count(member, |fact| matches!(fact, Fact::Snapshot { installed: true, .. })) > 0;
         let (mut logged, mut gaps) = (BTreeSet::new(), Vec::new());
         for line in text.lines() {
             let is_expected = match serde_json::from_str(line) {
@@ -90,13 +80,17 @@ impl Truth<'_> {
                     if is_excluded(change.key.as_bytes()) || !self.has(&change) {
                         return Err(("TRUE", format!("has the wrong line {line}")));
                     }
-                    logged.insert((change.revision, change.key.into_bytes())) || has_restarted
+                    logged.insert((change.revision, change.key.into_bytes())) || has_crashed
                 }
                 Ok(Line::Gap { first, last, reason }) => {
                     gaps.push(first..=last);
-                    (reason == "start" && has_restarted) || (reason == "snapshot" && has_installed)
+                    match &*reason {
+                        "start" => has_crashed && log.starts.contains(&last),
+                        "snapshot" => log.snapshots.contains(&last),
+                        _ => false,
+                    }
                 }
-                Err(_) => has_restarted,
+                Err(_) => has_crashed,
             };
             if !is_expected {
                 return Err(("EXACT", format!("has the needless line {line}")));
@@ -111,11 +105,6 @@ impl Truth<'_> {
             }
         }
         Ok(())
-    }
-
-    fn count(&self, member: MemberId, is_meant: impl Fn(&Fact) -> bool) -> usize {
-        let is_meant = |event: &&Event| matches!(event, Event::Observed(seen) if seen.member == member && is_meant(&seen.fact));
-        self.history.events.iter().filter(is_meant).count()
     }
 
     fn has(&self, line: &Change) -> bool {

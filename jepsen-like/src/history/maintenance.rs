@@ -40,14 +40,24 @@ pub enum MaintenanceRecord {
         done: bool,
     },
     Defragmented,
-    /// The content of a member's audit log.
-    Audit {
-        /// The log must cover all revisions up to this one.
-        revision: i64,
-        /// `--audit-log-exclude-prefixes`.
-        excluded: Vec<String>,
-        text: String,
-    },
+    Audit(AuditLog),
+}
+
+/// A member's audit log, and the events that may have harmed it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AuditLog {
+    /// The log must cover all revisions up to this one.
+    pub revision: i64,
+    /// `--audit-log-exclude-prefixes`.
+    pub excluded: Vec<String>,
+    /// Whether the member has crashed, or has lost applied entries with its disk.
+    pub has_crashed: bool,
+    /// The revisions at which the member has started.
+    pub starts: Vec<i64>,
+    /// The revisions of the snapshots that the member has installed.
+    pub snapshots: Vec<i64>,
+    pub text: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -32,7 +32,7 @@ pub use leader::LeaderLine;
 pub use lease::{LeaseChange, LeaseId, LeaseLine, LeaseRequest, LeaseResponse};
 pub use lock::{LockRequest, LockResponse, lock_key, lock_prefix};
 pub use maintenance::{
-    AlarmKind, MaintenanceLine, MaintenanceLine as UpkeepLine, MaintenanceRecord,
+    AlarmKind, AuditLog, MaintenanceLine, MaintenanceLine as UpkeepLine, MaintenanceRecord,
     MaintenanceRecord as UpkeepRecord,
 };
 pub use operation::{Operation, Operations, Outcome};

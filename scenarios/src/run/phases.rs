@@ -14,9 +14,9 @@ use jepsen_like::history::{
 };
 use openraft_rt::AsyncRuntime;
 use reports::{Counts, Finding};
-use sim::network::NetworkOptions;
+use sim::network::{Farewell, NetworkOptions};
 use sim::trace::{Digest, Origin, Recording};
-use sim::{SimRuntime, Trace, World};
+use sim::{Host, SimRuntime, Trace, World};
 
 use super::background::Background;
 use super::checks::accounts;
@@ -248,7 +248,8 @@ impl Run {
             if self.plan.resizes_cluster() {
                 SimRuntime::sleep(WARM_UP).await;
             }
-            let crew = self.workload_crew().await;
+            let proxy = self.start_proxy().await;
+            let crew = self.workload_crew(proxy.clone());
             let checker = crew.session(&self.machine("checker"));
             let (progress, hurry) = (Progress::default(), StopSign::default());
             let clients = crew.clients();
@@ -290,6 +291,7 @@ impl Run {
             }
             operating.stop().await;
             watchers.stop().await;
+            proxy.inspect(|proxy| proxy.kill(Farewell::Closed));
             self.record_files().await;
             if self.plan.cluster.has_epilogue() {
                 // The members' records end here, so no later answer may enter the history.
@@ -363,15 +365,16 @@ impl Run {
         }
     }
 
-    /// Starts the plan's proxy, if any. The workload then knows no other endpoint; steps and checks still do.
-    async fn workload_crew(&self) -> ClientSetup<impl Fn(&str) -> Machine> {
-        let ClientSetup { recorder, mut members, workload, version, .. } = self.crew();
-        let mut proxy = None;
-        if let Some(kind) = self.plan.cluster.proxy {
-            let flags = if kind == Proxy::Grpc { "--endpoints-auto-sync-interval=3s" } else { "" };
-            proxy = Some(proxy::start(&self.members, kind, "proxy", flags).await.0);
-            members = Endpoints::new([PROXY]);
-        }
+    async fn start_proxy(&self) -> Option<Host> {
+        let kind = self.plan.cluster.proxy?;
+        let flags = if kind == Proxy::Grpc { "--endpoints-auto-sync-interval=3s" } else { "" };
+        Some(proxy::start(&self.members, kind, "proxy", flags).await.0)
+    }
+
+    /// With a proxy, the workload knows no other endpoint. Steps and checks still do.
+    fn workload_crew(&self, proxy: Option<Host>) -> ClientSetup<impl Fn(&str) -> Machine> {
+        let ClientSetup { recorder, members, workload, version, .. } = self.crew();
+        let members = if proxy.is_some() { Endpoints::new([PROXY]) } else { members };
         let ClusterPlan { json, deadline, .. } = self.plan.cluster;
         let findings = self.findings.clone();
         let complain = move |problem| findings.add("JSON gateway", problem);
@@ -468,7 +471,7 @@ impl Run {
         for record in records {
             let Observation::Failed { reason } = &record.observation else { continue };
             if self.members.allowed_stops.lock().take(record.member, record.time)
-                || is_full_disk(reason)
+                || (self.plan.fills_disk() && is_full_disk(reason))
             {
                 excused_stops += 1;
             } else {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use detcd_audit::{AuditFile, AuditLog, Filter};
@@ -23,6 +23,7 @@ pub(super) struct AuditDisks(Arc<Mutex<BTreeMap<usize, AuditDisk>>>);
 pub(super) struct AuditDisk {
     disk: SimDisk,
     is_open: Arc<AtomicBool>,
+    crashes: Arc<AtomicU64>,
 }
 
 /// The audit log of a running member.
@@ -36,6 +37,7 @@ impl AuditDisks {
         let new = || AuditDisk {
             disk: SimDisk::new(&format!("audit-{member}"), world.streams(), world.trace().clone()),
             is_open: Arc::default(),
+            crashes: Arc::default(),
         };
         self.0
             .lock()
@@ -50,10 +52,15 @@ impl AuditDisk {
     pub(super) async fn open(&self, filter: Filter) -> Audit {
         if self.is_open.swap(true, Ordering::Relaxed) {
             self.disk.power_loss();
+            self.crashes.fetch_add(1, Ordering::Relaxed);
         }
         let (file, disk) = (Arc::new(LogFile(self.disk.mount())), Arc::new(self.disk.mount()));
         let log = AuditLog::start(file, filter, disk).await.expect("the disk has no fault");
         Audit { log, disk: self.clone() }
+    }
+
+    pub(super) fn crashes(&self) -> u64 {
+        self.crashes.load(Ordering::Relaxed)
     }
 
     pub(super) fn text(&self) -> String {
@@ -72,6 +79,7 @@ impl Audit {
     }
 }
 
+/// Stands in for the daemon's file, which lies outside the data directory and is rotated.
 struct LogFile(Mount);
 
 impl AuditFile for LogFile {

@@ -52,8 +52,6 @@ pub struct ClusterConfig {
     pub uses_tls: bool,
     /// Whether the founders find each other through a [`DiscoveryService`].
     pub uses_discovery: bool,
-    /// The filter of the audit logs. `None` turns them off.
-    pub audit: Option<Filter>,
 }
 
 impl ClusterConfig {
@@ -83,7 +81,6 @@ impl Default for ClusterConfig {
             slack: Duration::ZERO,
             uses_tls: false,
             uses_discovery: false,
-            audit: None,
         }
     }
 }
@@ -118,12 +115,18 @@ pub struct Cluster {
     observed: Observed,
     live: Live,
     discovery: Option<DiscoveryService>,
+    audit: Option<Filter>,
     audit_disks: AuditDisks,
 }
 
 impl Cluster {
     /// Adds the machines to the world and starts all members.
     pub fn boot(world: &World, config: &ClusterConfig) -> Self {
+        Self::boot_with_audit(world, config, None)
+    }
+
+    /// Like [`Self::boot`]. With a filter, the members write audit logs.
+    pub fn boot_with_audit(world: &World, config: &ClusterConfig, audit: Option<Filter>) -> Self {
         if config.uses_tls {
             // AWS-LC seeds handshake keys from the operating system, so the ciphertext differs between runs.
             world.network().trace_only_lengths();
@@ -135,6 +138,7 @@ impl Cluster {
             whereabouts: Whereabouts::default(),
             observed: Observed::new(world.clone()),
             live: Live::default(),
+            audit,
             audit_disks: AuditDisks::default(),
             discovery: config.uses_discovery.then(|| DiscoveryService::boot(world, config)),
         };
@@ -200,6 +204,11 @@ impl Cluster {
     /// The durable content of a member's audit log.
     pub fn audit_log(&self, member: usize) -> String {
         self.audit_disks.of(&self.world, member).text()
+    }
+
+    /// How often a member has started again without having closed its audit log.
+    pub fn audit_crashes(&self, member: usize) -> u64 {
+        self.audit_disks.of(&self.world, member).crashes()
     }
 
     /// Applies `edit` to a member's config and reloads it. An accepted config also survives restarts. Returns `None` if

@@ -21,7 +21,7 @@ impl Cluster {
         let host = self.host(member);
         tls::install_certificates(&host);
         self.observed.started(member);
-        let audit = self.config.audit.clone();
+        let audit = self.audit.clone();
         let process = Process {
             member,
             settings,

@@ -40,7 +40,7 @@ impl Property for CommittedOnQuorum {
     }
 }
 
-/// Whether a log that is durable up to `durable` contains `last`. Assumed true if the member has reported nothing.
+/// Whether a log that is durable up to `durable` contains `last`.
 fn holds(durable: Option<LogId>, last: LogId) -> bool {
-    durable.is_none_or(|durable| durable.index >= last.index && durable.term >= last.term)
+    durable.is_some_and(|durable| durable.index >= last.index && durable.term >= last.term)
 }

@@ -15,14 +15,12 @@ use crate::observation::{Fact, Observation, Role};
 pub(super) struct ElectedByQuorum {
     /// For each term, the granted votes as `(voter, candidate)`.
     votes: BTreeMap<u64, BTreeSet<(MemberId, MemberId)>>,
-    telling: BTreeSet<MemberId>,
 }
 
 impl Property for ElectedByQuorum {
     fn look(&mut self, seen: &Observation, known: &Known, report: &mut Report<'_>) {
         match &seen.fact {
             Fact::Voted { term, candidate } => {
-                self.telling.insert(seen.member);
                 self.votes.entry(*term).or_default().insert((seen.member, *candidate));
             }
             Fact::Role { role: Role::Leader, term } => {
@@ -53,10 +51,7 @@ impl ElectedByQuorum {
             return;
         }
         let votes = self.votes.get(&term);
-        let voted = |voter: MemberId| {
-            let granted = votes.is_some_and(|votes| votes.contains(&(voter, id)));
-            granted || !self.telling.contains(&voter)
-        };
+        let voted = |voter: MemberId| votes.is_some_and(|votes| votes.contains(&(voter, id)));
         if open().all(|configuration| configuration.lacks(voted).is_some())
             && let Some((votes, of)) = open().next_back().and_then(|newest| newest.lacks(voted))
         {

@@ -63,7 +63,19 @@ impl<'h> Committed<'h> {
             latest
         });
         let latest_calls = calls.collect();
-        let first_unplaced = first_unplaced(operations, &owners);
+        let mut applied = history
+            .events
+            .iter()
+            .filter_map(|event| match event {
+                Event::Applied(applied) => Some(applied),
+                _ => None,
+            })
+            .peekable();
+        let mut first_unplaced = first_unplaced(operations, &owners);
+        // Simulated members report every revision, so they show whether any write is hidden.
+        if applied.peek().is_some() && applied.all(|applied| applied.revision <= state.revision()) {
+            first_unplaced = None;
+        }
         let first_unplaced =
             first_unplaced.into_iter().chain(unseen_lease_ends(history, &state)).min();
         Self {

@@ -2,6 +2,8 @@
 //! `ErrCompacted`, `ErrFutureRev` and others). Also checks that no read of a compacted revision succeeds after the
 //! compaction was acknowledged (etcd's API guarantees, history window).
 
+use detcd_api::Error;
+
 use super::super::Options;
 use super::super::txn::{executed, operations};
 use super::anchor::{self, Effect, effect, may_delete, puts};
@@ -15,7 +17,7 @@ use crate::model::validate;
 /// Whether the request's size can explain the refusal. Servers differ in the bytes that they add to a request. Its JSON
 /// form is larger than any of their encodings.
 fn may_be_too_large(request: &Request, refusal: &Refusal, options: &Options) -> bool {
-    refusal.kind == RefusalKind::Invalid
+    refusal.text == Error::RequestTooLarge.message()
         && serde_json::to_vec(request).is_ok_and(|json| json.len() > options.request_bytes_max)
 }
 
@@ -64,7 +66,7 @@ fn unjust(
     let request = operation.request;
     let revisions = named_revisions(request);
     match refusal.kind {
-        // The checkers of alarms and of access control cover these refusals.
+        // Whether these refusals were needed depends on alarms and permissions, which have their own checkers.
         RefusalKind::NoSpace | RefusalKind::Corrupt | RefusalKind::NotServed => None,
         RefusalKind::Invalid => {
             validate(request).is_ok().then(|| "was refused as invalid, which it is not".to_owned())

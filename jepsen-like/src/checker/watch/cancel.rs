@@ -1,6 +1,8 @@
-//! Cancellation: no event follows the end of a watch. A watch ends only on request, for a stated
-//! reason, or because its next revision is compacted (etcd's API of watches, `canceled`,
+//! Cancellation: no event follows the end of a watch. A watch ends only on request, for lack of a
+//! permission or a leader, or because its next revision is compacted (etcd's API of watches, `canceled`,
 //! `cancel_reason` and `compact_revision` of `WatchResponse`).
+
+use detcd_api::Error;
 
 use super::Checked;
 use super::received::{Phase, Received};
@@ -15,6 +17,17 @@ pub(super) fn nothing_after_it(received: &Received, recorded: Recorded<'_>) -> C
     }
 }
 
+pub(super) fn is_valid_reason(reason: &str) -> bool {
+    let errors = [
+        Error::PermissionDenied,
+        Error::UserEmpty,
+        Error::InvalidAuthToken,
+        Error::AuthOldRevision,
+        Error::NoLeader,
+    ];
+    errors.iter().any(|error| reason.ends_with(error.message()))
+}
+
 pub(super) fn has_a_reason(
     received: &Received,
     recorded: Recorded<'_>,
@@ -22,7 +35,7 @@ pub(super) fn has_a_reason(
     is_explained: bool,
 ) -> Checked {
     if compact_revision <= 0 {
-        let text = "it was ended without a reason";
+        let text = "it was ended without a valid reason";
         return if is_explained { Ok(()) } else { Err(recorded.breaks(GUARANTEE, text)) };
     }
     let needed = received.needs();

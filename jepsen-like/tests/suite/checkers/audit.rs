@@ -1,18 +1,30 @@
 //! Tests the checker of audit logs.
 
-use jepsen_like::history::{Event, MaintenanceLine, MaintenanceRecord};
+use jepsen_like::history::{AuditLog, Event, MaintenanceLine, MaintenanceRecord};
 
 use crate::checkers::support::story::{Story, done, put};
 
 const FIRST: &str = r#"{"revision":2,"user":null,"request":"put","event":"put","key":"k"}"#;
 const SECOND: &str = r#"{"revision":3,"user":null,"request":"put","event":"put","key":"x"}"#;
 
-fn logged(excluded: &[&str], lines: &[&str]) -> Story {
+fn story(log: AuditLog) -> Story {
     let mut story = Story::default().ok(put("k", "1"), done(2)).ok(put("x", "2"), done(3));
-    let excluded = excluded.iter().map(ToString::to_string).collect();
-    let record = MaintenanceRecord::Audit { revision: 3, excluded, text: lines.join("\n") };
-    let time = story.tick();
+    let (time, record) = (story.tick(), MaintenanceRecord::Audit(AuditLog { revision: 3, ..log }));
     story.event(Event::Upkeep(MaintenanceLine { time, called: time, member: 1, record }))
+}
+
+fn logged(excluded: &[&str], lines: &[&str]) -> Story {
+    let excluded = excluded.iter().map(ToString::to_string).collect();
+    story(AuditLog { excluded, text: lines.join("\n"), ..AuditLog::default() })
+}
+
+#[test]
+fn a_gap_ends_where_the_member_has_started_after_a_crash() {
+    let text = r#"{"event":"gap","first":2,"last":3,"reason":"start"}"#.to_owned();
+    let log = AuditLog { has_crashed: true, starts: vec![3], text, ..AuditLog::default() };
+    story(log.clone()).is_legal();
+    story(AuditLog { has_crashed: false, ..log.clone() }).breaks("audit", "EXACT", &["gap"]);
+    story(AuditLog { starts: vec![2], ..log }).breaks("audit", "EXACT", &["gap"]);
 }
 
 #[test]
@@ -36,7 +48,7 @@ fn each_field_of_a_line_is_checked() {
 }
 
 #[test]
-fn a_member_that_never_restarted_has_no_gap_and_no_torn_line() {
+fn a_member_that_never_crashed_has_no_gap_and_no_torn_line() {
     for line in [r#"{"event":"gap","first":3,"last":3,"reason":"start"}"#, &SECOND[..20]] {
         logged(&[], &[FIRST, line]).breaks("audit", "EXACT", &[line]);
     }

@@ -1,7 +1,7 @@
 //! Describes events in a few words.
 
 use jepsen_like::history::{
-    AccessRecord, Event, LeaseResponse, MaintenanceRecord, Response, WatchRecord,
+    AccessRecord, AuditLog, Event, LeaseResponse, MaintenanceRecord, Response, WatchRecord,
 };
 use jepsen_like::observation::Fact;
 
@@ -134,7 +134,7 @@ pub(super) fn upkeep(record: &MaintenanceRecord) -> String {
         MaintenanceRecord::Alarms { active } => format!("alarms {active:?}"),
         MaintenanceRecord::Disarmed { kind, done } => format!("{kind:?} disarmed: {done}"),
         MaintenanceRecord::Defragmented => "defragmented".to_owned(),
-        MaintenanceRecord::Audit { revision, text, .. } => {
+        MaintenanceRecord::Audit(AuditLog { revision, text, .. }) => {
             format!("audit log up to revision {revision} with {} lines", text.lines().count())
         }
     }

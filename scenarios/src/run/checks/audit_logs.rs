@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use detcd_audit::{Filter, Patterns};
-use jepsen_like::history::{MaintenanceLine, MaintenanceRecord};
+use detcd_node::observer::Observation;
+use jepsen_like::history::{AuditLog, MaintenanceLine, MaintenanceRecord};
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
+use sim::cluster::Record;
 
 use crate::run::cluster::members::Members;
 use crate::workload::Recorder;
@@ -25,8 +27,28 @@ pub(crate) async fn record(members: &Members, recorder: &Recorder) {
     SimRuntime::sleep(DELAY).await;
     let time = members.world.true_time().as_micros() as u64;
     for (member, revision) in revisions {
-        let (excluded, text) = (vec![EXCLUDED.to_owned()], members.cluster.audit_log(member));
-        let record = MaintenanceRecord::Audit { revision, excluded, text };
+        let mut log = AuditLog {
+            revision,
+            excluded: vec![EXCLUDED.to_owned()],
+            has_crashed: members.cluster.audit_crashes(member) > 0,
+            text: members.cluster.audit_log(member),
+            ..AuditLog::default()
+        };
+        note_jumps(&mut log, members.records().iter().filter(|record| record.member == member));
+        let record = MaintenanceRecord::Audit(log);
         recorder.upkeep(MaintenanceLine { time, called: time, member: member as u64, record });
+    }
+}
+
+fn note_jumps<'a>(log: &mut AuditLog, records: impl Iterator<Item = &'a Record>) {
+    let mut applied = 0;
+    for record in records {
+        match record.observation {
+            Observation::Started { applied: stored, .. } => log.has_crashed |= stored < applied,
+            Observation::Restored { revision, .. } => log.starts.push(revision),
+            Observation::SnapshotInstalled { revision, .. } => log.snapshots.push(revision),
+            Observation::Applied { index, .. } => applied = index,
+            _ => {}
+        }
     }
 }

@@ -84,7 +84,7 @@ fn sort_time(finding: &Finding) -> Micros {
 pub fn options(plan: &Plan) -> checker::Options {
     let clocks = Clocks {
         fast_ppm: plan.fastest_drift_ppm(),
-        extension: micros(plan.cluster.election_timeout * 2),
+        extension: micros(plan.cluster.election_timeout),
     };
     let slack = micros(plan.cluster.speeds.slack());
     let usual = checker::Options::default();
@@ -130,9 +130,11 @@ pub(crate) fn micros(time: Duration) -> Micros {
 pub fn doubts(plan: &Plan, ran: &Ran, report: &Report) -> Vec<Finding> {
     // The faults of a random run may block all requests. So checkers that saw too little do not make such a run
     // inconclusive; only the campaign as a whole must show enough activity.
-    let verdicts = if is_random(plan) { &[] } else { report.verdicts.as_slice() };
-    let mut doubts: Vec<Finding> = verdicts
+    // Without an order of the writes, however, most checkers have not run.
+    let mut doubts: Vec<Finding> = report
+        .verdicts
         .iter()
+        .filter(|(name, _)| !is_random(plan) || *name == "strict_serializability")
         .filter_map(|(name, verdict)| match verdict {
             checker::Verdict::Inconclusive { reason } => Some(Finding::new(name, reason.clone())),
             checker::Verdict::Pass | checker::Verdict::Violation(_) => None,

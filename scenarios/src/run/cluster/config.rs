@@ -9,7 +9,6 @@ use sim::random::{Key, Stream};
 
 use crate::dice::Dice;
 use crate::plan::ClusterPlan;
-use crate::run::checks::audit_logs;
 
 /// bcrypt's minimum cost, because password hashing slows down a run.
 const BCRYPT_COST: u32 = 4;
@@ -51,7 +50,6 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
         members: plan.members,
         uses_tls: plan.tls,
         uses_discovery: plan.discovery,
-        audit: plan.audit.then(audit_logs::filter),
         ..ClusterConfig::default()
     };
     let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);

@@ -14,6 +14,7 @@ use super::processes::Processes;
 use super::roster::Roster;
 use crate::plan::ClusterPlan;
 use crate::run::checks::allowed_stops::AllowedStops;
+use crate::run::checks::audit_logs;
 use crate::run::faults::disk_call_faults::ArmedFault;
 use crate::run::faults::fault_log::FaultLog;
 use crate::run::faults::misdirected_writes::PendingMisdirection;
@@ -42,7 +43,8 @@ pub struct Members {
 
 impl Members {
     pub(crate) fn boot(world: &World, plan: &ClusterPlan) -> Self {
-        let cluster = Cluster::boot(world, &config::draw(world, plan));
+        let audit = plan.audit.then(audit_logs::filter);
+        let cluster = Cluster::boot_with_audit(world, &config::draw(world, plan), audit);
         clock_offsets::set(world, &cluster, plan.clock_offsets);
         let log = FaultLog::new(world);
         let (steps, disks) = (StepCounts::new(log.clone()), DiskDamage::default());

@@ -172,8 +172,8 @@ impl Steps {
 
     /// Disconnects members one by one, and reconnects them in another order.
     fn swizzle(&self, every: Duration, dice: &mut Dice) {
-        let leaving = shuffled(self.members.all().collect(), dice);
-        let returning = shuffled(leaving.clone(), dice);
+        let leaving = dice.shuffled(self.members.all().collect());
+        let returning = dice.shuffled(leaving.clone());
         let (members, over) = (self.members.clone(), self.over.clone());
         let text = format!("swizzle {leaving:?}, {returning:?}");
         let fault = members.log.begin_curable(Place::Network, None, None, text);
@@ -198,12 +198,4 @@ impl Steps {
             }
         }));
     }
-}
-
-fn shuffled(mut members: Vec<usize>, dice: &mut Dice) -> Vec<usize> {
-    let mut order = Vec::with_capacity(members.len());
-    while !members.is_empty() {
-        order.push(members.swap_remove(dice.index(members.len())));
-    }
-    order
 }

@@ -1,16 +1,16 @@
 //! The drill that looks for leaks under each kind of workload.
 //!
 //! The allocator counts every byte of a member, so a few rounds show even a small leak. Buffers and tables also grow,
-//! but not in every round.
+//! but not in every round. So the drill misses a leak into a table that doubles; `overwrites` finds that for puts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use detcd_api::Client;
 use detcd_api::etcdserverpb::request_op::Request;
 use detcd_api::etcdserverpb::*;
 use detcd_api::v3electionpb::{CampaignRequest, ResignRequest};
 use detcd_api::v3lockpb::{LockRequest, UnlockRequest};
+use detcd_api::{Client, Error};
 use detcd_node::grpc::Channel;
 use openraft_rt::AsyncRuntime;
 use prost::Message;
@@ -25,7 +25,7 @@ use crate::workload::{Connection, Protocol, methods, random_message};
 
 /// The repetitions in one round.
 const REPETITIONS: u64 = 64;
-/// A leak of a pointer per repetition is found.
+/// The growth that sets a new record: a pointer per repetition.
 const LEAK_BYTES: u64 = 8 * REPETITIONS;
 /// A finding needs this many rounds in a row that each set a new record.
 const RECORDS: u32 = 10;
@@ -233,8 +233,11 @@ async fn compact(client: &Client<Channel>) -> Checked {
     let request =
         CompactionRequest { revision: put.header.unwrap_or_default().revision, physical: true };
     let compacted = SimRuntime::timeout(20 * PATIENCE, client.kv().compact(request)).await;
-    // An automatic compaction may have been first, which is just as good.
-    compacted
-        .map(drop)
-        .map_err(|_| Trouble::Violation("a physical compaction does not end".to_owned()))
+    match compacted
+        .map_err(|_| Trouble::Violation("a physical compaction does not end".to_owned()))?
+    {
+        // An automatic compaction was first.
+        Err(status) if Error::from_status(&status) == Some(Error::Compacted) => Ok(()),
+        answer => accepted("a physical compaction", answer).map(drop),
+    }
 }

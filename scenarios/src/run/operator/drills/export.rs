@@ -30,7 +30,7 @@ impl Instructor {
         let view = self.members.cluster.look(member, usize::MAX);
         let view = view.filter(|view| view.leases == 0).ok_or(Trouble::Unsuitable)?;
         // A follower may apply an entry before its own log has it.
-        self.await_durable(member, view.raft.applied).await;
+        self.await_durable(member, view.raft.applied).await?;
         self.members.cluster.kill(member);
 
         let world = &self.members.world;
@@ -53,8 +53,11 @@ impl Instructor {
         })
     }
 
-    async fn await_durable(&self, member: usize, index: Option<u64>) {
+    async fn await_durable(&self, member: usize, index: Option<u64>) -> Checked {
         let cluster = &self.members.cluster;
-        within(PATIENCE, || cluster.look(member, 0).is_some_and(|it| it.durable >= index)).await;
+        let is_durable =
+            within(PATIENCE, || cluster.look(member, 0).is_some_and(|it| it.durable >= index))
+                .await;
+        require(is_durable, || format!("member {member} does not sync its log"))
     }
 }

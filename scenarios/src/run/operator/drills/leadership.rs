@@ -1,7 +1,7 @@
 //! The drills in which a member gains or loses a leader.
 
 use detcd_api::Error;
-use detcd_api::etcdserverpb::{MoveLeaderRequest, StatusRequest, WatchRequest};
+use detcd_api::etcdserverpb::{LeaseRevokeRequest, MoveLeaderRequest, StatusRequest, WatchRequest};
 use futures_util::future::join;
 use futures_util::stream;
 use openraft_rt::AsyncRuntime;
@@ -128,6 +128,14 @@ impl Instructor {
         let status = answer(client.maintenance().status(StatusRequest {})).await;
         require(status.is_ok_and(|status| status.leader == 0), || {
             format!("the status of member {member} does not show that it has no leader")
-        })
+        })?;
+        // Some later drills need a cluster without leases.
+        self.repair();
+        self.await_service(member).await?;
+        if let Some(id) = lease {
+            // The lease may have expired.
+            let _ = answer(client.lease().lease_revoke(LeaseRevokeRequest { id })).await;
+        }
+        Ok(())
     }
 }

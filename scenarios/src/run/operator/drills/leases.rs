@@ -9,9 +9,9 @@ use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
-use tonic::{Response, Status};
+use tonic::Status;
 
-use super::requests::{accepted, answer};
+use super::requests::{accepted, answer, next_message};
 use super::{Instructor, within};
 use crate::run::checks::findings::seconds;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
@@ -37,7 +37,7 @@ pub(super) async fn renew(client: &Client<Channel>, id: i64) -> Result<bool, Sta
     let mut renewals =
         answer(client.lease().lease_keep_alive(stream::iter([LeaseKeepAliveRequest { id }])))
             .await?;
-    let renewed = answer(async { renewals.message().await.map(Response::new) }).await?;
+    let renewed = next_message(&mut renewals).await?;
     Ok(renewed.is_some_and(|renewed| renewed.ttl > 0))
 }
 
@@ -68,12 +68,13 @@ impl Instructor {
         let before = leases();
         let grants = stream::iter(0..CROWD).map(|_| grant(client, TTL)).buffer_unordered(100);
         let (_, ttl) = grants.try_collect::<Vec<_>>().await?[0];
-        // All leases expire during the pause, so that they are due at the same tick.
-        SimRuntime::sleep(ttl - TICK).await;
+        // The leases expire during a pause, so that they are due at the same tick.
+        let pause = self.plan.election_timeout * 3 / 4;
+        SimRuntime::sleep(ttl.saturating_sub(pause * 3 / 4)).await;
         self.members.all().for_each(|member| self.members.host(member).pause());
-        SimRuntime::sleep(self.plan.election_timeout * 3 / 4).await;
+        SimRuntime::sleep(pause).await;
         self.members.all().for_each(|member| self.members.host(member).resume());
-        let limit = ttl + 4 * TICK + 4 * self.plan.election_timeout;
+        let limit = 4 * TICK + 4 * self.plan.election_timeout;
         require(within(limit, || leases() <= before).await, || {
             format!(
                 "{} of {CROWD} leases outlive their TTL by {}",
@@ -112,6 +113,11 @@ impl Instructor {
 async fn renew_at_deadline(client: &Client<Channel>, turn: u32) -> Checked {
     SimRuntime::sleep(TICK * turn / 8).await;
     let (id, ttl) = grant(client, TTL).await?;
+    let listed =
+        accepted("the leases", answer(client.lease().lease_leases(LeaseLeasesRequest {})).await)?;
+    require(listed.leases.contains(&LeaseStatus { id }), || {
+        "a new lease is not listed".to_owned()
+    })?;
     let is_early = turn.is_multiple_of(2);
     SimRuntime::sleep(if is_early { ttl - MARGIN } else { ttl + MARGIN }).await;
     let is_renewed = accepted("a renewal", renew(client, id).await)?;

@@ -28,7 +28,6 @@ use openraft_rt::AsyncRuntime;
 use sim::{ClientHost, SimRuntime};
 
 use self::requests::answer;
-use self::side_effects::Start;
 use super::mistakes::{Checked, Trouble};
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Drill};
@@ -57,7 +56,10 @@ impl Instructor {
         if !is_whole || !members.roster.learners().is_empty() {
             return Err(Trouble::Unsuitable);
         }
+        let seen = members.cluster.observed().look_from(0, <[_]>::len);
         let result = self.attempts(drill).await;
+        // No later attempt excuses a stop or a wrong state.
+        side_effects::check_records(self.members.cluster.observed().records_from(seen), drill)?;
         if !is_last && !matches!(result, Err(Trouble::Violation(_))) {
             self.repair();
             for member in self.members.all() {
@@ -87,9 +89,9 @@ impl Instructor {
     }
 
     async fn attempt(&mut self, drill: Drill) -> Checked {
-        let start = Start::now(&self.members);
+        let before = sim::log::warnings();
         self.perform(drill).await?;
-        start.check(&self.members, drill)
+        side_effects::check_warnings(&before, drill)
     }
 
     async fn perform(&mut self, drill: Drill) -> Checked {

@@ -12,6 +12,7 @@ use sim::SimRuntime;
 use sim::cluster::PROXY;
 
 use super::Instructor;
+use super::leases::grant;
 use super::monitoring::Metrics;
 use super::requests::{accepted, answer};
 use super::watches::{next, watch};
@@ -88,8 +89,7 @@ impl Instructor {
         let txn = TxnRequest { success: vec![put], ..Default::default() };
         accepted("a transaction", answer(proxied.kv().txn(txn)).await)?;
         expect(Some("txn")).await?;
-        let grant = LeaseGrantRequest { ttl: 60, id: 0 };
-        let id = accepted("a lease grant", answer(proxied.lease().lease_grant(grant)).await)?.id;
+        let (id, _) = grant(proxied, Duration::from_secs(60)).await?;
         let put = PutRequest { lease: id, ..PutRequest::new(STORED_KEY, "direct") };
         accepted("a put", answer(direct.kv().put(put)).await)?;
         SimRuntime::sleep(CACHE_TTL).await;

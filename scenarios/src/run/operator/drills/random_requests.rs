@@ -66,6 +66,24 @@ struct Target {
     json: Connection,
 }
 
+/// What is still certain about the accounts.
+#[derive(Clone, Copy)]
+struct Known {
+    needs_users: bool,
+    /// Whether only the user root has the role root.
+    has_one_admin: bool,
+}
+
+impl Known {
+    fn forbids(self, call: &Call) -> bool {
+        let (name, is_anonymous) = (call.method.name(), call.user.is_none());
+        let is_plain = is_anonymous || (self.has_one_admin && call.user == Some(USER));
+        self.needs_users
+            && ((ADMINISTRATION.contains(&name) && is_plain)
+                || (DATA.contains(&name) && is_anonymous))
+    }
+}
+
 /// One request and its sender.
 struct Call {
     method: &'static MethodDescriptor,
@@ -77,7 +95,10 @@ struct Call {
 impl Call {
     async fn send(&self, connection: &Connection) -> Result<Bytes, Status> {
         let path = methods::grpc_path(self.method);
-        raw::call(connection, &path, self.token.as_deref(), self.message.clone(), LIMIT).await
+        let may_wait =
+            self.method.is_server_streaming() || ["Lock", "Campaign"].contains(&self.method.name());
+        let limit = if may_wait { LIMIT } else { PATIENCE };
+        raw::call(connection, &path, self.token.as_deref(), self.message.clone(), limit).await
     }
 
     fn describe(&self) -> String {
@@ -94,17 +115,18 @@ impl Instructor {
         self.await_service(member).await?;
         let complaints = Shared::<Vec<String>>::default();
         let target = self.target(member, complaints.clone()).await?;
-        let mut has_auth = self.dice.percent(50);
+        let has_auth = self.dice.percent(50);
         if has_auth {
             self.enable_auth(member).await?;
         }
+        let mut known = Known { needs_users: has_auth, has_one_admin: true };
         for _ in 0..REQUESTS {
             let call = self.draw_call(member, has_auth).await?;
-            self.try_call(&target, &call, has_auth).await?;
-            // After a timeout, it is unknown whether authentication is on.
-            has_auth &= call.method.name() != "AuthDisable" || call.user != Some("root");
-            // From now on, the ordinary user may have the role root.
-            has_auth &= call.method.name() != "UserGrantRole" || !call.message.ends_with(b"root");
+            if self.try_call(&target, &call, known).await? {
+                known.needs_users &= call.method.name() != "AuthDisable";
+                known.has_one_admin &=
+                    call.method.name() != "UserGrantRole" || !call.message.ends_with(b"root");
+            }
         }
         if let Some(complaint) = complaints.lock().pop() {
             return Err(Trouble::Violation(complaint));
@@ -175,14 +197,15 @@ impl Instructor {
         Ok(Call { method, message, user: user.filter(|_| token.is_some()), token })
     }
 
-    async fn try_call(&mut self, target: &Target, call: &Call, has_auth: bool) -> Checked {
+    /// Returns false if the call was refused.
+    async fn try_call(&mut self, target: &Target, call: &Call, known: Known) -> Checked<bool> {
         let name = call.method.name();
         let state =
             || self.members.cluster.look(target.member, 0).map(|it| (it.revision, it.leases));
         if self.dice.percent(8) {
             let mut damaged = call.message.to_vec();
             damaged.insert(self.dice.index(damaged.len() + 1), self.dice.below(256) as u8);
-            // Any answer is right, but the member must survive. Without a token, the call cannot change the accounts.
+            // Any answer is right, but the member must survive. Without a token, the call needs no tracking in `Known`.
             let damaged = Call { message: damaged.into(), user: None, token: None, ..*call };
             let _ = damaged.send(&target.grpc).await;
         }
@@ -190,41 +213,38 @@ impl Instructor {
         let answer =
             call.send(if self.dice.percent(30) { &target.json } else { &target.grpc }).await;
         let problem = |what: String| format!("{}: {what}", call.describe());
-        match &answer {
-            Ok(_) => {
-                let is_forbidden = (ADMINISTRATION.contains(&name) && call.user != Some("root"))
-                    || (DATA.contains(&name) && call.user.is_none());
-                require(!(has_auth && is_forbidden), || {
-                    problem("succeeds without a permission".to_owned())
-                })?;
-            }
+        let is_refused =
+            answer.as_ref().is_err_and(|status| status.code() != Code::DeadlineExceeded);
+        match answer {
+            Ok(_) => require(!known.forbids(call), || {
+                problem("succeeds without a permission".to_owned())
+            })?,
             Err(status) => {
                 let is_explained =
-                    status.code() != Code::Internal || Error::from_status(status).is_some();
+                    status.code() != Code::Internal || Error::from_status(&status).is_some();
                 require(is_explained, || problem(format!("fails with {status}")))?;
                 // Without leases, only this call can change the revision. Locks and elections take several steps.
                 let is_atomic = call.method.parent_service().package_name() == "etcdserverpb";
-                let is_refused = status.code() != Code::DeadlineExceeded && is_atomic;
                 let has_no_lease = before.is_some_and(|(_, leases)| leases == 0);
-                require(!is_refused || !has_no_lease || state() == before, || {
+                require(!(is_refused && is_atomic && has_no_lease) || state() == before, || {
                     problem(format!("fails with {status}, but changes the state"))
                 })?;
             }
         }
         if QUERIES.contains(&name) {
-            let text = |answer: Result<Bytes, Status>| {
-                answer.map_err(|status| (status.code(), status.message().to_owned()))
-            };
-            let answers = [
-                text(answer),
-                text(call.send(&target.json).await),
-                text(call.send(&target.grpc).await),
-            ];
+            let mut answers = Vec::new();
+            for connection in [&target.grpc, &target.json, &target.grpc] {
+                answers.push(
+                    call.send(connection)
+                        .await
+                        .map_err(|status| (status.code(), status.message().to_owned())),
+                );
+            }
             // Expiries and automatic compactions change the state between the calls.
             require(answers[0] != answers[2] || answers[1] == answers[2], || {
                 problem(format!("JSON gives {:?}, but gRPC gives {:?}", answers[1], answers[2]))
             })?;
         }
-        Ok(())
+        Ok(!is_refused)
     }
 }

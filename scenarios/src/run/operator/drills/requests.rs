@@ -10,7 +10,7 @@ use detcd_machine::Version;
 use futures_util::future::try_join_all;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
-use tonic::{Response, Status};
+use tonic::{Response, Status, Streaming};
 
 use super::{ATTEMPTS, Instructor, PATIENCE};
 use crate::run::operator::mistakes::{Checked, Trouble, require};
@@ -29,6 +29,12 @@ pub(super) async fn answer<T>(
 ) -> Result<T, Status> {
     let answer = SimRuntime::timeout(PATIENCE, call).await;
     Ok(answer.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner())
+}
+
+pub(super) async fn next_message<T: Send>(
+    responses: &mut Streaming<T>,
+) -> Result<Option<T>, Status> {
+    answer(async { responses.message().await.map(Response::new) }).await
 }
 
 pub(super) fn accepted<T>(request: &str, answer: Result<T, Status>) -> Checked<T> {

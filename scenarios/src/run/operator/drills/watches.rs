@@ -1,13 +1,12 @@
 //! Opens and reads the watches of drills.
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
 use detcd_node::grpc::Channel;
 use futures_util::{StreamExt, stream};
-use tonic::{Response, Streaming};
+use tonic::Streaming;
 
-use super::requests::{accepted, answer};
+use super::requests::{accepted, answer, next_message};
 use crate::run::operator::mistakes::Checked;
 
 /// Returns a confirmed watch.
@@ -15,8 +14,7 @@ pub(super) async fn watch(
     client: &Client<Channel>,
     key: String,
 ) -> Checked<Streaming<WatchResponse>> {
-    let create = WatchCreateRequest { key: key.into(), ..Default::default() };
-    let create = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let create = WatchRequest::from(WatchCreateRequest::key(key));
     let requests = stream::iter([create]).chain(stream::pending());
     let mut events = accepted("a watch", answer(client.watch().watch(requests)).await)?;
     next(&mut events).await?;
@@ -24,6 +22,6 @@ pub(super) async fn watch(
 }
 
 pub(super) async fn next(events: &mut Streaming<WatchResponse>) -> Checked<WatchResponse> {
-    let next = answer(async { events.message().await.map(Response::new) }).await;
+    let next = next_message(events).await;
     Ok(accepted("a watch", next)?.unwrap_or_default())
 }

@@ -14,12 +14,11 @@ use detcd_node::storage::STATE_FILE;
 use detcd_node::takeover::{self, Folders, TakeoverError};
 use sim::SimRuntime;
 use sim::disk::{Mount, SimDisk};
-use tonic::Response;
 
 use self::etcd_log::Ending;
 use self::tail::Tail;
 use super::Instructor;
-use super::requests::{accepted, answer};
+use super::requests::{accepted, answer, next_message};
 use crate::run::DETAILS;
 use crate::run::operator::mistakes::{Checked, Trouble, files_of, require, write_all};
 use crate::workload::HASH_BYTES;
@@ -86,8 +85,7 @@ impl Instructor {
     }
 
     fn shuffled(&mut self) -> Vec<usize> {
-        let mut rest: Vec<usize> = self.members.all().collect();
-        (1..=rest.len()).rev().map(|count| rest.swap_remove(self.dice.index(count))).collect()
+        self.dice.shuffled(self.members.all().collect())
     }
 
     async fn database(&self, member: usize) -> Checked<Vec<u8>> {
@@ -95,10 +93,7 @@ impl Instructor {
         let mut parts =
             accepted("a snapshot", answer(maintenance.snapshot(SnapshotRequest {})).await)?;
         let mut file = Vec::new();
-        while let Some(part) = accepted(
-            "a snapshot",
-            answer(async { parts.message().await.map(Response::new) }).await,
-        )? {
+        while let Some(part) = accepted("a snapshot", next_message(&mut parts).await)? {
             file.extend(part.blob);
         }
         file.truncate(file.len().saturating_sub(HASH_BYTES));
