@@ -148,6 +148,8 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("leases-while-one-member-grows"),
     script!("clean-stop"),
     script!("clients-behind-a-proxy"),
+    script!("proxy-turns-to-lagging-member"),
+    script!("reads-meet-corrupt-alarm"),
     script!("json-clients"),
     script!("audit-log-names-its-gaps"),
 ];

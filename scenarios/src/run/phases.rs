@@ -1,5 +1,7 @@
 //! Executes the phases of a run inside the simulation.
 
+mod clients;
+
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
@@ -14,9 +16,9 @@ use jepsen_like::history::{
 };
 use openraft_rt::AsyncRuntime;
 use reports::{Counts, Finding};
-use sim::network::{Farewell, NetworkOptions};
+use sim::network::NetworkOptions;
 use sim::trace::{Digest, Origin, Recording};
-use sim::{Host, SimRuntime, Trace, World};
+use sim::{SimRuntime, Trace, World};
 
 use super::background::Background;
 use super::checks::accounts;
@@ -30,7 +32,6 @@ use super::checks::panic_verdict;
 use super::checks::quorum_recovery;
 use super::cluster::member_events;
 use super::cluster::members::Members;
-use super::cluster::proxy;
 use super::faults::discovery;
 use super::faults::fault_log::FaultRecord;
 use super::faults::fault_sites::{self, Calls};
@@ -46,13 +47,10 @@ use super::step_counts::{Spared, Struck};
 use super::steps::Steps;
 use crate::dice::Dice;
 use crate::panics::{self, Judged, MEMBER_PANIC, Slot};
-use crate::plan::{ClusterPlan, Drill, Plan, Proxy};
+use crate::plan::{Drill, Plan};
 use crate::step::{Action, StepKind};
-use crate::workload::{
-    ClientSetup, Endpoints, Machine, Operator, Progress, Protocol, Recorder, Session, StopSign,
-    Tasks, Version, restore_saved, set_up,
-};
-use sim::cluster::{ClientHost, Cluster, PROXY, Record, Status};
+use crate::workload::{Operator, Progress, Recorder, Session, StopSign, restore_saved};
+use sim::cluster::{Cluster, Record, Status};
 
 /// The time limit for the first election and for recovery, in election timeouts. On slow machines, each timeout is
 /// extended by the duration of a slow request.
@@ -249,7 +247,7 @@ impl Run {
                 SimRuntime::sleep(WARM_UP).await;
             }
             let proxy = self.start_proxy().await;
-            let crew = self.workload_crew(proxy.clone());
+            let crew = self.workload_crew(proxy.as_ref().map(|proxy| proxy.host.clone()));
             let checker = crew.session(&self.machine("checker"));
             let (progress, hurry) = (Progress::default(), StopSign::default());
             let clients = crew.clients();
@@ -291,7 +289,9 @@ impl Run {
             }
             operating.stop().await;
             watchers.stop().await;
-            proxy.inspect(|proxy| proxy.kill(Farewell::Closed));
+            if let Some(proxy) = proxy {
+                proxy.stop().await;
+            }
             self.record_files().await;
             if self.plan.cluster.has_epilogue() {
                 // The members' records end here, so no later answer may enter the history.
@@ -349,70 +349,6 @@ impl Run {
             SimRuntime::sleep(Duration::from_millis(50)).await;
         }
         true
-    }
-
-    fn machine(&self, name: &str) -> Machine {
-        Machine::new(self.members.client(name), &self.world)
-    }
-
-    fn crew(&self) -> ClientSetup<impl Fn(&str) -> Machine> {
-        ClientSetup {
-            machine: |name: &str| self.machine(name),
-            recorder: self.recorder.clone(),
-            members: self.members.endpoints.clone(),
-            workload: self.plan.workload.clone(),
-            version: Version::NEWEST,
-        }
-    }
-
-    async fn start_proxy(&self) -> Option<Host> {
-        let kind = self.plan.cluster.proxy?;
-        let flags = if kind == Proxy::Grpc { "--endpoints-auto-sync-interval=3s" } else { "" };
-        Some(proxy::start(&self.members, kind, "proxy", flags).await.0)
-    }
-
-    /// With a proxy, the workload knows no other endpoint. Steps and checks still do.
-    fn workload_crew(&self, proxy: Option<Host>) -> ClientSetup<impl Fn(&str) -> Machine> {
-        let ClientSetup { recorder, members, workload, version, .. } = self.crew();
-        let members = if proxy.is_some() { Endpoints::new([PROXY]) } else { members };
-        let ClusterPlan { json, deadline, .. } = self.plan.cluster;
-        let findings = self.findings.clone();
-        let complain = move |problem| findings.add("JSON gateway", problem);
-        let protocol = Protocol { json: json.then(|| Arc::new(complain) as _), deadline };
-        let machine = move |name: &str| {
-            let client =
-                proxy.iter().cloned().fold(self.members.client(name), ClientHost::with_proxy);
-            Machine::new(client, &self.world).speaking(protocol.clone())
-        };
-        ClientSetup { machine, recorder, members, workload, version }
-    }
-
-    async fn users_are_set_up(&self) -> bool {
-        let users = self.plan.workload.users;
-        if users == 0 {
-            return true;
-        }
-        let mut session = Session::new(self.machine("set-up"), &self.recorder);
-        let is_done = set_up(&mut session, &self.members.endpoints, users).await;
-        if !is_done {
-            let message = "adding users failed, although no fault was injected".to_owned();
-            self.findings.add("liveness: users", message);
-        }
-        is_done
-    }
-
-    /// If the plan has membership changes, starts an operator for them, and creates another operator for the final
-    /// checks.
-    fn start_operator(&self) -> (Tasks, Option<Operator>) {
-        let mut tasks = Tasks::default();
-        if !self.plan.changes_membership() {
-            return (tasks, None);
-        }
-        let machine = self.machine("operator");
-        let operator = || Operator::new(self.crew().session(&machine));
-        let working = self.changes.clone().run(operator(), tasks.stop.clone());
-        tasks.start(&machine, working);
-        (tasks, Some(operator()))
     }
 
     pub fn steps(&self) -> Steps {

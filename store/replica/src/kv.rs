@@ -69,12 +69,18 @@ impl<R: Runtime> Replica<R> {
     /// Executes a read-only transaction on the local state.
     pub async fn read_txn(&self, by: &Requester, txn: Txn) -> Result<Answer, RangeError> {
         let check = |machine: &Machine| machine.check_txn_permitted(by, &txn);
-        let read = async { Ok::<_, RangeError>(self.inner.state.read_txn(&txn).await?) };
-        match self.checked(by, check, read).await? {
-            Some(answer) => Ok(answer),
+        loop {
+            let read = async { Ok::<_, RangeError>(self.inner.state.read_txn(&txn).await?) };
+            if let Some(answer) = self.checked(by, check, read).await? {
+                return Ok(answer);
+            }
             // Every attempt to read locally conflicted with a concurrent write, so propose the transaction through
             // Raft. It cannot conflict then, because log entries are applied one at a time.
-            None => Ok(Box::pin(self.propose(by.clone(), Command::Txn(txn))).await?),
+            let answer = Box::pin(self.propose(by.clone(), Command::Txn(txn.clone()))).await?;
+            // The alarm CORRUPT refuses every logged transaction. It also stops the writes, so a local read succeeds.
+            if !matches!(answer.outcome, Err(Rejection::Corrupt)) {
+                return Ok(answer);
+            }
         }
     }
 }

@@ -36,8 +36,7 @@
 //! reads or watches that key.
 //!
 //! A quorum is a majority of each set of voters. During joint consensus, there are two sets.
-//! Learners and removed members do not count. A member that reports nothing is assumed to have
-//! voted and stored entries as required.
+//! Learners and removed members do not count.
 
 mod committed_immutable;
 mod committed_kept;

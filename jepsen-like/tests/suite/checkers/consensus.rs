@@ -346,6 +346,8 @@ fn a_commit_without_a_durable_quorum_is_reported() {
             (1, durable(2, 5)),
             (2, durable(1, 9)),
             (3, durable(2, 4)),
+            (1, voted(2, 1)),
+            (2, voted(2, 1)),
             (1, leads(2)),
             (1, committed(2, 5)),
         ],
@@ -358,7 +360,9 @@ fn a_commit_without_a_durable_quorum_is_reported() {
 fn a_joint_membership_needs_both_quorums() {
     let voters = vec![vec![1, 2, 3], vec![3, 4, 5]];
     let joint = Fact::Membership { index: 1, voters, learners: vec![] };
-    let mut facts = vec![(1, joint), (1, leads(2))];
+    let mut facts = vec![(1, joint)];
+    facts.extend([1, 3, 4].map(|member| (member, voted(2, 1))));
+    facts.push((1, leads(2)));
     facts.extend([1, 2, 3].map(|member| (member, durable(2, 5))));
     facts.extend([4, 5].map(|member| (member, durable(1, 1))));
     facts.push((1, committed(2, 5)));
@@ -421,6 +425,8 @@ pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
                 (1, durable(2, 5)),
                 (2, durable(1, 9)),
                 (3, durable(2, 4)),
+                (1, voted(2, 1)),
+                (2, voted(2, 1)),
                 (1, leads(2)),
                 (1, committed(2, 5)),
             ]),

@@ -119,8 +119,6 @@ fn a_truncated_configuration_no_longer_applies() {
     // The joint configuration at index 5 is truncated, so a majority of the old voters may commit again. Keeping the
     // truncated configuration in force would be wrong (seeded bug R15).
     let mut facts = each(&[1, 2, 3], &durable(6));
-    // The checker assumes that a member without reports has stored every entry.
-    facts.extend(each(&[4, 5], &durable(0)));
     facts.push((1, configuration(5, &[&[1, 2, 3], &[1, 4, 5]], &[])));
     let commit =
         |facts: Vec<(MemberId, Fact)>| after_three(facts.into_iter().chain([(1, committed(6))]));
@@ -196,15 +194,22 @@ fn a_removed_member_may_lead_until_it_knows_its_removal_is_committed() {
 }
 
 #[test]
-fn members_without_reports_are_assumed_to_vote_and_store_entries() {
+fn members_without_reports_have_neither_voted_nor_stored_entries() {
     let mut facts = each(&[1, 2, 3], &configuration(0, &[&[1, 2, 3]], &[]));
-    facts.extend([(1, leads(2)), (1, durable(3)), (1, committed(3))]);
-    told(&facts).is_legal();
+    facts.extend([(1, voted(2, 1)), (1, leads(2))]);
+    told(&facts).breaks("raft", "ELECTED_BY_QUORUM", &["1 of 3 voters"]);
+    after_three([(1, durable(3)), (1, committed(3))]).breaks(
+        "raft",
+        "COMMITTED_ON_QUORUM",
+        &["on 1 of 3 voters"],
+    );
 }
 
 #[test]
 fn a_configuration_is_the_same_for_everybody() {
     let facts = [
+        (1, durable(4)),
+        (2, durable(4)),
         (1, configuration(4, &[&[1, 2, 3]], &[4])),
         (1, committed(4)),
         (2, configuration(4, &[&[1, 2, 3, 4]], &[])),
@@ -217,7 +222,9 @@ fn a_configuration_is_the_same_for_everybody() {
 #[test]
 fn a_change_with_disjoint_quorums_is_reported() {
     let step = |voters: &[&[MemberId]]| {
-        after_three([(1, committed(3)), (1, configuration(4, voters, &[])), (1, committed(4))])
+        let mut facts = each(&[1, 2, 3, 4, 5], &durable(4));
+        facts.extend([(1, committed(3)), (1, configuration(4, voters, &[])), (1, committed(4))]);
+        after_three(facts)
     };
     step(&[&[1, 2, 3, 4]]).is_legal();
     step(&[&[1, 2]]).is_legal();
@@ -228,8 +235,14 @@ fn a_change_with_disjoint_quorums_is_reported() {
 #[test]
 fn only_a_joint_change_may_precede_the_first_commit_of_a_leader() {
     let earlier = (1, Fact::Committed { last: LogId { term: 1, index: 2 } });
-    let step =
-        |voters: &[&[MemberId]]| after_three([earlier.clone(), (1, configuration(4, voters, &[]))]);
+    let step = |voters: &[&[MemberId]]| {
+        after_three([
+            (1, durable(3)),
+            (2, durable(3)),
+            earlier.clone(),
+            (1, configuration(4, voters, &[])),
+        ])
+    };
     step(&[&[1, 2, 3], &[1, 2]]).is_legal();
     step(&[&[1, 2]]).breaks("raft", "SINGLE_STEP_CHANGE", &["[1, 2, 3] to [1, 2]", "term 2"]);
     let deposed = (1, Fact::Acknowledged { term: 3, leader: 2 });

@@ -5,8 +5,8 @@ use crate::checkers::support::story::{
     put_event,
 };
 use jepsen_like::history::{
-    Applied, Blob, Compare, CompareResult, CompareTarget, DeleteRangeRequest, Event, RefusalKind,
-    Request, RequestOp, Response, ResponseOp, TxnRequest, TxnResponse,
+    Applied, Blob, Compare, CompareResult, CompareTarget, DeleteRangeRequest, Event, Refusal,
+    RefusalKind, Request, RequestOp, Response, ResponseOp, TxnRequest, TxnResponse,
 };
 
 const CHECKER: &str = "strict_serializability";
@@ -260,11 +260,16 @@ fn a_compaction_forbids_older_reads_once_it_is_acknowledged() {
 
 #[test]
 fn only_a_request_near_the_limit_may_be_refused_for_its_size() {
-    let refused = |bytes| {
-        story().ok(put("k", "1"), done(2)).fail(put("k", &"v".repeat(bytes)), RefusalKind::Invalid)
+    let refused = |bytes, text: &str| {
+        let mut story = story().ok(put("k", "1"), done(2));
+        let (op, time) = (story.call(put("k", &"v".repeat(bytes))), story.tick());
+        let error = Refusal { kind: RefusalKind::Invalid, text: text.to_owned() };
+        story.event(Event::Fail { time, op, error })
     };
-    refused(3 << 19).is_legal();
-    refused(1 << 20).breaks(CHECKER, "REFUSAL", &["was refused as invalid"]);
+    let too_large = "etcdserver: request is too large";
+    refused(3 << 19, too_large).is_legal();
+    refused(1 << 20, too_large).breaks(CHECKER, "REFUSAL", &["was refused as invalid"]);
+    refused(3 << 19, "etcdserver: key is not provided").breaks(CHECKER, "REFUSAL", &["invalid"]);
 }
 
 #[test]

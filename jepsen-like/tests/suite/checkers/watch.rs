@@ -285,7 +285,13 @@ fn compaction_may_cancel_only_watches_that_need_compacted_revisions() {
         &["compaction of revision 4", "needs only revision 4"],
     );
     at(3).watch(2, canceled(5)).breaks(CHECKER, "CANCEL", &["revision 5", "at most 4"]);
-    at(3).watch(2, canceled(0)).breaks(CHECKER, "CANCEL", &["without a reason"]);
+    at(3).watch(2, canceled(0)).breaks(CHECKER, "CANCEL", &["without a valid reason"]);
+    let ended = |reason: &str| {
+        let reason = reason.to_owned();
+        at(3).watch(2, WatchRecord::Canceled { compact_revision: 0, reason, asked: false })
+    };
+    ended("etcdserver: permission denied").is_legal();
+    ended("the watcher is slow").breaks(CHECKER, "CANCEL", &["without a valid reason"]);
 }
 
 #[test]

@@ -10,13 +10,24 @@ use sim::{Host, SimRuntime};
 use super::members::Members;
 use crate::plan;
 
+pub(crate) struct RunningProxy {
+    pub(crate) host: Host,
+    proxy: Proxy<SimRuntime>,
+}
+
+impl RunningProxy {
+    pub(crate) async fn stop(self) {
+        self.host.spawn(self.proxy.stop()).await.expect("the machine runs");
+    }
+}
+
 /// Starts a proxy with further `flags`. The faults of the links to clients also affect its machine.
 pub(crate) async fn start(
     members: &Members,
     kind: plan::Proxy,
     name: &str,
     flags: &str,
-) -> (Host, Proxy<SimRuntime>) {
+) -> RunningProxy {
     let host = members.client(name).host().clone();
     let address = |host: Host| format!("{}:{CLIENT_PORT}", host.ip());
     let endpoints: Vec<_> = members.all().map(|member| address(members.host(member))).collect();
@@ -37,5 +48,5 @@ pub(crate) async fn start(
         host_name: name.to_owned(),
     };
     let started = host.spawn(Proxy::start_in(environment, command)).await;
-    (host, started.expect("the machine runs").expect("the port is free"))
+    RunningProxy { host, proxy: started.expect("the machine runs").expect("the port is free") }
 }

@@ -34,10 +34,10 @@ impl Instructor {
             return Err(Trouble::Unsuitable);
         }
         let name = format!("drilled-proxy-{}", self.members.world.true_time().as_millis());
-        let (host, running) = proxy::start(&self.members, Proxy::Grpc, &name, FLAGS).await;
-        self.client = self.client.clone().with_proxy(host.clone());
+        let running = proxy::start(&self.members, Proxy::Grpc, &name, FLAGS).await;
+        self.client = self.client.clone().with_proxy(running.host.clone());
         let checked = self.use_proxy().await;
-        host.spawn(running.stop()).await.expect("the machine runs");
+        running.stop().await;
         checked?;
         let member = self.any_member();
         let left = value(&self.connect(member).await?, RangeRequest::key(REGISTRATION)).await?;

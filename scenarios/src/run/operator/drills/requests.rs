@@ -132,6 +132,8 @@ impl Instructor {
         };
         let (remove_dead, remove_alive) = (removal(dead)?, removal(alive)?);
         let add = MemberAddRequest { peer_ur_ls: urls(1), is_learner: false };
+        // The leader warns once per outage, so the follower must first answer a heartbeat.
+        SimRuntime::sleep(self.plan.election_timeout).await;
         self.members.cluster.kill(dead);
         SimRuntime::sleep(HEALTH_INTERVAL + 4 * self.plan.election_timeout).await;
         let member = *self.dice.pick(&[leader, alive]);

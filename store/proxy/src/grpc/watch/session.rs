@@ -30,6 +30,8 @@ struct Watcher {
     fragment: bool,
     progress_notify: bool,
     awaits_progress: bool,
+    /// The newest revision in a header that the client has received for this watcher.
+    shown: i64,
 }
 
 enum Work {
@@ -158,7 +160,14 @@ impl<R: Runtime> Session<R> {
         self.serials.insert(id, serial);
         self.watchers.insert(
             serial,
-            Watcher { id, spec, fragment, progress_notify, awaits_progress: false },
+            Watcher {
+                id,
+                spec,
+                fragment,
+                progress_notify,
+                awaits_progress: false,
+                shown: source.revision(),
+            },
         );
         self.attach(serial, next, source, false);
         Ok(WatchResponse { created: true, ..self.about(id) })
@@ -225,6 +234,12 @@ impl<R: Runtime> Session<R> {
                     .events
                     .retain(|event| event.kv.as_ref().is_some_and(|kv| kv.mod_revision >= from));
                 let is_requested_progress = response.watch_id == NO_WATCHER;
+                let revision = response.header.map_or(0, |header| header.revision);
+                // After a failover, the member may lag. Progress must not go back.
+                if response.events.is_empty() && revision < watcher.shown {
+                    return Ok(());
+                }
+                watcher.shown = watcher.shown.max(revision);
                 watcher.awaits_progress &= !is_requested_progress;
                 // A progress notification with the id `NO_WATCHER` vouches for all watchers of the stream. Other
                 // watchers may use upstream watches that lag behind, so keep that id only if there is just one watcher.
