@@ -5,7 +5,7 @@
 //! Members report only the last entry of their durable log. If that entry has the same term as a committed entry, and
 //! the same or a higher index, then the log contains the committed entry (log matching).
 //!
-//! There are three exceptions:
+//! There are four exceptions:
 //!
 //! - A voter whose disk was lost may start with an empty log, if the cluster no longer depends on the lost entries.
 //!   detcd allows this only for a member of the initial cluster that never published its name.
@@ -13,6 +13,8 @@
 //!   that member. detcd allows this only if the current leader has no record of the member's log or name.
 //! - A former leader may remove an entry from a member outside the quorum that committed it. For example, an entry of
 //!   term 5 is committed in term 7. The leader of term 6 lacks it, and overwrites it on a member still in term 6.
+//! - A member may truncate entries that it does not know as committed, once a quorum of the others holds a commit of a
+//!   later term. openraft does that before it installs a snapshot that conflicts with the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,6 +58,11 @@ impl Property for CommittedKept {
             Fact::Durable { last } => self.ends(seen.member, *last, report),
             Fact::Truncated { last } => {
                 self.forget_later_commits(seen.member, term);
+                if last.index >= known.of(seen.member).committed
+                    && self.is_dispensable(seen.member, known)
+                {
+                    self.held.entry(seen.member).and_modify(|held| *held = (*last).min(*held));
+                }
                 self.ends(seen.member, *last, report);
             }
             Fact::Committed { last } | Fact::Applied { entry: last, .. } => {

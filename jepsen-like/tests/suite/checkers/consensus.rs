@@ -339,6 +339,18 @@ fn a_member_that_never_was_a_voter_may_lose_its_disk() {
 }
 
 #[test]
+fn a_committed_entry_may_be_truncated_only_if_a_quorum_of_the_others_holds_a_later_term() {
+    let truncated = |others: &[MemberId]| {
+        let mut facts = vec![(1, three()), (1, durable(4, 9)), (2, committed(4, 7))];
+        facts.extend(others.iter().map(|member| (*member, durable(5, 8))));
+        facts.extend([(2, committed(5, 8)), (1, Fact::Truncated { last: id(4, 6) })]);
+        told(&facts)
+    };
+    truncated(&[2, 3]).is_legal();
+    truncated(&[2]).breaks("raft", "COMMITTED_KEPT", &["index 6", "committed index 7"]);
+}
+
+#[test]
 fn a_commit_without_a_durable_quorum_is_reported() {
     breaks(
         &[

@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
+use detcd_node::observer::Observation;
 use openraft_rt::AsyncRuntime;
+use sim::cluster::Record;
 use sim::random::Stream;
 use sim::{Host, SimRuntime};
 
@@ -52,7 +54,7 @@ pub(crate) async fn discover(members: &Members, findings: &Findings) {
 async fn end_discovery(members: &Members, service: &Host, findings: &Findings) {
     let healed = members.world.true_time();
     // A founder that loses power before its log is durable bootstraps again.
-    while let Some(founder) = members.all().find(|founder| members.status(*founder).durable == 0) {
+    while let Some(founder) = members.all().find(|founder| !has_data(members, *founder)) {
         if members.world.true_time() > healed + LIMIT {
             let limit = crate::run::checks::findings::seconds(LIMIT);
             let text = format!("member {founder} did not discover its peers within {limit}");
@@ -62,6 +64,16 @@ async fn end_discovery(members: &Members, service: &Host, findings: &Findings) {
         SimRuntime::sleep(POLL).await;
     }
     service.power_loss();
+}
+
+/// A late founder may receive a snapshot instead of entries.
+fn has_data(members: &Members, founder: usize) -> bool {
+    let has_installed = |record: &Record| {
+        record.member == founder
+            && matches!(record.observation, Observation::SnapshotInstalled { .. })
+    };
+    members.status(founder).durable > 0
+        || members.cluster.observed().look_from(0, |all| all.iter().any(has_installed))
 }
 
 /// Starts the service again. A founder with an empty disk cannot know that it has bootstrapped before, so it waits for
