@@ -262,12 +262,15 @@ fn a_removed_member_id_must_not_return() {
 /// For each guarantee about membership changes, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
     let differs = [
+        (1, durable(4)),
+        (2, durable(4)),
         (1, configuration(4, &[&[1, 2, 3]], &[4])),
         (1, committed(4)),
         (2, configuration(4, &[&[1, 2, 3, 4]], &[])),
         (2, committed(4)),
     ];
-    let jump = [(1, committed(3)), (1, configuration(4, &[&[1, 4, 5]], &[])), (1, committed(4))];
+    let mut jump = each(&[1, 2, 4], &durable(4));
+    jump.extend([(1, committed(3)), (1, configuration(4, &[&[1, 4, 5]], &[])), (1, committed(4))]);
     let mut returns = replaced();
     returns.push((1, configuration(8, &[&[1, 3, 4]], &[2])));
     returns.extend(each(&[1, 3, 4], &durable(8)));
