@@ -1,4 +1,4 @@
-//! Draws the way from the clients to the members, and whether the members write audit logs.
+//! Draws whether clients use a proxy, JSON or deadlines, and whether members write audit logs.
 
 use std::time::Duration;
 

@@ -29,7 +29,7 @@ pub(super) fn plan(streams: &Streams) -> Plan {
         rare_settings(&mut dice("short settings"), &mut cluster);
         if dice("short slowness").percent(25) {
             speeds::draw(dice("short speeds"), &mut cluster);
-            // A slow cluster does no drill, so it must show more often that it keeps its leader.
+            // Slow clusters skip the drills, so they run the check for a stable leader more often.
             cluster.quick_end &= cluster.speeds.is_default() || dice("short slow end").percent(50);
             // The episodes of a slow cluster last longer, and must not need more messages for that.
             cluster.heartbeat = cluster.heartbeat.max(ClusterPlan::default().heartbeat);

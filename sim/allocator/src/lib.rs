@@ -1,6 +1,7 @@
 //! Sets the global allocator of a program that links this package.
 //!
-//! The allocator is generic, so it is compiled with the package that declares it. `scenarios` is not optimised.
+//! The allocator is generic, so it gets the optimisation level of the package that declares it. `scenarios` is not
+//! optimised, so declaring the allocator there would slow down every allocation.
 
 use mimalloc::MiMalloc;
 use tracking_allocator::Allocator;

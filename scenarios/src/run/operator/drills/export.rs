@@ -16,7 +16,7 @@ use crate::workload::read_snapshot;
 const FILE: &str = "exported";
 
 impl Instructor {
-    /// The snapshot has all that the member has acknowledged, also the entries that only its log contains.
+    /// The snapshot must contain every acknowledged write, including those that are not in the database yet.
     pub(super) async fn export(&mut self) -> Checked {
         let member = self.any_member();
         self.await_service(member).await?;

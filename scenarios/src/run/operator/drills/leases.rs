@@ -1,4 +1,4 @@
-//! The drill of the deadlines of leases. Under faults, the lease checker must allow a lease to end late.
+//! Checks that leases end on time. The lease checker cannot require that, because faults may delay an expiry.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The drill of a browser: HTTP/1.1, the console's data, the debug pages and a web socket.
+//! Acts as a browser: reads the console and the debug pages, and opens a web socket.
 
 use detcd_api::etcdserverpb::RangeRequest;
 use futures_util::future::join;

@@ -1,5 +1,4 @@
-//! The drill of the gRPC proxy's promises that a history cannot show: the namespace, the cache, shared watches, and
-//! the registration.
+//! Checks the gRPC proxy's namespace, cache, shared watches and registration. A history does not show them.
 
 use std::time::Duration;
 

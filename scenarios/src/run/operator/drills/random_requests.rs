@@ -205,7 +205,7 @@ impl Instructor {
         if self.dice.percent(8) {
             let mut damaged = call.message.to_vec();
             damaged.insert(self.dice.index(damaged.len() + 1), self.dice.below(256) as u8);
-            // Any answer is right, but the member must survive. Without a token, the call needs no tracking in `Known`.
+            // Any answer is right, but the member must survive. Without a token, the call cannot make `Known` wrong.
             let damaged = Call { message: damaged.into(), user: None, token: None, ..*call };
             let _ = damaged.send(&target.grpc).await;
         }
