@@ -5,8 +5,8 @@
 //!
 //! This technique is known as swarm testing. The `run` module executes the plans.
 //!
-//! Most seeds get a short plan with little load, whose faults follow each other closely or wait for events. The other
-//! seeds get a long plan, for the states that only load and time produce.
+//! Most seeds get a focused plan with one subject. Some get a short plan that mixes subjects, and a few get a long plan,
+//! for the states that only load and time produce.
 
 mod companions;
 mod data_corruption;
@@ -14,11 +14,13 @@ mod disk_calls;
 mod disk_loss;
 mod drills;
 mod episodes;
+mod focused;
 mod kind;
 mod large_values;
 mod maintenance;
 mod membership;
 mod misdirected_writes;
+mod mistakes;
 mod schedule;
 mod short;
 mod small_limits;
@@ -51,15 +53,23 @@ const CLOCK_OFFSETS: [Duration; 4] = [
     Duration::from_secs(600),
 ];
 
-/// A long plan takes about as much CPU time as eight short ones.
-const LONG_ONE_IN: u64 = 20;
+/// The weights of focused, short and long plans. Their CPU times relate about as 1 to 5 to 15.
+const WEIGHTS: [u64; 3] = [179, 20, 1];
+/// The steps that long plans draw follow each other this many times faster in the other plans.
+const SPEED_UP: u32 = 2;
 
 pub fn plan(seed: u64) -> Plan {
     let streams = Streams::new(seed);
-    match Dice::new(source(&streams, "swarm length")).below(LONG_ONE_IN) {
-        0 => long_plan(seed),
-        _ => short::plan(&streams),
+    match Dice::new(source(&streams, "swarm length")).weighted(&WEIGHTS) {
+        0 => focused::plan(&streams),
+        1 => short_plan(seed),
+        _ => long_plan(seed),
     }
+}
+
+/// Draws a plan with a few clients and a few episodes.
+pub fn short_plan(seed: u64) -> Plan {
+    short::plan(&Streams::new(seed))
 }
 
 /// Draws a plan with thousands of requests, whose faults have random times.
@@ -92,12 +102,26 @@ pub fn long_plan(seed: u64) -> Plan {
     steps.extend(disk_calls::draw(dice("swarm calls"), duration));
     steps.extend(maintenance::draw(dice("swarm upkeep"), cluster.members, duration));
     large_values::draw(dice("swarm large values"), duration, &mut cluster, &mut steps);
-    steps.sort_by_key(|step| *step.at.start());
-    let floors = vec![Floor { counter: Counter::Faults, at_least: 1 }];
     // On slow machines, clients need more time between and after the faults.
     let duration = duration + Duration::from_secs((cluster.speeds.slack() * 5).as_secs());
-    let name = NAME.to_owned();
-    Plan { name, about: ABOUT.to_owned(), cluster, workload, duration, steps, floors }
+    named_plan(cluster, workload, duration, steps)
+}
+
+fn named_plan(
+    cluster: ClusterPlan,
+    workload: Workload,
+    duration: Duration,
+    mut steps: Vec<Step>,
+) -> Plan {
+    steps.sort_by_key(|step| *step.at.start());
+    let floors = vec![Floor { counter: Counter::Faults, at_least: 1 }];
+    let (name, about) = (NAME.to_owned(), ABOUT.to_owned());
+    Plan { name, about, cluster, workload, duration, steps, floors }
+}
+
+fn sped_up(step: Step) -> Step {
+    let at = Duration::from_millis((*step.at.start() / SPEED_UP).as_millis() as u64);
+    Step { at: at..=at, ..step }
 }
 
 /// Keeps some of the first steps of `plan`, and continues with new episodes.
@@ -122,7 +146,7 @@ pub(crate) fn with_new_ending(plan: &Plan, mut dice: Dice) -> Plan {
 
 /// Returns the kinds of steps that occur in random plans and appear in coverage statistics.
 pub fn kinds() -> BTreeSet<StepKind> {
-    let steps = (0..KINDS_SEEDS).flat_map(|seed| plan(seed).steps);
+    let steps = (0..KINDS_SEEDS).flat_map(|seed| short_plan(seed).steps);
     steps.filter(|step| step.action.is_class()).map(|step| step.action.kind()).collect()
 }
 
@@ -221,7 +245,7 @@ mod tests {
 
     #[test]
     fn slow_machines_and_tiny_sizes_are_drawn_often() {
-        let plans: Vec<String> = (0..1_500).map(|seed| plan(seed).to_string()).collect();
+        let plans: Vec<String> = (0..6_000).map(|seed| plan(seed).to_string()).collect();
         let speeds = ["round-trip", "fsync", "bandwidth", "slow-members"];
         let sizes = ["chunk-rows", "cache-bytes", "segment-bytes", "checkpoint-interval"];
         for setting in speeds.into_iter().chain(sizes).chain([
@@ -234,7 +258,7 @@ mod tests {
             "audit",
         ]) {
             let count = plans.iter().filter(|plan| plan.contains(&format!("\n{setting} "))).count();
-            assert!(count >= 10, "{count} of 1,500 plans set {setting}");
+            assert!(count >= 10, "{count} of 6,000 plans set {setting}");
         }
     }
 

@@ -84,6 +84,18 @@ pub const GUARANTEES: &[(&str, &[Guarantee])] = &[
             ("COMMITTED_IMMUTABLE", "A committed entry never changes."),
             ("COMMITTED_ON_QUORUM", "A committed entry is durable on a quorum."),
             ("DURABLE_BYTES", "Data that a member reports as durable survives a power loss."),
+            (
+                "COMMIT_IN_TERM",
+                "A leader commits earlier entries only with an entry of its own term.",
+            ),
+            (
+                "VOTE_HAS_CANDIDATE",
+                "A stored vote names a member that was a candidate in its term.",
+            ),
+            (
+                "SNAPSHOT_MATCHES_LOG",
+                "A member discards a conflicting log before it installs a snapshot.",
+            ),
             ("COMMITTED_KEPT", "A member keeps committed entries that it has stored."),
             (
                 "CONFIGURATION_MATCHING",

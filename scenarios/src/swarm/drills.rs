@@ -1,16 +1,25 @@
-//! Draws the drills of a short plan, and the settings that they need. A drill costs much less than the run before it,
+//! Draws the drills of a plan, and the settings that they need. A drill costs much less than the run before it,
 //! so a plan has several.
 
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Drill};
 
 pub(super) fn draw(dice: &mut Dice, cluster: &mut ClusterPlan) {
+    // This drill takes as long as a whole run.
+    let may_churn = !dice.percent(50);
+    draw_among(dice, cluster, may_churn);
+}
+
+/// Draws the slowest drill only for a single member.
+pub(super) fn draw_cheap(dice: &mut Dice, cluster: &mut ClusterPlan) {
+    draw_among(dice, cluster, cluster.members == 1);
+    cluster.auto_disarm = cluster.drills.contains(&Drill::Alarm) && dice.percent(50);
+}
+
+fn draw_among(dice: &mut Dice, cluster: &mut ClusterPlan, may_churn: bool) {
     let (last, mut others): (Vec<Drill>, Vec<Drill>) =
         Drill::ALL.iter().partition(|it| it.is_last());
-    // This drill takes as long as a whole run.
-    if dice.percent(50) {
-        others.retain(|drill| *drill != Drill::Churn);
-    }
+    others.retain(|drill| may_churn || *drill != Drill::Churn);
     for _ in 0..dice.between(2..=5) {
         cluster.drills.push(others.swap_remove(dice.index(others.len())));
     }

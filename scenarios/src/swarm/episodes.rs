@@ -4,6 +4,7 @@
 
 mod faults;
 mod operations;
+mod quorums;
 
 use std::time::Duration;
 
@@ -27,9 +28,11 @@ pub(super) struct Episodes {
     names: usize,
     /// The number of voters if all changes so far succeed.
     voters: usize,
+    /// Whether a fault happens even if no awaited event does.
+    has_certain_fault: bool,
 }
 
-type Episode = fn(&mut Episodes);
+pub(super) type Episode = fn(&mut Episodes);
 
 /// Each episode with its weight, and whether it needs several members.
 const EPISODES: [(Episode, u64, bool); 13] = [
@@ -51,12 +54,42 @@ const EPISODES: [(Episode, u64, bool); 13] = [
 impl Episodes {
     /// Returns the steps of a few episodes, and the time that they need.
     pub(super) fn draw(
-        mut dice: Dice,
+        dice: Dice,
         cluster: &ClusterPlan,
         workload: &Workload,
     ) -> (Vec<Step>, Duration) {
+        let mut episodes = Self::new(dice, cluster, workload);
+        if cluster.quota > 0 {
+            episodes.exceed_quota();
+        }
+        for _ in 0..episodes.dice.between(1..=3) {
+            episodes.any();
+            episodes.wait(2);
+        }
+        episodes.crash_any();
+        episodes.wait(2);
+        episodes.finish()
+    }
+
+    /// Like [`draw`](Self::draw), for one given episode. Its last fault may last until the end.
+    pub(super) fn draw_one(
+        dice: &mut Dice,
+        cluster: &ClusterPlan,
+        workload: &Workload,
+        episode: Episode,
+    ) -> (Vec<Step>, Duration) {
+        let mut episodes = Self::new(dice.clone(), cluster, workload);
+        episode(&mut episodes);
+        if !episodes.has_certain_fault {
+            episodes.crash_any();
+        }
+        *dice = episodes.dice.clone();
+        episodes.finish()
+    }
+
+    fn new(mut dice: Dice, cluster: &ClusterPlan, workload: &Workload) -> Self {
         let members = cluster.members;
-        let mut episodes = Self {
+        Self {
             faults: Fault::subset(&mut dice, members),
             members,
             has_leases: workload.holders + workload.lockers + workload.electors > 0,
@@ -66,22 +99,34 @@ impl Episodes {
             steps: Vec::new(),
             names: 0,
             voters: members,
+            has_certain_fault: false,
             dice,
-        };
-        let weights = EPISODES
-            .map(|(_, weight, needs_peers)| if needs_peers && members == 1 { 0 } else { weight });
-        if cluster.quota > 0 {
-            episodes.exceed_quota();
         }
-        for _ in 0..episodes.dice.between(1..=3) {
-            EPISODES[episodes.dice.weighted(&weights)].0(&mut episodes);
-            episodes.wait(2);
-        }
-        // Any awaited event may fail to happen, and a run without a fault is inconclusive.
-        let last = episodes.remember(&["leader", "any"]);
-        episodes.crash(&last);
-        episodes.wait(2);
-        episodes.finish()
+    }
+
+    pub(super) fn any(&mut self) {
+        let weights = EPISODES.map(
+            |(_, weight, needs_peers)| if needs_peers && self.members == 1 { 0 } else { weight },
+        );
+        EPISODES[self.dice.weighted(&weights)].0(self);
+    }
+
+    pub(super) fn any_for_leases(&mut self) {
+        let episodes: [Episode; 5] = [
+            Self::end_leases,
+            Self::mistime_clock,
+            Self::change_membership,
+            Self::depose_leader,
+            Self::interrupt_elections,
+        ];
+        let suitable = if self.members == 1 { &episodes[..3] } else { &episodes };
+        self.dice.pick(suitable)(self);
+    }
+
+    /// Any awaited event may fail to happen, and a run without a fault is inconclusive.
+    fn crash_any(&mut self) {
+        let last = self.remember(&["leader", "any"]);
+        self.crash(&last);
     }
 
     fn finish(mut self) -> (Vec<Step>, Duration) {
@@ -108,7 +153,7 @@ impl Episodes {
     }
 
     /// Lets up to this many election times pass.
-    fn wait(&mut self, elections: u64) {
+    pub(super) fn wait(&mut self, elections: u64) {
         self.now += self.dice.between(1..=elections * self.election);
     }
 
@@ -152,7 +197,7 @@ impl Episodes {
         self.hit(&name, lasting);
     }
 
-    fn hit_busy_member(&mut self) {
+    pub(super) fn hit_busy_member(&mut self) {
         for _ in 0..self.dice.between(1..=3) {
             self.maybe_write();
             if self.dice.percent(25) {
@@ -210,6 +255,7 @@ impl Episodes {
             _ => {}
         }
         self.hide(&leader, lasting);
+        self.has_certain_fault = true;
         self.later(successor, format!("send 1 writes through all except {leader}"));
         for _ in 0..3 {
             successor = self.dice.between(successor..=lasting.min(successor + self.election / 2));
@@ -223,6 +269,7 @@ impl Episodes {
         let behind = self.remember(&["follower", "follower", "leader"]);
         let lasting = self.election * self.dice.between(3..=4);
         self.hit(&behind, lasting);
+        self.has_certain_fault = true;
         self.maybe_write();
         // openraft purges at least 64 entries at a time.
         let puts = self.dice.between(70..=150);
@@ -251,7 +298,7 @@ impl Episodes {
         }
     }
 
-    fn interrupt_start(&mut self) {
+    pub(super) fn interrupt_start(&mut self) {
         let name = self.remember(&["leader", "any"]);
         self.now += self.crash(&name);
         self.hit_at(&["start"]);

@@ -6,14 +6,13 @@ use sim::Streams;
 
 use super::episodes::Episodes;
 use super::{
-    ABOUT, NAME, Schedule, clock_offsets, companions, data_corruption, disk_calls, disk_loss,
-    drills, maintenance, misdirected_writes, small_limits, source, speeds, workload,
+    SPEED_UP, Schedule, clock_offsets, companions, data_corruption, disk_calls, disk_loss, drills,
+    maintenance, misdirected_writes, mistakes, named_plan, small_limits, source, sped_up, speeds,
+    workload,
 };
 use crate::dice::Dice;
-use crate::plan::{Action, ClusterPlan, Counter, Drill, Floor, Mistake, Plan, Step, Workload};
+use crate::plan::{Action, ClusterPlan, Drill, Mistake, Plan, Workload};
 
-/// The steps that long plans draw follow each other this many times faster here.
-const SPEED_UP: u32 = 2;
 /// The growth check needs this many writes to notice a small leak. They are cheap only without replication.
 const MANY_OVERWRITES: u64 = 4_000;
 /// The ordinary clients of a short plan stay below this quota, and 100 large values exceed it.
@@ -56,17 +55,9 @@ pub(super) fn plan(streams: &Streams) -> Plan {
     timed.extend(disk_calls::draw(dice("swarm calls"), stretched));
     timed.extend(maintenance::draw(dice("swarm upkeep"), members, stretched));
     steps.extend(timed.into_iter().map(sped_up));
-    steps.sort_by_key(|step| *step.at.start());
     companions::draw(dice("short companions"), &mut cluster, &mut workload, &steps);
 
-    let floors = vec![Floor { counter: Counter::Faults, at_least: 1 }];
-    let (name, about) = (NAME.to_owned(), ABOUT.to_owned());
-    Plan { name, about, cluster, workload, duration, steps, floors }
-}
-
-fn sped_up(step: Step) -> Step {
-    let at = Duration::from_millis((*step.at.start() / SPEED_UP).as_millis() as u64);
-    Step { at: at..=at, ..step }
+    named_plan(cluster, workload, duration, steps)
 }
 
 fn cluster(dice: &mut Dice, workload: &Workload) -> ClusterPlan {
@@ -107,26 +98,8 @@ fn rare_settings(dice: &mut Dice, cluster: &mut ClusterPlan) {
 }
 
 fn mistake(dice: &mut Dice, members: usize) -> Option<Mistake> {
-    let choices: &[Mistake] = match members {
-        1 => &[
-            Mistake::FoundAgain,
-            Mistake::FoundAgain,
-            Mistake::ForceNewCluster,
-            Mistake::RollingRestore,
-            Mistake::WrongFlags,
-        ],
-        _ => &[
-            Mistake::ForceNewCluster,
-            Mistake::RollingRestore,
-            Mistake::RollBackDisk,
-            Mistake::MixUpFiles,
-            Mistake::MixUpFiles,
-            Mistake::WrongFlags,
-            Mistake::EditDatabase,
-            Mistake::EditDatabase,
-        ],
-    };
-    dice.percent(if members == 1 { 40 } else { 22 }).then(|| *dice.pick(choices))
+    dice.percent(if members == 1 { 40 } else { 22 })
+        .then(|| *dice.pick(mistakes::possible(members)))
 }
 
 fn clients(dice: &mut Dice) -> Workload {

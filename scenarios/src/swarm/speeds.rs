@@ -43,6 +43,12 @@ pub(super) fn draw(mut dice: Dice, cluster: &mut ClusterPlan) {
     cluster.speeds = speeds;
 }
 
+/// Gives all members disks that are about as slow as the default timeouts allow.
+pub(super) fn slowest_disks(dice: &mut Dice, cluster: &mut ClusterPlan) {
+    cluster.speeds.fsync = Some(range(dice, &FSYNCS_US[FSYNCS_US.len() - 2..]));
+    (cluster.heartbeat, cluster.election_timeout) = DEFAULT_FLAGS;
+}
+
 /// The minimum number of clients that hold leases. Clusters with slow fsyncs get several, because revocations there
 /// take long enough to race with renewals.
 pub(super) fn holders(speeds: &Speeds) -> usize {

@@ -18,7 +18,7 @@ fn seeds_that_failed_pass() {
         9_601_004,
     ];
     let long = long.map(|seed| (seed, swarm::long_plan(seed)));
-    for (seed, plan) in long.into_iter().chain(drawn.map(|seed| (seed, swarm::plan(seed)))) {
+    for (seed, plan) in long.into_iter().chain(drawn.map(|seed| (seed, swarm::short_plan(seed)))) {
         let run = run_one(&Subject::Script(plan), seed, &Details::default());
         assert_eq!(run.verdict, Verdict::Pass, "seed {seed}: {:?}", run.findings);
     }

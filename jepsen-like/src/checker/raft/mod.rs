@@ -6,6 +6,7 @@
 //! | `term` | `MONOTONIC_TERM` | a member's term never decreases |
 //! | `vote` | `VOTE_ONCE` | a member votes for at most one candidate in a term |
 //! | | `MONOTONIC_VOTE` | a member's durable vote is never replaced by an older one |
+//! | | `VOTE_HAS_CANDIDATE` | a stored vote names a candidate of its term |
 //! | `election_safety` | `ELECTION_SAFETY` | a term has at most one leader |
 //! | `elected_by_quorum` | `ELECTED_BY_QUORUM` | a leader has the votes of a quorum of its configuration |
 //! | `leader_completeness` | `LEADER_COMPLETENESS` | a leader's log contains everything committed in earlier terms |
@@ -13,6 +14,7 @@
 //! | `state_machine_safety` | `STATE_MACHINE_SAFETY` | members have the same state after the same index |
 //! | `committed_immutable` | `COMMITTED_IMMUTABLE` | an index is committed with only one term |
 //! | `committed_on_quorum` | `COMMITTED_ON_QUORUM` | what a leader commits is durable on a quorum |
+//! | `commit_in_term` | `COMMIT_IN_TERM` | a leader commits earlier entries only with an entry of its term |
 //! | `durable_bytes` | `DURABLE_BYTES` | what a member reports as durable survives a power loss |
 //! | `committed_kept` | `COMMITTED_KEPT` | a member keeps committed entries that it has stored |
 //! | `configuration` | `CONFIGURATION_MATCHING` | members have the same committed configuration at an index |
@@ -22,6 +24,7 @@
 //! | `monotonic_commit` | `MONOTONIC_COMMIT` | the commit index never decreases while a member runs |
 //! | `monotonic_applied` | `MONOTONIC_APPLIED` | the applied index never decreases while a member runs |
 //! | `monotonic_snapshot` | `MONOTONIC_SNAPSHOT` | a member never replaces a snapshot by an older one |
+//! | `snapshot_matches_log` | `SNAPSHOT_MATCHES_LOG` | a member's log does not conflict with its installed snapshot |
 //! | `state_ordering` | `STATE_ORDERING` | purged <= snapshot <= applied <= committed <= last |
 //! | `read_index` | `READ_INDEX` | a confirmed read index covers everything committed before the read began |
 //!
@@ -38,6 +41,7 @@
 //! A quorum is a majority of each set of voters. During joint consensus, there are two sets.
 //! Learners and removed members do not count.
 
+mod commit_in_term;
 mod committed_immutable;
 mod committed_kept;
 mod committed_on_quorum;
@@ -53,6 +57,7 @@ mod monotonic_snapshot;
 mod read_index;
 mod reported_state;
 mod single_step_change;
+mod snapshot_matches_log;
 mod state_machine_safety;
 mod state_ordering;
 mod term;
@@ -92,6 +97,7 @@ fn properties() -> Vec<Box<dyn Property>> {
         Box::<term::MonotonicTerm>::default(),
         Box::<vote::VoteOnce>::default(),
         Box::<vote::MonotonicVote>::default(),
+        Box::<vote::VoteHasCandidate>::default(),
         Box::<election_safety::ElectionSafety>::default(),
         Box::<elected_by_quorum::ElectedByQuorum>::default(),
         Box::<leader_completeness::LeaderCompleteness>::default(),
@@ -100,12 +106,14 @@ fn properties() -> Vec<Box<dyn Property>> {
         Box::<committed_immutable::CommittedImmutable>::default(),
         Box::<durable_bytes::DurableBytes>::default(),
         Box::<committed_on_quorum::CommittedOnQuorum>::default(),
+        Box::<commit_in_term::CommitInTerm>::default(),
         Box::<committed_kept::CommittedKept>::default(),
         Box::<configuration::Configurations>::default(),
         Box::<single_step_change::SingleStepChange>::default(),
         Box::<monotonic_commit::MonotonicCommit>::default(),
         Box::<monotonic_applied::MonotonicApplied>::default(),
         Box::<monotonic_snapshot::MonotonicSnapshot>::default(),
+        Box::<snapshot_matches_log::SnapshotMatchesLog>::default(),
         Box::<state_ordering::StateOrdering>::default(),
         Box::<read_index::ReadIndex>::default(),
     ]

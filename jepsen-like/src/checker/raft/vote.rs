@@ -7,7 +7,7 @@
 //! double vote. The reverse order is legal: a candidate may crash before its self-vote is durable, and then vote for
 //! another member.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::reported_state::Known;
 use super::{Property, Report};
@@ -71,6 +71,40 @@ impl Property for MonotonicVote {
         {
             let text = format!("its vote went back from {} to {}", words(before), words(now));
             report("MONOTONIC_VOTE", text);
+        }
+    }
+}
+
+/// A candidate stores its own vote before it asks for others. So a vote for a member that has not done so in that term
+/// was put together from two different votes.
+#[derive(Debug, Default)]
+pub(super) struct VoteHasCandidate {
+    /// The terms and members of all candidacies.
+    candidates: BTreeSet<(u64, MemberId)>,
+}
+
+impl Property for VoteHasCandidate {
+    fn look(&mut self, seen: &Observation, _known: &Known, report: &mut Report<'_>) {
+        match &seen.fact {
+            Fact::Voted { term, candidate } | Fact::Acknowledged { term, leader: candidate } => {
+                self.candidates.insert((*term, *candidate));
+            }
+            // The member may have crashed before it reported its own vote.
+            Fact::Started { term, vote: Some(vote), .. }
+                if vote.candidate == seen.member && !vote.is_committed =>
+            {
+                self.candidates.insert((*term, seen.member));
+            }
+            Fact::Started { term, vote: Some(vote), .. }
+                if vote.candidate != 0 && !self.candidates.contains(&(*term, vote.candidate)) =>
+            {
+                let text = format!(
+                    "it starts with a vote for {}, but that member was no candidate in that term",
+                    words((*term, *vote))
+                );
+                report("VOTE_HAS_CANDIDATE", text);
+            }
+            _ => {}
         }
     }
 }

@@ -7,13 +7,22 @@ const VOTERS_MAX: usize = 6;
 const VOTERS_MIN: usize = 2;
 
 impl Episodes {
-    pub(super) fn change_membership(&mut self) {
+    pub(in crate::swarm) fn change_membership(&mut self) {
         if self.dice.percent(30) {
             let (name, lasting) = (self.remember(&["leader", "follower"]), self.long_time());
             self.hit(&name, lasting);
             self.wait(2);
         }
         let who = self.pick(&["leader", "follower"]);
+        self.change_voters(who);
+        if self.dice.percent(75) {
+            self.hit_at(&["joint-consensus"]);
+        }
+        self.wait(3);
+    }
+
+    /// Adds a voter, or removes or replaces `who`.
+    pub(super) fn change_voters(&mut self, who: &str) {
         let adds = u64::from(self.voters < VOTERS_MAX);
         let removes = u64::from(self.voters > VOTERS_MIN);
         match self.dice.weighted(&[30 * adds, 25 * adds, 30 * removes, 15 * removes]) {
@@ -31,10 +40,6 @@ impl Episodes {
             }
             _ => self.step(format!("replace-member {who}")),
         }
-        if self.dice.percent(75) {
-            self.hit_at(&["joint-consensus"]);
-        }
-        self.wait(3);
     }
 
     fn add_and_promote(&mut self) {
@@ -60,7 +65,7 @@ impl Episodes {
         }
     }
 
-    pub(super) fn compact(&mut self) {
+    pub(in crate::swarm) fn compact(&mut self) {
         self.maybe_write();
         self.wait(1);
         if self.dice.percent(50) {
@@ -77,8 +82,25 @@ impl Episodes {
         }
     }
 
+    pub(in crate::swarm) fn interrupt_defragmentation(&mut self) {
+        let name = self.remember(&["any"]);
+        self.wait(2);
+        self.step(format!("defragment {name}"));
+        self.hit_disk_call(&name);
+    }
+
+    /// Writes until the members have purged their logs a few times, without any fault.
+    pub(in crate::swarm) fn keep_busy(&mut self) {
+        // A new cluster may change its leader during the first five election times.
+        self.now += 5 * self.election;
+        for _ in 0..4 {
+            self.step("send 20 writes through all");
+            self.now += self.election;
+        }
+    }
+
     /// Writes more bytes than the queue of a watch stream holds.
-    pub(super) fn flood_watchers(&mut self) {
+    pub(in crate::swarm) fn flood_watchers(&mut self) {
         let (puts, bytes) = (self.dice.between(10..=60), self.dice.between(10_000..=40_000));
         self.step(format!("burst {puts} of {bytes} bytes"));
         self.wait(2);
