@@ -19,23 +19,21 @@ const STATED: [Counter; 10] = [
     Counter::Upkeep,
 ];
 
-const SWARM_RUNS_MIN: u64 = 10;
-
-/// The minimum total of a counter per 100 random (swarm) runs. A single run may contribute 0.
-fn per_hundred(counter: Counter) -> u64 {
-    match counter {
-        Counter::Acks => 5_000,
-        Counter::Crashes => 50,
-        Counter::Elections => 100,
-        Counter::ResumedWatches => 50,
-        Counter::Snapshots => 2,
-        Counter::Faults => 100,
-        Counter::Changes => 5,
-        Counter::ExpiredLeases => 20,
-        Counter::Locks => 5,
-        Counter::Upkeep => 50,
-        Counter::NoSpace | Counter::Stops | Counter::Compactions => 0,
-    }
+/// The minimum total of a counter in this many random (swarm) runs. A single run may contribute 0.
+fn of_swarm(counter: Counter, runs: u64) -> u64 {
+    // Most plans have one subject, so the first runs may lack a kind of event by chance.
+    let (per_hundred, first_runs) = match counter {
+        Counter::Elections | Counter::Faults => (100, 0),
+        Counter::Acks => (1_200, 50),
+        Counter::Crashes => (50, 20),
+        Counter::ResumedWatches => (50, 200),
+        Counter::Snapshots | Counter::Changes => (5, 200),
+        Counter::ExpiredLeases | Counter::Upkeep => (20, 300),
+        Counter::Locks => (3, 500),
+        Counter::NoSpace | Counter::Stops | Counter::Compactions => (0, 0),
+    };
+    let one_each = if counter == Counter::Acks { runs } else { 0 };
+    one_each + runs.saturating_sub(first_runs) * per_hundred / 100
 }
 
 pub(super) fn of(subjects: &[&Subject], campaign: &Campaign) -> Vec<Floor> {
@@ -66,9 +64,7 @@ fn needed(counter: Counter, subjects: &[&Subject], campaign: &Campaign) -> u64 {
     let of_scenario = |(subject, scenario): (&&Subject, &reports::Scenario)| {
         let runs = scenario.runs.len() as u64;
         match subject {
-            // A small number of runs may lack a kind of event by chance, and a slow cluster acknowledges few writes.
-            Subject::Swarm if runs < SWARM_RUNS_MIN => runs * u64::from(counter == Counter::Acks),
-            Subject::Swarm => runs * per_hundred(counter) / 100,
+            Subject::Swarm => of_swarm(counter, runs),
             Subject::Script(plan) => {
                 let floors = plan.floors.iter().filter(|floor| floor.counter == counter);
                 runs * floors.map(|floor| floor.at_least).max().unwrap_or(0)

@@ -28,7 +28,7 @@ pub(super) fn quick(common: &Common) -> Result<Verdict, CommandError> {
     say(&format!(
         "\nThis is a sample of one minute. To run more:\n  \
          {sim} -- scripted --seeds 0..20   every scripted scenario under 20 seeds\n  \
-         {sim} -- swarm --seeds 0..500     random clusters, clients and faults\n  \
+         {sim} -- swarm --seeds 0..2000    random clusters, clients and faults\n  \
          {sim} -- soak --for 1h            the same for an hour\n  \
          {sim} -- help                     all commands"
     ));

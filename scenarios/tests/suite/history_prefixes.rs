@@ -41,7 +41,7 @@ fn history_prefixes_of_scripted_runs_pass() {
 #[test]
 fn history_prefixes_of_random_runs_pass() {
     for seed in 0..6 {
-        beginnings_pass(&swarm::plan(seed), seed);
+        beginnings_pass(&swarm::short_plan(seed), seed);
     }
 }
 

@@ -150,7 +150,7 @@ fn a_late_role_report_is_not_a_term_regression() {
 fn a_vote_that_goes_back_is_reported() {
     let legal = |before, after| told(&[(1, before), (1, Fact::Stopped), (1, after)]).is_legal();
     legal(voted(2, 3), starts(2, 3, false, 0));
-    legal(voted(2, 3), starts(2, 1, true, 0));
+    told(&[(2, voted(2, 2)), (1, voted(2, 3)), (1, starts(2, 2, true, 0))]).is_legal();
     legal(voted(2, 3), starts(3, 0, false, 0));
     legal(acknowledged(2, 3), voted(3, 1));
     let breaks = |before, after, words: &[&str]| {
@@ -231,7 +231,7 @@ fn a_read_by_a_leader_that_was_superseded_is_reported() {
         &["leader of term 2", "index 5", "member 2 knew index 6 of term 3"],
     );
     // The checker forgets the pending read-index rounds of a member when the member restarts.
-    let restart = (1, starts(2, 1, true, 0));
+    let restart = (1, starts(2, 1, false, 0));
     told(&[(2, committed(3, 6)), begun(), restart, (1, granted(2, 5))]).is_legal();
 }
 
@@ -411,12 +411,45 @@ fn a_state_out_of_order_is_reported() {
     );
 }
 
+#[test]
+fn a_leader_commits_earlier_entries_only_with_its_own() {
+    told(&[(1, leads(3)), (1, committed(3, 6))]).is_legal();
+    told(&[(2, committed(2, 5)), (1, durable(2, 5)), (1, follows(3)), (1, committed(2, 5))])
+        .is_legal();
+    breaks(
+        &[(1, leads(3)), (1, committed(2, 5))],
+        "COMMIT_IN_TERM",
+        &["leads term 3", "index 5 of term 2"],
+    );
+}
+
+#[test]
+fn a_stored_vote_names_a_candidate_of_its_term() {
+    told(&[(3, voted(3, 3)), (1, starts(3, 3, true, 0))]).is_legal();
+    told(&[(3, starts(3, 3, false, 0)), (1, starts(3, 3, false, 0))]).is_legal();
+    breaks(
+        &[(1, voted(2, 1)), (1, starts(3, 1, true, 0))],
+        "VOTE_HAS_CANDIDATE",
+        &["leader of term 3"],
+    );
+}
+
+#[test]
+fn a_conflicting_log_ends_before_a_snapshot_is_installed() {
+    let tail = (1, Fact::Appended { from: id(1, 1), last: id(1, 9) });
+    let installed = |index| (1, Fact::Snapshot { last: id(2, index), installed: true });
+    told(&[tail.clone(), installed(10)]).is_legal();
+    told(&[tail.clone(), (1, Fact::Truncated { last: id(1, 3) }), installed(9)]).is_legal();
+    breaks(&[tail, installed(9)], "SNAPSHOT_MATCHES_LOG", &["ends with index 9 of term 1"]);
+}
+
 /// For each guarantee that does not concern membership changes, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
     let restart = |index| Fact::Started { term: 3, vote: None, last_log: id(3, index), applied: 0 };
     let at_risk = Fact::AtRisk { last: id(2, 5), file: "wal-1".to_owned(), from: 1_536 };
     let granted = Fact::ReadGranted { last: id(2, 5) };
     let short = Fact::Appended { from: id(1, 1), last: id(1, 5) };
+    let installed = Fact::Snapshot { last: id(2, 5), installed: true };
     let of_three = |rest: &[(MemberId, Fact)]| [&[(1, three())], rest].concat();
     let rows: Vec<(&'static str, Vec<(MemberId, Fact)>)> = vec![
         ("MONOTONIC_TERM", vec![(1, follows(4)), (1, follows(3))]),
@@ -425,6 +458,9 @@ pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
             vec![(1, voted(2, 1)), (1, voted(3, 1)), (1, Fact::Damaged), (1, voted(2, 3))],
         ),
         ("MONOTONIC_VOTE", vec![(1, voted(2, 3)), (1, starts(2, 1, false, 0))]),
+        ("VOTE_HAS_CANDIDATE", vec![(1, voted(2, 3)), (1, starts(3, 3, false, 0))]),
+        ("COMMIT_IN_TERM", vec![(1, leads(3)), (1, committed(2, 5))]),
+        ("SNAPSHOT_MATCHES_LOG", vec![(1, short.clone()), (1, installed)]),
         ("ELECTION_SAFETY", vec![(1, leads(3)), (2, leads(3))]),
         ("ELECTED_BY_QUORUM", of_three(&[(2, voted(2, 3)), (3, voted(2, 3)), (1, leads(2))])),
         ("LEADER_COMPLETENESS", vec![(1, committed(1, 6)), (2, short), (2, leads(2))]),

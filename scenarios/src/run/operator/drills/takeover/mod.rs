@@ -43,11 +43,14 @@ impl Instructor {
         let database = self.database(source).await?;
         let stored = SnapshotContent::open(&&database[..]).and_then(|content| content.membership());
         let stored = stored.map_err(|error| Trouble::Violation(format!("a snapshot: {error}")))?;
-        let Tail { entries, states } = self.draw_tail(source).await?;
+        let tail = self.draw_tail(source).await?;
+        let (committed, Tail { entries, states }) = (tail.surely_committed(), tail);
         let (order, quorum) = (self.shuffled(), self.members.count() / 2 + 1);
         let ids = order.iter().map(|member| self.members.id(*member).ok_or(Trouble::Unsuitable));
-        let (voters, acknowledged) =
-            (ids.collect::<Checked<Vec<_>>>()?, self.dice.index(states.len()));
+        let (voters, acknowledged) = (
+            ids.collect::<Checked<Vec<_>>>()?,
+            committed + self.dice.index(states.len() - committed),
+        );
         let ending = Ending {
             cluster_id,
             applied: stored.applied,

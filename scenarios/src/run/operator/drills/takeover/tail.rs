@@ -46,6 +46,15 @@ pub(super) struct Tail {
     pub(super) states: Vec<String>,
 }
 
+impl Tail {
+    /// The least number of committed entries. etcd proposes a membership change only after it has applied the one before.
+    pub(super) fn surely_committed(&self) -> usize {
+        let is_change = |entry: &Entry| entry.r#type() == EntryType::EntryConfChange;
+        let last = self.entries.iter().rposition(is_change).unwrap_or(0);
+        self.entries[..last].iter().rposition(is_change).map_or(0, |before| before + 1)
+    }
+}
+
 impl Instructor {
     pub(super) async fn draw_tail(&mut self, member: usize) -> Checked<Tail> {
         let channel = self.channel(member).await?;
