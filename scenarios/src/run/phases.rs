@@ -195,6 +195,7 @@ impl Run {
             self.world.clone(),
             self.members.clone(),
             self.recorder.clone(),
+            self.findings.clone(),
             judge::options(&self.plan),
         );
         let (panic, stopped) = {

@@ -26,9 +26,9 @@ struct Draft {
 type Subject = fn(&mut Draft);
 
 /// Each subject with its weight.
-const SUBJECTS: [(Subject, u64); 12] = [
-    (Draft::quorums, 24),
-    (Draft::any_episode, 14),
+const SUBJECTS: [(Subject, u64); 13] = [
+    (Draft::quorums, 22),
+    (Draft::any_episode, 12),
     (Draft::timed_faults, 6),
     (Draft::catch_up, 5),
     (Draft::storage, 10),
@@ -39,6 +39,7 @@ const SUBJECTS: [(Subject, u64); 12] = [
     (Draft::slow_disks, 1),
     (Draft::drills, 17),
     (Draft::mistake, 4),
+    (Draft::membership, 4),
 ];
 
 pub(super) fn plan(streams: &Streams) -> Plan {
@@ -79,6 +80,11 @@ impl Draft {
         self.perform(|episodes| episodes.wait(8));
         let steps = Schedule::draw(self.dice.clone(), self.cluster.members, self.duration * 2);
         self.steps.extend(steps.into_iter().map(sped_up));
+    }
+
+    fn membership(&mut self) {
+        self.cluster.members = 1 + self.dice.index(5);
+        self.perform(Episodes::reshape);
     }
 
     fn catch_up(&mut self) {

@@ -163,7 +163,7 @@ impl Liveness {
         self.missed("liveness: leases", left)
     }
 
-    /// Waits until these members have the same applied index, state and membership. The list of members is read again for each
+    /// Waits until these members have the same applied index and state. The list of members is read again for each
     /// attempt.
     pub(crate) async fn converge(
         &self,
@@ -172,12 +172,12 @@ impl Liveness {
     ) -> Option<()> {
         loop {
             let members = members();
-            let state = |member: &usize| {
-                let (status, view) =
-                    (self.members.status(*member), self.members.cluster.look(*member, 0));
-                (status.applied, status.digest, view.and_then(|view| view.raft.membership_index))
-            };
-            let states: Vec<_> = members.iter().map(state).collect();
+            let states: Vec<(u64, u64)> = members
+                .iter()
+                .copied()
+                .map(|member| self.members.status(member))
+                .map(|status| (status.applied, status.digest))
+                .collect();
             if states.windows(2).all(|pair| pair[0] == pair[1]) {
                 return Some(());
             }
@@ -185,9 +185,8 @@ impl Liveness {
                 let words: Vec<String> = states
                     .iter()
                     .zip(&members)
-                    .map(|((applied, digest, membership), member)| {
-                        let membership = membership.unwrap_or(0);
-format!("member {member} is at index {applied} with state {digest:016x} and the membership of index {membership}")
+                    .map(|((applied, digest), member)| {
+                        format!("member {member} is at index {applied} with state {digest:016x}")
                     })
                     .collect();
                 return self.missed("liveness: convergence", words.join(", "));

@@ -14,6 +14,8 @@ use jepsen_like::history::{Event, History};
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
 
+use super::effective_membership::LoggedMemberships;
+use super::findings::Findings;
 use crate::run::cluster::member_events;
 use crate::run::cluster::members::Members;
 use crate::workload::Recorder;
@@ -31,6 +33,8 @@ pub(crate) struct Monitor {
     world: World,
     members: Members,
     recorder: Recorder,
+    findings: Findings,
+    memberships: LoggedMemberships,
     online: Online,
     records: usize,
     faults: usize,
@@ -49,12 +53,15 @@ impl Monitor {
         world: World,
         members: Members,
         recorder: Recorder,
+        findings: Findings,
         options: checker::Options,
     ) -> Self {
         Self {
             world,
             members,
             recorder,
+            findings,
+            memberships: LoggedMemberships::default(),
             online: Online::default(),
             records: 0,
             faults: 0,
@@ -85,13 +92,15 @@ impl Monitor {
 
     fn look(&mut self) {
         let fresh = self.waiting.len();
-        let waiting = &mut self.waiting;
+        let (waiting, memberships) = (&mut self.waiting, &mut self.memberships);
         self.records += self.members.cluster.observed().look_from(self.records, |records| {
             for record in records {
+                memberships.learn(record);
                 member_events::tell(record, &|_| None, waiting);
             }
             records.len()
         });
+        self.memberships.compare(&self.members, &self.findings);
         let faults = self.members.log.from(self.faults);
         self.faults += faults.len();
         self.waiting.extend(faults.iter().filter_map(member_events::stop));

@@ -21,6 +21,17 @@ impl Episodes {
         self.wait(3);
     }
 
+    /// Changes the voters several times without a fault.
+    pub(in crate::swarm) fn reshape(&mut self) {
+        for _ in 0..self.dice.between(1..=2) {
+            let who = self.pick(&["leader", "follower", "follower"]);
+            self.change_voters(who);
+            self.maybe_write();
+            // A cluster accepts a new voter only after its members have been connected for five seconds.
+            self.now += self.dice.between(1_000..=7_000);
+        }
+    }
+
     /// Adds a voter, or removes or replaces `who`.
     pub(super) fn change_voters(&mut self, who: &str) {
         let adds = u64::from(self.voters < VOTERS_MAX);

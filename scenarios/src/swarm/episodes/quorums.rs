@@ -96,7 +96,7 @@ impl Episodes {
         }
         self.step(format!("reset {name} - all except {name}"));
         self.step("heal");
-        let lasting = 2 * self.election;
+        let lasting = 4 * self.election;
         if self.dice.percent(60) {
             self.step(format!("slow-disk {name} 20 times for {lasting}ms"));
         }

@@ -121,8 +121,11 @@ impl Instructor {
         }
     }
 
+    /// The leader comes first, so that the next attempt of a drill gets a member with the same role.
     fn any_member(&mut self) -> usize {
-        *self.dice.pick(&self.members.serving())
+        let (mut serving, leader) = (self.members.serving(), self.members.leader());
+        serving.sort_by_key(|member| Some(*member) != leader);
+        *self.dice.pick(&serving)
     }
 
     fn followers_of(&self, leader: usize) -> Vec<usize> {
