@@ -80,7 +80,8 @@ impl Truth<'_> {
                     if is_excluded(change.key.as_bytes()) || !self.has(&change) {
                         return Err(("TRUE", format!("has the wrong line {line}")));
                     }
-                    logged.insert((change.revision, change.key.into_bytes())) || has_crashed
+                    let is_put = change.event == KvEventKind::Put;
+logged.insert((change.revision, change.key.into_bytes(), is_put)) || has_crashed
                 }
                 Ok(Line::Gap { first, last, reason }) => {
                     gaps.push(first..=last);
@@ -96,11 +97,12 @@ impl Truth<'_> {
                 return Err(("EXACT", format!("has the needless line {line}")));
             }
         }
-        for kv in self.committed.state.changes().iter().map(|change| &change.kv) {
+        for change in self.committed.state.changes() {
+let (kv, is_put) = (&change.kv, change.kind == KvEventKind::Put);
             let revision = kv.mod_revision;
             let is_due = revision <= through && !is_excluded(kv.key.as_bytes());
             let is_in_gap = gaps.iter().any(|gap| gap.contains(&revision));
-            if is_due && !is_in_gap && !logged.contains(&(revision, kv.key.as_bytes().to_vec())) {
+            if is_due && !is_in_gap && !logged.contains(&(revision, kv.key.as_bytes().to_vec(), is_put)) {
                 return Err(("COMPLETE", format!("lacks {} at revision {revision}", kv.key)));
             }
         }
@@ -113,15 +115,14 @@ impl Truth<'_> {
             // No client has seen this revision.
             return committed.may_hide_writes(u64::MAX);
         };
+        // A transaction may put a key and then delete it.
         let changes = committed.state.changes_at(line.revision);
-        let Some(change) =
-            changes.iter().find(|change| change.kv.key.as_bytes() == line.key.as_bytes())
-        else {
+        let Some(change) = changes.iter().find(|change| change.kv.key.as_bytes() == line.key.as_bytes() && change.kind == line.event) else {
             return false;
         };
         let lease = if let Owner::Lease(id) = owner { id } else { change.kv.lease };
         let lease = (lease != 0).then(|| format!("{lease:016x}"));
-        change.kind == line.event && lease == line.lease && self.is_from_writer(line)
+        lease == line.lease && self.is_from_writer(line)
     }
 
     fn is_from_writer(&self, line: &Change) -> bool {
