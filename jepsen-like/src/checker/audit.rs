@@ -81,7 +81,7 @@ impl Truth<'_> {
                         return Err(("TRUE", format!("has the wrong line {line}")));
                     }
                     let is_put = change.event == KvEventKind::Put;
-logged.insert((change.revision, change.key.into_bytes(), is_put)) || has_crashed
+                    logged.insert((change.revision, change.key.into_bytes(), is_put)) || has_crashed
                 }
                 Ok(Line::Gap { first, last, reason }) => {
                     gaps.push(first..=last);
@@ -98,11 +98,14 @@ logged.insert((change.revision, change.key.into_bytes(), is_put)) || has_crashed
             }
         }
         for change in self.committed.state.changes() {
-let (kv, is_put) = (&change.kv, change.kind == KvEventKind::Put);
+            let (kv, is_put) = (&change.kv, change.kind == KvEventKind::Put);
             let revision = kv.mod_revision;
             let is_due = revision <= through && !is_excluded(kv.key.as_bytes());
             let is_in_gap = gaps.iter().any(|gap| gap.contains(&revision));
-            if is_due && !is_in_gap && !logged.contains(&(revision, kv.key.as_bytes().to_vec(), is_put)) {
+            if is_due
+                && !is_in_gap
+                && !logged.contains(&(revision, kv.key.as_bytes().to_vec(), is_put))
+            {
                 return Err(("COMPLETE", format!("lacks {} at revision {revision}", kv.key)));
             }
         }
@@ -117,7 +120,9 @@ let (kv, is_put) = (&change.kv, change.kind == KvEventKind::Put);
         };
         // A transaction may put a key and then delete it.
         let changes = committed.state.changes_at(line.revision);
-        let Some(change) = changes.iter().find(|change| change.kv.key.as_bytes() == line.key.as_bytes() && change.kind == line.event) else {
+        let Some(change) = changes.iter().find(|change| {
+            change.kv.key.as_bytes() == line.key.as_bytes() && change.kind == line.event
+        }) else {
             return false;
         };
         let lease = if let Owner::Lease(id) = owner { id } else { change.kv.lease };

@@ -11,9 +11,10 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use detcd_api::peer;
+use detcd_api::peer::append_response::Result::HigherVote;
 use detcd_runtime::Runtime;
-use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
+use futures_util::{FutureExt, StreamExt};
 use openraft_rt::{AsyncRuntime, Instant};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -77,10 +78,10 @@ impl<R: Runtime> Heartbeats<R> {
         oldest.is_some_and(|sent_at| sent_at.elapsed() <= self.age_max)
     }
 
-    /// Waits for the next response. Cancel-safe.
+    /// Waits for a response, and returns the newest one that has arrived. Cancel-safe.
     pub(super) async fn answer(&mut self) -> Result<Answer, Status> {
         let Some(stream) = &mut self.stream else { return Err(ended()) };
-        let answer = stream.next_answer(self.age_max).await;
+        let answer = stream.newest_answer(self.age_max).await;
         if answer.is_err() {
             self.stream = None;
         }
@@ -89,6 +90,19 @@ impl<R: Runtime> Heartbeats<R> {
 }
 
 impl<R: Runtime> Opened<R> {
+    /// openraft reads one response per heartbeat. Responses that arrive together after a delay would otherwise keep all
+    /// later ones waiting for good.
+    async fn newest_answer(&mut self, age_max: Duration) -> Result<Answer, Status> {
+        let mut answer = self.next_answer(age_max).await?;
+        while !answer.is_to_last
+            && !matches!(answer.response.result, Some(HigherVote(_)))
+            && let Some(newer) = self.next_answer(age_max).now_or_never()
+        {
+            answer = newer?;
+        }
+        Ok(answer)
+    }
+
     async fn next_answer(&mut self, age_max: Duration) -> Result<Answer, Status> {
         let answers = self.answers.get_mut().unwrap_or_else(PoisonError::into_inner);
         loop {
@@ -110,7 +124,6 @@ fn ended() -> Status {
 #[cfg(test)]
 mod tests {
     use detcd_runtime::tokio::TokioRuntime;
-    use futures_util::FutureExt;
     use tokio_stream::wrappers::UnboundedReceiverStream;
 
     use super::*;
@@ -169,12 +182,21 @@ mod tests {
             follower.send(&mut heartbeats, term);
             assert_eq!((follower.heard(), next(&mut heartbeats)), (vec![term], None));
         }
+        for term in 1..=3 {
+            follower.answer(Ok(term));
+            assert_eq!(next(&mut heartbeats), Some(Ok((term, term == 3))));
+        }
+        assert_eq!(next(&mut heartbeats), None);
+    }
+
+    #[test]
+    fn delayed_responses_leave_no_backlog() {
+        let (mut heartbeats, mut follower) = (Heartbeats::new(LONG), Follower::default());
+        (1..=3).for_each(|term| follower.send(&mut heartbeats, term));
         (1..=3).for_each(|term| follower.answer(Ok(term)));
-        let answers = [(); 4].map(|()| next(&mut heartbeats));
-        assert_eq!(
-            answers,
-            [Some(Ok((1, false))), Some(Ok((2, false))), Some(Ok((3, true))), None]
-        );
+        assert_eq!(next(&mut heartbeats), Some(Ok((3, true))));
+        follower.send(&mut heartbeats, 4);
+        assert_eq!(next(&mut heartbeats), None);
     }
 
     #[test]
