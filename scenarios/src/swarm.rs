@@ -54,7 +54,7 @@ const CLOCK_OFFSETS: [Duration; 4] = [
 ];
 
 /// The weights of focused, short and long plans. Their CPU times relate about as 1 to 5 to 15.
-const WEIGHTS: [u64; 3] = [179, 20, 1];
+const WEIGHTS: [u64; 3] = [183, 16, 1];
 /// The steps that long plans draw follow each other this many times faster in the other plans.
 const SPEED_UP: u32 = 2;
 

@@ -2,6 +2,7 @@
 //!
 //! Episodes are written in the scenario language, and parsed at the end.
 
+mod disks;
 mod faults;
 mod operations;
 mod quorums;

@@ -26,17 +26,19 @@ struct Draft {
 type Subject = fn(&mut Draft);
 
 /// Each subject with its weight.
-const SUBJECTS: [(Subject, u64); 13] = [
+const SUBJECTS: [(Subject, u64); 15] = [
     (Draft::quorums, 22),
     (Draft::any_episode, 12),
     (Draft::timed_faults, 6),
-    (Draft::catch_up, 5),
-    (Draft::storage, 10),
+    (Draft::catch_up, 6),
+    (Draft::storage, 12),
+    (Draft::damage, 7),
+    (Draft::history, 5),
     (Draft::keys, 8),
     (Draft::watches, 3),
-    (Draft::leases, 6),
+    (Draft::leases, 9),
     (Draft::users, 2),
-    (Draft::slow_disks, 1),
+    (Draft::slow_disks, 2),
     (Draft::drills, 17),
     (Draft::mistake, 4),
     (Draft::membership, 4),
@@ -72,6 +74,9 @@ impl Draft {
 
     fn any_episode(&mut self) {
         self.workload.clients = usize::from(self.dice.percent(30));
+        if self.dice.percent(15) {
+            self.cluster.members = 5;
+        }
         self.perform(Episodes::any);
     }
 
@@ -101,10 +106,27 @@ impl Draft {
             Episodes::hit_busy_member,
             Episodes::compact,
             Episodes::interrupt_start,
+            Episodes::interrupt_writes,
+            Episodes::interrupt_writes,
             Episodes::interrupt_defragmentation,
         ]);
         let steps = disk_calls::draw(self.dice.clone(), self.duration * 2);
         self.steps.extend(steps.into_iter().map(sped_up));
+    }
+
+    fn damage(&mut self) {
+        self.cluster.members = 3;
+        self.perform(Episodes::damage_data);
+    }
+
+    /// Watchers start at revisions that a compaction is about to remove, or has just spared.
+    fn history(&mut self) {
+        self.cluster.members = 1;
+        (self.workload.clients, self.workload.watchers) = (self.dice.index(2), 6);
+        self.perform(|episodes| {
+            episodes.compact();
+            episodes.wait(4);
+        });
     }
 
     fn keys(&mut self) {
