@@ -244,7 +244,8 @@ impl File for Handle {
             if goes_astray {
                 state.struck(Strike::Astray, place);
                 state.went_astray(self.file, (offset, landed), data);
-            } else {
+            } else if data.iter().any(|byte| *byte != 0) {
+                // Zeros only preallocate space, and prove no earlier write.
                 state.wrote_behind(self.file, offset);
             }
             Ok(landed)

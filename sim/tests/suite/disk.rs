@@ -198,6 +198,9 @@ fn a_misdirected_write_records_whether_later_data_was_synced() {
     file.write_at(0, &[4; 8]).unwrap();
     file.sync().unwrap();
     assert!(!astray().is_followed, "the write was at a lower offset");
+    file.write_at(1536, &[0; 8]).unwrap();
+    file.sync().unwrap();
+    assert!(!astray().is_followed, "zeros only preallocate space");
     file.write_at(1536, &[5; 8]).unwrap();
     disk.power_loss();
     let file = disk.mount().open("f", false).unwrap();
