@@ -23,7 +23,7 @@ const STATED: [Counter; 10] = [
 fn of_swarm(counter: Counter, runs: u64) -> u64 {
     // Most plans have one subject, so the first runs may lack a kind of event by chance.
     let (per_hundred, first_runs) = match counter {
-        Counter::Elections | Counter::Faults => (100, 0),
+        Counter::Elections | Counter::Faults => (100, 1),
         Counter::Acks => (1_200, 50),
         Counter::Crashes => (50, 20),
         Counter::ResumedWatches => (50, 200),

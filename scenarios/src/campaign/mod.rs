@@ -276,7 +276,7 @@ mod tests {
 
     #[test]
     fn a_swarm_must_inject_faults_and_do_maintenance() {
-        let idle = campaign(&[(Verdict::Pass, 100)], Vec::new());
+        let idle = campaign(&[(Verdict::Pass, 400)], Vec::new());
         let floors = minimum_counts::of(&[&Subject::Swarm], &idle);
         for counter in [Counter::Faults, Counter::Upkeep] {
             assert!(floors.iter().any(|floor| floor.name == counter.title() && !floor.holds()));

@@ -234,12 +234,13 @@ fn a_change_with_disjoint_quorums_is_reported() {
 
 #[test]
 fn only_a_joint_change_may_precede_the_first_commit_of_a_leader() {
-    let earlier = (1, Fact::Committed { last: LogId { term: 1, index: 2 } });
+    let earlier = |member| (member, Fact::Committed { last: LogId { term: 1, index: 2 } });
     let step = |voters: &[&[MemberId]]| {
         after_three([
             (1, durable(3)),
             (2, durable(3)),
-            earlier.clone(),
+            earlier(2),
+            earlier(1),
             (1, configuration(4, voters, &[])),
         ])
     };
