@@ -11,7 +11,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use detcd_api::peer;
-use detcd_api::peer::append_response::Result::HigherVote;
+use detcd_api::peer::append_response::Result::Matched;
 use detcd_runtime::Runtime;
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt, StreamExt};
@@ -78,10 +78,11 @@ impl<R: Runtime> Heartbeats<R> {
         oldest.is_some_and(|sent_at| sent_at.elapsed() <= self.age_max)
     }
 
-    /// Waits for a response, and returns the newest one that has arrived. Cancel-safe.
-    pub(super) async fn answer(&mut self) -> Result<Answer, Status> {
+    /// Waits for a response. A success gives way to a newer response that arrives within `patience` of this call.
+    /// Cancel-safe after `patience`.
+    pub(super) async fn answer(&mut self, patience: Duration) -> Result<Answer, Status> {
         let Some(stream) = &mut self.stream else { return Err(ended()) };
-        let answer = stream.newest_answer(self.age_max).await;
+        let answer = stream.newest_answer(self.age_max, patience).await;
         if answer.is_err() {
             self.stream = None;
         }
@@ -90,14 +91,23 @@ impl<R: Runtime> Heartbeats<R> {
 }
 
 impl<R: Runtime> Opened<R> {
-    /// openraft reads one response per heartbeat. Responses that arrive together after a delay would otherwise keep all
-    /// later ones waiting for good.
-    async fn newest_answer(&mut self, age_max: Duration) -> Result<Answer, Status> {
+    /// openraft reads one response per heartbeat. After one late response, it would otherwise read all later ones late.
+    async fn newest_answer(
+        &mut self,
+        age_max: Duration,
+        patience: Duration,
+    ) -> Result<Answer, Status> {
+        let begin = <R as AsyncRuntime>::Instant::now();
         let mut answer = self.next_answer(age_max).await?;
-        while !answer.is_to_last
-            && !matches!(answer.response.result, Some(HigherVote(_)))
-            && let Some(newer) = self.next_answer(age_max).now_or_never()
-        {
+        while !answer.is_to_last && matches!(answer.response.result, Some(Matched(_))) {
+            let (next, left) =
+                (self.next_answer(age_max), patience.saturating_sub(begin.elapsed()));
+            let newer = if left.is_zero() {
+                next.now_or_never()
+            } else {
+                R::timeout(left, next).await.ok()
+            };
+            let Some(newer) = newer else { break };
             answer = newer?;
         }
         Ok(answer)
@@ -155,6 +165,12 @@ mod tests {
             std::iter::from_fn(|| sent.try_recv().ok()?.vote).map(|vote| vote.term).collect()
         }
 
+        fn succeed(&self) {
+            let result = Some(Matched(Default::default()));
+            let answers = self.answers.as_ref().expect("a stream was opened");
+            answers.send(Ok(peer::AppendResponse { result })).expect("the leader listens");
+        }
+
         fn answer(&self, answer: Result<u64, Status>) {
             let response = answer.map(|index| {
                 let id = peer::LogId { index, ..Default::default() };
@@ -168,7 +184,7 @@ mod tests {
 
     /// Polls for the next response, and returns its conflict index and `is_to_last`.
     fn next(heartbeats: &mut Heartbeats<TokioRuntime>) -> Option<Result<(u64, bool), tonic::Code>> {
-        let answer = heartbeats.answer().now_or_never()?;
+        let answer = heartbeats.answer(Duration::ZERO).now_or_never()?;
         Some(answer.map_err(|status| status.code()).map(|answer| match answer.response.result {
             Some(peer::append_response::Result::Conflict(id)) => (id.index, answer.is_to_last),
             other => panic!("not a conflict: {other:?}"),
@@ -193,10 +209,29 @@ mod tests {
     fn delayed_responses_leave_no_backlog() {
         let (mut heartbeats, mut follower) = (Heartbeats::new(LONG), Follower::default());
         (1..=3).for_each(|term| follower.send(&mut heartbeats, term));
-        (1..=3).for_each(|term| follower.answer(Ok(term)));
+        (1..=2).for_each(|_| follower.succeed());
+        follower.answer(Ok(3));
         assert_eq!(next(&mut heartbeats), Some(Ok((3, true))));
-        follower.send(&mut heartbeats, 4);
-        assert_eq!(next(&mut heartbeats), None);
+    }
+
+    #[tokio::test]
+    async fn a_late_success_gives_way_to_the_response_that_is_on_its_way() {
+        let (mut heartbeats, mut follower) = (Heartbeats::new(LONG), Follower::default());
+        (1..=2).for_each(|term| follower.send(&mut heartbeats, term));
+        follower.succeed();
+        let mut answer = std::pin::pin!(heartbeats.answer(LONG));
+        assert!(answer.as_mut().now_or_never().is_none());
+        follower.succeed();
+        assert!(answer.await.unwrap().is_to_last);
+    }
+
+    #[test]
+    fn a_refusal_is_returned_although_the_stream_ends_behind_it() {
+        let (mut heartbeats, mut follower) = (Heartbeats::new(LONG), Follower::default());
+        (1..=2).for_each(|term| follower.send(&mut heartbeats, term));
+        follower.answer(Ok(1));
+        follower.answers = None;
+        assert_eq!(next(&mut heartbeats), Some(Ok((1, false))));
     }
 
     #[test]

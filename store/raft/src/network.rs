@@ -285,7 +285,7 @@ impl<R: Runtime> Link<R> {
             };
             opening.try_flatten_stream().boxed()
         });
-        let answer = <R as AsyncRuntime>::timeout(interval, heartbeats.answer()).await;
+        let answer = <R as AsyncRuntime>::timeout(interval, heartbeats.answer(interval / 2)).await;
         let answer = answer.map_err(|_| unreachable::<R>("the heartbeat timed out"))?;
         let answer = answer.map_err(refused::<R>)?;
         let meter = self.peers.meters().of(self.target);
