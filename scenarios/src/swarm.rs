@@ -224,7 +224,7 @@ fn electors(dice: &mut Dice, users: u64) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::{NAME, plan};
+    use super::{NAME, long_plan, plan, short_plan};
     use crate::script::parse;
 
     #[test]
@@ -235,8 +235,7 @@ mod tests {
 
     #[test]
     fn every_plan_is_a_script() {
-        for seed in 0..500 {
-            let plan = plan(seed);
+        for plan in (0..300).flat_map(|seed| [plan(seed), short_plan(seed), long_plan(seed)]) {
             let text = plan.to_string();
             let again = parse(NAME, &text).unwrap_or_else(|error| panic!("{error} in\n{text}"));
             assert_eq!(again, plan);
@@ -245,7 +244,7 @@ mod tests {
 
     #[test]
     fn slow_machines_and_tiny_sizes_are_drawn_often() {
-        let plans: Vec<String> = (0..6_000).map(|seed| plan(seed).to_string()).collect();
+        let plans: Vec<String> = (0..1_500).map(|seed| short_plan(seed).to_string()).collect();
         let speeds = ["round-trip", "fsync", "bandwidth", "slow-members"];
         let sizes = ["chunk-rows", "cache-bytes", "segment-bytes", "checkpoint-interval"];
         for setting in speeds.into_iter().chain(sizes).chain([
@@ -258,7 +257,7 @@ mod tests {
             "audit",
         ]) {
             let count = plans.iter().filter(|plan| plan.contains(&format!("\n{setting} "))).count();
-            assert!(count >= 5, "{count} of 6,000 plans set {setting}");
+            assert!(count >= 10, "{count} of 1,500 short plans set {setting}");
         }
     }
 

@@ -35,7 +35,7 @@ struct Arguments {
     #[arg(long, default_value_t = 0)]
     sample: u64,
     /// The number of swarm seeds in the survey.
-    #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    #[arg(long, default_value_t = 1_500, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     seeds: u32,
     /// The length of the search for one mutant, in seconds of the survey.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=3_600))]

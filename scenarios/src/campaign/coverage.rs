@@ -11,7 +11,7 @@ use crate::step::StepKind;
 use crate::swarm;
 
 /// A campaign with at least this many random (swarm) runs must execute every kind of step.
-const RUNS_MIN: usize = 2_000;
+const RUNS_MIN: usize = 4_000;
 
 /// Counts how often the campaign executed each kind of step and reached each rare state. Faults in disk calls are
 /// listed only if the campaign has random (swarm) runs, because a script reaches only the faults that it names.

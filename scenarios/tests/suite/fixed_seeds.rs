@@ -11,14 +11,12 @@ fn seeds_that_failed_pass() {
     let long = [
         40_000_576, 40_000_907, 40_000_938, 40_001_572, 40_001_859, 40_002_003, 40_002_484,
         51_002_912, 52_002_312, 52_005_123, 52_005_805, 53_003_140, 53_004_039, 54_002_010,
-        55_010_774, 55_017_338, 55_018_764, 56_015_394, 58_001_620,
+        55_010_774, 55_017_338, 55_018_764, 56_015_394, 58_001_620, 9_600_505,
     ];
-    let drawn = [
-        9_400_128, 9_400_236, 9_400_362, 9_500_838, 9_600_505, 9_600_522, 9_600_818, 9_600_829,
-        9_601_004,
-    ];
+    let short =
+        [9_400_128, 9_400_236, 9_400_362, 9_500_838, 9_600_522, 9_600_818, 9_600_829, 9_601_004];
     let long = long.map(|seed| (seed, swarm::long_plan(seed)));
-    for (seed, plan) in long.into_iter().chain(drawn.map(|seed| (seed, swarm::short_plan(seed)))) {
+    for (seed, plan) in long.into_iter().chain(short.map(|seed| (seed, swarm::short_plan(seed)))) {
         let run = run_one(&Subject::Script(plan), seed, &Details::default());
         assert_eq!(run.verdict, Verdict::Pass, "seed {seed}: {:?}", run.findings);
     }

@@ -1,5 +1,7 @@
 //! A follower discards a log that conflicts with the leader's snapshot (Raft paper, figure 13). It must do so before the
 //! snapshot is durable, because a crash could otherwise leave both on its disk (openraft 674e78aa).
+//!
+//! Members report only the end of their log. So the checker sees a conflict only if that end has an earlier term.
 
 use super::reported_state::Known;
 use super::{Property, Report};

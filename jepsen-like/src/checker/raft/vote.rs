@@ -75,8 +75,8 @@ impl Property for MonotonicVote {
     }
 }
 
-/// A candidate stores its own vote before it asks for others. So a vote for a member that has not done so in that term
-/// was put together from two different votes.
+/// Checks the vote that a member reads at its start. If no member has cast that vote in that term, not even the
+/// candidate, then it was put together from two different votes.
 #[derive(Debug, Default)]
 pub(super) struct VoteHasCandidate {
     /// The terms and members of all candidacies.

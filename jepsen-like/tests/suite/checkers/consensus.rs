@@ -414,8 +414,8 @@ fn a_state_out_of_order_is_reported() {
 #[test]
 fn a_leader_commits_earlier_entries_only_with_its_own() {
     told(&[(1, leads(3)), (1, committed(3, 6))]).is_legal();
-    told(&[(2, committed(2, 5)), (1, durable(2, 5)), (1, follows(3)), (1, committed(2, 5))])
-        .is_legal();
+    told(&[(1, follows(3)), (1, committed(2, 5))]).is_legal();
+    told(&[(2, committed(2, 5)), (1, leads(3)), (1, committed(2, 5))]).is_legal();
     breaks(
         &[(1, leads(3)), (1, committed(2, 5))],
         "COMMIT_IN_TERM",

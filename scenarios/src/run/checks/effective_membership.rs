@@ -9,14 +9,14 @@ use super::findings::Findings;
 use crate::run::cluster::members::Members;
 
 #[derive(Debug, Default)]
-pub(super) struct LoggedMemberships {
+pub(super) struct EffectiveMemberships {
     /// The index of the last membership in each member's log.
     newest: BTreeMap<usize, u64>,
     /// The members whose log has lost a membership.
     suspects: Vec<usize>,
 }
 
-impl LoggedMemberships {
+impl EffectiveMemberships {
     pub(super) fn learn(&mut self, record: &Record) {
         if let Observation::Membership { index, .. } = record.observation
             && self.newest.insert(record.member, index) > Some(index)
@@ -25,19 +25,62 @@ impl LoggedMemberships {
         }
     }
 
-    /// Raft's status lags behind the log. So it counts only once the member has applied the index of its membership.
     pub(super) fn compare(&mut self, members: &Members, findings: &Findings) {
+        let indexes = |member| {
+            let raft = members.cluster.look(member, 0)?.raft;
+            Some((raft.membership_index.unwrap_or(0), raft.applied.unwrap_or(0)))
+        };
+        self.judge(indexes, |message| findings.add("effective membership", message));
+    }
+
+    /// `indexes` returns the index of the membership that a member's Raft uses, and its applied index. Raft's status lags
+    /// behind the log, so it counts only once the member has applied the index of its membership.
+    fn judge(
+        &mut self,
+        indexes: impl Fn(usize) -> Option<(u64, u64)>,
+        mut report: impl FnMut(String),
+    ) {
         self.suspects.retain(|member| {
-            let Some(view) = members.cluster.look(*member, 0) else { return false };
-            let (used, logged) = (view.raft.membership_index.unwrap_or(0), self.newest[member]);
-            let is_settled = view.raft.applied >= Some(used);
+            let Some((used, applied)) = indexes(*member) else { return false };
+            let (logged, is_settled) = (self.newest[member], applied >= used);
             if is_settled && used > logged {
-                let message = format!(
+                report(format!(
                     "member {member} uses a membership of index {used}, but the last one in its log has index {logged}"
-                );
-                findings.add("membership", message);
+                ));
             }
             !is_settled
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    /// The number of findings for a member whose log has lost the membership of index 9.
+    fn findings(statuses: &[(u64, u64)]) -> usize {
+        let (mut memberships, mut count) = (EffectiveMemberships::default(), 0);
+        for index in [4, 9, 4] {
+            let observation =
+                Observation::Membership { index, voters: Vec::new(), learners: Vec::new() };
+            let time = Duration::ZERO;
+            memberships.learn(&Record {
+                time,
+                member: 1,
+                incarnation: 1,
+                observation,
+                witness: None,
+            });
+        }
+        statuses.iter().for_each(|status| memberships.judge(|_| Some(*status), |_| count += 1));
+        count
+    }
+
+    #[test]
+    fn a_lost_membership_is_reported_once_its_index_is_applied() {
+        assert_eq!(findings(&[(9, 8), (4, 9)]), 0);
+        assert_eq!(findings(&[(9, 8), (9, 9), (9, 10)]), 1);
     }
 }

@@ -14,7 +14,7 @@ use jepsen_like::history::{Event, History};
 use openraft_rt::AsyncRuntime;
 use sim::{SimRuntime, World};
 
-use super::effective_membership::LoggedMemberships;
+use super::effective_membership::EffectiveMemberships;
 use super::findings::Findings;
 use crate::run::cluster::member_events;
 use crate::run::cluster::members::Members;
@@ -34,7 +34,7 @@ pub(crate) struct Monitor {
     members: Members,
     recorder: Recorder,
     findings: Findings,
-    memberships: LoggedMemberships,
+    memberships: EffectiveMemberships,
     online: Online,
     records: usize,
     faults: usize,
@@ -61,7 +61,7 @@ impl Monitor {
             members,
             recorder,
             findings,
-            memberships: LoggedMemberships::default(),
+            memberships: EffectiveMemberships::default(),
             online: Online::default(),
             records: 0,
             faults: 0,

@@ -13,6 +13,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
             "A member stops on request, and its database then contains every applied entry."
         }
         "drill" => "A healthy cluster handles an operator's task as the manual says.",
+        "effective membership" => "Raft uses the last membership in the member's log.",
         "growth" => {
             "A healed cluster overwrites the same keys without growing in memory or on disk."
         }
