@@ -1,16 +1,15 @@
-//! Draws the drills of a plan, and the settings that they need. A drill costs much less than the run before it,
-//! so a plan has several.
+//! Draws the drills of a plan, and the settings that they need. Most drills are cheap, so a plan has several.
 
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Drill};
 
 pub(super) fn draw(dice: &mut Dice, cluster: &mut ClusterPlan) {
-    // This drill takes as long as a whole run.
+    // `churn` takes as long as a whole run.
     let may_churn = !dice.percent(50);
     draw_among(dice, cluster, may_churn);
 }
 
-/// Draws the slowest drill only for a single member.
+/// Draws `churn` only for a single member, because that drill is slow with replication.
 pub(super) fn draw_cheap(dice: &mut Dice, cluster: &mut ClusterPlan) {
     draw_among(dice, cluster, cluster.members == 1);
     cluster.auto_disarm = cluster.drills.contains(&Drill::Alarm) && dice.percent(50);

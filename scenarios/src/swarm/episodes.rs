@@ -72,7 +72,7 @@ impl Episodes {
         episodes.finish()
     }
 
-    /// Like [`draw`](Self::draw), for one given episode. Its last fault may last until the end.
+    /// Like [`draw`](Self::draw), for one given episode. A fault may still be active when the plan ends.
     pub(super) fn draw_one(
         dice: &mut Dice,
         cluster: &ClusterPlan,

@@ -1,7 +1,7 @@
 //! Draws focused plans. Each has one subject, and only the clients and faults of that subject.
 //!
-//! Such a plan costs a fraction of a mixed one. It also reaches states that steady traffic would end at once, such as a
-//! response that waits in a queue.
+//! A focused plan needs much less CPU time than a short or long plan. Some bugs also appear only without steady
+//! traffic, because the next request would repair the wrong state.
 
 use std::time::Duration;
 
@@ -119,7 +119,7 @@ impl Draft {
         self.perform(Episodes::damage_data);
     }
 
-    /// Watchers start at revisions that a compaction is about to remove, or has just spared.
+    /// Watchers start at revisions near the compacted one.
     fn history(&mut self) {
         self.cluster.members = 1;
         (self.workload.clients, self.workload.watchers) = (self.dice.index(2), 6);

@@ -78,8 +78,8 @@ impl<R: Runtime> Heartbeats<R> {
         oldest.is_some_and(|sent_at| sent_at.elapsed() <= self.age_max)
     }
 
-    /// Waits for a response. A success gives way to a newer response that arrives within `patience` of this call.
-    /// Cancel-safe after `patience`.
+    /// Waits for a response. If it is a success for an earlier heartbeat, a newer response replaces it.
+    /// The wait for newer responses ends `patience` after the call began. From then on, the call is cancel-safe.
     pub(super) async fn answer(&mut self, patience: Duration) -> Result<Answer, Status> {
         let Some(stream) = &mut self.stream else { return Err(ended()) };
         let answer = stream.newest_answer(self.age_max, patience).await;
@@ -91,7 +91,7 @@ impl<R: Runtime> Heartbeats<R> {
 }
 
 impl<R: Runtime> Opened<R> {
-    /// openraft reads one response per heartbeat. After one late response, it would otherwise read all later ones late.
+    /// openraft asks for only one response per heartbeat. So a backlog of responses shrinks only if some are skipped.
     async fn newest_answer(
         &mut self,
         age_max: Duration,

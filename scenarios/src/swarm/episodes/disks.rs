@@ -1,9 +1,9 @@
-//! Draws the episodes in which a disk fails in the middle of writes, and its member must recover from that disk.
+//! Draws the episodes with disk faults during writes. The member then restarts from the affected disk.
 
 use super::Episodes;
 
 impl Episodes {
-    /// Interrupts writes of several sectors. The data that is on the disk stays intact.
+    /// Cuts the power or fails a disk call during large writes. Data that was synced earlier stays intact.
     pub(in crate::swarm) fn interrupt_writes(&mut self) {
         let name = self.remember(&["leader", "any"]);
         for _ in 0..self.dice.between(1..=4) {

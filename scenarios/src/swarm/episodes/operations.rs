@@ -21,7 +21,7 @@ impl Episodes {
         self.wait(3);
     }
 
-    /// Changes the voters several times without a fault.
+    /// Makes one or two membership changes without a fault.
     pub(in crate::swarm) fn reshape(&mut self) {
         for _ in 0..self.dice.between(1..=2) {
             let who = self.pick(&["leader", "follower", "follower"]);

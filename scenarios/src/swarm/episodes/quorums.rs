@@ -3,8 +3,8 @@
 use super::Episodes;
 
 impl Episodes {
-    /// Keeps just a quorum together, and exchanges its members at events. Each quorum thus inherits the unfinished work
-    /// of the one before.
+    /// Takes a minority out of the cluster, and chooses another minority at each event. The logs and terms of the
+    /// remaining members therefore often differ.
     pub(in crate::swarm) fn rotate_quorums(&mut self) {
         let changes_members = self.dice.percent(30);
         self.has_certain_fault = true;
@@ -75,7 +75,7 @@ impl Episodes {
         if self.dice.percent(25) { self.remember(&["any"]) } else { name }
     }
 
-    /// Lets a member miss more entries than the leader keeps, and keeps that member busy while it returns.
+    /// Cuts a member off until it needs a snapshot. Sends requests to that member while it catches up.
     pub(in crate::swarm) fn return_from_afar(&mut self) {
         let name = self.remember(&["leader", "follower"]);
         self.step(format!("cut {name} from all"));
