@@ -49,6 +49,12 @@ named! {
         Leases = "leases",
         /// One kind of request is repeated, and leaves nothing behind.
         Churn = "churn",
+        /// Random requests get the answers that an oracle predicts.
+        Oracle = "oracle",
+        /// A peer sends impossible messages.
+        RoguePeer = "rogue-peer",
+        /// Puts share syncs and commits, and maintenance frees space.
+        Costs = "costs",
     }
 }
 
@@ -66,12 +72,22 @@ impl Drill {
                 | Self::Export
                 | Self::RandomRequests
                 | Self::Churn
+                | Self::Oracle
+                | Self::RoguePeer
         )
     }
 
     /// Whether the drill leaves the cluster in a state in which no other drill can follow.
     pub(crate) fn is_last(self) -> bool {
-        matches!(self, Self::Degraded | Self::Downgrade | Self::Takeover | Self::RandomRequests)
+        matches!(
+            self,
+            Self::Degraded
+                | Self::Downgrade
+                | Self::Takeover
+                | Self::RandomRequests
+                | Self::Oracle
+                | Self::RoguePeer
+        )
     }
 
     /// The name under which reports count the runs with this drill.

@@ -14,6 +14,7 @@ pub mod floor;
 pub mod library;
 mod mistake;
 pub mod mutants;
+mod oracle;
 pub mod panics;
 pub mod plan;
 pub mod run;
@@ -23,6 +24,7 @@ pub mod sizes;
 pub mod speeds;
 pub mod step;
 pub mod swarm;
+mod tour;
 mod turning_point;
 pub mod workload;
 

@@ -152,6 +152,22 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("reads-meet-corrupt-alarm"),
     script!("json-clients"),
     script!("audit-log-names-its-gaps"),
+    script!("backups-of-a-cut-off-member"),
+    script!("late-founder"),
+    script!("proxy-with-tls"),
+    script!("drills-of-leaders"),
+    script!("drills-of-costs"),
+    script!("drills-of-files"),
+    script!("drills-of-bad-input"),
+    script!("drills-of-answers"),
+    script!("drills-of-peers"),
+    script!("mistake-force-new-cluster"),
+    script!("mistake-rolling-restore"),
+    script!("mistake-roll-back-disk"),
+    script!("mistake-mix-up-files"),
+    script!("mistake-wrong-flags"),
+    script!("mistake-edit-database"),
+    script!("mistake-found-again"),
 ];
 
 pub fn all() -> Result<Vec<Plan>, (&'static str, ParseErrors)> {

@@ -75,6 +75,10 @@ pub struct ClusterPlan {
     pub deadline: Duration,
     /// Whether the members write audit logs.
     pub audit: bool,
+    /// Whether `detcd backup` saves snapshots during the faults.
+    pub backups: bool,
+    /// Whether one founder starts only after the others have elected a leader.
+    pub late_founder: bool,
     pub speeds: Speeds,
     pub sizes: Sizes,
     /// The number of writes in each round of the growth check; 0 disables the check. At the end of a run, this check
@@ -108,6 +112,8 @@ impl Default for ClusterPlan {
             json: false,
             deadline: Duration::ZERO,
             audit: false,
+            backups: false,
+            late_founder: false,
             speeds: Speeds::default(),
             sizes: Sizes::default(),
             overwrites: 0,
@@ -119,6 +125,11 @@ impl Default for ClusterPlan {
 }
 
 impl ClusterPlan {
+    /// Whether clients must present certificates. Only the oracle knows that a certificate logs its client in.
+    pub(crate) fn certifies_clients(&self) -> bool {
+        self.tls && self.drills == [Drill::Oracle] && self.proxy.is_none() && !self.json
+    }
+
     pub(crate) fn has_epilogue(&self) -> bool {
         self.mistake.is_some() || !self.drills.is_empty()
     }

@@ -255,6 +255,7 @@ mod tests {
             "json",
             "deadline",
             "audit",
+            "backups",
         ]) {
             let count = plans.iter().filter(|plan| plan.contains(&format!("\n{setting} "))).count();
             assert!(count >= 10, "{count} of 1,500 short plans set {setting}");

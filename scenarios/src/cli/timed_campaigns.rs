@@ -8,7 +8,8 @@ use super::CommandError;
 use super::arguments::{Check, Common};
 use super::campaigns::{batches, commit, named, report};
 use super::screen::{Screen, say};
-use crate::campaign::{self, Batch, Subject, Until};
+use crate::campaign::{self, Batch, Subject, UnknownScenario, Until};
+use crate::{library, tour};
 
 /// The length of the seed range of a time-limited campaign: more seeds than it can ever run.
 const ENDLESS: u64 = 1 << 40;
@@ -16,12 +17,18 @@ const ENDLESS: u64 = 1 << 40;
 /// The duration of `cargo sim` without a command: a minute, minus the time for the report.
 const QUICK: Duration = Duration::from_secs(55);
 
-/// Runs scripted scenarios with one seed for a quarter of a minute, and random scenarios for the rest of the minute.
+/// Runs the scripts of the tour, however long they take. Further scripts fill the first quarter of a minute, and
+/// random scenarios fill the rest.
 pub(super) fn quick(common: &Common) -> Result<Verdict, CommandError> {
     let start = Instant::now();
     let until = |time| Until { end: Some(start + time), at_least: 0 };
-    let once = |subject| Batch { subject, seeds: 0..1, until: Some(until(QUICK / 4)) };
-    let mut all: Vec<Batch> = campaign::scripted()?.into_iter().map(once).collect();
+    let mut scripts = library::all()
+        .map_err(|(name, source)| UnknownScenario::Script { name: name.to_owned(), source })?;
+    let once = |plan| Batch::all(Subject::Script(plan), 0..1);
+    let mut all: Vec<Batch> = tour::take(&mut scripts).into_iter().map(once).collect();
+    all.extend(
+        scripts.into_iter().map(|plan| Batch { until: Some(until(QUICK / 4)), ..once(plan) }),
+    );
     all.push(swarm(0, until(QUICK)));
     let verdict = report(common, batches(common, "one minute", all), Screen::new())?;
     let sim = campaign::invocation();

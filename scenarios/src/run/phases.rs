@@ -36,6 +36,7 @@ use super::faults::discovery;
 use super::faults::fault_log::FaultRecord;
 use super::faults::fault_sites::{self, Calls};
 use super::faults::healing;
+use super::faults::late_founder::LateFounder;
 use super::faults::misdirected_writes;
 use super::operator::epilogue;
 use super::operator::maintenance::MaintenanceClient;
@@ -243,7 +244,7 @@ impl Run {
 
     async fn phases(&self) {
         discovery::discover(&self.members, &self.findings).await;
-        if self.first_leader().await && self.users_are_set_up().await {
+        if self.founders_have_started().await && self.users_are_set_up().await {
             if self.plan.resizes_cluster() {
                 SimRuntime::sleep(WARM_UP).await;
             }
@@ -265,6 +266,7 @@ impl Run {
             let watchers = crew.watchers(&progress, &hurry);
             let (operating, operator) = self.start_operator();
             let holders = crew.holders();
+            let (side_jobs, backups) = self.start_side_jobs();
             let steps = self.steps();
             let requests = steps.requests.clone();
             steps.run(&self.plan).await;
@@ -277,6 +279,7 @@ impl Run {
             clients.stop().await;
             users.stop().await;
             holders.stop().await;
+            side_jobs.stop().await;
             let mut liveness = self.liveness(checker, operator);
             let is_back = match &core {
                 Some(core) => liveness.core(core).await.is_some(),
@@ -287,6 +290,9 @@ impl Run {
                     self.heal();
                 }
                 liveness.run(&self.plan, &progress, &hurry).await;
+            }
+            if let Some(backups) = backups.filter(|_| self.findings.list().is_empty()) {
+                backups.save_last().await;
             }
             operating.stop().await;
             watchers.stop().await;
@@ -334,6 +340,17 @@ impl Run {
     fn recovery_limit(&self) -> Duration {
         let cluster = &self.plan.cluster;
         LIVENESS_LIMIT + self.election_limit() + cluster.speeds.syncs(cluster.sizes.extra_syncs())
+    }
+
+    async fn founders_have_started(&self) -> bool {
+        let late = self.plan.cluster.late_founder.then(|| LateFounder::hold_back(&self.members));
+        let has_leader = self.first_leader().await;
+        match late {
+            Some(late) if has_leader => {
+                late.start(self.recovery_limit(), &self.findings).await && self.first_leader().await
+            }
+            _ => has_leader,
+        }
     }
 
     pub async fn first_leader(&self) -> bool {

@@ -59,8 +59,13 @@ pub fn parse(name: &str, text: &str) -> Result<Plan, ParseErrors> {
     }
     // An invalid setting keeps its default, so the consistency checks could report misleading errors.
     if are_settings_valid {
-        let checks =
-            [Parser::check_timing, Parser::check_clocks, Parser::check_speeds, Parser::check_proxy];
+        let checks = [
+            Parser::check_timing,
+            Parser::check_clocks,
+            Parser::check_speeds,
+            Parser::check_proxy,
+            Parser::check_founders,
+        ];
         errors.extend(parser.late_steps());
         errors.extend(checks.iter().filter_map(|check| check(&parser).err()));
     }

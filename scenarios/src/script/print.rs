@@ -78,6 +78,12 @@ fn print_cluster(out: &mut Formatter<'_>, cluster: &ClusterPlan) -> fmt::Result 
     if cluster.audit {
         writeln!(out, "audit yes")?;
     }
+    if cluster.backups {
+        writeln!(out, "backups yes")?;
+    }
+    if cluster.late_founder {
+        writeln!(out, "late-founder yes")?;
+    }
     if cluster.discovery {
         writeln!(out, "discovery yes")?;
     }

@@ -45,11 +45,12 @@ const SETTINGS: &[&[&str]] = &[
     &["snapshot-count"],
     &["election-timeout"],
     &["heartbeat"],
-    &["tls", "proxy"],
+    &["tls"],
+    &["proxy"],
     &["json"],
     &["deadline"],
     &["audit"],
-    &["discovery"],
+    &["discovery", "late-founder"],
     &["quota"],
     &["auto-disarm"],
     &["max-request-bytes"],
@@ -60,7 +61,7 @@ const SETTINGS: &[&[&str]] = &[
     &["watchers"],
     &["keys"],
     &["pace"],
-    &["users"],
+    &["users", "backups"],
     &["slow-watchers"],
     &["holders"],
     &["lockers"],
@@ -108,6 +109,8 @@ impl Parser {
             "json" => cluster.json = yes(line)?,
             "deadline" => cluster.deadline = line.span(DEADLINE_MIN)?,
             "audit" => cluster.audit = yes(line)?,
+            "backups" => cluster.backups = yes(line)?,
+            "late-founder" => cluster.late_founder = yes(line)?,
             "discovery" => cluster.discovery = yes(line)?,
             "max-request-bytes" => {
                 cluster.max_request_bytes = line.count(1..=REQUEST_BYTES_MAX)?;
@@ -187,6 +190,17 @@ impl Parser {
         match self.settings.get("json") {
             Some(&line) if self.plan.cluster.proxy == Some(Proxy::Grpc) => {
                 Err(ParseError { line, reason: "`proxy grpc` has no JSON gateway".to_owned() })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn check_founders(&self) -> Parsed<()> {
+        match self.settings.get("discovery") {
+            Some(&line) if self.plan.cluster.late_founder && self.plan.cluster.members < 3 => {
+                let reason =
+                    "`late-founder` needs at least 3 members, so that the others are a quorum";
+                Err(ParseError { line, reason: reason.to_owned() })
             }
             _ => Ok(()),
         }

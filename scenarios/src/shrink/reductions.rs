@@ -139,7 +139,7 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
             plan.steps.iter_mut().for_each(|step| renumber(&mut step.action, members));
         })
     });
-    let changes: [fn(&mut ClusterPlan); 14] = [
+    let changes: [fn(&mut ClusterPlan); 16] = [
         |cluster| {
             let ClusterPlan { members, quick_end, .. } = *cluster;
             *cluster = ClusterPlan { members, quick_end, ..ClusterPlan::default() };
@@ -157,6 +157,8 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
         |cluster| cluster.proxy = None,
         |cluster| (cluster.json, cluster.deadline) = (false, Duration::ZERO),
         |cluster| cluster.audit = false,
+        |cluster| cluster.backups = false,
+        |cluster| cluster.late_founder = false,
     ];
     smaller.chain(changes.map(|change| changed(plan, |plan| change(&mut plan.cluster)))).collect()
 }

@@ -1,4 +1,4 @@
-//! Draws whether clients use a proxy, JSON or deadlines, and whether members write audit logs.
+//! Draws whether clients use a proxy, JSON or deadlines, and whether there are audit logs and backups.
 
 use std::time::Duration;
 
@@ -16,6 +16,7 @@ pub(super) fn draw(
         return;
     }
     cluster.audit = dice.percent(15);
+    cluster.backups = workload.users == 0 && dice.percent(6);
     let is_removal = |step: &&Step| {
         matches!(
             step.action,
@@ -23,7 +24,7 @@ pub(super) fn draw(
         )
     };
     // A proxy may never learn of new members, so one of its first endpoints must remain.
-    if !cluster.tls && steps.iter().filter(is_removal).count() < cluster.members {
+    if steps.iter().filter(is_removal).count() < cluster.members {
         cluster.proxy =
             [None, Some(Proxy::Gateway), Some(Proxy::Grpc)][dice.weighted(&[85, 3, 12])];
     }

@@ -2,6 +2,7 @@
 
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Drill};
+use crate::sizes::Sizes;
 
 pub(super) fn draw(dice: &mut Dice, cluster: &mut ClusterPlan) {
     // `churn` takes as long as a whole run.
@@ -22,7 +23,11 @@ fn draw_among(dice: &mut Dice, cluster: &mut ClusterPlan, may_churn: bool) {
     for _ in 0..dice.between(2..=5) {
         cluster.drills.push(others.swap_remove(dice.index(others.len())));
     }
-    cluster.drills.extend(dice.percent(50).then(|| *dice.pick(&last)));
+    cluster.drills.extend(dice.percent(65).then(|| *dice.pick(&last)));
+    if cluster.drills.contains(&Drill::Costs) {
+        cluster.sizes =
+            Sizes { chunk_rows: None, cache_bytes: None, pending_bytes: None, ..cluster.sizes };
+    }
     if cluster.drills.contains(&Drill::CatchUp) {
         // The drill limits the traffic only if the follower needs no snapshot.
         cluster.snapshot_count = *dice.pick(&[1, 20, 1_000]);

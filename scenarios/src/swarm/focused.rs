@@ -13,7 +13,7 @@ use super::{
     speeds, workload,
 };
 use crate::dice::Dice;
-use crate::plan::{ClusterPlan, Plan, Step, Workload};
+use crate::plan::{ClusterPlan, Drill, Plan, Step, Workload};
 
 struct Draft {
     dice: Dice,
@@ -26,7 +26,7 @@ struct Draft {
 type Subject = fn(&mut Draft);
 
 /// Each subject with its weight.
-const SUBJECTS: [(Subject, u64); 15] = [
+const SUBJECTS: [(Subject, u64); 18] = [
     (Draft::quorums, 22),
     (Draft::any_episode, 12),
     (Draft::timed_faults, 6),
@@ -42,6 +42,9 @@ const SUBJECTS: [(Subject, u64); 15] = [
     (Draft::drills, 17),
     (Draft::mistake, 4),
     (Draft::membership, 4),
+    (Draft::founders, 2),
+    (Draft::backups, 1),
+    (Draft::requests, 3),
 ];
 
 pub(super) fn plan(streams: &Streams) -> Plan {
@@ -92,6 +95,22 @@ impl Draft {
         self.perform(Episodes::reshape);
     }
 
+    fn founders(&mut self) {
+        (self.cluster.members, self.cluster.late_founder) = (*self.dice.pick(&[3, 3, 5]), true);
+        self.perform(Episodes::any);
+    }
+
+    fn backups(&mut self) {
+        (self.cluster.backups, self.workload.clients) = (true, 1);
+        self.perform(Episodes::rotate_quorums);
+    }
+
+    fn requests(&mut self) {
+        self.cluster.members = *self.dice.pick(&[1, 1, 3]);
+        (self.cluster.tls, self.cluster.drills) = (self.dice.percent(25), vec![Drill::Oracle]);
+        self.perform(|episodes| episodes.wait(1));
+    }
+
     fn catch_up(&mut self) {
         self.cluster.members = 3;
         self.cluster.snapshot_count = *self.dice.pick(&[8, 20]);
@@ -134,6 +153,7 @@ impl Draft {
         self.workload.clients = 1 + self.dice.index(3);
         self.workload.watchers = self.dice.index(3);
         self.workload.pace = Duration::from_millis(*self.dice.pick(&[10, 30]));
+        self.cluster.tls = self.dice.percent(8);
         self.perform(|episodes| episodes.wait(2));
         companions::draw(self.dice.clone(), &mut self.cluster, &mut self.workload, &self.steps);
     }

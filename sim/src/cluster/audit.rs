@@ -9,7 +9,7 @@ use detcd_audit::{AuditFile, AuditLog, Filter};
 use detcd_node::observer::Observer;
 use detcd_node::runtime::Disk;
 
-use crate::disk::{Mount, SimDisk};
+use crate::disk::{Aim, Call, Mount, SimDisk, Times};
 use crate::process::World;
 use crate::runtime::SimRuntime;
 
@@ -55,8 +55,13 @@ impl AuditDisk {
             self.crashes.fetch_add(1, Ordering::Relaxed);
         }
         let (file, disk) = (Arc::new(LogFile(self.disk.mount())), Arc::new(self.disk.mount()));
-        let log = AuditLog::start(file, filter, disk).await.expect("the disk has no fault");
+        let log = AuditLog::start(file, filter, disk).await.expect("only writes fail");
         Audit { log, disk: self.clone() }
+    }
+
+    pub(super) fn fail_writes(&self, calls: u32) {
+        let aim = Aim { times: Times::Next(calls), ..Aim::default() };
+        self.disk.set_faults(|faults| _ = faults.fails.insert(Call::Write, aim));
     }
 
     pub(super) fn crashes(&self) -> u64 {

@@ -10,7 +10,7 @@ use openraft_rt::AsyncRuntime;
 
 use super::roster::Roster;
 use super::tls::SecureNetwork;
-use super::{CLIENT_PORT, Cluster, ClusterConfig};
+use super::{CLIENT_PORT, Cluster, ClusterConfig, PEER_PORT};
 use crate::process::{Host, World};
 use crate::runtime::{SimRuntime, run};
 
@@ -87,6 +87,15 @@ impl ClientHost {
     pub async fn stream(&self, member: usize) -> io::Result<Connection> {
         let machine = self.roster.host(member).ok_or(io::ErrorKind::HostUnreachable)?;
         self.host.network().connect(&format!("{}:{CLIENT_PORT}", machine.ip())).await
+    }
+
+    /// Connects to a member's peer port, without TLS.
+    pub async fn connect_as_peer(&self, member: usize) -> Result<Channel, ConnectError> {
+        let machine = self.roster.host(member).ok_or(ConnectError::Gone)?;
+        let (network, address) = (self.host.network(), format!("{}:{PEER_PORT}", machine.ip()));
+        let connecting =
+            grpc::connect_with_window::<SimRuntime>(&network, &address, KEEP_ALIVE, WINDOW_BYTES);
+        connecting.await.map_err(ConnectError::Refused)
     }
 
     /// Connects with a flow-control window of `window_bytes` per stream.

@@ -36,6 +36,7 @@ pub use discovery::DiscoveryService;
 pub use disk_content::{Content, DiskCopy, FileSize, LogEntry, View};
 pub use membership::Newcomer;
 pub use observed::{Observed, Record, Status, Witness};
+pub use tls::{CERTIFICATE_USER, proxy_tls_flags};
 
 #[derive(Debug, Clone)]
 pub struct ClusterConfig {
@@ -50,6 +51,8 @@ pub struct ClusterConfig {
     pub slack: Duration,
     /// Whether peers and clients connect with TLS.
     pub uses_tls: bool,
+    /// Whether clients must present a certificate, which logs them in as [`CERTIFICATE_USER`]. Needs `uses_tls`.
+    pub certifies_clients: bool,
     /// Whether the founders find each other through a [`DiscoveryService`].
     pub uses_discovery: bool,
 }
@@ -80,6 +83,7 @@ impl Default for ClusterConfig {
             exceptions: BTreeMap::new(),
             slack: Duration::ZERO,
             uses_tls: false,
+            certifies_clients: false,
             uses_discovery: false,
         }
     }
@@ -102,7 +106,7 @@ fn place(config: &ClusterConfig, member: usize, ip: &str) -> Config {
         initial_advertise_peer_urls: vec![config.url(ip, PEER_PORT)],
         ..config.member.clone()
     };
-    if config.uses_tls { tls::secure(placed) } else { placed }
+    if config.uses_tls { tls::secure(placed, config.certifies_clients) } else { placed }
 }
 
 /// A handle to a simulated cluster. Clones refer to the same cluster.
@@ -204,6 +208,11 @@ impl Cluster {
     /// The durable content of a member's audit log.
     pub fn audit_log(&self, member: usize) -> String {
         self.audit_disks.of(&self.world, member).text()
+    }
+
+    /// Makes the next `calls` writes to a member's audit log, and to its position, fail without an effect.
+    pub fn fail_audit_writes(&self, member: usize, calls: u32) {
+        self.audit_disks.of(&self.world, member).fail_writes(calls);
     }
 
     /// How often a member has started again without having closed its audit log.
@@ -320,8 +329,16 @@ impl Cluster {
     }
 
     pub fn client(&self, name: &str, number: usize) -> ClientHost {
-        let ip = format!("10.0.1.{number}");
-        let host = self.world.host_with(name, &ip, self.config.hardware.clone());
+        self.client_at(name, &format!("10.0.1.{number}"))
+    }
+
+    /// Like [`Self::client`], but the members' certificate is valid for the machine. `number` counts from 0.
+    pub fn proxy(&self, name: &str, number: usize) -> ClientHost {
+        self.client_at(name, &member_ip(tls::CERTIFIED_ADDRESSES - number))
+    }
+
+    fn client_at(&self, name: &str, ip: &str) -> ClientHost {
+        let host = self.world.host_with(name, ip, self.config.hardware.clone());
         tls::install_certificates(&host);
         let ClusterConfig { slack, uses_tls, .. } = *self.config;
         ClientHost { host, proxy: None, roster: self.roster.clone(), slack, uses_tls }

@@ -14,6 +14,15 @@ use crate::runtime::SimRuntime;
 const AUTHORITY: &str = "/etc/detcd/authority.crt";
 const CERTIFICATE: &str = "/etc/detcd/member.crt";
 const KEY: &str = "/etc/detcd/member.key";
+/// The common name in the certificate.
+pub const CERTIFICATE_USER: &str = "simulated member";
+/// The certificate is valid for the addresses of this many members.
+pub(super) const CERTIFIED_ADDRESSES: usize = 64;
+
+/// The flags with which `detcd grpc-proxy` uses TLS towards clients and members.
+pub fn proxy_tls_flags() -> String {
+    format!("--cert-file={CERTIFICATE} --key-file={KEY} --cacert={AUTHORITY}")
+}
 
 pub(super) fn install_certificates(host: &Host) {
     host.disk().put_outside(AUTHORITY, include_bytes!("../../certificates/authority.crt"));
@@ -21,24 +30,32 @@ pub(super) fn install_certificates(host: &Host) {
     host.disk().put_outside(KEY, include_bytes!("../../certificates/member.key"));
 }
 
-/// Enables TLS. Only peers must present certificates, because the common name in a client's certificate would
-/// authenticate the client as a user.
-pub(super) fn secure(member: Config) -> Config {
-    let (cert_file, key_file) = (CERTIFICATE.to_owned(), KEY.to_owned());
-    let client_tls = TlsOptions { cert_file, key_file, ..TlsOptions::default() };
-    let trusted_ca_file = AUTHORITY.to_owned();
-    let peer_tls = TlsOptions { trusted_ca_file, client_cert_auth: true, ..client_tls.clone() };
+/// Enables TLS. Peers must always present certificates.
+pub(super) fn secure(member: Config, certifies_clients: bool) -> Config {
+    let peer_tls = TlsOptions { client_cert_auth: true, ..mutual() };
+    let client_tls = match certifies_clients {
+        true => peer_tls.clone(),
+        false => TlsOptions { trusted_ca_file: String::new(), ..mutual() },
+    };
     Config { client_tls, peer_tls, ..member }
 }
 
-/// The network of a client that verifies the members' certificates.
+fn mutual() -> TlsOptions {
+    TlsOptions {
+        cert_file: CERTIFICATE.to_owned(),
+        key_file: KEY.to_owned(),
+        trusted_ca_file: AUTHORITY.to_owned(),
+        ..TlsOptions::default()
+    }
+}
+
+/// The network of a client that verifies the members' certificates. It presents its own if a member asks for it.
 pub(super) struct SecureNetwork(Dialer);
 
 impl SecureNetwork {
     pub(super) fn of(host: &Host) -> Self {
-        let options = TlsOptions { trusted_ca_file: AUTHORITY.to_owned(), ..TlsOptions::default() };
         let disk = Arc::new(host.disk().mount());
-        let credentials = Credentials::new(disk, &Config::default(), &options);
+        let credentials = Credentials::new(disk, &Config::default(), &mutual());
         Self(Dialer::new(Arc::new(host.network()), credentials))
     }
 }

@@ -4,12 +4,12 @@ use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 
+use detcd_backup_policy::is_plain;
 use futures_util::TryStreamExt as _;
 use object_store::aws::AmazonS3;
 use object_store::path::Path as ObjectPath;
 use object_store::{MultipartUpload, ObjectStore as _, ObjectStoreExt as _};
 
-use crate::backup::is_plain;
 use crate::flags::variables;
 use crate::s3_settings::S3Flags;
 

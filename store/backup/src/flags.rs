@@ -1,17 +1,17 @@
 //! The command line of `detcd backup`.
 
 use std::ffi::OsString;
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use clap::error::ErrorKind;
 use clap::{Arg, Args, CommandFactory as _, Parser, Subcommand};
+use detcd_backup_policy::parse_label;
 use detcd_ctl::cli::{Global, plain_switches};
 use detcd_ctl::{duration, environment, offline};
 
-use crate::backup::parse_label;
 use crate::output::message;
-use crate::retention::Retention;
 use crate::s3_settings::S3Flags;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -65,8 +65,12 @@ pub(crate) struct Save {
     /// Keep running, and save one backup in each period, such as 30m, 6h or 1d
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) every: Option<Duration>,
-    #[command(flatten)]
-    pub(crate) retention: Retention,
+    /// Keep this many of the newest backups (default: all)
+    #[arg(long, value_name = "COUNT", value_parser = parse_count)]
+    pub(crate) keep: Option<NonZeroUsize>,
+    /// Keep the backups of this period, such as 7d; with --keep, a backup stays if either flag keeps it
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    pub(crate) keep_for: Option<Duration>,
     /// Time limit for one backup
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "1h")]
     pub(crate) timeout: Duration,
@@ -131,7 +135,7 @@ fn as_backup_name(path: Arg) -> Arg {
 }
 
 /// Parses Go's durations, and whole days.
-pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
+fn parse_duration(text: &str) -> Result<Duration, String> {
     let parsed = match text.strip_suffix('d') {
         Some(days) => days.parse::<u32>().ok().map(|days| DAY * days),
         None => duration::parse(text).ok(),
@@ -139,6 +143,10 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     parsed
         .filter(|duration| (Duration::from_secs(1)..=DAY * DAYS_MAX).contains(duration))
         .ok_or_else(|| format!("use a duration from 1s to {DAYS_MAX}d, such as 30m, 6h or 7d"))
+}
+
+fn parse_count(text: &str) -> Result<NonZeroUsize, &'static str> {
+    text.parse().map_err(|_| "use a whole number from 1 on")
 }
 
 fn parse_time(text: &str) -> Result<DateTime<Utc>, &'static str> {

@@ -7,7 +7,6 @@
 //!
 //! A backup is a plain snapshot file with the time in its name. There is no index that could be lost or outdated.
 
-mod backup;
 mod bucket;
 mod flags;
 mod https;
@@ -15,7 +14,6 @@ mod inspect;
 mod location;
 mod output;
 mod restore;
-mod retention;
 mod s3_settings;
 mod save;
 mod scratch;

@@ -9,9 +9,9 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
+use detcd_backup_policy::Backup;
 use detcd_ctl::offline::verify::Verdict;
 
-use crate::backup::Backup;
 use crate::bucket::Bucket;
 use crate::flags::LocationFlags;
 use crate::output::warn;
@@ -90,12 +90,12 @@ impl Location {
         scratch.map_err(|error| format!("cannot write in {}: {error}", parent.display()))
     }
 
-    /// Moves or uploads the snapshot file from `scratch` to this location, and verifies the stored copy. The file must
-    /// already be synced. Returns the snapshot's revision.
-    pub(crate) async fn store(&self, scratch: &Scratch, backup: &Backup) -> Result<i64, String> {
+    /// Moves or uploads the snapshot file from `scratch` to this location, and verifies an upload. The file must
+    /// already be synced and verified.
+    pub(crate) async fn store(&self, scratch: &Scratch, backup: &Backup) -> Result<(), String> {
         let (file, name) = (scratch.file(), backup.to_string());
         let stored = match &self.medium {
-            Medium::Folder(folder) => store_in_folder(&file, folder, &name).await,
+            Medium::Folder(folder) => store_in_folder(&file, folder, &name),
             Medium::Bucket(bucket) => store_in_bucket(&file, bucket, &name).await,
         };
         stored.map_err(|error| format!("cannot store {backup} in {}: {error}", self.name))
@@ -144,17 +144,15 @@ fn backups_in(folder: &Path) -> io::Result<Vec<(String, u64)>> {
     Ok(files)
 }
 
-async fn store_in_folder(file: &Path, folder: &Path, name: &str) -> io::Result<i64> {
-    let revision = verified_revision(file).await?;
+fn store_in_folder(file: &Path, folder: &Path, name: &str) -> io::Result<()> {
     fs::rename(file, folder.join(name))?;
-    File::open(folder)?.sync_all()?;
-    Ok(revision)
+    File::open(folder)?.sync_all()
 }
 
-async fn store_in_bucket(file: &Path, bucket: &Bucket, name: &str) -> io::Result<i64> {
+async fn store_in_bucket(file: &Path, bucket: &Bucket, name: &str) -> io::Result<()> {
     bucket.upload(file, name).await?;
     let verified = match bucket.download(name, file).await {
-        Ok(()) => verified_revision(file).await,
+        Ok(()) => snapshot::verified_revision(file).await.map(drop),
         Err(error) => Err(error),
     };
     // Remove an upload that failed verification. Retention would count it as a backup and delete a good one instead.
@@ -164,11 +162,4 @@ async fn store_in_bucket(file: &Path, bucket: &Bucket, name: &str) -> io::Result
         warn(&format!("cannot remove the unverified {name}: {error}"));
     }
     verified.map_err(|error| io::Error::other(format!("reading it back failed: {error}")))
-}
-
-async fn verified_revision(file: &Path) -> io::Result<i64> {
-    match snapshot::verify(file).await? {
-        Verdict::Good { revision } => Ok(revision),
-        Verdict::Damaged(damage) => Err(io::Error::other(damage)),
-    }
 }

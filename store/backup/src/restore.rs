@@ -1,8 +1,8 @@
 //! The `restore` command.
 
+use detcd_backup_policy::Backup;
 use detcd_ctl::offline::{self, cli::Snapshot, verify::Verdict};
 
-use crate::backup::Backup;
 use crate::flags::Restore;
 use crate::location::Location;
 use crate::output::{message, say, warn};

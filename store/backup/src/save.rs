@@ -1,87 +1,78 @@
-//! The `save` command and its schedule.
+//! The `save` command.
 
-use std::time::Duration;
+use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
+use detcd_backup_policy::{Backup, Job, Retention, Site};
+use detcd_ctl::cli::Global;
+use detcd_ctl::discovery;
+use detcd_runtime::tokio::TokioRuntime;
 
-use chrono::{DateTime, SecondsFormat, Utc};
-use tokio::time::{sleep, timeout};
-
-use crate::backup::Backup;
 use crate::flags::Save;
 use crate::location::Location;
-use crate::output::{say, warn};
+use crate::output::{self, message};
+use crate::scratch::Scratch;
 use crate::snapshot;
 
 const DEFAULT_LABEL: &str = "etcd";
-const RETRY_PAUSE: Duration = Duration::from_secs(60);
-/// How often the schedule reads the wall clock. One long sleep would end at the wrong time if the machine is suspended
-/// or its clock is adjusted.
-const CLOCK_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(flags: &Save) -> Result<(), String> {
-    let location = Location::new(&flags.place)?;
-    let Some(period) = flags.every else { return attempt(flags, &location).await };
-    loop {
-        let next = period_end(Utc::now(), period);
-        if let Err(problem) = attempt(flags, &location).await {
-            let pause = period.min(RETRY_PAUSE);
-            warn(&format!("{problem}; trying again in {pause:?}"));
-            sleep(pause).await;
-            continue;
-        }
-        let must_wait = || period_end(Utc::now(), period) == next;
-        if must_wait() {
-            say(&format!("next backup at {}", next.to_rfc3339_opts(SecondsFormat::Secs, true)));
-        }
-        while must_wait() {
-            sleep(CLOCK_PAUSE).await;
-        }
+    let job = Job {
+        label: flags.place.label.as_deref().unwrap_or(DEFAULT_LABEL).to_owned(),
+        every: flags.every,
+        retention: Retention { keep: flags.keep, keep_for: flags.keep_for },
+        timeout: flags.timeout,
+    };
+    let site = RealSite { cluster: &flags.cluster, location: Location::new(&flags.place)? };
+    job.run::<TokioRuntime>(&site).await
+}
+
+struct RealSite<'a> {
+    cluster: &'a Global,
+    location: Location,
+}
+
+impl Site for RealSite<'_> {
+    type Member = Global;
+    type Scratch = Scratch;
+
+    async fn members(&self) -> Result<Vec<(String, Global)>, String> {
+        let cluster = discovery::with_endpoints(self.cluster).await.map_err(message)?;
+        let member = |endpoint: &String| {
+            (endpoint.clone(), Global { endpoints: vec![endpoint.clone()], ..cluster.clone() })
+        };
+        Ok(cluster.endpoints.iter().map(member).collect())
     }
-}
 
-async fn attempt(flags: &Save, location: &Location) -> Result<(), String> {
-    let saved = timeout(flags.timeout, save_if_due(flags, location)).await;
-    saved.map_err(|_| format!("the backup took longer than --timeout={:?}", flags.timeout))?
-}
-
-async fn save_if_due(flags: &Save, location: &Location) -> Result<(), String> {
-    let label = flags.place.label.as_deref().unwrap_or(DEFAULT_LABEL);
-    let scratch = location.scratch()?;
-    let existing: Vec<Backup> = location.list().await?.into_keys().collect();
-    // Save at most one backup per period. If every start saved one, a crash-looping process would soon make retention
-    // delete all older backups.
-    if let Some(period) = flags.every {
-        let end = period_end(Utc::now(), period);
-        if existing.iter().any(|old| old.label == label && period_end(old.time, period) == end) {
-            return Ok(());
-        }
+    async fn read(&self, member: &Global, request: RangeRequest) -> Result<RangeResponse, String> {
+        snapshot::read(member, request).await.map_err(message)
     }
-    snapshot::receive(&flags.cluster, &scratch.file()).await?;
-    let backup = Backup::next(label).await;
-    let revision = location.store(&scratch, &backup).await?;
-    say(&format!("saved and verified {backup}, revision {revision}"));
-    // If an expired backup cannot be removed, still remove the remaining ones, and then return the first error.
-    let mut outcome = Ok(());
-    for old in flags.retention.expired(existing, &backup) {
-        let removed = location.remove(&old).await.inspect(|()| say(&format!("removed {old}")));
-        outcome = outcome.and(removed);
+
+    fn scratch(&self) -> Result<Scratch, String> {
+        self.location.scratch()
     }
-    outcome
-}
 
-/// The end of the period that contains `time`. Periods are counted from 1970, so days end at midnight UTC.
-fn period_end(time: DateTime<Utc>, period: Duration) -> DateTime<Utc> {
-    let (seconds, period) = (u64::try_from(time.timestamp()).unwrap_or(0), period.as_secs());
-    DateTime::UNIX_EPOCH + Duration::from_secs((seconds / period + 1) * period)
-}
+    async fn download(&self, member: &Global, to: &Scratch) -> Result<i64, String> {
+        snapshot::receive(member, &to.file()).await.map_err(message)?;
+        let verified = snapshot::verified_revision(&to.file()).await;
+        verified.map_err(|error| format!("cannot verify its snapshot: {error}"))
+    }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+    async fn list(&self) -> Result<Vec<Backup>, String> {
+        Ok(self.location.list().await?.into_keys().collect())
+    }
 
-    #[test]
-    fn periods_end_at_round_times() {
-        let end = |time: &str| period_end(time.parse().unwrap(), Duration::from_secs(6 * 3600));
-        assert_eq!(end("2026-01-31T17:59:59.9Z").to_string(), "2026-01-31 18:00:00 UTC");
-        assert_eq!(end("2026-01-31T18:00:00Z").to_string(), "2026-02-01 00:00:00 UTC");
+    async fn store(&self, from: &Scratch, backup: &Backup) -> Result<(), String> {
+        self.location.store(from, backup).await
+    }
+
+    async fn remove(&self, backup: &Backup) -> Result<(), String> {
+        self.location.remove(backup).await
+    }
+
+    fn say(&self, result: &str) {
+        output::say(result);
+    }
+
+    fn warn(&self, problem: &str) {
+        output::warn(problem);
     }
 }

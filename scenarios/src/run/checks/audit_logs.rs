@@ -1,4 +1,4 @@
-//! Adds the members' audit logs to the history.
+//! Makes the disks of the members' audit logs fail, and adds the logs to the history.
 
 use std::time::Duration;
 
@@ -8,17 +8,34 @@ use jepsen_like::history::{AuditLog, MaintenanceLine, MaintenanceRecord};
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::Record;
+use sim::random::Stream;
 
+use crate::dice::Dice;
 use crate::run::cluster::members::Members;
-use crate::workload::Recorder;
+use crate::workload::{Recorder, StopSign};
 
 /// One of the workload's keys.
 const EXCLUDED: &str = "k0001";
 /// The time in which an applied change must reach the audit log's disk.
 const DELAY: Duration = Duration::from_millis(200);
+/// A member repeats a failed write after this time.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) fn filter() -> Filter {
     Filter { prefixes: Patterns::parse("", EXCLUDED), ..Filter::default() }
+}
+
+/// Makes some writes fail until `stop` is raised. Returns when the members have had time to repeat them.
+pub(crate) async fn disturb(members: Members, stop: StopSign) {
+    let mut dice = Dice::new(members.world.streams().source(Stream::Fault, "audit disks"));
+    while !stop.is_raised() {
+        SimRuntime::sleep(dice.millis(500..=2_000)).await;
+        members
+            .cluster
+            .fail_audit_writes(1 + dice.index(members.count()), u32::from(dice.percent(50)));
+    }
+    (1..=members.cluster.size()).for_each(|member| members.cluster.fail_audit_writes(member, 0));
+    SimRuntime::sleep(RETRY_PAUSE).await;
 }
 
 pub(crate) async fn record(members: &Members, recorder: &Recorder) {

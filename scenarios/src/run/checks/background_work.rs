@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use detcd_api::Client;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
-use detcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest};
+use detcd_api::etcdserverpb::{WatchCancelRequest, WatchCreateRequest, WatchRequest};
 use detcd_node::observer::Observation;
 use futures_util::{StreamExt, stream};
 use jepsen_like::history::{CompactRequest, Request};
@@ -128,7 +128,13 @@ impl Liveness {
             };
             let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
             let mut client = Client::new(channel, http::Uri::from_static("http://member")).watch();
-            let opened = client.watch(stream::iter([request]).chain(stream::pending())).await;
+            // These requests get no response, and must not postpone the notification.
+            let cancels = stream::repeat(()).then(|()| async {
+                SimRuntime::sleep(PROGRESS_INTERVAL / 2).await;
+                let cancel = RequestUnion::CancelRequest(WatchCancelRequest { watch_id: 99 });
+                WatchRequest { request_union: Some(cancel) }
+            });
+            let opened = client.watch(stream::iter([request]).chain(cancels)).await;
             let mut responses = opened.ok()?.into_inner();
             responses.message().await.ok()?.filter(|first| first.created)?;
             responses.message().await.ok()?.filter(|second| !second.canceled)

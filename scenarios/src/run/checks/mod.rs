@@ -5,6 +5,7 @@ pub(super) mod alarms;
 pub(super) mod allowed_stops;
 pub(super) mod audit_logs;
 pub(super) mod background_work;
+pub(super) mod backups;
 mod effective_membership;
 pub(super) mod final_membership;
 pub(super) mod findings;

@@ -7,6 +7,9 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
             "Users, roles, tokens and watches follow every acknowledged change of an account."
         }
         "availability" => "A member that `check serves` selects answers a request in time.",
+        "backups" => {
+            "Each period gets one backup with all earlier writes, and the newest backups are kept."
+        }
         "blocking calls" => "A running member makes its disk calls outside the runtime's threads.",
         "bounded growth" => "An idle member keeps no surplus log entries, watch events or leases.",
         "clean stop" => {
@@ -24,6 +27,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "liveness: healthy cluster serves" => {
             "A cluster without faults acknowledges every write in time."
         }
+        "liveness: late founder" => "A founder that has never run may join the running cluster.",
         "liveness: leader" => "A quorum of healthy members elects a leader.",
         "liveness: leader is kept" => "A cluster without faults keeps its leader.",
         "liveness: leases" => "A lease that nobody renews expires.",

@@ -49,6 +49,7 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     let mut config = ClusterConfig {
         members: plan.members,
         uses_tls: plan.tls,
+        certifies_clients: plan.certifies_clients(),
         uses_discovery: plan.discovery,
         ..ClusterConfig::default()
     };

@@ -59,13 +59,15 @@ pub(crate) struct Links {
     world: World,
     cluster: Cluster,
     clients: Shared<Vec<HostId>>,
+    proxy_count: Shared<usize>,
     /// Each cut link with the fault that cut it.
     cuts: Shared<Vec<(FaultId, Link)>>,
 }
 
 impl Links {
     pub(crate) fn new(world: World, cluster: Cluster) -> Self {
-        Self { world, cluster, clients: Shared::default(), cuts: Shared::default() }
+        let (clients, proxy_count, cuts) = Default::default();
+        Self { world, cluster, clients, proxy_count, cuts }
     }
 
     /// Creates a machine for a client. Later faults of the links to clients also affect this machine.
@@ -74,6 +76,15 @@ impl Links {
         let client = self.cluster.client(name, number);
         self.clients.lock().push(client.host().id());
         client
+    }
+
+    /// Like [`Self::add_client`], for a machine that may serve TLS.
+    pub(crate) fn add_proxy(&self, name: &str) -> ClientHost {
+        let mut count = self.proxy_count.lock();
+        let proxy = self.cluster.proxy(name, *count);
+        *count += 1;
+        self.clients.lock().push(proxy.host().id());
+        proxy
     }
 
     fn clients(&self) -> Vec<HostId> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use detcd_proxy::flags::Command;
 use detcd_proxy::{Environment, Proxy};
-use sim::cluster::CLIENT_PORT;
+use sim::cluster::{CLIENT_PORT, proxy_tls_flags};
 use sim::{Host, SimRuntime};
 
 use super::members::Members;
@@ -24,13 +24,19 @@ impl RunningProxy {
 /// Starts a proxy with further `flags`. The faults of the links to clients also affect its machine.
 pub(crate) async fn start(
     members: &Members,
-    kind: plan::Proxy,
+    (kind, uses_tls): (plan::Proxy, bool),
     name: &str,
     flags: &str,
 ) -> RunningProxy {
-    let host = members.client(name).host().clone();
+    let host = members.links.add_proxy(name).host().clone();
     let address = |host: Host| format!("{}:{CLIENT_PORT}", host.ip());
-    let endpoints: Vec<_> = members.all().map(|member| address(members.host(member))).collect();
+    // The gateway passes TLS through.
+    let (scheme, tls) = match uses_tls && kind == plan::Proxy::Grpc {
+        true => ("https://", proxy_tls_flags()),
+        false => ("", String::new()),
+    };
+    let endpoint = |member| format!("{scheme}{}", address(members.host(member)));
+    let endpoints: Vec<_> = members.all().map(endpoint).collect();
     let command = match kind {
         plan::Proxy::Gateway => "gateway start --retry-delay=2s",
         // The workload's clients ping every two seconds.
@@ -39,7 +45,7 @@ pub(crate) async fn start(
         }
     };
     let (listen, endpoints) = (address(host.clone()), endpoints.join(","));
-    let line = format!("{command} --listen-addr={listen} --endpoints={endpoints} {flags}");
+    let line = format!("{command} --listen-addr={listen} --endpoints={endpoints} {tls} {flags}");
     let command = Command::parse(line.split_whitespace().map(Into::into));
     let command = command.expect("the command is a proxy").expect("the flags are valid");
     let environment = Environment {

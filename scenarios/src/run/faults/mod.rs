@@ -6,6 +6,7 @@ pub(super) mod disk_call_faults;
 pub(super) mod fault_log;
 pub(super) mod fault_sites;
 pub(super) mod healing;
+pub(super) mod late_founder;
 pub(super) mod link_faults;
 pub(super) mod machine_faults;
 pub(super) mod misdirected_writes;

@@ -7,6 +7,8 @@ use sim::cluster::{ClientHost, PROXY};
 
 use super::Run;
 use crate::plan::{ClusterPlan, Proxy};
+use crate::run::checks::audit_logs;
+use crate::run::checks::backups::Backups;
 use crate::run::cluster::proxy::{self, RunningProxy};
 use crate::workload::{
     ClientSetup, Endpoints, Machine, Operator, Protocol, Session, Tasks, Version, set_up,
@@ -30,7 +32,25 @@ impl Run {
     pub(super) async fn start_proxy(&self) -> Option<RunningProxy> {
         let kind = self.plan.cluster.proxy?;
         let flags = if kind == Proxy::Grpc { "--endpoints-auto-sync-interval=3s" } else { "" };
-        Some(proxy::start(&self.members, kind, "proxy", flags).await)
+        Some(proxy::start(&self.members, (kind, self.plan.cluster.tls), "proxy", flags).await)
+    }
+
+    /// Starts the backup job and the faults of the audit logs' disks, if the plan has them.
+    pub(super) fn start_side_jobs(&self) -> (Tasks, Option<Backups>) {
+        let mut tasks = Tasks::default();
+        if self.plan.cluster.audit {
+            let disturbing = audit_logs::disturb(self.members.clone(), tasks.stop.clone());
+            tasks.start(&self.machine("saboteur"), disturbing);
+        }
+        let backups = self.plan.cluster.backups.then(|| {
+            let client = self.members.client("backup");
+            let backups =
+                Backups::new(&self.members, client.clone(), &self.recorder, &self.findings);
+            tasks
+                .start(&Machine::new(client, &self.world), backups.clone().run(tasks.stop.clone()));
+            backups
+        });
+        (tasks, backups)
     }
 
     /// With a proxy, the workload knows no other endpoint. Steps and checks still do.

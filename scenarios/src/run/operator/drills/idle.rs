@@ -25,7 +25,7 @@ impl Instructor {
         let observed = self.members.cluster.observed();
         let seen = observed.look_from(0, <[_]>::len);
         SimRuntime::sleep(SETTLING).await;
-        let before = self.costs();
+        let before = self.expenses();
         SimRuntime::sleep(IDLE.saturating_sub(SETTLING)).await;
         let entry =
             observed.records_from(seen).into_iter().find_map(|record| match record.observation {
@@ -47,7 +47,7 @@ impl Instructor {
             heartbeats * BYTES_PER_HEARTBEAT * followers * if self.plan.tls { 2 } else { 1 };
         // The leader asks each follower for its version on a new connection.
         let limits = [("syncs", 0), ("new connections", followers), ("bytes of traffic", bytes)];
-        let costs = self.costs().into_iter().zip(before).map(|(after, before)| after - before);
+        let costs = self.expenses().into_iter().zip(before).map(|(after, before)| after - before);
         costs.zip(limits).try_for_each(|(cost, (name, limit))| {
             require(cost <= limit, || {
                 format!("the idle cluster needs {cost} {name}, but at most {limit} are allowed")
@@ -56,7 +56,7 @@ impl Instructor {
     }
 
     /// Counts the syncs, connection attempts and transferred bytes so far.
-    fn costs(&self) -> [u64; 3] {
+    fn expenses(&self) -> [u64; 3] {
         let syncs = |member| self.members.host(member).disk().counters().syncs;
         let network = self.members.world.network();
         [self.members.all().map(syncs).sum(), network.dials(), network.counters().bytes]

@@ -3,17 +3,20 @@
 
 mod catch_up;
 mod churn;
+mod costs;
 mod export;
 mod idle;
 mod latency;
 mod leadership;
 mod leases;
 mod monitoring;
+mod oracle;
 mod pages;
 mod proxy;
 mod random_requests;
 mod raw;
 mod requests;
+mod rogue_peer;
 mod rude_clients;
 mod side_effects;
 mod takeover;
@@ -112,6 +115,9 @@ impl Instructor {
             Drill::CatchUp => self.catch_up().await,
             Drill::Export => self.export().await,
             Drill::RandomRequests => self.random_requests().await,
+            Drill::Oracle => self.oracle().await,
+            Drill::RoguePeer => self.rogue_peer().await,
+            Drill::Costs => self.costs().await,
             Drill::Pages => self.pages().await,
             Drill::RudeClients => self.rude_clients().await,
             Drill::Leases => self.leases().await,

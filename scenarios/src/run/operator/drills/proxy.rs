@@ -17,7 +17,7 @@ use super::requests::{accepted, answer};
 use super::watches::{next, watch};
 use crate::plan::Proxy;
 use crate::run::cluster::proxy;
-use crate::run::operator::mistakes::{Checked, Trouble, require};
+use crate::run::operator::mistakes::{Checked, require};
 
 const FLAGS: &str = "--namespace=space/ --cache-ttl=1s --resolver-prefix=proxies --resolver-ttl=3 --advertise-client-url=proxy:1";
 const CACHE_TTL: Duration = Duration::from_secs(1);
@@ -29,11 +29,8 @@ const REGISTRATION: &str = "space/proxies/proxy:1";
 
 impl Instructor {
     pub(super) async fn proxy(&mut self) -> Checked {
-        if self.plan.tls {
-            return Err(Trouble::Unsuitable);
-        }
         let name = format!("drilled-proxy-{}", self.members.world.true_time().as_millis());
-        let running = proxy::start(&self.members, Proxy::Grpc, &name, FLAGS).await;
+        let running = proxy::start(&self.members, (Proxy::Grpc, self.plan.tls), &name, FLAGS).await;
         self.client = self.client.clone().with_proxy(running.host.clone());
         let checked = self.use_proxy().await;
         running.stop().await;

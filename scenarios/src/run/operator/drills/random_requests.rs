@@ -1,6 +1,7 @@
 //! The drill that sends random requests to every method.
 //!
-//! No model knows the answers. The drill checks the rules that hold for any request.
+//! The drill checks only the rules that hold for any request. So it can also send those whose answers the oracle does
+//! not know.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::*;
 use prost::Message;
-use prost_reflect::{DynamicMessage, MethodDescriptor};
+use prost_reflect::MethodDescriptor;
 use tonic::{Code, Status};
 
 use super::requests::{accepted, answer};
@@ -98,14 +99,8 @@ impl Call {
         let may_wait =
             self.method.is_server_streaming() || ["Lock", "Campaign"].contains(&self.method.name());
         let limit = if may_wait { LIMIT } else { PATIENCE };
-        raw::call(connection, &path, self.token.as_deref(), self.message.clone(), limit).await
-    }
-
-    fn describe(&self) -> String {
-        let message = DynamicMessage::decode(self.method.input(), self.message.clone());
-        let json = message.ok().and_then(|message| serde_json::to_string(&message).ok());
-        let text = json.unwrap_or_else(|| format!("{:?}", self.message));
-        format!("{} {text} by {}", self.method.name(), self.user.unwrap_or("nobody"))
+        let header = self.token.as_deref().map(|token| ("token", token));
+        raw::call(connection, &path, header, self.message.clone(), limit).await
     }
 }
 
@@ -212,7 +207,9 @@ impl Instructor {
         let before = state();
         let answer =
             call.send(if self.dice.percent(30) { &target.json } else { &target.grpc }).await;
-        let problem = |what: String| format!("{}: {what}", call.describe());
+        let problem = |what: String| {
+            format!("{}: {what}", raw::describe(call.method, &call.message, call.user))
+        };
         let is_refused =
             answer.as_ref().is_err_and(|status| status.code() != Code::DeadlineExceeded);
         match answer {

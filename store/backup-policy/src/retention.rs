@@ -3,19 +3,15 @@
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-use clap::Args;
+use crate::Backup;
 
-use crate::backup::Backup;
-use crate::flags::parse_duration;
-
-#[derive(Args, Debug)]
-pub(crate) struct Retention {
-    /// Keep this many of the newest backups (default: all)
-    #[arg(long, value_name = "COUNT", value_parser = parse_count)]
-    keep: Option<NonZeroUsize>,
-    /// Keep the backups of this period, such as 7d; with --keep, a backup stays if either flag keeps it
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
-    keep_for: Option<Duration>,
+/// A backup stays if either rule keeps it. Without a rule, all backups stay.
+#[derive(Debug, Clone, Copy)]
+pub struct Retention {
+    /// Keeps this many of the newest backups.
+    pub keep: Option<NonZeroUsize>,
+    /// Keeps the backups of this period.
+    pub keep_for: Option<Duration>,
 }
 
 impl Retention {
@@ -37,10 +33,6 @@ impl Retention {
     }
 }
 
-fn parse_count(text: &str) -> Result<NonZeroUsize, &'static str> {
-    text.parse().map_err(|_| "use a whole number from 1 on")
-}
-
 #[cfg(test)]
 mod tests {
     use chrono::Datelike as _;
@@ -49,9 +41,9 @@ mod tests {
 
     /// Returns the days whose backups expire. There is a backup for each of the days 1 to 7, and day 5's was just
     /// saved.
-    fn expired_days(keep: usize, keep_for: Option<&str>) -> Vec<u32> {
+    fn expired_days(keep: usize, keep_for_days: Option<u64>) -> Vec<u32> {
         let of_day = |day| Backup::parse(&format!("a_2026-01-0{day}_00-00-00.bak")).unwrap();
-        let keep_for = keep_for.map(|text| parse_duration(text).unwrap());
+        let keep_for = keep_for_days.map(|days| Duration::from_hours(24 * days));
         let retention = Retention { keep: NonZeroUsize::new(keep), keep_for };
         let expired = retention.expired((1..=7).map(of_day).collect(), &of_day(5));
         expired.iter().map(|backup| backup.time.day()).collect()
@@ -62,8 +54,8 @@ mod tests {
         assert!(expired_days(0, None).is_empty());
         assert!(expired_days(9, None).is_empty());
         assert_eq!(expired_days(1, None), [1, 2, 3, 4]);
-        assert_eq!(expired_days(0, Some("2d")), [1, 2]);
-        assert_eq!(expired_days(2, Some("2d")), [1, 2]);
-        assert_eq!(expired_days(4, Some("2d")), [1]);
+        assert_eq!(expired_days(0, Some(2)), [1, 2]);
+        assert_eq!(expired_days(2, Some(2)), [1, 2]);
+        assert_eq!(expired_days(4, Some(2)), [1]);
     }
 }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use chrono::{DateTime, NaiveDateTime, SubsecRound as _, Utc};
+use detcd_runtime::Runtime;
 
 const SUFFIX_FORMAT: &str = "_%F_%H-%M-%S.bak";
 const SUFFIX_BYTES: usize = "_2026-01-31_12-00-00.bak".len();
@@ -11,24 +12,24 @@ const LABEL_BYTES_MAX: usize = 200;
 
 /// Displays as its file name, and sorts by time.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Backup {
+pub struct Backup {
     /// The time at which the snapshot was received, rounded up to a second. The snapshot contains no later change.
-    pub(crate) time: DateTime<Utc>,
-    pub(crate) label: String,
+    pub time: DateTime<Utc>,
+    pub label: String,
 }
 
 impl Backup {
     /// Names a snapshot that was just received. Waits for the next whole second, so that consecutive backups get
     /// different names.
-    pub(crate) async fn next(label: &str) -> Self {
-        let now = Utc::now();
+    pub(crate) async fn next<R: Runtime>(label: &str) -> Self {
+        let now = now::<R>();
         let time = now.trunc_subsecs(0) + Duration::from_secs(1);
-        tokio::time::sleep((time - now).to_std().unwrap_or_default()).await;
+        R::sleep((time - now).to_std().unwrap_or_default()).await;
         Self { time, label: label.to_owned() }
     }
 
     /// Returns `None` unless `name` is exactly a backup's file name, so that retention never removes unrelated files.
-    pub(crate) fn parse(name: &str) -> Option<Self> {
+    pub fn parse(name: &str) -> Option<Self> {
         let (label, suffix) = name.split_at_checked(name.len().checked_sub(SUFFIX_BYTES)?)?;
         let time = NaiveDateTime::parse_from_str(suffix, SUFFIX_FORMAT).ok()?.and_utc();
         let backup = Self { time, label: parse_label(label).ok()? };
@@ -36,7 +37,7 @@ impl Backup {
     }
 
     /// Returns `None` if the backup is later than `now`.
-    pub(crate) fn age(&self, now: DateTime<Utc>) -> Option<Duration> {
+    pub fn age(&self, now: DateTime<Utc>) -> Option<Duration> {
         (now - self.time).to_std().ok()
     }
 }
@@ -47,7 +48,11 @@ impl fmt::Display for Backup {
     }
 }
 
-pub(crate) fn parse_label(text: &str) -> Result<String, String> {
+pub(crate) fn now<R: Runtime>() -> DateTime<Utc> {
+    DateTime::UNIX_EPOCH + R::wall_clock()
+}
+
+pub fn parse_label(text: &str) -> Result<String, String> {
     if !is_plain(text) || text.len() > LABEL_BYTES_MAX {
         return Err(format!(
             "use 1 to {LABEL_BYTES_MAX} letters, digits, dots, dashes or underscores"
@@ -57,7 +62,7 @@ pub(crate) fn parse_label(text: &str) -> Result<String, String> {
 }
 
 /// Whether the text needs no escaping in a file name or a URL.
-pub(crate) fn is_plain(text: &str) -> bool {
+pub fn is_plain(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
 }
 

@@ -1,0 +1,175 @@
+//! The rules of the requests for keys.
+
+use detcd_api::Error;
+use detcd_api::authpb::permission::Type::{Read, Write};
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::{CompactionRequest, WatchCreateRequest, WatchRequest, WatchResponse};
+use jepsen_like::history::{
+    Blob, CompactRequest, RefusalKind, Request, RequestOp, Response, ResponseOp, TxnRequest,
+    TxnResponse,
+};
+use jepsen_like::model::{Invalid, Span, difference, validate};
+use jepsen_like::workload::convert;
+
+use super::Oracle;
+use super::exchange::{End, Exchange, Step, same, when};
+use super::key_requests::{self, blob};
+
+impl Oracle {
+    pub(super) fn range(&mut self, exchange: &Exchange<'_>) -> Step {
+        let mut flaws = Vec::new();
+        let request = RequestOp::Range(key_requests::range(&exchange.request(), &mut flaws));
+        let right = self.execute(exchange, request, flaws)?;
+        compare(&right, &Response::Range(convert::range_response(exchange.response()?)))
+    }
+
+    pub(super) fn put(&mut self, exchange: &Exchange<'_>) -> Step {
+        let request = RequestOp::Put(key_requests::put(&exchange.request()));
+        let right = self.execute(exchange, request, Vec::new())?;
+        compare(&right, &Response::Put(convert::put_response(exchange.response()?)))
+    }
+
+    pub(super) fn delete_range(&mut self, exchange: &Exchange<'_>) -> Step {
+        let request = RequestOp::DeleteRange(key_requests::delete_range(&exchange.request()));
+        let right = self.execute(exchange, request, Vec::new())?;
+        compare(
+            &right,
+            &Response::DeleteRange(convert::delete_range_response(exchange.response()?)),
+        )
+    }
+
+    pub(super) fn txn(&mut self, exchange: &Exchange<'_>) -> Step {
+        let mut flaws = Vec::new();
+        let request = RequestOp::Txn(key_requests::txn(&exchange.request(), &mut flaws));
+        let right = self.execute(exchange, request, flaws)?;
+        compare(&right, &Response::Txn(convert::txn_response(exchange.response()?)))
+    }
+
+    pub(super) fn compact(&mut self, exchange: &Exchange<'_>) -> Step {
+        let CompactionRequest { revision, physical } = exchange.request();
+        exchange.refuse([self.accounts.needs_root(exchange.user)])?;
+        let executed = self.keys.step(&Request::Compact(CompactRequest { revision, physical }));
+        exchange.refuse([executed.err().map(error_of_state)])
+    }
+
+    /// Judges only the first response. The watch checker judges events.
+    pub(super) fn watch(&mut self, exchange: &Exchange<'_>) -> Step {
+        let create = creation(exchange.request()).unwrap_or_default();
+        let key = if create.key.is_empty() { Blob::from("\0") } else { blob(&create.key) };
+        let end = blob(&create.range_end);
+        let is_invalid =
+            !Span::new(&key, &end).contains(key.as_bytes()) || create.start_revision < 0;
+        let is_forbidden = self.accounts.needs(exchange.user, Read, &key, &end).is_some();
+        let WatchResponse { created, canceled, .. } = exchange.response()?;
+        same("(created, canceled)", (true, is_invalid || is_forbidden), (created, canceled))
+    }
+
+    /// Returns the right response, unless the store must refuse the operation.
+    fn execute(
+        &mut self,
+        exchange: &Exchange<'_>,
+        op: RequestOp,
+        flaws: Vec<Error>,
+    ) -> Step<Response> {
+        let request = match op.clone() {
+            RequestOp::Range(range) => Request::Range(range),
+            RequestOp::Put(put) => Request::Put(put),
+            RequestOp::DeleteRange(delete) => Request::DeleteRange(delete),
+            RequestOp::Txn(txn) => Request::Txn(txn),
+        };
+        let invalid = validate(&request).err().map(error_of_request);
+        let forbidden = self.forbidden(exchange.user, &op);
+        exchange.refuse(flaws.into_iter().map(Some).chain([invalid, forbidden]))?;
+
+        let savepoint = self.keys.mark();
+        let executed = self.keys.step(&request);
+        // The model does not tell which branches a failed transaction took.
+        let leases = match (&op, &executed) {
+            (RequestOp::Txn(txn), Ok(Response::Txn(response))) => executed_leases(txn, response),
+            _ => all_leases(&op),
+        };
+        let lacks_lease = leases.iter().any(|id| *id != 0 && !self.leases.contains_key(id));
+        if lacks_lease {
+            self.keys.undo_to(savepoint);
+        }
+        let failure = executed.as_ref().err().copied().map(error_of_state);
+        exchange.refuse([failure, when(lacks_lease, Error::LeaseNotFound)])?;
+        Ok(executed.expect("a failure is refused"))
+    }
+
+    /// A transaction needs the permissions of both branches.
+    fn forbidden(&self, user: Option<&str>, op: &RequestOp) -> Option<Error> {
+        let needs = |access, key: &Blob, end: &Blob| self.accounts.needs(user, access, key, end);
+        let changes = |key, end, prev_kv: bool| {
+            needs(Write, key, end).or(needs(Read, key, end).filter(|_| prev_kv))
+        };
+        let single = Blob::default();
+        match op {
+            RequestOp::Range(range) => needs(Read, &range.key, &range.range_end),
+            RequestOp::Put(put) => changes(&put.key, &single, put.prev_kv)
+                .or(self.needs_keys_of(user, Write, put.lease)),
+            RequestOp::DeleteRange(delete) => {
+                changes(&delete.key, &delete.range_end, delete.prev_kv)
+            }
+            RequestOp::Txn(txn) => {
+                let compared =
+                    txn.compare.iter().find_map(|it| needs(Read, &it.key, &it.range_end));
+                compared.or(txn
+                    .success
+                    .iter()
+                    .chain(&txn.failure)
+                    .find_map(|op| self.forbidden(user, op)))
+            }
+        }
+    }
+}
+
+pub(super) fn creation(request: WatchRequest) -> Option<WatchCreateRequest> {
+    match request.request_union? {
+        RequestUnion::CreateRequest(create) => Some(create),
+        RequestUnion::CancelRequest(_) | RequestUnion::ProgressRequest(_) => None,
+    }
+}
+
+fn compare(right: &Response, given: &Response) -> Step {
+    difference(right, given).map_or(Ok(()), |problem| Err(End::Wrong(problem)))
+}
+
+/// The leases of the puts in all branches.
+fn all_leases(op: &RequestOp) -> Vec<i64> {
+    match op {
+        RequestOp::Put(put) => vec![put.lease],
+        RequestOp::Txn(txn) => {
+            txn.success.iter().chain(&txn.failure).flat_map(all_leases).collect()
+        }
+        RequestOp::Range(_) | RequestOp::DeleteRange(_) => Vec::new(),
+    }
+}
+
+fn executed_leases(txn: &TxnRequest, response: &TxnResponse) -> Vec<i64> {
+    let branch = if response.succeeded { &txn.success } else { &txn.failure };
+    let leases = branch.iter().zip(&response.responses).flat_map(|pair| match pair {
+        (RequestOp::Txn(txn), ResponseOp::Txn(response)) => executed_leases(txn, response),
+        (op, _) => all_leases(op),
+    });
+    leases.collect()
+}
+
+fn error_of_request(invalid: Invalid) -> Error {
+    match invalid {
+        Invalid::EmptyKey => Error::EmptyKey,
+        Invalid::ValueProvided => Error::ValueProvided,
+        Invalid::LeaseProvided => Error::LeaseProvided,
+        Invalid::TooManyOperations => Error::TooManyOps,
+        Invalid::DuplicateKey => Error::DuplicateKey,
+    }
+}
+
+fn error_of_state(kind: RefusalKind) -> Error {
+    match kind {
+        RefusalKind::Compacted => Error::Compacted,
+        RefusalKind::FutureRevision => Error::FutureRev,
+        RefusalKind::KeyNotFound => Error::KeyNotFound,
+        other => unreachable!("the model of keys never gives {other:?}"),
+    }
+}

@@ -1,0 +1,151 @@
+//! Knows the right answer to each request of a single client, in a cluster without faults.
+//!
+//! The oracle follows etcd's documented rules, and shares no code with the store. The keys are those of the reference
+//! model in `jepsen-like`; the oracle adds leases, accounts and permissions.
+
+mod accounts;
+mod exchange;
+mod key_requests;
+mod keys;
+mod leases;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use detcd_api::Error;
+use detcd_api::etcdserverpb::{AuthEnableResponse, TxnRequest, WatchRequest};
+use jepsen_like::model::State;
+use prost::Message;
+
+use self::accounts::Accounts;
+pub(crate) use self::exchange::Exchange;
+use self::exchange::{End, Step, same};
+
+type Rule = fn(&mut Oracle, &Exchange<'_>) -> Step;
+
+/// The oracle knows only that these methods need the role root.
+const FOR_ROOT: [&str; 10] = [
+    "MemberAdd",
+    "MemberRemove",
+    "MemberUpdate",
+    "MemberPromote",
+    "Defragment",
+    "Hash",
+    "HashKV",
+    "Snapshot",
+    "MoveLeader",
+    "Downgrade",
+];
+/// The oracle knows only that these methods need a user.
+const FOR_USERS: [&str; 9] = [
+    "MemberList",
+    "Status",
+    "Alarm",
+    "RangeStream",
+    "Lock",
+    "Unlock",
+    "Campaign",
+    "Leader",
+    "Observe",
+];
+
+#[derive(Debug)]
+pub(crate) struct Oracle {
+    keys: State,
+    /// The granted TTL of each lease. No lease may expire while the oracle is used.
+    leases: BTreeMap<i64, i64>,
+    accounts: Accounts,
+}
+
+impl Oracle {
+    /// The oracle of a cluster without keys, leases and accounts that is compacted at its `revision`.
+    pub(crate) fn new(revision: i64) -> Self {
+        Self { keys: State::empty_at(revision), leases: BTreeMap::new(), accounts: Accounts::new() }
+    }
+
+    pub(crate) fn revision(&self) -> i64 {
+        self.keys.revision()
+    }
+
+    /// Changes whenever a token may have become invalid.
+    pub(crate) fn auth_revision(&self) -> u64 {
+        self.accounts.revision
+    }
+
+    /// The password with which `user` gets a token now.
+    pub(crate) fn password(&self, user: &str) -> Option<&str> {
+        self.accounts.password(user)
+    }
+
+    /// Whether the oracle knows the answer and the effect of a request.
+    pub(crate) fn knows(&self, method: &str, request: &[u8], user: Option<&str>) -> bool {
+        match method {
+            "Txn" => TxnRequest::decode(request).is_ok_and(|txn| key_requests::is_defined(&txn)),
+            "Watch" => WatchRequest::decode(request).is_ok_and(|it| keys::creation(it).is_some()),
+            _ => rule(method).is_some() || self.refusal_of_method(method, user).is_some(),
+        }
+    }
+
+    /// Compares the answer to a request that the oracle [knows](Self::knows), and applies the request.
+    pub(crate) fn check(&mut self, exchange: &Exchange<'_>) -> Result<(), String> {
+        let Some(rule) = rule(exchange.method) else {
+            // An invalid request may get another error than the refusal.
+            let refusal = self.refusal_of_method(exchange.method, exchange.user);
+            return match (refusal, exchange.answer) {
+                (Some(error), Ok(_)) => Err(format!("succeeds instead of \"{error}\"")),
+                _ => Ok(()),
+            };
+        };
+        let checked = rule(self, exchange).and_then(|()| {
+            // Every response has its header in field 1, and this one has no other field.
+            let header = exchange.response::<AuthEnableResponse>()?.header.unwrap_or_default();
+            same("the header's revision", self.revision(), header.revision)
+        });
+        match checked {
+            Ok(()) | Err(End::Refused) => Ok(()),
+            Err(End::Wrong(problem)) => Err(problem),
+        }
+    }
+
+    fn refusal_of_method(&self, method: &str, user: Option<&str>) -> Option<Error> {
+        if FOR_ROOT.contains(&method) {
+            return self.accounts.needs_root(user);
+        }
+        self.accounts.needs_user(user).filter(|_| FOR_USERS.contains(&method))
+    }
+}
+
+fn rule(method: &str) -> Option<Rule> {
+    Some(match method {
+        "Range" => Oracle::range,
+        "Put" => Oracle::put,
+        "DeleteRange" => Oracle::delete_range,
+        "Txn" => Oracle::txn,
+        "Compact" => Oracle::compact,
+        "Watch" => Oracle::watch,
+        "LeaseGrant" => Oracle::lease_grant,
+        "LeaseRevoke" => Oracle::lease_revoke,
+        "LeaseKeepAlive" => Oracle::lease_keep_alive,
+        "LeaseTimeToLive" => Oracle::lease_time_to_live,
+        "LeaseLeases" => Oracle::lease_leases,
+        "AuthEnable" => |it, exchange| it.accounts.enable(exchange),
+        "AuthDisable" => |it, exchange| it.accounts.disable(exchange),
+        "AuthStatus" => |it, exchange| it.accounts.status(exchange),
+        "Authenticate" => |it, exchange| it.accounts.authenticate(exchange),
+        "UserAdd" => |it, exchange| it.accounts.user_add(exchange),
+        "UserGet" => |it, exchange| it.accounts.user_get(exchange),
+        "UserList" => |it, exchange| it.accounts.user_list(exchange),
+        "UserDelete" => |it, exchange| it.accounts.user_delete(exchange),
+        "UserChangePassword" => |it, exchange| it.accounts.user_change_password(exchange),
+        "UserGrantRole" => |it, exchange| it.accounts.user_grant_role(exchange),
+        "UserRevokeRole" => |it, exchange| it.accounts.user_revoke_role(exchange),
+        "RoleAdd" => |it, exchange| it.accounts.role_add(exchange),
+        "RoleGet" => |it, exchange| it.accounts.role_get(exchange),
+        "RoleList" => |it, exchange| it.accounts.role_list(exchange),
+        "RoleDelete" => |it, exchange| it.accounts.role_delete(exchange),
+        "RoleGrantPermission" => |it, exchange| it.accounts.role_grant_permission(exchange),
+        "RoleRevokePermission" => |it, exchange| it.accounts.role_revoke_permission(exchange),
+        _ => return None,
+    })
+}

@@ -1,0 +1,97 @@
+//! Tests that the oracle rejects wrong answers. The drill `oracle` shows that it accepts the store's.
+
+use detcd_api::authpb::Permission;
+use detcd_api::authpb::permission::Type;
+use detcd_api::etcdserverpb::*;
+
+use super::*;
+
+const REVISION: i64 = 5;
+
+/// A response with only a header.
+fn done(revision: i64) -> Result<Vec<u8>, Error> {
+    let header = Some(ResponseHeader { revision, ..Default::default() });
+    Ok(AuthEnableResponse { header }.encode_to_vec())
+}
+
+impl Oracle {
+    fn judge(
+        &mut self,
+        (method, user): (&str, Option<&str>),
+        request: &impl Message,
+        answer: Result<Vec<u8>, Error>,
+    ) -> Result<(), String> {
+        let (request, answer) =
+            (request.encode_to_vec(), answer.map(Into::into).map_err(Into::into));
+        assert!(self.knows(method, &request, user));
+        self.check(&Exchange { method, user, request: &request, answer: &answer })
+    }
+}
+
+/// The user ann may read `a` and the range from `b` to `f`, through two permissions.
+fn with_ann() -> Oracle {
+    let mut oracle = Oracle::new(REVISION);
+    for name in ["root", "ann"] {
+        oracle
+            .judge(("UserAdd", None), &AuthUserAddRequest::new(name, "x"), done(REVISION))
+            .unwrap();
+        oracle
+            .judge(("RoleAdd", None), &AuthRoleAddRequest { name: name.into() }, done(REVISION))
+            .unwrap();
+        let grant = AuthUserGrantRoleRequest { user: name.into(), role: name.into() };
+        oracle.judge(("UserGrantRole", None), &grant, done(REVISION)).unwrap();
+    }
+    for (key, end) in [("a", ""), ("b", "d"), ("d", "f")] {
+        let perm =
+            Permission { perm_type: Type::Read.into(), key: key.into(), range_end: end.into() };
+        let grant = AuthRoleGrantPermissionRequest { name: "ann".into(), perm: Some(perm) };
+        oracle.judge(("RoleGrantPermission", None), &grant, done(REVISION)).unwrap();
+    }
+    oracle.judge(("AuthEnable", None), &AuthEnableRequest {}, done(REVISION)).unwrap();
+    oracle
+}
+
+#[test]
+fn a_read_needs_permissions_without_a_gap() {
+    for (key, end, is_permitted) in [
+        ("a", "", true),
+        ("a", "a\0", true),
+        ("c", "e", true),
+        ("a", "c", false),
+        ("b", "g", false),
+        ("b", "\0", false),
+    ] {
+        let range = RangeRequest { range_end: end.into(), ..RangeRequest::key(key) };
+        let accepts = |answer| with_ann().judge(("Range", Some("ann")), &range, answer).is_ok();
+        assert_eq!(accepts(done(REVISION)), is_permitted, "{key:?} to {end:?}");
+        assert_eq!(accepts(Err(Error::PermissionDenied)), !is_permitted, "{key:?} to {end:?}");
+    }
+}
+
+#[test]
+fn wrong_answers_are_rejected() {
+    let (root, ann) = (Some("root"), Some("ann"));
+    let put = PutRequest::new("a", "");
+    let leased = PutRequest { lease: 7, ..put.clone() };
+    let delete = AuthUserDeleteRequest { name: "nobody".into() };
+    let results = [
+        with_ann().judge(("Put", root), &put, done(REVISION)),
+        with_ann().judge(("Put", root), &put, Err(Error::Timeout)),
+        with_ann().judge(("Put", ann), &put, done(REVISION + 1)),
+        with_ann().judge(("Put", root), &leased, done(REVISION + 1)),
+        with_ann().judge(("UserDelete", ann), &delete, Err(Error::UserNotFound)),
+        with_ann().judge(("UserList", root), &AuthUserListRequest {}, done(REVISION)),
+        with_ann().judge(("Defragment", ann), &DefragmentRequest {}, done(REVISION)),
+        with_ann().judge(("Status", None), &StatusRequest {}, done(REVISION)),
+    ];
+    assert_eq!(results.iter().position(Result::is_ok), None);
+    assert_eq!(with_ann().judge(("Put", root), &put, done(REVISION + 1)), Ok(()));
+}
+
+#[test]
+fn a_later_read_must_see_a_write() {
+    let mut oracle = Oracle::new(REVISION);
+    oracle.judge(("Put", None), &PutRequest::new("a", ""), done(REVISION + 1)).unwrap();
+    let problem = oracle.judge(("Range", None), &RangeRequest::key("a"), done(REVISION + 1));
+    assert!(problem.unwrap_err().starts_with("kvs should be"));
+}

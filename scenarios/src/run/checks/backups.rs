@@ -1,0 +1,206 @@
+//! Runs the job of `detcd backup` during the faults, and checks its backups. The job is killed often, and its bucket
+//! fails at random.
+
+use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
+use std::time::Duration;
+
+use detcd_api::Client;
+use detcd_api::etcdserverpb::{RangeRequest, RangeResponse, SnapshotRequest};
+use detcd_backup_policy::{Backup, Job, Retention, Site};
+use detcd_node::grpc::Channel;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
+use sim::cluster::ClientHost;
+use sim::random::Stream;
+use tonic::Status;
+
+use super::findings::Findings;
+use crate::dice::Dice;
+use crate::run::cluster::members::Members;
+use crate::run::shared::Shared;
+use crate::workload::{Recorder, SavedSnapshot, StopSign, read_snapshot};
+
+const CHECKER: &str = "backups";
+const PERIOD: Duration = Duration::from_secs(2);
+const KEEP: usize = 2;
+/// The time limit of a connection attempt and of a read.
+const PATIENCE: Duration = Duration::from_millis(700);
+/// Late effects of the faults can make an attempt fail.
+const LAST_ATTEMPTS: usize = 5;
+
+/// Clones share the bucket.
+#[derive(Clone)]
+pub(crate) struct Backups {
+    members: Members,
+    client: ClientHost,
+    recorder: Recorder,
+    findings: Findings,
+    bucket: Shared<BTreeSet<Backup>>,
+    /// Decides the faults of the job and its bucket. `None` after the faults.
+    dice: Shared<Option<Dice>>,
+}
+
+/// One attempt to save a backup.
+pub(crate) struct Attempt {
+    /// The highest revision that any member had applied when the attempt began.
+    least_revision: i64,
+    snapshot: Shared<Option<(i64, SavedSnapshot)>>,
+}
+
+impl Backups {
+    pub(crate) fn new(
+        members: &Members,
+        client: ClientHost,
+        recorder: &Recorder,
+        findings: &Findings,
+    ) -> Self {
+        let (members, recorder, findings) = (members.clone(), recorder.clone(), findings.clone());
+        let (bucket, dice) = Default::default();
+        Self { members, client, recorder, findings, bucket, dice }
+    }
+
+    /// Starts the job again and again, until `stop` is raised. Must run on the machine `client`.
+    pub(crate) async fn run(self, stop: StopSign) {
+        let source = |name| Dice::new(self.members.world.streams().source(Stream::Fault, name));
+        *self.dice.lock() = Some(source("bucket"));
+        let mut lifetimes = source("backup job");
+        while !stop.is_raised() {
+            let _ =
+                SimRuntime::timeout(lifetimes.millis(100..=4_000), self.job(Some(PERIOD))).await;
+        }
+        *self.dice.lock() = None;
+    }
+
+    /// In a healed cluster, the job saves a backup and removes all expired ones.
+    pub(crate) async fn save_last(self) {
+        let host = self.client.host().clone();
+        let saving = async move {
+            let mut result = Ok(());
+            for _ in 0..LAST_ATTEMPTS {
+                result = self.job(None).await;
+                if result.is_ok() {
+                    break;
+                }
+                SimRuntime::sleep(PERIOD).await;
+            }
+            let count = self.bucket.lock().len();
+            match result {
+                Err(problem) => self.findings.add(CHECKER, format!("after the faults, {problem}")),
+                Ok(()) if count > KEEP => {
+                    self.findings.add(CHECKER, format!("{count} backups are kept"))
+                }
+                Ok(()) => {}
+            }
+        };
+        host.spawn(saving).await.expect("the machine runs");
+    }
+
+    fn job(&self, every: Option<Duration>) -> BoxFuture<'_, Result<(), String>> {
+        let retention = Retention { keep: NonZeroUsize::new(KEEP), keep_for: None };
+        let timeout = 10 * (PERIOD + self.client.slack());
+        let job = Job { label: "etcd".to_owned(), every, retention, timeout };
+        async move { job.run::<SimRuntime>(self).await }.boxed()
+    }
+
+    fn happens(&self, percent: u64) -> bool {
+        self.dice.lock().as_mut().is_some_and(|dice| dice.percent(percent))
+    }
+
+    fn reach_bucket(&self) -> Result<(), String> {
+        if self.happens(8) { Err("the bucket fails".to_owned()) } else { Ok(()) }
+    }
+
+    async fn connect(&self, member: usize) -> Result<Client<Channel>, String> {
+        self.client.api(member, PATIENCE).await.map_err(|error| format!("{error:?}"))
+    }
+}
+
+impl Site for Backups {
+    type Member = usize;
+    type Scratch = Attempt;
+
+    async fn members(&self) -> Result<Vec<(String, usize)>, String> {
+        Ok(self.members.serving().into_iter().map(|it| (format!("member {it}"), it)).collect())
+    }
+
+    async fn read(&self, member: &usize, request: RangeRequest) -> Result<RangeResponse, String> {
+        let mut kv = self.connect(*member).await?.kv();
+        let read =
+            SimRuntime::timeout(PATIENCE + self.client.slack(), kv.range(request).boxed()).await;
+        Ok(read.map_err(|_| "no answer")?.map_err(text)?.into_inner())
+    }
+
+    fn scratch(&self) -> Result<Attempt, String> {
+        let revisions = self.members.all().filter_map(|it| self.members.cluster.look(it, 0));
+        let least_revision = revisions.map(|view| view.revision).max().unwrap_or(0);
+        Ok(Attempt { least_revision, snapshot: Shared::default() })
+    }
+
+    async fn download(&self, member: &usize, to: &Attempt) -> Result<i64, String> {
+        // An endpoint may be a load balancer.
+        let member = if self.happens(30) { member % self.members.count() + 1 } else { *member };
+        let (called, mut file) = (self.recorder.now(), Vec::new());
+        let mut maintenance = self.connect(member).await?.maintenance();
+        let mut pieces =
+            maintenance.snapshot(SnapshotRequest {}).boxed().await.map_err(text)?.into_inner();
+        while let Some(piece) = pieces.message().await.map_err(text)? {
+            file.extend_from_slice(&piece.blob);
+        }
+        let (revision, _) = read_snapshot(&file).map_err(|error| error.to_string())?;
+        let saved =
+            SavedSnapshot { called, time: self.recorder.now(), member: member as u64, file };
+        *to.snapshot.lock() = Some((revision, saved));
+        Ok(revision)
+    }
+
+    async fn list(&self) -> Result<Vec<Backup>, String> {
+        self.reach_bucket()?;
+        Ok(self.bucket.lock().iter().cloned().collect())
+    }
+
+    /// The history checkers compare the content of each backup.
+    async fn store(&self, from: &Attempt, backup: &Backup) -> Result<(), String> {
+        self.reach_bucket()?;
+        let (revision, saved) = from.snapshot.lock().take().ok_or("there is no snapshot")?;
+        self.recorder.saved(saved);
+        let least = from.least_revision;
+        if revision < least {
+            let problem =
+                format!("{backup} has revision {revision}, but {least} was applied before");
+            self.findings.add(CHECKER, problem);
+        }
+        let period = |it: &Backup| it.time.timestamp().unsigned_abs() / PERIOD.as_secs();
+        let mut bucket = self.bucket.lock();
+        if self.dice.lock().is_some() && bucket.iter().any(|old| period(old) == period(backup)) {
+            self.findings.add(CHECKER, format!("{backup} is the second backup in its period"));
+        }
+        bucket.insert(backup.clone());
+        // The answer may be lost.
+        self.reach_bucket()
+    }
+
+    async fn remove(&self, backup: &Backup) -> Result<(), String> {
+        self.reach_bucket()?;
+        let mut bucket = self.bucket.lock();
+        bucket.remove(backup);
+        if bucket.range(backup..).count() < KEEP {
+            self.findings.add(CHECKER, format!("{backup} is removed, but is one of the newest"));
+        }
+        Ok(())
+    }
+
+    fn say(&self, result: &str) {
+        tracing::info!(target: "scenario", "backup: {result}");
+    }
+
+    fn warn(&self, problem: &str) {
+        self.say(problem);
+    }
+}
+
+fn text(status: Status) -> String {
+    status.message().to_owned()
+}

@@ -1,0 +1,62 @@
+//! Selects a few scripts that together use every feature of the scenario language.
+
+use std::collections::BTreeSet;
+
+use crate::plan::Plan;
+use crate::script::setting_words;
+
+/// The settings, steps, drills and mistakes of a plan, by their names.
+fn features(plan: &Plan) -> BTreeSet<String> {
+    let (text, cluster) = (plan.to_string(), &plan.cluster);
+    let settings = setting_words().filter(|word| text.contains(&format!("\n{word} ")));
+    let names = settings
+        .chain(plan.steps.iter().map(|step| step.action.kind().name()))
+        .chain(cluster.drills.iter().map(|drill| drill.name()))
+        .chain(cluster.mistake.map(|mistake| mistake.name()))
+        .chain(cluster.proxy.map(|proxy| proxy.name()));
+    names.map(str::to_owned).collect()
+}
+
+/// A rough measure of the CPU time of a run.
+fn cost(plan: &Plan) -> f64 {
+    let requests =
+        plan.workload.clients as f64 * plan.duration.div_duration_f64(plan.workload.pace);
+    let load = requests + 10.0 * plan.duration.as_secs_f64() + 4.0 * plan.cluster.overwrites as f64;
+    load * plan.cluster.members as f64
+}
+
+/// Removes the scripts of the tour from `scripts`, and returns them.
+pub(crate) fn take(scripts: &mut Vec<Plan>) -> Vec<Plan> {
+    let mut missing: Vec<BTreeSet<String>> = scripts.iter().map(features).collect();
+    let mut tour = Vec::new();
+    loop {
+        let gain = |place: usize| missing[place].len() as f64 / cost(&scripts[place]);
+        let useful = (0..scripts.len()).filter(|place| !missing[*place].is_empty());
+        let Some(best) = useful.max_by(|one, other| gain(*one).total_cmp(&gain(*other))) else {
+            return tour;
+        };
+        let shown = missing.remove(best);
+        missing.iter_mut().for_each(|features| features.retain(|it| !shown.contains(it)));
+        tour.push(scripts.remove(best));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::{Drill, Mistake};
+    use crate::{library, swarm};
+
+    #[test]
+    fn the_tour_has_every_drill_mistake_and_random_step() {
+        let shown: BTreeSet<String> =
+            take(&mut library::all().unwrap()).iter().flat_map(features).collect();
+        let missing: Vec<&str> = (swarm::kinds().into_iter().map(|kind| kind.name()))
+            .chain(Drill::ALL.iter().map(|drill| drill.name()))
+            .chain(Mistake::ALL.iter().map(|mistake| mistake.name()))
+            .chain(["tls", "grpc", "json", "audit", "backups", "discovery", "users", "electors"])
+            .filter(|name| !shown.contains(*name))
+            .collect();
+        assert_eq!(missing, [""; 0]);
+    }
+}

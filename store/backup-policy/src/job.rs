@@ -1,0 +1,130 @@
+//! Saves backups, once or on a schedule.
+
+use std::time::Duration;
+
+use chrono::{DateTime, SecondsFormat, Utc};
+use detcd_api::etcdserverpb::RangeRequest;
+use detcd_runtime::Runtime;
+
+use crate::backup::now;
+use crate::{Backup, Retention, Site};
+
+const RETRY_PAUSE: Duration = Duration::from_secs(60);
+/// How often the schedule reads the wall clock. One long sleep would end at the wrong time if the machine is suspended
+/// or its clock is adjusted.
+const CLOCK_PAUSE: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Clone)]
+pub struct Job {
+    pub label: String,
+    /// The period of the schedule, at least a second. `None` saves one backup.
+    pub every: Option<Duration>,
+    pub retention: Retention,
+    /// The time limit of one backup.
+    pub timeout: Duration,
+}
+
+impl Job {
+    /// Never returns if the job has a schedule.
+    pub async fn run<R: Runtime>(&self, site: &impl Site) -> Result<(), String> {
+        let Some(period) = self.every else { return self.attempt::<R>(site).await };
+        loop {
+            let next = period_end(now::<R>(), period);
+            if let Err(problem) = self.attempt::<R>(site).await {
+                let pause = period.min(RETRY_PAUSE);
+                site.warn(&format!("{problem}; trying again in {pause:?}"));
+                R::sleep(pause).await;
+                continue;
+            }
+            let must_wait = || period_end(now::<R>(), period) == next;
+            if must_wait() {
+                site.say(&format!(
+                    "next backup at {}",
+                    next.to_rfc3339_opts(SecondsFormat::Secs, true)
+                ));
+            }
+            while must_wait() {
+                R::sleep(CLOCK_PAUSE).await;
+            }
+        }
+    }
+
+    async fn attempt<R: Runtime>(&self, site: &impl Site) -> Result<(), String> {
+        let saved = R::timeout(self.timeout, self.save_if_due::<R>(site)).await;
+        saved.map_err(|_| format!("the backup took longer than --timeout={:?}", self.timeout))?
+    }
+
+    async fn save_if_due<R: Runtime>(&self, site: &impl Site) -> Result<(), String> {
+        let scratch = site.scratch()?;
+        let existing = site.list().await?;
+        // Save at most one backup per period. If every start saved one, a crash-looping process would soon make
+        // retention delete all older backups.
+        if let Some(period) = self.every {
+            let end = period_end(now::<R>(), period);
+            if existing
+                .iter()
+                .any(|old| old.label == self.label && period_end(old.time, period) == end)
+            {
+                return Ok(());
+            }
+        }
+        let revision = receive(site, &scratch).await?;
+        let backup = Backup::next::<R>(&self.label).await;
+        site.store(&scratch, &backup).await?;
+        site.say(&format!("saved and verified {backup}, revision {revision}"));
+        // If an expired backup cannot be removed, still remove the remaining ones, and then return the first error.
+        let mut outcome = Ok(());
+        for old in self.retention.expired(existing, &backup) {
+            let removed = site.remove(&old).await.inspect(|()| site.say(&format!("removed {old}")));
+            outcome = outcome.and(removed);
+        }
+        outcome
+    }
+}
+
+/// Receives a snapshot of the first endpoint that is up to date, and returns its revision.
+async fn receive<S: Site>(site: &S, to: &S::Scratch) -> Result<i64, String> {
+    let mut problems = Vec::new();
+    for (name, member) in site.members().await? {
+        match receive_from(site, &member, to).await {
+            Ok(revision) => return Ok(revision),
+            Err(problem) => problems.push(format!("{name}: {problem}")),
+        }
+    }
+    Err(format!("cannot get a snapshot: {}", problems.join("; ")))
+}
+
+async fn receive_from<S: Site>(
+    site: &S,
+    member: &S::Member,
+    to: &S::Scratch,
+) -> Result<i64, String> {
+    // A partitioned member still serves snapshots of its stale state. So first make a linearizable read, which succeeds
+    // only if the member is up to date.
+    let read = site.read(member, RangeRequest { count_only: true, ..RangeRequest::key("health") });
+    let current = read.await?.header.unwrap_or_default().revision;
+    let revision = site.download(member, to).await?;
+    // The member may have restarted since the read, or a load balancer may have chosen another member.
+    if revision < current {
+        return Err(format!("its snapshot has revision {revision}, but the cluster has {current}"));
+    }
+    Ok(revision)
+}
+
+/// The end of the period that contains `time`. Periods are counted from 1970, so days end at midnight UTC.
+fn period_end(time: DateTime<Utc>, period: Duration) -> DateTime<Utc> {
+    let (seconds, period) = (u64::try_from(time.timestamp()).unwrap_or(0), period.as_secs());
+    DateTime::UNIX_EPOCH + Duration::from_secs((seconds / period + 1) * period)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn periods_end_at_round_times() {
+        let end = |time: &str| period_end(time.parse().unwrap(), Duration::from_secs(6 * 3600));
+        assert_eq!(end("2026-01-31T17:59:59.9Z").to_string(), "2026-01-31 18:00:00 UTC");
+        assert_eq!(end("2026-01-31T18:00:00Z").to_string(), "2026-02-01 00:00:00 UTC");
+    }
+}

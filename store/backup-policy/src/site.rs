@@ -1,0 +1,34 @@
+//! The interface to the members and to the place that holds the backups.
+
+use detcd_api::etcdserverpb::{RangeRequest, RangeResponse};
+
+use crate::Backup;
+
+/// A future whose error is a sentence for the operator.
+pub trait Outcome<T>: Future<Output = Result<T, String>> + Send {}
+
+impl<T, F: Future<Output = Result<T, String>> + Send> Outcome<T> for F {}
+
+/// Any call may fail, and its future may be dropped.
+pub trait Site: Sync {
+    /// The way to one endpoint.
+    type Member: Send + Sync;
+    /// Room for one snapshot. Dropping it frees the room.
+    type Scratch: Send + Sync;
+
+    /// The endpoints with their names, in the order in which they are tried.
+    fn members(&self) -> impl Outcome<Vec<(String, Self::Member)>>;
+    fn read(&self, member: &Self::Member, request: RangeRequest) -> impl Outcome<RangeResponse>;
+    fn scratch(&self) -> Result<Self::Scratch, String>;
+    /// Replaces the content of `to` with a snapshot, syncs and verifies it, and returns its revision.
+    fn download(&self, member: &Self::Member, to: &Self::Scratch) -> impl Outcome<i64>;
+
+    /// The backups, oldest first.
+    fn list(&self) -> impl Outcome<Vec<Backup>>;
+    /// Makes the snapshot in `from` a durable backup.
+    fn store(&self, from: &Self::Scratch, backup: &Backup) -> impl Outcome<()>;
+    fn remove(&self, backup: &Backup) -> impl Outcome<()>;
+
+    fn say(&self, result: &str);
+    fn warn(&self, problem: &str);
+}
