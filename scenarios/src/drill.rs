@@ -29,7 +29,7 @@ named! {
         Outage = "outage",
         /// Every member is asked for its health and its metrics.
         Monitoring = "monitoring",
-        /// The alarm NOSPACE is raised and cleared by hand.
+        /// The alarm NOSPACE or CORRUPT is raised and cleared by hand.
         Alarm = "alarm",
         /// A follower is down during many simultaneous writes, and returns.
         CatchUp = "catch-up",
@@ -55,6 +55,8 @@ named! {
         RoguePeer = "rogue-peer",
         /// Puts share syncs and commits, and maintenance frees space.
         Costs = "costs",
+        /// A member is added, gets another URL, and starts.
+        Newcomer = "newcomer",
     }
 }
 
@@ -72,6 +74,7 @@ impl Drill {
                 | Self::Export
                 | Self::RandomRequests
                 | Self::Churn
+                | Self::Newcomer
                 | Self::Oracle
                 | Self::RoguePeer
         )
@@ -82,6 +85,7 @@ impl Drill {
         matches!(
             self,
             Self::Degraded
+                | Self::Newcomer
                 | Self::Downgrade
                 | Self::Takeover
                 | Self::RandomRequests

@@ -161,6 +161,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("drills-of-bad-input"),
     script!("drills-of-answers"),
     script!("drills-of-peers"),
+    script!("drills-of-newcomers"),
     script!("mistake-force-new-cluster"),
     script!("mistake-rolling-restore"),
     script!("mistake-roll-back-disk"),

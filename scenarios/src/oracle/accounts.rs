@@ -15,7 +15,7 @@ const ROOT: &str = "root";
 
 #[derive(Debug)]
 pub(super) struct Accounts {
-    is_enabled: bool,
+    pub(super) is_enabled: bool,
     pub(super) revision: u64,
     users: BTreeMap<String, User>,
     roles: BTreeMap<String, Role>,
@@ -25,6 +25,8 @@ pub(super) struct Accounts {
 struct User {
     password: Password,
     roles: BTreeSet<String>,
+    /// The auth revision at which the user's tokens last became invalid.
+    tokens_valid_since: u64,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -62,6 +64,10 @@ impl Accounts {
             Password::Known(password) if self.is_enabled => Some(password),
             _ => None,
         }
+    }
+
+    pub(super) fn tokens_valid_since(&self, user: &str) -> Option<u64> {
+        self.users.get(user).filter(|_| self.is_enabled).map(|user| user.tokens_valid_since)
     }
 
     pub(super) fn needs_user(&self, user: Option<&str>) -> Option<Error> {
@@ -143,6 +149,7 @@ impl Accounts {
         self.administer(exchange, None, &[])?;
         self.revision += u64::from(self.is_enabled);
         self.is_enabled = false;
+        self.users.values_mut().for_each(|user| user.tokens_valid_since = self.revision);
         Ok(())
     }
 
@@ -171,9 +178,10 @@ impl Accounts {
             when(self.users.contains_key(&name), Error::UserAlreadyExist),
         ];
         self.administer(exchange, when(password.is_none(), Error::NoPasswordUser), &reasons)?;
-        self.users
-            .extend(password.map(|password| (name, User { password, roles: BTreeSet::new() })));
         self.revision += 1;
+        let user =
+            |password| User { password, roles: BTreeSet::new(), tokens_valid_since: self.revision };
+        self.users.extend(password.map(|password| (name, user(password))));
         Ok(())
     }
 
@@ -208,7 +216,7 @@ impl Accounts {
         if let (Some(user), Some(password)) = (self.users.get_mut(&name), password)
             && user.password != Password::Disabled
         {
-            user.password = password;
+            (user.password, user.tokens_valid_since) = (password, self.revision + 1);
         }
         self.revision += 1;
         Ok(())

@@ -12,8 +12,10 @@ pub(crate) struct Exchange<'a> {
     /// The user of the request's token or certificate.
     pub(crate) user: Option<&'a str>,
     pub(crate) request: &'a [u8],
-    /// The first message, if the response is a stream.
+    /// The messages of a stream follow each other, so decoding merges them.
     pub(crate) answer: &'a Result<Bytes, Status>,
+    /// Whether a proxy may have answered from its cache.
+    pub(crate) is_proxied: bool,
 }
 
 /// Why a rule ends early.

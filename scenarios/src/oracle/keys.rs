@@ -2,25 +2,47 @@
 
 use detcd_api::Error;
 use detcd_api::authpb::permission::Type::{Read, Write};
-use detcd_api::etcdserverpb::watch_request::RequestUnion;
-use detcd_api::etcdserverpb::{CompactionRequest, WatchCreateRequest, WatchRequest, WatchResponse};
+use detcd_api::etcdserverpb::{CompactionRequest, RangeStreamResponse};
 use jepsen_like::history::{
-    Blob, CompactRequest, RefusalKind, Request, RequestOp, Response, ResponseOp, TxnRequest,
-    TxnResponse,
+    Blob, CompactRequest, RefusalKind, Request, RequestOp, Response, ResponseOp, SortOrder,
+    SortTarget, TxnRequest, TxnResponse,
 };
-use jepsen_like::model::{Invalid, Span, difference, validate};
+use jepsen_like::model::{Invalid, difference, validate};
 use jepsen_like::workload::convert;
 
 use super::Oracle;
-use super::exchange::{End, Exchange, Step, same, when};
-use super::key_requests::{self, blob};
+use super::exchange::{End, Exchange, Step, when};
+use super::key_requests;
 
 impl Oracle {
     pub(super) fn range(&mut self, exchange: &Exchange<'_>) -> Step {
         let mut flaws = Vec::new();
-        let request = RequestOp::Range(key_requests::range(&exchange.request(), &mut flaws));
-        let right = self.execute(exchange, request, flaws)?;
-        compare(&right, &Response::Range(convert::range_response(exchange.response()?)))
+        let request = key_requests::range(&exchange.request(), &mut flaws);
+        let may_be_cached = exchange.is_proxied && request.serializable;
+        let right = self.execute(exchange, RequestOp::Range(request), flaws)?;
+        let mut given = convert::range_response(exchange.response()?);
+        if may_be_cached {
+            given.header.revision = self.revision();
+        }
+        compare(&right, &Response::Range(given))
+    }
+
+    pub(super) fn range_stream(&mut self, exchange: &Exchange<'_>) -> Step {
+        let mut flaws = Vec::new();
+        let it = key_requests::range(&exchange.request(), &mut flaws);
+        let is_in_key_order = it.sort_order == SortOrder::None
+            || (it.sort_order, it.sort_target) == (SortOrder::Ascend, SortTarget::Key);
+        let filters = [
+            it.min_mod_revision,
+            it.max_mod_revision,
+            it.min_create_revision,
+            it.max_create_revision,
+        ];
+        flaws.extend(when(!is_in_key_order, Error::RangeStreamSortOrder));
+        flaws.extend(when(filters != [0; 4], Error::RangeStreamRevisionFilter));
+        let right = self.execute(exchange, RequestOp::Range(it), flaws)?;
+        let merged = exchange.response::<RangeStreamResponse>()?.range_response;
+        compare(&right, &Response::Range(convert::range_response(merged.unwrap_or_default())))
     }
 
     pub(super) fn put(&mut self, exchange: &Exchange<'_>) -> Step {
@@ -50,18 +72,6 @@ impl Oracle {
         exchange.refuse([self.accounts.needs_root(exchange.user)])?;
         let executed = self.keys.step(&Request::Compact(CompactRequest { revision, physical }));
         exchange.refuse([executed.err().map(error_of_state)])
-    }
-
-    /// Judges only the first response. The watch checker judges events.
-    pub(super) fn watch(&mut self, exchange: &Exchange<'_>) -> Step {
-        let create = creation(exchange.request()).unwrap_or_default();
-        let key = if create.key.is_empty() { Blob::from("\0") } else { blob(&create.key) };
-        let end = blob(&create.range_end);
-        let is_invalid =
-            !Span::new(&key, &end).contains(key.as_bytes()) || create.start_revision < 0;
-        let is_forbidden = self.accounts.needs(exchange.user, Read, &key, &end).is_some();
-        let WatchResponse { created, canceled, .. } = exchange.response()?;
-        same("(created, canceled)", (true, is_invalid || is_forbidden), (created, canceled))
     }
 
     /// Returns the right response, unless the store must refuse the operation.
@@ -121,13 +131,6 @@ impl Oracle {
                     .find_map(|op| self.forbidden(user, op)))
             }
         }
-    }
-}
-
-pub(super) fn creation(request: WatchRequest) -> Option<WatchCreateRequest> {
-    match request.request_union? {
-        RequestUnion::CreateRequest(create) => Some(create),
-        RequestUnion::CancelRequest(_) | RequestUnion::ProgressRequest(_) => None,
     }
 }
 

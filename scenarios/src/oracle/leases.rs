@@ -11,6 +11,8 @@ use super::key_requests::blob;
 
 /// etcd's `MaxLeaseTTL`.
 const TTL_MAX: i64 = 9_000_000_000;
+/// A new leader extends each lease by an election timeout. In seconds.
+const EXTENSION_MAX: i64 = 10;
 
 impl Oracle {
     /// Needs a TTL above the cluster's minimum.
@@ -45,7 +47,7 @@ impl Oracle {
         self.permit(exchange, Read, keys.then_some(id))?;
         let told: LeaseTimeToLiveResponse = exchange.response()?;
         let granted = self.granted_ttl(id);
-        let left = if granted == 0 { -1 } else { told.ttl.clamp(1, granted) };
+        let left = if granted == 0 { -1 } else { told.ttl.clamp(1, granted + EXTENSION_MAX) };
         same("(id, granted TTL, TTL)", (id, granted, left), (told.id, told.granted_ttl, told.ttl))?;
         let mut listed: Vec<Blob> = told.keys.iter().map(blob).collect();
         listed.sort();

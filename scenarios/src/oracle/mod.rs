@@ -10,17 +10,19 @@ mod keys;
 mod leases;
 #[cfg(test)]
 mod tests;
+mod watches;
 
 use std::collections::BTreeMap;
 
 use detcd_api::Error;
-use detcd_api::etcdserverpb::{AuthEnableResponse, TxnRequest, WatchRequest};
+use detcd_api::etcdserverpb::{AuthEnableResponse, TxnRequest};
 use jepsen_like::model::State;
 use prost::Message;
 
 use self::accounts::Accounts;
 pub(crate) use self::exchange::Exchange;
 use self::exchange::{End, Step, same};
+pub(crate) use self::watches::{Due, Watcher};
 
 type Rule = fn(&mut Oracle, &Exchange<'_>) -> Step;
 
@@ -38,17 +40,8 @@ const FOR_ROOT: [&str; 10] = [
     "Downgrade",
 ];
 /// The oracle knows only that these methods need a user.
-const FOR_USERS: [&str; 9] = [
-    "MemberList",
-    "Status",
-    "Alarm",
-    "RangeStream",
-    "Lock",
-    "Unlock",
-    "Campaign",
-    "Leader",
-    "Observe",
-];
+const FOR_USERS: [&str; 8] =
+    ["MemberList", "Status", "Alarm", "Lock", "Unlock", "Campaign", "Leader", "Observe"];
 
 #[derive(Debug)]
 pub(crate) struct Oracle {
@@ -68,9 +61,9 @@ impl Oracle {
         self.keys.revision()
     }
 
-    /// Changes whenever a token may have become invalid.
-    pub(crate) fn auth_revision(&self) -> u64 {
-        self.accounts.revision
+    /// Whether authentication is enabled, and the auth revision.
+    pub(crate) fn auth_state(&self) -> (bool, u64) {
+        (self.accounts.is_enabled, self.accounts.revision)
     }
 
     /// The password with which `user` gets a token now.
@@ -78,11 +71,15 @@ impl Oracle {
         self.accounts.password(user)
     }
 
+    /// The auth revision since which the simple tokens of `user` are valid. `None` if the user can have no token.
+    pub(crate) fn tokens_valid_since(&self, user: &str) -> Option<u64> {
+        self.accounts.tokens_valid_since(user)
+    }
+
     /// Whether the oracle knows the answer and the effect of a request.
     pub(crate) fn knows(&self, method: &str, request: &[u8], user: Option<&str>) -> bool {
         match method {
             "Txn" => TxnRequest::decode(request).is_ok_and(|txn| key_requests::is_defined(&txn)),
-            "Watch" => WatchRequest::decode(request).is_ok_and(|it| keys::creation(it).is_some()),
             _ => rule(method).is_some() || self.refusal_of_method(method, user).is_some(),
         }
     }
@@ -98,7 +95,10 @@ impl Oracle {
             };
         };
         let checked = rule(self, exchange).and_then(|()| {
-            // Every response has its header in field 1, and this one has no other field.
+            if exchange.method.starts_with("Range") {
+                return Ok(());
+            }
+            // The other responses have their header in field 1, and this type has no further field.
             let header = exchange.response::<AuthEnableResponse>()?.header.unwrap_or_default();
             same("the header's revision", self.revision(), header.revision)
         });
@@ -119,11 +119,11 @@ impl Oracle {
 fn rule(method: &str) -> Option<Rule> {
     Some(match method {
         "Range" => Oracle::range,
+        "RangeStream" => Oracle::range_stream,
         "Put" => Oracle::put,
         "DeleteRange" => Oracle::delete_range,
         "Txn" => Oracle::txn,
         "Compact" => Oracle::compact,
-        "Watch" => Oracle::watch,
         "LeaseGrant" => Oracle::lease_grant,
         "LeaseRevoke" => Oracle::lease_revoke,
         "LeaseKeepAlive" => Oracle::lease_keep_alive,

@@ -24,7 +24,13 @@ impl Oracle {
         let (request, answer) =
             (request.encode_to_vec(), answer.map(Into::into).map_err(Into::into));
         assert!(self.knows(method, &request, user));
-        self.check(&Exchange { method, user, request: &request, answer: &answer })
+        self.check(&Exchange {
+            method,
+            user,
+            request: &request,
+            answer: &answer,
+            is_proxied: false,
+        })
     }
 }
 
@@ -94,4 +100,18 @@ fn a_later_read_must_see_a_write() {
     oracle.judge(("Put", None), &PutRequest::new("a", ""), done(REVISION + 1)).unwrap();
     let problem = oracle.judge(("Range", None), &RangeRequest::key("a"), done(REVISION + 1));
     assert!(problem.unwrap_err().starts_with("kvs should be"));
+}
+
+#[test]
+fn a_watcher_gets_each_event_once_and_ends_with_its_permission() {
+    let (mut oracle, root) = (with_ann(), Some("root"));
+    let mut watcher = oracle.watcher(WatchCreateRequest::key("a"), Some("ann"));
+    for (key, revision) in [("a", REVISION + 1), ("b", REVISION + 2)] {
+        oracle.judge(("Put", root), &PutRequest::new(key, ""), done(revision)).unwrap();
+    }
+    assert!(matches!(oracle.due(&mut watcher), Due::Events(events) if events.len() == 1));
+    assert_eq!(oracle.due(&mut watcher), Due::Events(Vec::new()));
+    let delete = AuthRoleDeleteRequest { role: "ann".into() };
+    oracle.judge(("RoleDelete", root), &delete, done(REVISION + 2)).unwrap();
+    assert_eq!(oracle.due(&mut watcher), Due::End { compact_revision: 0 });
 }

@@ -26,7 +26,7 @@ struct Draft {
 type Subject = fn(&mut Draft);
 
 /// Each subject with its weight.
-const SUBJECTS: [(Subject, u64); 18] = [
+const SUBJECTS: [(Subject, u64); 20] = [
     (Draft::quorums, 22),
     (Draft::any_episode, 12),
     (Draft::timed_faults, 6),
@@ -44,7 +44,9 @@ const SUBJECTS: [(Subject, u64); 18] = [
     (Draft::membership, 4),
     (Draft::founders, 2),
     (Draft::backups, 1),
-    (Draft::requests, 3),
+    (Draft::requests, 6),
+    (Draft::maintenance, 4),
+    (Draft::audit, 2),
 ];
 
 pub(super) fn plan(streams: &Streams) -> Plan {
@@ -109,6 +111,20 @@ impl Draft {
         self.cluster.members = *self.dice.pick(&[1, 1, 3]);
         (self.cluster.tls, self.cluster.drills) = (self.dice.percent(25), vec![Drill::Oracle]);
         self.perform(|episodes| episodes.wait(1));
+    }
+
+    fn maintenance(&mut self) {
+        (self.cluster.members, self.workload.watchers) = (1, self.dice.index(7));
+        self.cluster.sizes.chunk_rows = Some(*self.dice.pick(&[1, 2, 7]));
+        self.perform(Episodes::overlap_maintenance);
+    }
+
+    fn audit(&mut self) {
+        (self.cluster.members, self.cluster.audit, self.workload.clients) = (1, true, 1);
+        self.perform(|episodes| {
+            episodes.wait(4);
+            episodes.hit_busy_member();
+        });
     }
 
     fn catch_up(&mut self) {

@@ -33,6 +33,7 @@ impl Generator<'_> {
             let percent = match field.name() {
                 _ if is_message && depth >= DEPTH_MAX => 0,
                 "key" | "name" | "user" | "role" | "ID" | "password" | "perm" => 93,
+                "range_end" => 50,
                 _ if is_message || field.containing_oneof().is_some() => 70,
                 _ => density,
             };

@@ -1,4 +1,4 @@
-//! The audit logs of the members. Each log has its own disk, which loses power at every crash of its member.
+//! The audit logs of the members. Each log has its own disk, which loses power at every second crash of its member.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -51,16 +51,16 @@ impl AuditDisks {
 impl AuditDisk {
     pub(super) async fn open(&self, filter: Filter) -> Audit {
         if self.is_open.swap(true, Ordering::Relaxed) {
-            self.disk.power_loss();
-            self.crashes.fetch_add(1, Ordering::Relaxed);
+            let is_even = self.crashes.fetch_add(1, Ordering::Relaxed).is_multiple_of(2);
+            if is_even { self.disk.kill() } else { self.disk.power_loss() }
         }
         let (file, disk) = (Arc::new(LogFile(self.disk.mount())), Arc::new(self.disk.mount()));
         let log = AuditLog::start(file, filter, disk).await.expect("only writes fail");
         Audit { log, disk: self.clone() }
     }
 
-    pub(super) fn fail_writes(&self, calls: u32) {
-        let aim = Aim { times: Times::Next(calls), ..Aim::default() };
+    pub(super) fn fail_writes(&self, files: &str, calls: u32) {
+        let aim = Aim { times: Times::Next(calls), files: files.into() };
         self.disk.set_faults(|faults| _ = faults.fails.insert(Call::Write, aim));
     }
 

@@ -210,9 +210,10 @@ impl Cluster {
         self.audit_disks.of(&self.world, member).text()
     }
 
-    /// Makes the next `calls` writes to a member's audit log, and to its position, fail without an effect.
-    pub fn fail_audit_writes(&self, member: usize, calls: u32) {
-        self.audit_disks.of(&self.world, member).fail_writes(calls);
+    /// Makes the next `calls` writes to the disk of a member's audit log fail without an effect. `files` is a prefix of
+    /// their names.
+    pub fn fail_audit_writes(&self, member: usize, files: &str, calls: u32) {
+        self.audit_disks.of(&self.world, member).fail_writes(files, calls);
     }
 
     /// How often a member has started again without having closed its audit log.

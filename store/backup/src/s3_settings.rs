@@ -6,11 +6,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use detcd_backup_policy::is_plain;
 use http::Uri;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
 use object_store::{ClientOptions, RetryConfig};
 
-use crate::backup::is_plain;
 use crate::https::Connector;
 
 const RETRIES_MAX: usize = 5;

@@ -29,12 +29,15 @@ pub(crate) fn filter() -> Filter {
 pub(crate) async fn disturb(members: Members, stop: StopSign) {
     let mut dice = Dice::new(members.world.streams().source(Stream::Fault, "audit disks"));
     while !stop.is_raised() {
-        SimRuntime::sleep(dice.millis(500..=2_000)).await;
-        members
-            .cluster
-            .fail_audit_writes(1 + dice.index(members.count()), u32::from(dice.percent(50)));
+        let (member, files) = (
+            1 + dice.index(members.count()),
+            *dice.pick(&["audit.log", "audit.log", "audit-position"]),
+        );
+        members.cluster.fail_audit_writes(member, files, dice.below(3) as u32);
+        SimRuntime::sleep(dice.millis(200..=1_500)).await;
     }
-    (1..=members.cluster.size()).for_each(|member| members.cluster.fail_audit_writes(member, 0));
+    (1..=members.cluster.size())
+        .for_each(|member| members.cluster.fail_audit_writes(member, "", 0));
     SimRuntime::sleep(RETRY_PAUSE).await;
 }
 

@@ -158,7 +158,9 @@ impl Site for Backups {
 
     async fn list(&self) -> Result<Vec<Backup>, String> {
         self.reach_bucket()?;
-        Ok(self.bucket.lock().iter().cloned().collect())
+        // Another cluster shares the bucket.
+        let other = Backup::parse("other_1970-01-01_00-00-00.bak");
+        Ok(other.into_iter().chain(self.bucket.lock().iter().cloned()).collect())
     }
 
     /// The history checkers compare the content of each backup.
@@ -185,9 +187,8 @@ impl Site for Backups {
     async fn remove(&self, backup: &Backup) -> Result<(), String> {
         self.reach_bucket()?;
         let mut bucket = self.bucket.lock();
-        bucket.remove(backup);
-        if bucket.range(backup..).count() < KEEP {
-            self.findings.add(CHECKER, format!("{backup} is removed, but is one of the newest"));
+        if !bucket.remove(backup) || bucket.range(backup..).count() < KEEP {
+            self.findings.add(CHECKER, format!("{backup} is removed, but has not expired"));
         }
         Ok(())
     }

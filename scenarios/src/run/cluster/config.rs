@@ -8,7 +8,7 @@ use sim::cluster::ClusterConfig;
 use sim::random::{Key, Stream};
 
 use crate::dice::Dice;
-use crate::plan::ClusterPlan;
+use crate::plan::{ClusterPlan, Drill};
 
 /// bcrypt's minimum cost, because password hashing slows down a run.
 const BCRYPT_COST: u32 = 4;
@@ -20,6 +20,9 @@ const FLUSH_INTERVALS_MS: [u64; 4] = [20, 100, 100, 1_000];
 const SIGNED_TOKENS_ONE_IN: u64 = 3;
 /// The lifetime of a token. It is short enough that some tokens expire during use.
 const SIGNED_TOKENS_TTL: Duration = Duration::from_secs(30);
+
+/// `--auth-token-ttl` in plans with the drill `oracle`, which lets tokens expire.
+pub(crate) const SHORT_TOKEN_TTL: Duration = Duration::from_secs(3);
 
 /// `--watch-progress-notify-interval`.
 pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
@@ -75,6 +78,9 @@ pub(crate) fn draw(world: &World, plan: &ClusterPlan) -> ClusterConfig {
     }
     plan.speeds.apply(&mut config);
     config.member.bcrypt_cost = BCRYPT_COST;
+    if plan.drills.contains(&Drill::Oracle) {
+        config.member.auth_token_ttl = SHORT_TOKEN_TTL;
+    }
     plan.sizes.apply(&mut config.member);
     // Frequent commits keep the database close to the log's end; rare commits make a restart replay entries.
     let flush = world.streams().draw(Stream::Fault, Key::of("flush interval"));

@@ -19,6 +19,12 @@ impl Episodes {
             self.step(format!("restart {name}"));
             self.now += self.long_time();
         }
+        if self.dice.percent(50) {
+            // Only a power loss shows which data a failed sync has lost.
+            self.step(format!("send 1 writes through {name}"));
+            self.wait(1);
+            self.step(format!("power-loss {name}"));
+        }
     }
 
     /// Damages stored data. The member then reads it at a start, and may pass it on as the leader.

@@ -93,6 +93,27 @@ impl Episodes {
         }
     }
 
+    /// Starts several tasks that read or remove the history at almost the same time, on a slow disk.
+    pub(in crate::swarm) fn overlap_maintenance(&mut self) {
+        for _ in 0..self.dice.between(1..=3) {
+            let puts = self.dice.between(10..=40);
+            self.step(format!("burst {puts}"));
+            self.wait(2);
+            let (times, keep) = (self.pick(&["2", "10", "40"]), self.pick(&["0", "1", "5"]));
+            self.step(format!("slow-disk all {times} times for {}ms", 2 * self.election));
+            let spread = *self.dice.pick(&[10, 50, 300]);
+            for task in
+                [&format!("compact keep {keep}"), "defragment all", "save-snapshot any", "hash all"]
+            {
+                let delay = self.dice.between(0..=spread);
+                if task.starts_with("compact") || self.dice.percent(60) {
+                    self.later(delay, task);
+                }
+            }
+            self.now += 2 * self.election;
+        }
+    }
+
     pub(in crate::swarm) fn interrupt_defragmentation(&mut self) {
         let name = self.remember(&["any"]);
         self.wait(2);

@@ -27,8 +27,9 @@ use crate::workload::{Connection, Protocol, methods, random_message};
 const REPETITIONS: u64 = 64;
 /// The growth that sets a new record: a pointer per repetition.
 const LEAK_BYTES: u64 = 8 * REPETITIONS;
-/// A finding needs this many rounds in a row that each set a new record.
-const RECORDS: u32 = 10;
+/// A finding needs this many rounds in a row that each set a new record. Random requests add the series of new status
+/// codes to the metrics for about ten rounds.
+const RECORDS: u32 = 25;
 const SEGMENT_BYTES_MAX: u64 = 4 << 10;
 /// Time for the commit of the database, and for the end of closed connections.
 const REST: Duration = Duration::from_millis(1_200);

@@ -2,7 +2,7 @@
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::{LeaseRevokeRequest, MoveLeaderRequest, StatusRequest, WatchRequest};
-use futures_util::future::join;
+use futures_util::future::{join, join3};
 use futures_util::stream;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
@@ -96,7 +96,8 @@ impl Instructor {
         })
     }
 
-    /// A member without a quorum renews no lease, ends the streams that require a leader, and reports none.
+    /// A member without a quorum is not ready, renews no lease, ends the streams that require a leader, and reports
+    /// none.
     pub(super) async fn isolation(&mut self) -> Checked {
         self.leader_among(2)?;
         let member = self.any_member();
@@ -116,8 +117,12 @@ impl Instructor {
         // The member waits two election timeouts for its leader, and three more for another one.
         let limit = self.plan.election_timeout * 6;
         let renewing = async { renew(&client, lease?).await.ok() };
-        let (renewed, ended) =
-            join(renewing, SimRuntime::timeout(limit, responses.message())).await;
+        let probes = join(self.get(member, "/readyz"), self.get(member, "/health"));
+        let (renewed, ended, probed) =
+            join3(renewing, SimRuntime::timeout(limit, responses.message()), probes).await;
+        require(probed.0.is_err() && probed.1.is_err(), || {
+            format!("member {member} passes a health check without a quorum")
+        })?;
         require(renewed.is_none(), || {
             format!("member {member} answers a renewal without a quorum")
         })?;

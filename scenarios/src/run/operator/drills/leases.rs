@@ -42,7 +42,7 @@ pub(super) async fn renew(client: &Client<Channel>, id: i64) -> Result<bool, Sta
 }
 
 /// Returns the remaining seconds, or -1 if the lease has ended.
-async fn time_left(client: &Client<Channel>, id: i64) -> Checked<i64> {
+pub(super) async fn time_left(client: &Client<Channel>, id: i64) -> Checked<i64> {
     let request = LeaseTimeToLiveRequest { id, keys: false };
     Ok(accepted("the time of a lease", answer(client.lease().lease_time_to_live(request)).await)?
         .ttl)
@@ -94,6 +94,11 @@ impl Instructor {
         self.transfer().await?;
         SimRuntime::sleep(TICK).await;
         let left = Duration::from_secs(time_left(client, id).await?.max(0).unsigned_abs());
+        accepted("a renewal", renew(client, id).await)?;
+        let renewed = time_left(client, id).await?;
+        require(renewed + 1 >= ttl.as_secs().cast_signed(), || {
+            format!("a new leader renews a lease of {} for {renewed} s", seconds(ttl))
+        })?;
         accepted(
             "a revocation",
             answer(client.lease().lease_revoke(LeaseRevokeRequest { id })).await,

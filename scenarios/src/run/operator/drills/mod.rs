@@ -1,6 +1,7 @@
 //! Executes drills, which check promises that hold only in a healthy cluster: how soon it reacts, and which requests it
 //! refuses. Under faults, any delay and any error is allowed, so the history checkers cannot check these promises.
 
+mod alarms;
 mod catch_up;
 mod churn;
 mod costs;
@@ -10,6 +11,7 @@ mod latency;
 mod leadership;
 mod leases;
 mod monitoring;
+mod newcomer;
 mod oracle;
 mod pages;
 mod proxy;
@@ -25,7 +27,7 @@ mod watches;
 use std::time::Duration;
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::MemberListRequest;
+use detcd_api::etcdserverpb::AuthStatusRequest;
 use detcd_node::grpc::Channel;
 use openraft_rt::AsyncRuntime;
 use sim::{ClientHost, SimRuntime};
@@ -42,6 +44,9 @@ const PATIENCE: Duration = Duration::from_secs(3);
 /// A connection may still wait for a retransmission after the faults. So a drill that measures time fails only if this
 /// many attempts fail.
 const ATTEMPTS: u32 = 3;
+/// Longer than any interval between two commits of the database.
+const COMMIT_TIME: Duration = Duration::from_millis(1_100);
+const RESTART_PERCENT: u64 = 15;
 
 pub(crate) struct Instructor {
     pub(crate) members: Members,
@@ -61,6 +66,9 @@ impl Instructor {
         }
         let seen = members.cluster.observed().look_from(0, <[_]>::len);
         let result = self.attempts(drill).await;
+        if result.is_ok() && !drill.is_last() && self.dice.percent(RESTART_PERCENT) {
+            self.restart_from_database().await?;
+        }
         // No later attempt excuses a stop or a wrong state.
         side_effects::check_records(self.members.cluster.observed().records_from(seen), drill)?;
         if !is_last && !matches!(result, Err(Trouble::Violation(_))) {
@@ -70,6 +78,16 @@ impl Instructor {
             }
         }
         result
+    }
+
+    /// Lets a member load its state from the disk, which shows whether the drill's changes were stored.
+    async fn restart_from_database(&mut self) -> Checked {
+        self.repair();
+        SimRuntime::sleep(COMMIT_TIME).await;
+        let member = self.any_member();
+        self.members.cluster.kill(member);
+        self.repair();
+        self.await_service(member).await
     }
 
     fn repair(&self) {
@@ -118,6 +136,7 @@ impl Instructor {
             Drill::Oracle => self.oracle().await,
             Drill::RoguePeer => self.rogue_peer().await,
             Drill::Costs => self.costs().await,
+            Drill::Newcomer => self.newcomer().await,
             Drill::Pages => self.pages().await,
             Drill::RudeClients => self.rude_clients().await,
             Drill::Leases => self.leases().await,
@@ -143,15 +162,12 @@ impl Instructor {
     }
 
     /// Waits until a member serves, which may take a retransmission after the faults or an election after a start.
+    /// `AuthStatus` is linearizable, and needs no user.
     async fn await_service(&self, member: usize) -> Checked {
         let serves = async {
             loop {
                 if let Ok(client) = self.connect(member).await
-                    && answer(
-                        client.cluster().member_list(MemberListRequest { linearizable: true }),
-                    )
-                    .await
-                    .is_ok()
+                    && answer(client.auth().auth_status(AuthStatusRequest {})).await.is_ok()
                 {
                     return;
                 }

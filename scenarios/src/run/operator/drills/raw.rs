@@ -17,6 +17,7 @@ use crate::workload::Connection;
 pub(super) type Header<'a> = (&'static str, &'a str);
 
 /// Sends one message, and returns the first response. A stream that ends without one gives an empty message.
+/// `RangeStream` gives all its responses, one after the other.
 pub(super) async fn call(
     connection: &Connection,
     path: &str,
@@ -29,11 +30,19 @@ pub(super) async fn call(
     if let Some((name, value)) = header {
         request.metadata_mut().insert(name, value.parse().expect("the header is valid"));
     }
+    let is_chunked = path.ends_with("/RangeStream");
     let path = path.parse().expect("the path is valid");
     let calling = async move {
         client.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
         let mut responses = client.streaming(request, path, Verbatim).await?.into_inner();
-        Ok(responses.message().await?.unwrap_or_default())
+        let mut answer = Vec::new();
+        while let Some(response) = responses.message().await? {
+            answer.extend_from_slice(&response);
+            if !is_chunked {
+                break;
+            }
+        }
+        Ok(answer.into())
     };
     let answer = SimRuntime::timeout(limit, calling.boxed()).await;
     answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer")))

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use detcd_api::Error;
-use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::downgrade_request::DowngradeAction;
 use detcd_api::etcdserverpb::*;
 use detcd_machine::Version;
@@ -18,11 +17,9 @@ use crate::run::operator::mistakes::{Checked, Trouble, require};
 const CROWD_CLIENTS: usize = 9;
 const CROWD_ROUNDS: usize = 3;
 /// The leader adds a member only after the others have been connected for this long.
-const HEALTH_INTERVAL: Duration = Duration::from_secs(5);
+pub(super) const HEALTH_INTERVAL: Duration = Duration::from_secs(5);
 /// The leader sets the cluster version at least this often.
 const VERSION_INTERVAL: Duration = Duration::from_secs(4);
-/// A member that clears its own NOSPACE alarm does so within this time.
-const DISARM_INTERVAL: Duration = Duration::from_secs(6);
 
 pub(super) async fn answer<T>(
     call: impl Future<Output = Result<Response<T>, Status>> + Send,
@@ -41,7 +38,7 @@ pub(super) fn accepted<T>(request: &str, answer: Result<T, Status>) -> Checked<T
     answer.map_err(|status| Trouble::Violation(format!("{request} fails: {}", status.message())))
 }
 
-fn refused<T>(request: &str, answer: Result<T, Status>, expected: Error) -> Checked {
+pub(super) fn refused<T>(request: &str, answer: Result<T, Status>, expected: Error) -> Checked {
     let error = answer.err().map(|status| status.message().to_owned());
     require(error.as_deref() == Some(expected.message()), || {
         format!("{request} gives {error:?} instead of \"{expected}\"")
@@ -161,40 +158,6 @@ impl Instructor {
             .map(drop)
     }
 
-    /// NOSPACE stops the requests that need space, until an operator or `auto-disarm` clears the alarm.
-    pub(super) async fn alarm(&mut self) -> Checked {
-        if self.plan.quota > 0 {
-            return Err(Trouble::Unsuitable);
-        }
-        let (member, full) = (self.any_member(), self.any_member());
-        let member_id = self.members.id(full).ok_or(Trouble::Unsuitable)?;
-        let client = self.connect(member).await?;
-        let (mut kv, mut maintenance) = (client.kv(), client.maintenance());
-        let request = |action: AlarmAction| AlarmRequest {
-            action: action.into(),
-            member_id,
-            alarm: AlarmType::Nospace.into(),
-        };
-        let raised = answer(maintenance.alarm(request(AlarmAction::Activate))).await;
-        let alarms = accepted("raising the alarm", raised)?.alarms;
-        require(alarms.iter().any(|alarm| alarm.member_id == member_id), || {
-            "the answer does not list the raised alarm".to_owned()
-        })?;
-        SimRuntime::sleep(DISARM_INTERVAL).await;
-        let put = PutRequest::new("alarm", "");
-        if !self.plan.auto_disarm {
-            refused("a put", answer(kv.put(put.clone())).await, Error::NoSpace)?;
-            let grant =
-                answer(client.lease().lease_grant(LeaseGrantRequest { ttl: 5, id: 0 })).await;
-            refused("a lease grant", grant, Error::NoSpace)?;
-            let delete = DeleteRangeRequest { key: "alarm".into(), ..Default::default() };
-            accepted("a deletion", answer(kv.delete_range(delete)).await)?;
-            let cleared = answer(maintenance.alarm(request(AlarmAction::Deactivate))).await;
-            accepted("clearing the alarm", cleared)?;
-        }
-        accepted("a put after the alarm", answer(kv.put(put)).await).map(drop)
-    }
-
     /// The cluster accepts one downgrade, to the version before its own.
     pub(super) async fn downgrade(&mut self) -> Checked {
         let member = self.any_member();
@@ -223,7 +186,7 @@ impl Instructor {
 }
 
 /// The peer URLs of a machine that does not exist.
-fn urls(host: u8) -> Vec<String> {
+pub(super) fn urls(host: u8) -> Vec<String> {
     vec![format!("http://10.0.9.{host}:2380")]
 }
 

@@ -44,7 +44,7 @@ impl Instructor {
         let stored = SnapshotContent::open(&&database[..]).and_then(|content| content.membership());
         let stored = stored.map_err(|error| Trouble::Violation(format!("a snapshot: {error}")))?;
         let tail = self.draw_tail(source).await?;
-        let (committed, Tail { entries, states }) = (tail.surely_committed(), tail);
+        let (committed, Tail { entries, states, .. }) = (tail.surely_committed(), tail);
         let (order, quorum) = (self.shuffled(), self.members.count() / 2 + 1);
         let ids = order.iter().map(|member| self.members.id(*member).ok_or(Trouble::Unsuitable));
         let (voters, acknowledged) = (

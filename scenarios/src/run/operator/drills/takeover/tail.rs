@@ -44,6 +44,8 @@ const LEARNER: u64 = 7;
 pub(super) struct Tail {
     pub(super) entries: Vec<Entry>,
     pub(super) states: Vec<String>,
+    /// The states before this entry are not exact, so the entries before it must be committed.
+    settled: usize,
 }
 
 impl Tail {
@@ -51,7 +53,11 @@ impl Tail {
     pub(super) fn surely_committed(&self) -> usize {
         let is_change = |entry: &Entry| entry.r#type() == EntryType::EntryConfChange;
         let last = self.entries.iter().rposition(is_change).unwrap_or(0);
-        self.entries[..last].iter().rposition(is_change).map_or(0, |before| before + 1)
+        self.entries[..last]
+            .iter()
+            .rposition(is_change)
+            .map_or(0, |before| before + 1)
+            .max(self.settled)
     }
 }
 
@@ -59,7 +65,11 @@ impl Instructor {
     pub(super) async fn draw_tail(&mut self, member: usize) -> Checked<Tail> {
         let channel = self.channel(member).await?;
         let connection = Connection::new(channel, Protocol::default());
-        let mut tail = Tail { entries: Vec::new(), states: vec![self.state(member).await?] };
+        let mut tail =
+            Tail { entries: Vec::new(), states: vec![self.state(member).await?], settled: 0 };
+        if self.dice.percent(40) {
+            self.add_requests_of_users(member, &mut tail).await?;
+        }
         let mut changes = [
             ConfChangeType::ConfChangeAddLearnerNode,
             ConfChangeType::ConfChangeUpdateNode,
@@ -77,6 +87,54 @@ impl Instructor {
             }
         }
         Ok(tail)
+    }
+
+    /// Adds entries that enable authentication, put keys as several users, and disable it again. etcd checks
+    /// permissions when it applies an entry, so its log also holds refused requests. Only root's put has an effect.
+    async fn add_requests_of_users(&self, member: usize, tail: &mut Tail) -> Checked {
+        let (root, current) = ("root", u64::from(u32::MAX));
+        let by = |username: &str, auth_revision| InternalRaftRequest {
+            header: Some(RequestHeader {
+                username: username.into(),
+                auth_revision,
+                ..Default::default()
+            }),
+            ..Default::default()
+        };
+        let put = |key: &'static str, request| InternalRaftRequest {
+            put: Some(PutRequest::new(key, "")),
+            ..request
+        };
+        let user = AuthUserAddRequest {
+            hashed_password: FIXED_HASH.into(),
+            ..AuthUserAddRequest::new(root, "")
+        };
+        let grant = AuthUserGrantRoleRequest { user: root.into(), role: root.into() };
+        let requests = [
+            InternalRaftRequest { auth_user_add: Some(user), ..by("", 0) },
+            InternalRaftRequest { auth_user_grant_role: Some(grant), ..by("", 0) },
+            InternalRaftRequest { auth_enable: Some(AuthEnableRequest {}), ..by("", 0) },
+            put("by nobody", by("", 0)),
+            put("by a stranger", by("stranger", current)),
+            put("with an old token", by(root, 1)),
+            put("by root", by(root, current)),
+            InternalRaftRequest { auth_disable: Some(AuthDisableRequest {}), ..by(root, current) },
+            InternalRaftRequest {
+                auth_user_delete: Some(AuthUserDeleteRequest { name: root.into() }),
+                ..by("", 0)
+            },
+        ];
+        accepted(
+            "a put",
+            answer(self.connect(member).await?.kv().put(PutRequest::new("by root", ""))).await,
+        )?;
+        let state = self.state(member).await?;
+        for request in requests {
+            tail.entries.push(Entry { data: request.encode_to_vec().into(), ..Default::default() });
+            tail.states.push(state.clone());
+        }
+        tail.settled = tail.entries.len();
+        Ok(())
     }
 
     /// Returns `None` if the cluster refuses the request.

@@ -1,0 +1,158 @@
+//! Sends requests to one endpoint, and lets the oracle judge each answer.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use detcd_api::authpb::UserAddOptions;
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::*;
+use detcd_node::grpc::Channel;
+use prost::Message;
+use prost_reflect::{DynamicMessage, MethodDescriptor};
+use tonic::Status;
+
+use super::tokens::Tokens;
+use super::watches::Watch;
+use crate::oracle::{Exchange, Oracle};
+use crate::run::operator::drills::requests::accepted;
+use crate::run::operator::drills::{PATIENCE, raw};
+use crate::run::operator::mistakes::{Checked, Trouble};
+use crate::run::shared::Shared;
+use crate::workload::random_message::{PASSWORD, USER};
+use crate::workload::{Connection, Protocol, methods};
+
+pub(super) const ROOT: &str = "root";
+/// A member names the user of a certificate in this header. A client must not be able to set it.
+const FORGED_HEADER: raw::Header<'_> = ("detcd-certificate-user", ROOT);
+
+/// The user that a request acts as, and the header that it carries.
+pub(super) type Caller<'a> = (Option<&'static str>, raw::Header<'a>);
+
+pub(super) struct Examiner {
+    pub(super) oracle: Oracle,
+    pub(super) channel: Channel,
+    pub(super) tokens: Tokens,
+    pub(super) watches: Vec<Watch>,
+    /// The user of calls without a token.
+    certified: Option<&'static str>,
+    is_proxied: bool,
+    /// The flaws in the answers of the JSON gateway.
+    complaints: Shared<Vec<String>>,
+}
+
+impl Examiner {
+    pub(super) fn new(
+        oracle: Oracle,
+        channel: Channel,
+        certified: Option<&'static str>,
+        is_proxied: bool,
+    ) -> Self {
+        let (tokens, watches, complaints) = Default::default();
+        Self { oracle, channel, tokens, watches, certified, is_proxied, complaints }
+    }
+
+    /// A restart ends watches and simple tokens.
+    pub(super) fn reconnect(&mut self, channel: Channel) {
+        (self.channel, self.tokens, self.watches) = (channel, Tokens::default(), Vec::new());
+    }
+
+    /// Compacts the history that the oracle does not know, and adds the first accounts.
+    pub(super) async fn begin(&mut self, enables_auth: bool) -> Checked {
+        self.prepare("Put", PutRequest::new("oracle", "")).await?;
+        let revision = self.oracle.revision();
+        self.prepare("Compact", CompactionRequest { revision, physical: false }).await?;
+        if let Some(name) = self.certified {
+            // No random request names this user, so it always exists.
+            let options = Some(UserAddOptions { no_password: true });
+            self.prepare(
+                "UserAdd",
+                AuthUserAddRequest { options, ..AuthUserAddRequest::new(name, "") },
+            )
+            .await?;
+        }
+        if !enables_auth {
+            return Ok(());
+        }
+        for name in [ROOT, USER] {
+            self.prepare("UserAdd", AuthUserAddRequest::new(name, PASSWORD)).await?;
+            self.prepare("RoleAdd", AuthRoleAddRequest { name: name.into() }).await?;
+        }
+        for (user, role) in [(ROOT, ROOT), (USER, USER), (self.certified.unwrap_or(USER), USER)] {
+            self.prepare(
+                "UserGrantRole",
+                AuthUserGrantRoleRequest { user: user.into(), role: role.into() },
+            )
+            .await?;
+        }
+        self.prepare("AuthEnable", AuthEnableRequest {}).await.map(drop)
+    }
+
+    pub(super) fn finish(self) -> Checked {
+        self.complaints.lock().pop().map_or(Ok(()), |it| Err(Trouble::Violation(it)))
+    }
+
+    /// Sends a request if the oracle knows its answer. If `user` cannot log in, the request has no token.
+    pub(super) async fn send(
+        &mut self,
+        method: &MethodDescriptor,
+        request: &DynamicMessage,
+        user: Option<&'static str>,
+        prefers_json: bool,
+    ) -> Checked {
+        let token = self.fresh_token(user).await?;
+        let caller = match &token {
+            Some(token) => (user, ("token", token.as_str())),
+            None => (self.certified, FORGED_HEADER),
+        };
+        let (name, request) = (method.name(), Bytes::from(request.encode_to_vec()));
+        let before = (self.oracle.revision(), self.oracle.auth_state());
+        if self.oracle.knows(name, &request, caller.0) {
+            // The JSON gateway refuses clients whose certificates name a user.
+            let uses_json = prefers_json && self.certified.is_none();
+            let _ = self.exchange(method, request, caller, uses_json).await?;
+        } else if name == "Watch"
+            && let Ok(WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }) =
+                WatchRequest::decode(request)
+        {
+            self.open_watch(create, caller).await?;
+        }
+        if (self.oracle.revision(), self.oracle.auth_state()) != before {
+            self.read_watches().await?;
+        }
+        Ok(())
+    }
+
+    /// Sends a request that needs no token, and must succeed.
+    pub(super) async fn prepare(&mut self, method: &str, request: impl Message) -> Checked<Bytes> {
+        let (request, caller) = (request.encode_to_vec().into(), (self.certified, FORGED_HEADER));
+        accepted(method, self.exchange(methods::named(method), request, caller, false).await?)
+    }
+
+    /// Returns the answer if the oracle agrees with it.
+    async fn exchange(
+        &mut self,
+        method: &MethodDescriptor,
+        request: Bytes,
+        (user, header): Caller<'_>,
+        uses_json: bool,
+    ) -> Checked<Result<Bytes, Status>> {
+        let complaints = self.complaints.clone();
+        let json = uses_json.then(|| Arc::new(move |it| complaints.lock().push(it)) as _);
+        let connection =
+            Connection::new(self.channel.clone(), Protocol { json, deadline: PATIENCE });
+        let path = methods::grpc_path(method);
+        let answer = raw::call(&connection, &path, Some(header), request.clone(), PATIENCE).await;
+        let is_proxied = self.is_proxied;
+        let exchange = Exchange {
+            method: method.name(),
+            user,
+            request: &request,
+            answer: &answer,
+            is_proxied,
+        };
+        self.oracle.check(&exchange).map_err(|problem| {
+            Trouble::Violation(format!("{}: {problem}", raw::describe(method, &request, user)))
+        })?;
+        Ok(answer)
+    }
+}

@@ -1,0 +1,192 @@
+//! The drill that compares the answers to random requests with those of the oracle. Members restart and time passes
+//! between the requests.
+
+mod examiner;
+mod tokens;
+mod watches;
+
+use detcd_api::etcdserverpb::*;
+use openraft_rt::AsyncRuntime;
+use prost::Message;
+use prost_reflect::{DynamicMessage, MethodDescriptor, ReflectMessage, Value};
+use sim::SimRuntime;
+use sim::cluster::{CERTIFICATE_USER, PROXY};
+
+use self::examiner::{Examiner, ROOT};
+use super::requests::{accepted, answer};
+use super::{COMMIT_TIME, Instructor};
+use crate::oracle::Oracle;
+use crate::plan::Proxy;
+use crate::run::cluster::proxy;
+use crate::run::operator::mistakes::{Checked, Trouble};
+use crate::workload::methods::{self, METHODS};
+use crate::workload::random_message::{self, USER};
+
+const REQUESTS: usize = 250;
+/// In seconds. No lease may expire during the drill.
+const TTL_MIN: i64 = 3_600;
+/// These methods have the most options, or build up the state that other answers depend on.
+const FAVOURITES: [&str; 14] = [
+    "Put",
+    "Put",
+    "Put",
+    "Txn",
+    "Txn",
+    "Range",
+    "Range",
+    "RangeStream",
+    "DeleteRange",
+    "Watch",
+    "Watch",
+    "LeaseGrant",
+    "RoleGrantPermission",
+    "RoleGrantPermission",
+];
+/// The methods that use the cache and the namespace of the gRPC proxy.
+const PROXIED: [&str; 7] = ["Put", "Txn", "Txn", "Range", "Range", "DeleteRange", "Compact"];
+
+impl Instructor {
+    pub(super) async fn oracle(&mut self) -> Checked {
+        if self.plan.quota > 0 || !self.plan.auto_compaction.is_zero() {
+            return Err(Trouble::Unsuitable);
+        }
+        let member = self.any_member();
+        self.await_service(member).await?;
+        let oracle = Oracle::new(self.clear(member).await?);
+        // With several members, the proxy may read from one that lags.
+        if self.members.count() == 1 && !self.plan.tls && self.dice.percent(25) {
+            return self.examine_proxy(oracle).await;
+        }
+        let certified = self.plan.certifies_clients().then_some(CERTIFICATE_USER);
+        let mut examiner = Examiner::new(oracle, self.channel(member).await?, certified, false);
+        examiner.begin(self.dice.percent(70)).await?;
+        let mut earlier = Vec::new();
+        for _ in 0..REQUESTS {
+            match self.dice.weighted(&[188, 4, 6, 2]) {
+                0 => {
+                    let methods = self.dice.percent(60).then_some(&FAVOURITES[..]);
+                    let (method, request) = self.draw_request(methods, &examiner, &mut earlier);
+                    let user = self.draw_user(method);
+                    examiner.send(method, &request, user, self.dice.percent(25)).await?;
+                }
+                1 => {
+                    examiner
+                        .send(methods::named("Txn"), &self.draw_family(), Some(ROOT), false)
+                        .await?
+                }
+                2 => examiner.try_old_tokens(&mut self.dice).await?,
+                _ => {
+                    self.restart_some().await;
+                    self.await_service(member).await?;
+                    // A second election may follow the first.
+                    SimRuntime::sleep(3 * self.plan.election_timeout).await;
+                    self.await_service(member).await?;
+                    examiner.reconnect(self.channel(member).await?);
+                }
+            }
+        }
+        examiner.finish()
+    }
+
+    async fn examine_proxy(&mut self, oracle: Oracle) -> Checked {
+        let flags = *self.dice.pick(&["", "--namespace=space/"]);
+        let running =
+            proxy::start(&self.members, (Proxy::Grpc, false), "examined-proxy", flags).await;
+        self.client = self.client.clone().with_proxy(running.host.clone());
+        let mut examiner = Examiner::new(oracle, self.channel(PROXY).await?, None, true);
+        examiner.begin(false).await?;
+        let mut earlier = Vec::new();
+        for _ in 0..REQUESTS {
+            let (method, mut request) = self.draw_request(Some(&PROXIED), &examiner, &mut earlier);
+            // Only serializable reads use the cache. Other requests lack the field.
+            let _ =
+                request.try_set_field_by_name("serializable", Value::Bool(self.dice.percent(80)));
+            if !has_empty_key(&request) {
+                examiner.send(method, &request, None, false).await?;
+            }
+        }
+        running.stop().await;
+        examiner.finish()
+    }
+
+    /// Removes all leases and keys. Returns the revision.
+    async fn clear(&self, member: usize) -> Checked<i64> {
+        let client = self.connect(member).await?;
+        let mut lease = client.lease();
+        let listed =
+            accepted("the leases", answer(lease.lease_leases(LeaseLeasesRequest {})).await)?;
+        for LeaseStatus { id } in listed.leases {
+            // The lease may have expired.
+            let _ = answer(lease.lease_revoke(LeaseRevokeRequest { id })).await;
+        }
+        let all = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: false };
+        let deleted = accepted("a deletion", answer(client.kv().delete_range(all)).await)?;
+        Ok(deleted.header.unwrap_or_default().revision)
+    }
+
+    async fn restart_some(&mut self) {
+        if self.dice.percent(60) {
+            SimRuntime::sleep(COMMIT_TIME).await;
+        }
+        let (cluster, first) = (&self.members.cluster, self.dice.index(self.members.count()));
+        for member in self.members.all().skip(first) {
+            if self.dice.percent(50) { cluster.kill(member) } else { cluster.power_loss(member) }
+        }
+        self.repair();
+    }
+
+    /// Draws a request for one of `methods`, or for any method. Some requests are those of `earlier`, because a
+    /// repetition meets caches and the request's own effects.
+    fn draw_request(
+        &mut self,
+        methods: Option<&[&str]>,
+        examiner: &Examiner,
+        earlier: &mut Vec<(&'static MethodDescriptor, DynamicMessage)>,
+    ) -> (&'static MethodDescriptor, DynamicMessage) {
+        if !earlier.is_empty() && self.dice.percent(25) {
+            return self.dice.pick(&earlier[earlier.len().saturating_sub(8)..]).clone();
+        }
+        let method = match methods {
+            Some(names) => methods::named(self.dice.pick::<&str>(names)),
+            None => self.dice.pick(&METHODS),
+        };
+        let mut request =
+            random_message::draw(&method.input(), examiner.oracle.revision(), &mut self.dice);
+        if let Some(ttl) = request.get_field_by_name_mut("TTL").and_then(Value::as_i64_mut) {
+            *ttl = TTL_MIN.max(*ttl);
+        }
+        earlier.push((method, request.clone()));
+        (method, request)
+    }
+
+    fn draw_user(&mut self, method: &MethodDescriptor) -> Option<&'static str> {
+        let root_percent = if method.parent_service().name() == "Auth" { 80 } else { 30 };
+        if self.dice.percent(root_percent) {
+            Some(ROOT)
+        } else {
+            *self.dice.pick(&[Some(USER), Some(USER), None])
+        }
+    }
+
+    /// Draws a transaction that puts many keys, of which some are prefixes of others.
+    fn draw_family(&mut self) -> DynamicMessage {
+        let mut keys = vec![b"a".to_vec()];
+        for place in 0..13 {
+            let children = [0, b'a', 255].map(|last| [&keys[place][..], &[last]].concat());
+            keys.extend(children);
+        }
+        keys.retain(|_| self.dice.percent(60));
+        let success = keys.into_iter().map(|key| PutRequest::new(key, "").into()).collect();
+        let txn = TxnRequest { success, ..Default::default() }.encode_to_vec();
+        DynamicMessage::decode(methods::named("Txn").input(), &txn[..])
+            .expect("the types are equal")
+    }
+}
+
+/// A namespace would make an empty key valid.
+fn has_empty_key(message: &DynamicMessage) -> bool {
+    let mut values =
+        message.fields().flat_map(|(_, it)| it.as_list().unwrap_or(std::slice::from_ref(it)));
+    message.descriptor().get_field_by_name("key").is_some_and(|key| !message.has_field(&key))
+        || values.any(|value| value.as_message().is_some_and(has_empty_key))
+}

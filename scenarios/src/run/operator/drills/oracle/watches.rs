@@ -1,0 +1,115 @@
+//! Keeps watches open between the requests, and compares what they receive with the oracle.
+
+use detcd_api::Client;
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::etcdserverpb::{
+    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
+};
+use jepsen_like::workload::convert;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::UnboundedReceiverStream;
+use tonic::{Request, Streaming};
+
+use super::examiner::{Caller, Examiner};
+use crate::oracle::{Due, Oracle, Watcher};
+use crate::run::operator::drills::requests::{accepted, answer, next_message};
+use crate::run::operator::mistakes::{Checked, Trouble};
+
+const WATCHES_MAX: usize = 3;
+/// The watch id in the answer to a progress request.
+const WHOLE_STREAM: i64 = -1;
+
+/// A stream with one watcher.
+pub(super) struct Watch {
+    watcher: Watcher,
+    requests: mpsc::UnboundedSender<WatchRequest>,
+    responses: Streaming<WatchResponse>,
+}
+
+impl Examiner {
+    pub(super) async fn open_watch(
+        &mut self,
+        mut create: WatchCreateRequest,
+        (user, (name, value)): Caller<'_>,
+    ) -> Checked {
+        if create.watch_id == WHOLE_STREAM {
+            // The client could not tell this watcher's responses from the answers to progress requests.
+            create.watch_id -= 1;
+        }
+        let mut watcher = self.oracle.watcher(create.clone(), user);
+        let (due, (requests, receiver)) =
+            (self.oracle.due(&mut watcher), mpsc::unbounded_channel());
+        let _ = requests.send(create.into());
+        // The progress request may arrive while the watcher still reads the history.
+        ask_for_progress(&requests, &due);
+        let mut request = Request::new(UnboundedReceiverStream::new(receiver));
+        request.metadata_mut().insert(name, value.parse().expect("the header is valid"));
+        let client = Client::new(self.channel.clone(), http::Uri::from_static("http://member"));
+        let responses = accepted("a watch", answer(client.watch().watch(request)).await)?;
+        let mut watch = Watch { watcher, requests, responses };
+        let first = watch.next().await?;
+        let exists = self.oracle.check_creation(&watch.watcher, &first);
+        if exists.map_err(|problem| watch.violation(&problem))?
+            && watch.receive(due, &self.oracle).await?
+        {
+            self.watches.push(watch);
+            self.watches.drain(..self.watches.len().saturating_sub(WATCHES_MAX));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn read_watches(&mut self) -> Checked {
+        for mut watch in std::mem::take(&mut self.watches) {
+            let due = self.oracle.due(&mut watch.watcher);
+            ask_for_progress(&watch.requests, &due);
+            if watch.receive(due, &self.oracle).await? {
+                self.watches.push(watch);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn ask_for_progress(requests: &mpsc::UnboundedSender<WatchRequest>, due: &Due) {
+    if matches!(due, Due::Events(_)) {
+        let request_union = Some(RequestUnion::ProgressRequest(WatchProgressRequest {}));
+        // Reading the responses shows why the stream has ended.
+        let _ = requests.send(WatchRequest { request_union });
+    }
+}
+
+impl Watch {
+    /// Returns whether the watcher still exists.
+    async fn receive(&mut self, due: Due, oracle: &Oracle) -> Checked<bool> {
+        if due == Due::Nothing {
+            return Ok(true);
+        }
+        let mut events = Vec::new();
+        let given = loop {
+            let response = self.next().await?;
+            events.extend(response.events.into_iter().map(convert::event));
+            if response.canceled && events.is_empty() {
+                break Due::End { compact_revision: response.compact_revision };
+            }
+            if response.watch_id == WHOLE_STREAM {
+                break Due::Events(oracle.without_removed(events));
+            }
+        };
+        if given != due {
+            return Err(self.violation(&format!("it gets {given:?} instead of {due:?}")));
+        }
+        Ok(matches!(due, Due::Events(_)))
+    }
+
+    async fn next(&mut self) -> Checked<WatchResponse> {
+        match next_message(&mut self.responses).await {
+            Ok(Some(response)) => Ok(response),
+            Ok(None) => Err(self.violation("its stream ends")),
+            Err(status) => Err(self.violation(status.message())),
+        }
+    }
+
+    fn violation(&self, problem: &str) -> Trouble {
+        Trouble::Violation(format!("{:?}: {problem}", self.watcher))
+    }
+}
