@@ -55,6 +55,8 @@ named! {
         RoguePeer = "rogue-peer",
         /// Puts share syncs and commits, and maintenance frees space.
         Costs = "costs",
+        /// A lock or an election changes its owner between compactions.
+        Recipes = "recipes",
         /// A member is added, gets another URL, and starts.
         Newcomer = "newcomer",
     }

@@ -126,6 +126,12 @@ impl State {
     ) -> Result<(), RefusalKind> {
         for operation in branch(txn, path) {
             match operation {
+                // In a transaction, etcd does not take a negative revision as the current one.
+                RequestOp::Range(range)
+                    if range.revision != 0 && range.revision < self.compacted =>
+                {
+                    return Err(RefusalKind::Compacted);
+                }
                 RequestOp::Range(range) => self.check_range(range, at)?,
                 RequestOp::Put(put) => {
                     let keeps = put.ignore_value || put.ignore_lease;

@@ -55,8 +55,8 @@ impl Password {
 }
 
 impl Accounts {
-    pub(super) fn new() -> Self {
-        Self { is_enabled: false, revision: 1, users: BTreeMap::new(), roles: BTreeMap::new() }
+    pub(super) fn new(revision: u64) -> Self {
+        Self { is_enabled: false, revision, users: BTreeMap::new(), roles: BTreeMap::new() }
     }
 
     pub(super) fn password(&self, user: &str) -> Option<&str> {

@@ -18,6 +18,7 @@ use detcd_api::Error;
 use detcd_api::etcdserverpb::{AuthEnableResponse, TxnRequest};
 use jepsen_like::model::State;
 use prost::Message;
+use tonic::Code;
 
 use self::accounts::Accounts;
 pub(crate) use self::exchange::Exchange;
@@ -53,8 +54,12 @@ pub(crate) struct Oracle {
 
 impl Oracle {
     /// The oracle of a cluster without keys, leases and accounts that is compacted at its `revision`.
-    pub(crate) fn new(revision: i64) -> Self {
-        Self { keys: State::empty_at(revision), leases: BTreeMap::new(), accounts: Accounts::new() }
+    pub(crate) fn new(revision: i64, auth_revision: u64) -> Self {
+        Self {
+            keys: State::empty_at(revision),
+            leases: BTreeMap::new(),
+            accounts: Accounts::new(auth_revision),
+        }
     }
 
     pub(crate) fn revision(&self) -> i64 {
@@ -90,8 +95,8 @@ impl Oracle {
             // An invalid request may get another error than the refusal.
             let refusal = self.refusal_of_method(exchange.method, exchange.user);
             return match (refusal, exchange.answer) {
-                (Some(error), Ok(_)) => Err(format!("succeeds instead of \"{error}\"")),
-                _ => Ok(()),
+                (_, Err(status)) if status.code() != Code::DeadlineExceeded => Ok(()),
+                (error, _) => Err(format!("is not refused with {error:?}")),
             };
         };
         let checked = rule(self, exchange).and_then(|()| {

@@ -36,7 +36,7 @@ impl Oracle {
 
 /// The user ann may read `a` and the range from `b` to `f`, through two permissions.
 fn with_ann() -> Oracle {
-    let mut oracle = Oracle::new(REVISION);
+    let mut oracle = Oracle::new(REVISION, 1);
     for name in ["root", "ann"] {
         oracle
             .judge(("UserAdd", None), &AuthUserAddRequest::new(name, "x"), done(REVISION))
@@ -96,7 +96,7 @@ fn wrong_answers_are_rejected() {
 
 #[test]
 fn a_later_read_must_see_a_write() {
-    let mut oracle = Oracle::new(REVISION);
+    let mut oracle = Oracle::new(REVISION, 1);
     oracle.judge(("Put", None), &PutRequest::new("a", ""), done(REVISION + 1)).unwrap();
     let problem = oracle.judge(("Range", None), &RangeRequest::key("a"), done(REVISION + 1));
     assert!(problem.unwrap_err().starts_with("kvs should be"));

@@ -63,8 +63,7 @@ pub fn parse(name: &str, text: &str) -> Result<Plan, ParseErrors> {
             Parser::check_timing,
             Parser::check_clocks,
             Parser::check_speeds,
-            Parser::check_proxy,
-            Parser::check_founders,
+            Parser::check_combinations,
         ];
         errors.extend(parser.late_steps());
         errors.extend(checks.iter().filter_map(|check| check(&parser).err()));

@@ -50,7 +50,8 @@ const SETTINGS: &[&[&str]] = &[
     &["json"],
     &["deadline"],
     &["audit"],
-    &["discovery", "late-founder"],
+    &["discovery"],
+    &["late-founder"],
     &["quota"],
     &["auto-disarm"],
     &["max-request-bytes"],
@@ -61,7 +62,8 @@ const SETTINGS: &[&[&str]] = &[
     &["watchers"],
     &["keys"],
     &["pace"],
-    &["users", "backups"],
+    &["users"],
+    &["backups"],
     &["slow-watchers"],
     &["holders"],
     &["lockers"],
@@ -186,24 +188,29 @@ impl Parser {
         }
     }
 
-    pub(super) fn check_proxy(&self) -> Parsed<()> {
-        match self.settings.get("json") {
-            Some(&line) if self.plan.cluster.proxy == Some(Proxy::Grpc) => {
-                Err(ParseError { line, reason: "`proxy grpc` has no JSON gateway".to_owned() })
-            }
-            _ => Ok(()),
-        }
-    }
-
-    pub(super) fn check_founders(&self) -> Parsed<()> {
-        match self.settings.get("discovery") {
-            Some(&line) if self.plan.cluster.late_founder && self.plan.cluster.members < 3 => {
-                let reason =
-                    "`late-founder` needs at least 3 members, so that the others are a quorum";
-                Err(ParseError { line, reason: reason.to_owned() })
-            }
-            _ => Ok(()),
-        }
+    pub(super) fn check_combinations(&self) -> Parsed<()> {
+        let Plan { cluster, workload, .. } = &self.plan;
+        let is_late = cluster.late_founder;
+        let conflicts = [
+            ("json", cluster.proxy == Some(Proxy::Grpc), "`proxy grpc` has no JSON gateway"),
+            (
+                "backups",
+                cluster.backups && workload.users > 0,
+                "`backups` cannot log in; remove `users`",
+            ),
+            ("late-founder", is_late && cluster.discovery, "`discovery` has its own late founder"),
+            (
+                "late-founder",
+                is_late && cluster.members < 3,
+                "`late-founder` needs at least 3 members",
+            ),
+        ];
+        let error = conflicts.into_iter().filter(|(_, applies, _)| *applies).find_map(
+            |(word, _, reason)| {
+                Some(ParseError { line: *self.settings.get(word)?, reason: reason.to_owned() })
+            },
+        );
+        error.map_or(Ok(()), Err)
     }
 
     fn has_offsets(&self) -> bool {

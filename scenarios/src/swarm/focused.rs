@@ -43,7 +43,7 @@ const SUBJECTS: [(Subject, u64); 20] = [
     (Draft::mistake, 4),
     (Draft::membership, 4),
     (Draft::founders, 2),
-    (Draft::backups, 1),
+    (Draft::backups, 2),
     (Draft::requests, 6),
     (Draft::maintenance, 4),
     (Draft::audit, 2),
@@ -104,11 +104,12 @@ impl Draft {
 
     fn backups(&mut self) {
         (self.cluster.backups, self.workload.clients) = (true, 1);
-        self.perform(Episodes::rotate_quorums);
+        self.perform_one_of(&[Episodes::rotate_quorums, Episodes::cut_off_for_long]);
     }
 
     fn requests(&mut self) {
-        self.cluster.members = *self.dice.pick(&[1, 1, 3]);
+        self.cluster.members = *self.dice.pick(&[1, 3]);
+        self.cluster.snapshot_count = 100;
         (self.cluster.tls, self.cluster.drills) = (self.dice.percent(25), vec![Drill::Oracle]);
         self.perform(|episodes| episodes.wait(1));
     }

@@ -2,6 +2,8 @@
 //!
 //! Values come from small sets, so that requests refer to the same keys, leases, users and roles.
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, Value};
 
@@ -18,6 +20,27 @@ pub(crate) fn draw(kind: &MessageDescriptor, revision: i64, dice: &mut Dice) -> 
     Generator { revision, dice }.message(kind, 0)
 }
 
+/// Gives `to` the key range of `from`, so that both requests concern the same keys.
+pub(crate) fn copy_range(from: &DynamicMessage, to: &mut DynamicMessage) {
+    let mut from = from.clone();
+    if let (Some(from), Some(to)) = (with_key(&mut from), with_key(to)) {
+        for name in ["key", "range_end"] {
+            let value =
+                from.get_field_by_name(name).map_or(Value::Bytes(Bytes::new()), Cow::into_owned);
+            // A put has no range end.
+            let _ = to.try_set_field_by_name(name, value);
+        }
+    }
+}
+
+/// The message itself, or the first message in it, that has a key.
+fn with_key(message: &mut DynamicMessage) -> Option<&mut DynamicMessage> {
+    if message.has_field_by_name("key") {
+        return Some(message);
+    }
+    message.fields_mut().find_map(|(_, value)| with_key(value.as_message_mut()?))
+}
+
 struct Generator<'a> {
     revision: i64,
     dice: &'a mut Dice,
@@ -28,13 +51,18 @@ impl Generator<'_> {
         let mut message = DynamicMessage::new(kind.clone());
         // Most options make a request invalid or hide its effect, so many messages have few of them.
         let density = *self.dice.pick(&[5, 20, 60]);
+        let chosen: Vec<FieldDescriptor> = kind
+            .oneofs()
+            .map(|oneof| self.dice.pick(&oneof.fields().collect::<Vec<_>>()).clone())
+            .collect();
         for field in kind.fields() {
             let is_message = field.kind().as_message().is_some();
             let percent = match field.name() {
                 _ if is_message && depth >= DEPTH_MAX => 0,
-                "key" | "name" | "user" | "role" | "ID" | "password" | "perm" => 93,
-                "range_end" => 50,
-                _ if is_message || field.containing_oneof().is_some() => 70,
+                _ if field.containing_oneof().is_some() => 98 * u64::from(chosen.contains(&field)),
+                "key" | "name" | "user" | "role" | "ID" | "password" | "perm" => 97,
+                "range_end" | "permType" => 60,
+                _ if is_message => 70,
                 _ => density,
             };
             if self.dice.percent(percent) {

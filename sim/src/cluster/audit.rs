@@ -1,4 +1,4 @@
-//! The audit logs of the members. Each log has its own disk, which loses power at every second crash of its member.
+//! The audit logs of the members. Each log has its own disk, which loses power at half of the crashes of its member.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use detcd_audit::{AuditFile, AuditLog, Filter};
 use detcd_node::observer::Observer;
-use detcd_node::runtime::Disk;
+use detcd_node::runtime::{Disk, Runtime};
 
 use crate::disk::{Aim, Call, Mount, SimDisk, Times};
 use crate::process::World;
@@ -51,8 +51,12 @@ impl AuditDisks {
 impl AuditDisk {
     pub(super) async fn open(&self, filter: Filter) -> Audit {
         if self.is_open.swap(true, Ordering::Relaxed) {
-            let is_even = self.crashes.fetch_add(1, Ordering::Relaxed).is_multiple_of(2);
-            if is_even { self.disk.kill() } else { self.disk.power_loss() }
+            self.crashes.fetch_add(1, Ordering::Relaxed);
+            if SimRuntime::random_u64().is_multiple_of(2) {
+                self.disk.kill()
+            } else {
+                self.disk.power_loss()
+            }
         }
         let (file, disk) = (Arc::new(LogFile(self.disk.mount())), Arc::new(self.disk.mount()));
         let log = AuditLog::start(file, filter, disk).await.expect("only writes fail");
@@ -79,6 +83,8 @@ impl Audit {
     }
 
     pub(super) async fn close(self) {
+        // The log would give up after a while, and lose records without a crash.
+        self.disk.fail_writes("", 0);
         self.log.close().await;
         self.disk.is_open.store(false, Ordering::Relaxed);
     }

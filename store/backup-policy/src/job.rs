@@ -68,8 +68,7 @@ impl Job {
                 return Ok(());
             }
         }
-        let revision = receive(site, &scratch).await?;
-        let backup = Backup::next::<R>(&self.label).await;
+        let (backup, revision) = self.receive::<R, _>(site, &scratch).await?;
         site.store(&scratch, &backup).await?;
         site.say(&format!("saved and verified {backup}, revision {revision}"));
         // If an expired backup cannot be removed, still remove the remaining ones, and then return the first error.
@@ -80,35 +79,40 @@ impl Job {
         }
         outcome
     }
-}
 
-/// Receives a snapshot of the first endpoint that is up to date, and returns its revision.
-async fn receive<S: Site>(site: &S, to: &S::Scratch) -> Result<i64, String> {
-    let mut problems = Vec::new();
-    for (name, member) in site.members().await? {
-        match receive_from(site, &member, to).await {
-            Ok(revision) => return Ok(revision),
-            Err(problem) => problems.push(format!("{name}: {problem}")),
+    /// Receives a snapshot of the first endpoint that is up to date. Returns its name and its revision.
+    async fn receive<R: Runtime, S: Site>(
+        &self,
+        site: &S,
+        to: &S::Scratch,
+    ) -> Result<(Backup, i64), String> {
+        let mut problems = Vec::new();
+        for (name, member) in site.members().await? {
+            let problem = match download(site, &member, to).await {
+                Ok(current) => {
+                    let backup = Backup::next::<R>(&self.label).await;
+                    let revision = site.verify(to).await?;
+                    // The member may have restarted since the read, or a load balancer may have chosen another one.
+                    if revision >= current {
+                        return Ok((backup, revision));
+                    }
+                    format!("its snapshot has revision {revision}, but the cluster has {current}")
+                }
+                Err(problem) => problem,
+            };
+            problems.push(format!("{name}: {problem}"));
         }
+        Err(format!("cannot get a snapshot: {}", problems.join("; ")))
     }
-    Err(format!("cannot get a snapshot: {}", problems.join("; ")))
 }
 
-async fn receive_from<S: Site>(
-    site: &S,
-    member: &S::Member,
-    to: &S::Scratch,
-) -> Result<i64, String> {
+/// Returns the cluster's revision before the download.
+async fn download<S: Site>(site: &S, member: &S::Member, to: &S::Scratch) -> Result<i64, String> {
     // A partitioned member still serves snapshots of its stale state. So first make a linearizable read, which succeeds
     // only if the member is up to date.
     let read = site.read(member, RangeRequest { count_only: true, ..RangeRequest::key("health") });
     let current = read.await?.header.unwrap_or_default().revision;
-    let revision = site.download(member, to).await?;
-    // The member may have restarted since the read, or a load balancer may have chosen another member.
-    if revision < current {
-        return Err(format!("its snapshot has revision {revision}, but the cluster has {current}"));
-    }
-    Ok(revision)
+    site.download(member, to).await.map(|()| current)
 }
 
 /// The end of the period that contains `time`. Periods are counted from 1970, so days end at midnight UTC.

@@ -20,8 +20,10 @@ pub trait Site: Sync {
     fn members(&self) -> impl Outcome<Vec<(String, Self::Member)>>;
     fn read(&self, member: &Self::Member, request: RangeRequest) -> impl Outcome<RangeResponse>;
     fn scratch(&self) -> Result<Self::Scratch, String>;
-    /// Replaces the content of `to` with a snapshot, syncs and verifies it, and returns its revision.
-    fn download(&self, member: &Self::Member, to: &Self::Scratch) -> impl Outcome<i64>;
+    /// Replaces the content of `to` with a snapshot, and syncs it.
+    fn download(&self, member: &Self::Member, to: &Self::Scratch) -> impl Outcome<()>;
+    /// Checks that the snapshot can be restored, and returns its revision.
+    fn verify(&self, snapshot: &Self::Scratch) -> impl Outcome<i64>;
 
     /// The backups, oldest first.
     fn list(&self) -> impl Outcome<Vec<Backup>>;

@@ -50,10 +50,13 @@ impl Site for RealSite<'_> {
         self.location.scratch()
     }
 
-    async fn download(&self, member: &Global, to: &Scratch) -> Result<i64, String> {
-        snapshot::receive(member, &to.file()).await.map_err(message)?;
-        let verified = snapshot::verified_revision(&to.file()).await;
-        verified.map_err(|error| format!("cannot verify its snapshot: {error}"))
+    async fn download(&self, member: &Global, to: &Scratch) -> Result<(), String> {
+        snapshot::receive(member, &to.file()).await.map_err(message)
+    }
+
+    async fn verify(&self, snapshot: &Scratch) -> Result<i64, String> {
+        let verified = snapshot::verified_revision(&snapshot.file()).await;
+        verified.map_err(|error| format!("cannot verify the received snapshot: {error}"))
     }
 
     async fn list(&self) -> Result<Vec<Backup>, String> {

@@ -30,7 +30,7 @@ pub(crate) async fn disturb(members: Members, stop: StopSign) {
     let mut dice = Dice::new(members.world.streams().source(Stream::Fault, "audit disks"));
     while !stop.is_raised() {
         let (member, files) = (
-            1 + dice.index(members.count()),
+            *dice.pick(&members.all().collect::<Vec<_>>()),
             *dice.pick(&["audit.log", "audit.log", "audit-position"]),
         );
         members.cluster.fail_audit_writes(member, files, dice.below(3) as u32);

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
+use std::pin::pin;
 use std::time::Duration;
 
 use detcd_api::Client;
@@ -10,14 +11,14 @@ use detcd_api::etcdserverpb::{RangeRequest, RangeResponse, SnapshotRequest};
 use detcd_backup_policy::{Backup, Job, Retention, Site};
 use detcd_node::grpc::Channel;
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, select};
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::ClientHost;
 use sim::random::Stream;
 use tonic::Status;
 
-use super::findings::Findings;
+use super::findings::{Findings, seconds};
 use crate::dice::Dice;
 use crate::run::cluster::members::Members;
 use crate::run::shared::Shared;
@@ -28,8 +29,6 @@ const PERIOD: Duration = Duration::from_secs(2);
 const KEEP: usize = 2;
 /// The time limit of a connection attempt and of a read.
 const PATIENCE: Duration = Duration::from_millis(700);
-/// Late effects of the faults can make an attempt fail.
-const LAST_ATTEMPTS: usize = 5;
 
 /// Clones share the bucket.
 #[derive(Clone)]
@@ -47,7 +46,7 @@ pub(crate) struct Backups {
 pub(crate) struct Attempt {
     /// The highest revision that any member had applied when the attempt began.
     least_revision: i64,
-    snapshot: Shared<Option<(i64, SavedSnapshot)>>,
+    snapshot: Shared<Option<SavedSnapshot>>,
 }
 
 impl Backups {
@@ -68,40 +67,47 @@ impl Backups {
         *self.dice.lock() = Some(source("bucket"));
         let mut lifetimes = source("backup job");
         while !stop.is_raised() {
-            let _ =
-                SimRuntime::timeout(lifetimes.millis(100..=4_000), self.job(Some(PERIOD))).await;
+            let _ = SimRuntime::timeout(lifetimes.millis(100..=4_000), self.job()).await;
         }
         *self.dice.lock() = None;
     }
 
-    /// In a healed cluster, the job saves a backup and removes all expired ones.
+    /// In a healed cluster, the job goes on to save backups and removes all expired ones.
     pub(crate) async fn save_last(self) {
         let host = self.client.host().clone();
-        let saving = async move {
-            let mut result = Ok(());
-            for _ in 0..LAST_ATTEMPTS {
-                result = self.job(None).await;
-                if result.is_ok() {
-                    break;
+        let checking = async move {
+            let newest = self.bucket.lock().last().cloned();
+            let is_done = || {
+                let bucket = self.bucket.lock();
+                bucket.len() == KEEP && bucket.first() > newest.as_ref()
+            };
+            let waiting = async {
+                while !is_done() {
+                    SimRuntime::sleep(PERIOD / 10).await;
                 }
-                SimRuntime::sleep(PERIOD).await;
-            }
-            let count = self.bucket.lock().len();
-            match result {
-                Err(problem) => self.findings.add(CHECKER, format!("after the faults, {problem}")),
-                Ok(()) if count > KEEP => {
-                    self.findings.add(CHECKER, format!("{count} backups are kept"))
-                }
-                Ok(()) => {}
+            };
+            let limit = 3 * self.timeout();
+            if SimRuntime::timeout(limit, select(self.job(), pin!(waiting))).await.is_err() {
+                let (limit, bucket) = (seconds(limit), self.bucket.lock());
+                self.findings
+                    .add(CHECKER, format!("{limit} after the faults, the bucket holds {bucket:?}"));
             }
         };
-        host.spawn(saving).await.expect("the machine runs");
+        host.spawn(checking).await.expect("the machine runs");
     }
 
-    fn job(&self, every: Option<Duration>) -> BoxFuture<'_, Result<(), String>> {
+    fn timeout(&self) -> Duration {
+        5 * (PERIOD + self.client.slack())
+    }
+
+    fn job(&self) -> BoxFuture<'_, Result<(), String>> {
         let retention = Retention { keep: NonZeroUsize::new(KEEP), keep_for: None };
-        let timeout = 10 * (PERIOD + self.client.slack());
-        let job = Job { label: "etcd".to_owned(), every, retention, timeout };
+        let job = Job {
+            label: "etcd".to_owned(),
+            every: Some(PERIOD),
+            retention,
+            timeout: self.timeout(),
+        };
         async move { job.run::<SimRuntime>(self).await }.boxed()
     }
 
@@ -123,7 +129,11 @@ impl Site for Backups {
     type Scratch = Attempt;
 
     async fn members(&self) -> Result<Vec<(String, usize)>, String> {
-        Ok(self.members.serving().into_iter().map(|it| (format!("member {it}"), it)).collect())
+        let mut members = self.members.serving();
+        if let Some(dice) = &mut *self.dice.lock() {
+            members = dice.shuffled(members);
+        }
+        Ok(members.into_iter().map(|it| (format!("member {it}"), it)).collect())
     }
 
     async fn read(&self, member: &usize, request: RangeRequest) -> Result<RangeResponse, String> {
@@ -139,9 +149,10 @@ impl Site for Backups {
         Ok(Attempt { least_revision, snapshot: Shared::default() })
     }
 
-    async fn download(&self, member: &usize, to: &Attempt) -> Result<i64, String> {
+    async fn download(&self, member: &usize, to: &Attempt) -> Result<(), String> {
         // An endpoint may be a load balancer.
-        let member = if self.happens(30) { member % self.members.count() + 1 } else { *member };
+        let other = self.members().await?.pop().filter(|_| self.happens(30));
+        let member = other.map_or(*member, |(_, other)| other);
         let (called, mut file) = (self.recorder.now(), Vec::new());
         let mut maintenance = self.connect(member).await?.maintenance();
         let mut pieces =
@@ -149,11 +160,16 @@ impl Site for Backups {
         while let Some(piece) = pieces.message().await.map_err(text)? {
             file.extend_from_slice(&piece.blob);
         }
-        let (revision, _) = read_snapshot(&file).map_err(|error| error.to_string())?;
-        let saved =
-            SavedSnapshot { called, time: self.recorder.now(), member: member as u64, file };
-        *to.snapshot.lock() = Some((revision, saved));
-        Ok(revision)
+        *to.snapshot.lock() =
+            Some(SavedSnapshot { called, time: self.recorder.now(), member: member as u64, file });
+        Ok(())
+    }
+
+    /// The hash is checked when the run restores the backup.
+    async fn verify(&self, attempt: &Attempt) -> Result<i64, String> {
+        let read =
+            read_snapshot(&attempt.snapshot.lock().as_ref().ok_or("there is no snapshot")?.file);
+        read.map(|(revision, _)| revision).map_err(|error| error.to_string())
     }
 
     async fn list(&self) -> Result<Vec<Backup>, String> {
@@ -166,8 +182,8 @@ impl Site for Backups {
     /// The history checkers compare the content of each backup.
     async fn store(&self, from: &Attempt, backup: &Backup) -> Result<(), String> {
         self.reach_bucket()?;
-        let (revision, saved) = from.snapshot.lock().take().ok_or("there is no snapshot")?;
-        self.recorder.saved(saved);
+        let revision = self.verify(from).await?;
+        from.snapshot.lock().take().into_iter().for_each(|saved| self.recorder.saved(saved));
         let least = from.least_revision;
         if revision < least {
             let problem =
@@ -176,7 +192,7 @@ impl Site for Backups {
         }
         let period = |it: &Backup| it.time.timestamp().unsigned_abs() / PERIOD.as_secs();
         let mut bucket = self.bucket.lock();
-        if self.dice.lock().is_some() && bucket.iter().any(|old| period(old) == period(backup)) {
+        if bucket.iter().any(|old| period(old) == period(backup)) {
             self.findings.add(CHECKER, format!("{backup} is the second backup in its period"));
         }
         bucket.insert(backup.clone());

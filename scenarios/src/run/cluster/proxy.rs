@@ -24,7 +24,8 @@ impl RunningProxy {
 /// Starts a proxy with further `flags`. The faults of the links to clients also affect its machine.
 pub(crate) async fn start(
     members: &Members,
-    (kind, uses_tls): (plan::Proxy, bool),
+    kind: plan::Proxy,
+    uses_tls: bool,
     name: &str,
     flags: &str,
 ) -> RunningProxy {

@@ -32,7 +32,7 @@ impl Run {
     pub(super) async fn start_proxy(&self) -> Option<RunningProxy> {
         let kind = self.plan.cluster.proxy?;
         let flags = if kind == Proxy::Grpc { "--endpoints-auto-sync-interval=3s" } else { "" };
-        Some(proxy::start(&self.members, (kind, self.plan.cluster.tls), "proxy", flags).await)
+        Some(proxy::start(&self.members, kind, self.plan.cluster.tls, "proxy", flags).await)
     }
 
     /// Starts the backup job and the faults of the audit logs' disks, if the plan has them.

@@ -41,10 +41,7 @@ impl Episodes {
                 self.voters += 1;
                 self.step("add-member");
             }
-            1 => {
-                self.voters += 1;
-                self.add_and_promote();
-            }
+            1 => self.try_learner(),
             2 => {
                 self.voters -= 1;
                 self.step(format!("remove-member {who}"));
@@ -53,7 +50,7 @@ impl Episodes {
         }
     }
 
-    fn add_and_promote(&mut self) {
+    fn try_learner(&mut self) {
         self.step("add-learner");
         self.now += self.long_time();
         if self.dice.percent(50) {
@@ -64,6 +61,10 @@ impl Episodes {
             self.maybe_write();
             self.wait(1);
         }
+        if self.dice.percent(30) {
+            return self.step("remove-member learner");
+        }
+        self.voters += 1;
         self.step("promote learner");
     }
 
@@ -99,6 +100,9 @@ impl Episodes {
             let puts = self.dice.between(10..=40);
             self.step(format!("burst {puts}"));
             self.wait(2);
+            // Later hashes of the same revision must be equal to this one.
+            self.step("hash all");
+            self.wait(1);
             let (times, keep) = (self.pick(&["2", "10", "40"]), self.pick(&["0", "1", "5"]));
             self.step(format!("slow-disk all {times} times for {}ms", 2 * self.election));
             let spread = *self.dice.pick(&[10, 50, 300]);
@@ -119,6 +123,16 @@ impl Episodes {
         self.wait(2);
         self.step(format!("defragment {name}"));
         self.hit_disk_call(&name);
+    }
+
+    /// Cuts members off for longer than the periods of background jobs. Clients still reach them.
+    pub(in crate::swarm) fn cut_off_for_long(&mut self) {
+        self.wait(3);
+        let (name, lasting) =
+            (self.remember(&["leader", "any"]), self.election * self.dice.between(6..=12));
+        self.step(format!("partition minority {name} for {lasting}ms"));
+        self.has_certain_fault = true;
+        self.now += lasting;
     }
 
     /// Writes until the members have purged their logs a few times, without any fault.

@@ -1,16 +1,9 @@
 //! The drills in which a member gains or loses a leader.
 
-use detcd_api::Error;
-use detcd_api::etcdserverpb::{LeaseRevokeRequest, MoveLeaderRequest, StatusRequest, WatchRequest};
-use futures_util::future::{join, join3};
-use futures_util::stream;
+use detcd_api::etcdserverpb::MoveLeaderRequest;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
-use tonic::Request;
-use tonic::metadata::MetadataValue;
 
-use super::leases::{grant, renew};
-use super::requests::answer;
 use super::{Instructor, within};
 use crate::run::checks::findings::seconds;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
@@ -94,53 +87,5 @@ impl Instructor {
         require(within(limit, || members.leader().is_some()).await, || {
             format!("no member leads {} after the restart", seconds(limit))
         })
-    }
-
-    /// A member without a quorum is not ready, renews no lease, ends the streams that require a leader, and reports
-    /// none.
-    pub(super) async fn isolation(&mut self) -> Checked {
-        self.leader_among(2)?;
-        let member = self.any_member();
-        let client = self.connect(member).await?;
-        let mut request = Request::new(stream::pending::<WatchRequest>());
-        request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
-        let watch = answer(client.watch().watch(request)).await;
-        let refused = |_| Trouble::Violation(format!("member {member} refuses a watch"));
-        let mut responses = watch.map_err(refused)?;
-
-        let lease = match self.plan.quota {
-            0 => Some(grant(&client, self.plan.election_timeout * 4).await?.0),
-            _ => None,
-        };
-
-        self.members.cluster.isolate(member);
-        // The member waits two election timeouts for its leader, and three more for another one.
-        let limit = self.plan.election_timeout * 6;
-        let renewing = async { renew(&client, lease?).await.ok() };
-        let probes = join(self.get(member, "/readyz"), self.get(member, "/health"));
-        let (renewed, ended, probed) =
-            join3(renewing, SimRuntime::timeout(limit, responses.message()), probes).await;
-        require(probed.0.is_err() && probed.1.is_err(), || {
-            format!("member {member} passes a health check without a quorum")
-        })?;
-        require(renewed.is_none(), || {
-            format!("member {member} answers a renewal without a quorum")
-        })?;
-        let error = ended.ok().and_then(|ended| Error::from_status(&ended.err()?));
-        require(error == Some(Error::NoLeader), || {
-            format!("a watch on member {member} does not lose its leader within {}", seconds(limit))
-        })?;
-        let status = answer(client.maintenance().status(StatusRequest {})).await;
-        require(status.is_ok_and(|status| status.leader == 0), || {
-            format!("the status of member {member} does not show that it has no leader")
-        })?;
-        // Some later drills need a cluster without leases.
-        self.repair();
-        self.await_service(member).await?;
-        if let Some(id) = lease {
-            // The lease may have expired.
-            let _ = answer(client.lease().lease_revoke(LeaseRevokeRequest { id })).await;
-        }
-        Ok(())
     }
 }

@@ -95,9 +95,13 @@ impl Instructor {
         SimRuntime::sleep(TICK).await;
         let left = Duration::from_secs(time_left(client, id).await?.max(0).unsigned_abs());
         accepted("a renewal", renew(client, id).await)?;
+        if self.dice.percent(50) {
+            self.transfer().await?;
+            SimRuntime::sleep(TICK).await;
+        }
         let renewed = time_left(client, id).await?;
-        require(renewed + 1 >= ttl.as_secs().cast_signed(), || {
-            format!("a new leader renews a lease of {} for {renewed} s", seconds(ttl))
+        require(renewed + 2 >= ttl.as_secs().cast_signed(), || {
+            format!("a renewed lease of {} has {renewed} s left under a new leader", seconds(ttl))
         })?;
         accepted(
             "a revocation",

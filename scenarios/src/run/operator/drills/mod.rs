@@ -7,6 +7,7 @@ mod churn;
 mod costs;
 mod export;
 mod idle;
+mod isolation;
 mod latency;
 mod leadership;
 mod leases;
@@ -17,6 +18,7 @@ mod pages;
 mod proxy;
 mod random_requests;
 mod raw;
+mod recipes;
 mod requests;
 mod rogue_peer;
 mod rude_clients;
@@ -137,6 +139,7 @@ impl Instructor {
             Drill::RoguePeer => self.rogue_peer().await,
             Drill::Costs => self.costs().await,
             Drill::Newcomer => self.newcomer().await,
+            Drill::Recipes => self.recipes().await,
             Drill::Pages => self.pages().await,
             Drill::RudeClients => self.rude_clients().await,
             Drill::Leases => self.leases().await,
@@ -178,6 +181,17 @@ impl Instructor {
             SimRuntime::timeout(PATIENCE * ATTEMPTS + self.plan.election_timeout * 10, serves)
                 .await;
         served.map_err(|_| Trouble::Violation(format!("member {member} does not serve")))
+    }
+
+    /// Waits until all members serve under a leader that will stay. A second election may follow the first.
+    async fn settle(&self) -> Checked {
+        for pause in [Duration::ZERO, 3 * self.plan.election_timeout] {
+            SimRuntime::sleep(pause).await;
+            for member in self.members.all() {
+                self.await_service(member).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn channel(&self, member: usize) -> Checked<Channel> {

@@ -30,7 +30,7 @@ const REGISTRATION: &str = "space/proxies/proxy:1";
 impl Instructor {
     pub(super) async fn proxy(&mut self) -> Checked {
         let name = format!("drilled-proxy-{}", self.members.world.true_time().as_millis());
-        let running = proxy::start(&self.members, (Proxy::Grpc, self.plan.tls), &name, FLAGS).await;
+        let running = proxy::start(&self.members, Proxy::Grpc, self.plan.tls, &name, FLAGS).await;
         self.client = self.client.clone().with_proxy(running.host.clone());
         let checked = self.use_proxy().await;
         running.stop().await;

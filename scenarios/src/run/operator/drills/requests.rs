@@ -153,6 +153,8 @@ impl Instructor {
         SimRuntime::sleep(HEALTH_INTERVAL / 2).await;
         let added = answer(cluster.member_add(add.clone())).await;
         refused("adding a voter soon after a restart", added, Error::Unhealthy)?;
+        let removed = answer(cluster.member_remove(remove_dead)).await;
+        refused("removing a voter soon after its restart", removed, Error::Unhealthy)?;
         SimRuntime::sleep(HEALTH_INTERVAL + 4 * self.plan.election_timeout).await;
         accepted("adding a voter after the restart", answer(cluster.member_add(add)).await)
             .map(drop)

@@ -37,23 +37,22 @@ const FLAWS_OF_SENDERS: [Flaw; 7] = [
     |claim| claim.vote = claim.vote.map(|vote| Vote { committed: !vote.committed, ..vote }),
 ];
 /// Each is applied to the id of a committed entry.
-const FLAWS_OF_IDS: [Flaw; 5] = [
+const FLAWS_OF_IDS: [Flaw; 4] = [
     |claim| claim.id.index = u64::MAX,
     |claim| claim.id.index = 1 << 63,
     |claim| claim.id = LogId { term: claim.id.term + 1, index: claim.id.index + 1, ..claim.id },
-    |claim| claim.id.term -= 1,
-    |claim| claim.id = LogId { term: claim.id.term - 1, index: claim.id.index + 1, ..claim.id },
+    |claim| claim.id = LogId { term: claim.id.term - 1, index: 1 << 40, ..claim.id },
 ];
 
 impl Instructor {
     /// The follower refuses each message, and keeps its leader and its term.
     pub(super) async fn rogue_peer(&mut self) -> Checked {
+        self.settle().await?;
         let leader = self.leader_among(2)?;
         if self.plan.tls {
             return Err(Trouble::Unsuitable);
         }
         let follower = *self.dice.pick(&self.followers_of(leader));
-        self.await_service(follower).await?;
         let client = self.connect(follower).await?;
         let status = async || {
             accepted("a put", answer(client.kv().put(PutRequest::new("rogue", ""))).await)?;

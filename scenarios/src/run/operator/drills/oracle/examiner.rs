@@ -1,4 +1,4 @@
-//! Sends requests to one endpoint, and lets the oracle judge each answer.
+//! Sends one request after the other, and lets the oracle judge each answer.
 
 use std::sync::Arc;
 
@@ -22,15 +22,26 @@ use crate::workload::random_message::{PASSWORD, USER};
 use crate::workload::{Connection, Protocol, methods};
 
 pub(super) const ROOT: &str = "root";
-/// A member names the user of a certificate in this header. A client must not be able to set it.
+/// A member names the user of a certificate in this header. Calls without a token forge it, to test
+/// that members ignore it.
 const FORGED_HEADER: raw::Header<'_> = ("detcd-certificate-user", ROOT);
 
 /// The user that a request acts as, and the header that it carries.
 pub(super) type Caller<'a> = (Option<&'static str>, raw::Header<'a>);
 
+/// The way that a request takes if it can.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Route {
+    /// A place in [`Examiner::channels`].
+    pub(super) member: usize,
+    pub(super) is_json: bool,
+}
+
 pub(super) struct Examiner {
     pub(super) oracle: Oracle,
-    pub(super) channel: Channel,
+    pub(super) channels: Vec<Channel>,
+    /// The place in `channels` of a member that has applied all changes.
+    pub(super) current: usize,
     pub(super) tokens: Tokens,
     pub(super) watches: Vec<Watch>,
     /// The user of calls without a token.
@@ -43,17 +54,17 @@ pub(super) struct Examiner {
 impl Examiner {
     pub(super) fn new(
         oracle: Oracle,
-        channel: Channel,
+        channels: Vec<Channel>,
         certified: Option<&'static str>,
         is_proxied: bool,
     ) -> Self {
         let (tokens, watches, complaints) = Default::default();
-        Self { oracle, channel, tokens, watches, certified, is_proxied, complaints }
+        Self { oracle, channels, current: 0, tokens, watches, certified, is_proxied, complaints }
     }
 
     /// A restart ends watches and simple tokens.
-    pub(super) fn reconnect(&mut self, channel: Channel) {
-        (self.channel, self.tokens, self.watches) = (channel, Tokens::default(), Vec::new());
+    pub(super) fn reconnect(&mut self, channels: Vec<Channel>) {
+        (self.channels, self.tokens, self.watches) = (channels, Tokens::default(), Vec::new());
     }
 
     /// Compacts the history that the oracle does not know, and adds the first accounts.
@@ -84,7 +95,8 @@ impl Examiner {
             )
             .await?;
         }
-        self.prepare("AuthEnable", AuthEnableRequest {}).await.map(drop)
+        self.prepare("AuthEnable", AuthEnableRequest {}).await?;
+        self.await_all_members().await
     }
 
     pub(super) fn finish(self) -> Checked {
@@ -97,7 +109,7 @@ impl Examiner {
         method: &MethodDescriptor,
         request: &DynamicMessage,
         user: Option<&'static str>,
-        prefers_json: bool,
+        route: Route,
     ) -> Checked {
         let token = self.fresh_token(user).await?;
         let caller = match &token {
@@ -108,16 +120,35 @@ impl Examiner {
         let before = (self.oracle.revision(), self.oracle.auth_state());
         if self.oracle.knows(name, &request, caller.0) {
             // The JSON gateway refuses clients whose certificates name a user.
-            let uses_json = prefers_json && self.certified.is_none();
-            let _ = self.exchange(method, request, caller, uses_json).await?;
+            let uses_json = route.is_json && self.certified.is_none();
+            let known = self.current;
+            if is_linearizable(method, &request) {
+                self.current = route.member;
+            }
+            if self.exchange(method, request, caller, uses_json).await?.is_err() {
+                self.current = known;
+            }
         } else if name == "Watch"
             && let Ok(WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }) =
                 WatchRequest::decode(request)
         {
             self.open_watch(create, caller).await?;
         }
+        if self.oracle.auth_state() != before.1 {
+            // As in etcd, a member checks some permissions against its own state, without a read index.
+            self.await_all_members().await?;
+        }
         if (self.oracle.revision(), self.oracle.auth_state()) != before {
             self.read_watches().await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until all members have applied all changes.
+    pub(super) async fn await_all_members(&mut self) -> Checked {
+        for member in 0..self.channels.len() {
+            self.current = member;
+            self.prepare("AuthStatus", AuthStatusRequest {}).await?;
         }
         Ok(())
     }
@@ -138,8 +169,10 @@ impl Examiner {
     ) -> Checked<Result<Bytes, Status>> {
         let complaints = self.complaints.clone();
         let json = uses_json.then(|| Arc::new(move |it| complaints.lock().push(it)) as _);
-        let connection =
-            Connection::new(self.channel.clone(), Protocol { json, deadline: PATIENCE });
+        let connection = Connection::new(
+            self.channels[self.current].clone(),
+            Protocol { json, deadline: PATIENCE },
+        );
         let path = methods::grpc_path(method);
         let answer = raw::call(&connection, &path, Some(header), request.clone(), PATIENCE).await;
         let is_proxied = self.is_proxied;
@@ -154,5 +187,22 @@ impl Examiner {
             Trouble::Violation(format!("{}: {problem}", raw::describe(method, &request, user)))
         })?;
         Ok(answer)
+    }
+}
+
+/// Whether a member that lags must still give the current answer, including its header.
+fn is_linearizable(method: &MethodDescriptor, request: &[u8]) -> bool {
+    use request_op::Request::{RequestRange, RequestTxn};
+    match method.name() {
+        "Range" | "RangeStream" => RangeRequest::decode(request).is_ok_and(|it| !it.serializable),
+        "Txn" => TxnRequest::decode(request).is_ok_and(|txn| {
+            txn.success.iter().chain(&txn.failure).any(|op| match &op.request {
+                Some(RequestRange(range)) => !range.serializable,
+                Some(RequestTxn(_)) => false,
+                _ => true,
+            })
+        }),
+        "Put" | "DeleteRange" | "Compact" | "LeaseGrant" | "LeaseRevoke" => true,
+        _ => method.parent_service().name() == "Auth",
     }
 }

@@ -1,30 +1,40 @@
-//! The drill that compares the answers to random requests with those of the oracle. Members restart and time passes
-//! between the requests.
+//! The drill that compares the answers to random requests with those of the oracle. One member lags. Between the
+//! requests, members restart and time passes.
 
 mod examiner;
 mod tokens;
 mod watches;
 
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
 use detcd_api::etcdserverpb::*;
+use detcd_node::grpc::Channel;
 use openraft_rt::AsyncRuntime;
 use prost::Message;
 use prost_reflect::{DynamicMessage, MethodDescriptor, ReflectMessage, Value};
 use sim::SimRuntime;
 use sim::cluster::{CERTIFICATE_USER, PROXY};
 
-use self::examiner::{Examiner, ROOT};
+use self::examiner::{Examiner, ROOT, Route};
 use super::requests::{accepted, answer};
 use super::{COMMIT_TIME, Instructor};
 use crate::oracle::Oracle;
 use crate::plan::Proxy;
+use crate::run::cluster::links::Link;
 use crate::run::cluster::proxy;
 use crate::run::operator::mistakes::{Checked, Trouble};
+use crate::step::Degradation;
 use crate::workload::methods::{self, METHODS};
 use crate::workload::random_message::{self, USER};
 
 const REQUESTS: usize = 250;
 /// In seconds. No lease may expire during the drill.
 const TTL_MIN: i64 = 3_600;
+/// The latency of one member's links. That member has not applied a request when the next one arrives.
+const LAG: RangeInclusive<Duration> = Duration::from_millis(8)..=Duration::from_millis(20);
+/// With a shorter log, the lagging member could need a snapshot, which ends its simple tokens.
+const SNAPSHOT_COUNT_MIN: u64 = 100;
 /// These methods have the most options, or build up the state that other answers depend on.
 const FAVOURITES: [&str; 14] = [
     "Put",
@@ -43,7 +53,8 @@ const FAVOURITES: [&str; 14] = [
     "RoleGrantPermission",
 ];
 /// The methods that use the cache and the namespace of the gRPC proxy.
-const PROXIED: [&str; 7] = ["Put", "Txn", "Txn", "Range", "Range", "DeleteRange", "Compact"];
+const PROXIED: [&str; 8] =
+    ["Watch", "Put", "Txn", "Txn", "Range", "Range", "DeleteRange", "Compact"];
 
 impl Instructor {
     pub(super) async fn oracle(&mut self) -> Checked {
@@ -51,14 +62,23 @@ impl Instructor {
             return Err(Trouble::Unsuitable);
         }
         let member = self.any_member();
-        self.await_service(member).await?;
-        let oracle = Oracle::new(self.clear(member).await?);
+        self.settle().await?;
+        let oracle = self.clear(member).await?;
         // With several members, the proxy may read from one that lags.
         if self.members.count() == 1 && !self.plan.tls && self.dice.percent(25) {
             return self.examine_proxy(oracle).await;
         }
         let certified = self.plan.certifies_clients().then_some(CERTIFICATE_USER);
-        let mut examiner = Examiner::new(oracle, self.channel(member).await?, certified, false);
+        let mut examiner =
+            Examiner::new(oracle, self.channels_from(member).await?, certified, false);
+        let slow = self.any_member();
+        for other in self
+            .followers_of(slow)
+            .into_iter()
+            .filter(|_| self.plan.snapshot_count >= SNAPSHOT_COUNT_MIN)
+        {
+            self.members.links.degrade_link(Link::between(slow, other), &Degradation::Delay(LAG));
+        }
         examiner.begin(self.dice.percent(70)).await?;
         let mut earlier = Vec::new();
         for _ in 0..REQUESTS {
@@ -67,21 +87,27 @@ impl Instructor {
                     let methods = self.dice.percent(60).then_some(&FAVOURITES[..]);
                     let (method, request) = self.draw_request(methods, &examiner, &mut earlier);
                     let user = self.draw_user(method);
-                    examiner.send(method, &request, user, self.dice.percent(25)).await?;
+                    let route = Route {
+                        member: self.dice.index(self.members.count()),
+                        is_json: self.dice.percent(25),
+                    };
+                    examiner.send(method, &request, user, route).await?;
                 }
                 1 => {
                     examiner
-                        .send(methods::named("Txn"), &self.draw_family(), Some(ROOT), false)
+                        .send(
+                            methods::named("Txn"),
+                            &self.draw_family(),
+                            Some(ROOT),
+                            Route::default(),
+                        )
                         .await?
                 }
                 2 => examiner.try_old_tokens(&mut self.dice).await?,
                 _ => {
                     self.restart_some().await;
-                    self.await_service(member).await?;
-                    // A second election may follow the first.
-                    SimRuntime::sleep(3 * self.plan.election_timeout).await;
-                    self.await_service(member).await?;
-                    examiner.reconnect(self.channel(member).await?);
+                    self.settle().await?;
+                    examiner.reconnect(self.channels_from(member).await?);
                 }
             }
         }
@@ -91,9 +117,9 @@ impl Instructor {
     async fn examine_proxy(&mut self, oracle: Oracle) -> Checked {
         let flags = *self.dice.pick(&["", "--namespace=space/"]);
         let running =
-            proxy::start(&self.members, (Proxy::Grpc, false), "examined-proxy", flags).await;
+            proxy::start(&self.members, Proxy::Grpc, false, "examined-proxy", flags).await;
         self.client = self.client.clone().with_proxy(running.host.clone());
-        let mut examiner = Examiner::new(oracle, self.channel(PROXY).await?, None, true);
+        let mut examiner = Examiner::new(oracle, vec![self.channel(PROXY).await?], None, true);
         examiner.begin(false).await?;
         let mut earlier = Vec::new();
         for _ in 0..REQUESTS {
@@ -102,15 +128,27 @@ impl Instructor {
             let _ =
                 request.try_set_field_by_name("serializable", Value::Bool(self.dice.percent(80)));
             if !has_empty_key(&request) {
-                examiner.send(method, &request, None, false).await?;
+                examiner.send(method, &request, None, Route::default()).await?;
+                examiner
+                    .prepare("Range", RangeRequest { serializable: true, ..RangeRequest::all() })
+                    .await?;
             }
         }
         running.stop().await;
         examiner.finish()
     }
 
-    /// Removes all leases and keys. Returns the revision.
-    async fn clear(&self, member: usize) -> Checked<i64> {
+    /// Connects to all members. The channel to `first` comes first.
+    async fn channels_from(&self, first: usize) -> Checked<Vec<Channel>> {
+        let mut channels = Vec::new();
+        for member in [first].into_iter().chain(self.followers_of(first)) {
+            channels.push(self.channel(member).await?);
+        }
+        Ok(channels)
+    }
+
+    /// Removes all leases and keys. Returns the oracle for the empty cluster.
+    async fn clear(&self, member: usize) -> Checked<Oracle> {
         let client = self.connect(member).await?;
         let mut lease = client.lease();
         let listed =
@@ -121,7 +159,11 @@ impl Instructor {
         }
         let all = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: false };
         let deleted = accepted("a deletion", answer(client.kv().delete_range(all)).await)?;
-        Ok(deleted.header.unwrap_or_default().revision)
+        let auth = accepted(
+            "the auth status",
+            answer(client.auth().auth_status(AuthStatusRequest {})).await,
+        )?;
+        Ok(Oracle::new(deleted.header.unwrap_or_default().revision, auth.auth_revision))
     }
 
     async fn restart_some(&mut self) {
@@ -135,16 +177,17 @@ impl Instructor {
         self.repair();
     }
 
-    /// Draws a request for one of `methods`, or for any method. Some requests are those of `earlier`, because a
-    /// repetition meets caches and the request's own effects.
+    /// Draws a request for one of `methods`, or for any method. Some requests repeat one of `earlier` or use its
+    /// keys, so that they meet caches, permissions and watchers.
     fn draw_request(
         &mut self,
         methods: Option<&[&str]>,
         examiner: &Examiner,
         earlier: &mut Vec<(&'static MethodDescriptor, DynamicMessage)>,
     ) -> (&'static MethodDescriptor, DynamicMessage) {
+        let recent = &earlier[earlier.len().saturating_sub(8)..];
         if !earlier.is_empty() && self.dice.percent(25) {
-            return self.dice.pick(&earlier[earlier.len().saturating_sub(8)..]).clone();
+            return self.dice.pick(recent).clone();
         }
         let method = match methods {
             Some(names) => methods::named(self.dice.pick::<&str>(names)),
@@ -154,6 +197,9 @@ impl Instructor {
             random_message::draw(&method.input(), examiner.oracle.revision(), &mut self.dice);
         if let Some(ttl) = request.get_field_by_name_mut("TTL").and_then(Value::as_i64_mut) {
             *ttl = TTL_MIN.max(*ttl);
+        }
+        if !earlier.is_empty() && self.dice.percent(40) {
+            random_message::copy_range(&self.dice.pick(recent).1, &mut request);
         }
         earlier.push((method, request.clone()));
         (method, request)

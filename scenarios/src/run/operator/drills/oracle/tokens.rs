@@ -74,7 +74,8 @@ impl Examiner {
         self.tokens.old.drain(..self.tokens.old.len().saturating_sub(OLD_TOKENS_MAX));
         SimRuntime::sleep(SHORT_TOKEN_TTL * *dice.pick(&[0, 2, 2, 2, 4]) / 3).await;
 
-        let connection = Connection::new(self.channel.clone(), Protocol::default());
+        // Each member counts the idle time of a token by itself.
+        let connection = Connection::new(self.channels[0].clone(), Protocol::default());
         let path = methods::grpc_path(methods::named("UserGet"));
         for token in &mut self.tokens.old {
             let OldToken { user, ref text, valid_since, used_at } = *token;

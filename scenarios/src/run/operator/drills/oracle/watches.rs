@@ -1,11 +1,15 @@
 //! Keeps watches open between the requests, and compares what they receive with the oracle.
 
+use std::time::Duration;
+
 use detcd_api::Client;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{
     WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
 };
 use jepsen_like::workload::convert;
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Request, Streaming};
@@ -13,6 +17,7 @@ use tonic::{Request, Streaming};
 use super::examiner::{Caller, Examiner};
 use crate::oracle::{Due, Oracle, Watcher};
 use crate::run::operator::drills::requests::{accepted, answer, next_message};
+use crate::run::operator::drills::{PATIENCE, POLL};
 use crate::run::operator::mistakes::{Checked, Trouble};
 
 const WATCHES_MAX: usize = 3;
@@ -22,6 +27,8 @@ const WHOLE_STREAM: i64 = -1;
 /// A stream with one watcher.
 pub(super) struct Watch {
     watcher: Watcher,
+    /// Whether the watcher starts at a future revision.
+    is_early: bool,
     requests: mpsc::UnboundedSender<WatchRequest>,
     responses: Streaming<WatchResponse>,
 }
@@ -44,9 +51,12 @@ impl Examiner {
         ask_for_progress(&requests, &due);
         let mut request = Request::new(UnboundedReceiverStream::new(receiver));
         request.metadata_mut().insert(name, value.parse().expect("the header is valid"));
-        let client = Client::new(self.channel.clone(), http::Uri::from_static("http://member"));
+        let client = Client::new(
+            self.channels[self.current].clone(),
+            http::Uri::from_static("http://member"),
+        );
         let responses = accepted("a watch", answer(client.watch().watch(request)).await)?;
-        let mut watch = Watch { watcher, requests, responses };
+        let mut watch = Watch { watcher, is_early: false, requests, responses };
         let first = watch.next().await?;
         let exists = self.oracle.check_creation(&watch.watcher, &first);
         if exists.map_err(|problem| watch.violation(&problem))?
@@ -61,6 +71,10 @@ impl Examiner {
     pub(super) async fn read_watches(&mut self) -> Checked {
         for mut watch in std::mem::take(&mut self.watches) {
             let due = self.oracle.due(&mut watch.watcher);
+            if watch.is_early && due != Due::Nothing {
+                // As in etcd, a member ignores progress requests until it has reached the watcher's start.
+                self.await_all_members().await?;
+            }
             ask_for_progress(&watch.requests, &due);
             if watch.receive(due, &self.oracle).await? {
                 self.watches.push(watch);
@@ -81,10 +95,11 @@ fn ask_for_progress(requests: &mpsc::UnboundedSender<WatchRequest>, due: &Due) {
 impl Watch {
     /// Returns whether the watcher still exists.
     async fn receive(&mut self, due: Due, oracle: &Oracle) -> Checked<bool> {
-        if due == Due::Nothing {
+        self.is_early = due == Due::Nothing;
+        if self.is_early {
             return Ok(true);
         }
-        let mut events = Vec::new();
+        let (mut events, mut waited) = (Vec::new(), Duration::ZERO);
         let given = loop {
             let response = self.next().await?;
             events.extend(response.events.into_iter().map(convert::event));
@@ -92,7 +107,15 @@ impl Watch {
                 break Due::End { compact_revision: response.compact_revision };
             }
             if response.watch_id == WHOLE_STREAM {
-                break Due::Events(oracle.without_removed(events));
+                if response.header.is_some_and(|it| it.revision >= oracle.revision()) {
+                    break Due::Events(oracle.without_removed(events));
+                }
+                if waited > PATIENCE {
+                    return Err(self.violation("its progress stays at an old revision"));
+                }
+                SimRuntime::sleep(POLL).await;
+                waited += POLL;
+                ask_for_progress(&self.requests, &due);
             }
         };
         if given != due {

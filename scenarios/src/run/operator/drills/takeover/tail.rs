@@ -44,7 +44,7 @@ const LEARNER: u64 = 7;
 pub(super) struct Tail {
     pub(super) entries: Vec<Entry>,
     pub(super) states: Vec<String>,
-    /// The states before this entry are not exact, so the entries before it must be committed.
+    /// The live cluster did not run the entries before this index, so only the state after all of them is known.
     settled: usize,
 }
 
@@ -92,7 +92,7 @@ impl Instructor {
     /// Adds entries that enable authentication, put keys as several users, and disable it again. etcd checks
     /// permissions when it applies an entry, so its log also holds refused requests. Only root's put has an effect.
     async fn add_requests_of_users(&self, member: usize, tail: &mut Tail) -> Checked {
-        let (root, current) = ("root", u64::from(u32::MAX));
+        let (root, newest) = ("root", u64::from(u32::MAX));
         let by = |username: &str, auth_revision| InternalRaftRequest {
             header: Some(RequestHeader {
                 username: username.into(),
@@ -115,10 +115,10 @@ impl Instructor {
             InternalRaftRequest { auth_user_grant_role: Some(grant), ..by("", 0) },
             InternalRaftRequest { auth_enable: Some(AuthEnableRequest {}), ..by("", 0) },
             put("by nobody", by("", 0)),
-            put("by a stranger", by("stranger", current)),
+            put("by a stranger", by("stranger", newest)),
             put("with an old token", by(root, 1)),
-            put("by root", by(root, current)),
-            InternalRaftRequest { auth_disable: Some(AuthDisableRequest {}), ..by(root, current) },
+            put("by root", by(root, newest)),
+            InternalRaftRequest { auth_disable: Some(AuthDisableRequest {}), ..by(root, newest) },
             InternalRaftRequest {
                 auth_user_delete: Some(AuthUserDeleteRequest { name: root.into() }),
                 ..by("", 0)
