@@ -88,8 +88,10 @@ impl Oracle {
             RequestOp::Txn(txn) => Request::Txn(txn),
         };
         let invalid = validate(&request).err().map(error_of_request);
+        // Even a put in the other branch needs space.
+        let no_space = self.needs_space().filter(|_| !all_leases(&op).is_empty());
         let forbidden = self.forbidden(exchange.user, &op);
-        exchange.refuse(flaws.into_iter().map(Some).chain([invalid, forbidden]))?;
+        exchange.refuse(flaws.into_iter().map(Some).chain([invalid, forbidden, no_space]))?;
 
         let savepoint = self.keys.mark();
         let executed = self.keys.step(&request);
@@ -138,7 +140,7 @@ fn compare(right: &Response, given: &Response) -> Step {
     difference(right, given).map_or(Ok(()), |problem| Err(End::Wrong(problem)))
 }
 
-/// The leases of the puts in all branches.
+/// The lease of each put in all branches, or 0.
 fn all_leases(op: &RequestOp) -> Vec<i64> {
     match op {
         RequestOp::Put(put) => vec![put.lease],

@@ -19,7 +19,7 @@ impl Oracle {
     pub(super) fn lease_grant(&mut self, exchange: &Exchange<'_>) -> Step {
         let LeaseGrantRequest { ttl, id } = exchange.request();
         let invalid = when(ttl > TTL_MAX, Error::LeaseTTLTooLarge);
-        exchange.refuse([self.accounts.needs_user(exchange.user), invalid])?;
+        exchange.refuse([self.accounts.needs_user(exchange.user), invalid, self.needs_space()])?;
         exchange.refuse([when(self.leases.contains_key(&id), Error::LeaseExist)])?;
         let granted: LeaseGrantResponse = exchange.response()?;
         self.leases.insert(granted.id, ttl);

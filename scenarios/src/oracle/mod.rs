@@ -1,9 +1,10 @@
 //! Knows the right answer to each request of a single client, in a cluster without faults.
 //!
 //! The oracle follows etcd's documented rules, and shares no code with the store. The keys are those of the reference
-//! model in `jepsen-like`; the oracle adds leases, accounts and permissions.
+//! model in `jepsen-like`; the oracle adds leases, alarms, accounts and permissions.
 
 mod accounts;
+mod alarms;
 mod exchange;
 mod key_requests;
 mod keys;
@@ -12,10 +13,10 @@ mod leases;
 mod tests;
 mod watches;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use detcd_api::Error;
-use detcd_api::etcdserverpb::{AuthEnableResponse, TxnRequest};
+use detcd_api::etcdserverpb::{AlarmRequest, AuthEnableResponse, TxnRequest};
 use jepsen_like::model::State;
 use prost::Message;
 use tonic::Code;
@@ -41,8 +42,8 @@ const FOR_ROOT: [&str; 10] = [
     "Downgrade",
 ];
 /// The oracle knows only that these methods need a user.
-const FOR_USERS: [&str; 8] =
-    ["MemberList", "Status", "Alarm", "Lock", "Unlock", "Campaign", "Leader", "Observe"];
+const FOR_USERS: [&str; 7] =
+    ["MemberList", "Status", "Lock", "Unlock", "Campaign", "Leader", "Observe"];
 
 #[derive(Debug)]
 pub(crate) struct Oracle {
@@ -50,6 +51,8 @@ pub(crate) struct Oracle {
     /// The granted TTL of each lease. No lease may expire while the oracle is used.
     leases: BTreeMap<i64, i64>,
     accounts: Accounts,
+    /// The members with the alarm NOSPACE.
+    full_members: BTreeSet<u64>,
 }
 
 impl Oracle {
@@ -59,6 +62,7 @@ impl Oracle {
             keys: State::empty_at(revision),
             leases: BTreeMap::new(),
             accounts: Accounts::new(auth_revision),
+            full_members: BTreeSet::new(),
         }
     }
 
@@ -84,6 +88,7 @@ impl Oracle {
     /// Whether the oracle knows the answer and the effect of a request.
     pub(crate) fn knows(&self, method: &str, request: &[u8], user: Option<&str>) -> bool {
         match method {
+            "Alarm" => AlarmRequest::decode(request).is_ok_and(|it| alarms::is_defined(&it)),
             "Txn" => TxnRequest::decode(request).is_ok_and(|txn| key_requests::is_defined(&txn)),
             _ => rule(method).is_some() || self.refusal_of_method(method, user).is_some(),
         }
@@ -129,6 +134,7 @@ fn rule(method: &str) -> Option<Rule> {
         "DeleteRange" => Oracle::delete_range,
         "Txn" => Oracle::txn,
         "Compact" => Oracle::compact,
+        "Alarm" => Oracle::alarm,
         "LeaseGrant" => Oracle::lease_grant,
         "LeaseRevoke" => Oracle::lease_revoke,
         "LeaseKeepAlive" => Oracle::lease_keep_alive,

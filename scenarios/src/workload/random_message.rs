@@ -92,9 +92,12 @@ impl Generator<'_> {
     }
 
     fn number(&mut self, field: &str) -> i64 {
-        match field.ends_with("revision") && self.dice.percent(60) {
-            true => self.revision + self.dice.pick(&[-2, -1, 0, 1]),
-            false => *self.dice.pick(&NUMBERS),
+        match field {
+            "ID" | "lease" if self.dice.percent(60) => 1,
+            _ if field.ends_with("revision") && self.dice.percent(60) => {
+                self.revision + self.dice.pick(&[-2, -1, 0, 1])
+            }
+            _ => *self.dice.pick(&NUMBERS),
         }
     }
 

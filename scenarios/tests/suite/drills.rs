@@ -39,3 +39,15 @@ fn drills_follow_each_other_until_one_changes_the_cluster_for_good() {
 fn a_drill_that_cannot_be_done_is_inconclusive() {
     assert_eq!(verdict(Drill::Failover, 1).0, Verdict::Inconclusive);
 }
+
+#[test]
+fn settings_that_cannot_work_together_are_refused() {
+    for (settings, reason) in [
+        ("backups yes\nusers 1", "line 2: `backups` cannot log in"),
+        ("late-founder yes\nmembers 2", "line 2: `late-founder` needs at least 3 members"),
+        ("late-founder yes\ndiscovery yes", "line 2: `discovery` has its own late founder"),
+    ] {
+        let error = parse("test", &format!("# A test.\n{settings}\n")).expect_err(settings);
+        assert!(error.to_string().contains(reason), "{error}");
+    }
+}

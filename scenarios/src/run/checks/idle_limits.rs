@@ -73,6 +73,9 @@ fn excesses(view: &View, plan: &ClusterPlan, leases_are_over: bool) -> Vec<Strin
     if bytes > QUEUED_BYTES_MAX * streams {
         excesses.push(format!("{bytes} bytes are queued for {streams} watch streams"));
     }
+    if view.raft.voters.len() > 1 {
+        excesses.push("its membership change is still in joint consensus".to_owned());
+    }
     if leases_are_over && view.leases > 0 {
         excesses.push(format!("{} leases should have expired but still exist", view.leases));
     }
@@ -131,6 +134,8 @@ mod tests {
         assert_eq!(found(&View { queued_bytes: 1 << 20, ..view(1, 0) }), 1);
         assert_eq!(found(&View { queued_bytes: 1 << 20, watch_streams: 1, ..view(1, 0) }), 0);
         assert_eq!(found(&View { queued_bytes: 1 << 22, watch_streams: 1, ..view(1, 0) }), 1);
+        let raft = RaftStatus { voters: vec![BTreeSet::new(); 2], ..view(1, 0).raft };
+        assert_eq!(found(&View { raft, ..view(1, 0) }), 1);
         assert_eq!(found(&View { leases: 1, ..view(1, 0) }), 1);
         assert_eq!(excesses(&View { leases: 1, ..view(1, 0) }, &plan, false).len(), 0);
     }

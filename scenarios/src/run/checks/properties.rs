@@ -11,7 +11,9 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
             "Each period gets one backup with all earlier writes, and the newest backups are kept."
         }
         "blocking calls" => "A running member makes its disk calls outside the runtime's threads.",
-        "bounded growth" => "An idle member keeps no surplus log entries, watch events or leases.",
+        "bounded growth" => {
+            "An idle member keeps no surplus log entries, watch events, leases or sets of voters."
+        }
         "clean stop" => {
             "A member stops on request, and its database then contains every applied entry."
         }

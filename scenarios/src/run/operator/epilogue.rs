@@ -7,7 +7,7 @@ use sim::random::Stream;
 use super::drills::Instructor;
 use super::mistakes::{CarelessOperator, Checked, Trouble};
 use crate::dice::Dice;
-use crate::plan::Plan;
+use crate::plan::{Action, ClusterPlan, Plan};
 use crate::run::checks::findings::Findings;
 use crate::run::cluster::members::Members;
 use crate::workload::{Machine, Recorder, Session};
@@ -53,7 +53,7 @@ pub(crate) async fn run(
                 members: members.clone(),
                 client: client.clone(),
                 dice,
-                plan: cluster.clone(),
+                plan: ClusterPlan { auto_compaction: auto_compaction(plan), ..cluster.clone() },
             };
             let begin = world.true_time();
             let result = client
@@ -68,4 +68,13 @@ pub(crate) async fn run(
         }
     }
     made
+}
+
+/// The period of automatic compaction, which a `reload` step may have turned on.
+fn auto_compaction(plan: &Plan) -> Duration {
+    let reloaded = plan.steps.iter().filter_map(|step| match &step.action {
+        Action::Reload(_, reload) => reload.auto_compaction,
+        _ => None,
+    });
+    reloaded.fold(plan.cluster.auto_compaction, Duration::max)
 }

@@ -88,6 +88,9 @@ impl Instructor {
         SimRuntime::sleep(COMMIT_TIME).await;
         let member = self.any_member();
         self.members.cluster.kill(member);
+        if member <= self.members.cluster.founders() && self.dice.percent(50) {
+            return self.restart_with_new_url(member).await;
+        }
         self.repair();
         self.await_service(member).await
     }

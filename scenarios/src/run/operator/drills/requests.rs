@@ -160,6 +160,25 @@ impl Instructor {
             .map(drop)
     }
 
+    /// A founder publishes the client URLs with which it restarts.
+    pub(super) async fn restart_with_new_url(&mut self, member: usize) -> Checked {
+        let mut advertised = self.members.cluster.founder_config(member).advertise_client_urls;
+        advertised.push(format!("{}{}", advertised[0], self.dice.below(10)));
+        let flags = advertised.clone();
+        self.members
+            .cluster
+            .restart_founder_with(member, |config| config.advertise_client_urls = flags);
+        self.settle().await?;
+        let list = MemberListRequest { linearizable: true };
+        let listed = accepted(
+            "the members",
+            answer(self.connect(member).await?.cluster().member_list(list)).await,
+        )?;
+        require(listed.members.iter().any(|it| it.client_ur_ls == advertised), || {
+            format!("member {member} does not publish {advertised:?}")
+        })
+    }
+
     /// The cluster accepts one downgrade, to the version before its own.
     pub(super) async fn downgrade(&mut self) -> Checked {
         let member = self.any_member();

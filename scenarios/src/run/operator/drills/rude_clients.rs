@@ -19,6 +19,7 @@ const CONTINUATION: u8 = 9;
 const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
 const PUT: &str = "/etcdserverpb.KV/Put";
+const WATCH: &str = "/etcdserverpb.Watch/Watch";
 
 fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     let length = (payload.len() as u32).to_be_bytes();
@@ -74,7 +75,7 @@ impl Instructor {
             ("/etcdserverpb.KV/Nothing", Bytes::new(), Code::Unimplemented),
             ("/nothing.Nothing/Put", Bytes::new(), Code::Unimplemented),
             (PUT, malformed(), Code::Internal),
-            ("/etcdserverpb.Watch/Watch", malformed(), Code::Internal),
+            (WATCH, malformed(), Code::Internal),
             (PUT, put(bytes_max + 1), Code::InvalidArgument),
             (PUT, put(bytes_max + (1 << 20)), Code::ResourceExhausted),
         ] {
@@ -83,6 +84,11 @@ impl Instructor {
                 format!("a wrong call of {path} gives {answer:?} instead of {code:?}")
             })?;
         }
-        Ok(())
+        let timeout = Some(("grpc-timeout", "20m"));
+        let answer = raw::call(&connection, WATCH, timeout, Bytes::new(), PATIENCE).await;
+        require(
+            answer.as_ref().is_err_and(|status| status.code() == Code::DeadlineExceeded),
+            || format!("a stream gives {answer:?} at its deadline"),
+        )
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use detcd_api::authpb::UserAddOptions;
+use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::*;
 use detcd_node::grpc::Channel;
@@ -11,6 +12,7 @@ use prost::Message;
 use prost_reflect::{DynamicMessage, MethodDescriptor};
 use tonic::Status;
 
+use super::TTL_MIN;
 use super::tokens::Tokens;
 use super::watches::Watch;
 use crate::oracle::{Exchange, Oracle};
@@ -67,11 +69,12 @@ impl Examiner {
         (self.channels, self.tokens, self.watches) = (channels, Tokens::default(), Vec::new());
     }
 
-    /// Compacts the history that the oracle does not know, and adds the first accounts.
+    /// Compacts the history that the oracle does not know, and adds a lease and the first accounts.
     pub(super) async fn begin(&mut self, enables_auth: bool) -> Checked {
         self.prepare("Put", PutRequest::new("oracle", "")).await?;
         let revision = self.oracle.revision();
         self.prepare("Compact", CompactionRequest { revision, physical: false }).await?;
+        self.prepare("LeaseGrant", LeaseGrantRequest { ttl: TTL_MIN, id: 1 }).await?;
         if let Some(name) = self.certified {
             // No random request names this user, so it always exists.
             let options = Some(UserAddOptions { no_password: true });
@@ -144,6 +147,27 @@ impl Examiner {
         Ok(())
     }
 
+    pub(super) async fn change_alarm(&mut self, member_id: u64, action: AlarmAction) -> Checked {
+        let request =
+            AlarmRequest { action: action.into(), member_id, alarm: AlarmType::Nospace.into() };
+        self.send(
+            methods::named("Alarm"),
+            &dynamic("Alarm", &request),
+            Some(ROOT),
+            Route::default(),
+        )
+        .await
+    }
+
+    /// The member that has answered a change must show it at once, even without a read index.
+    pub(super) async fn read_local_state(&mut self) -> Checked {
+        let keys = dynamic("Range", &RangeRequest { serializable: true, ..RangeRequest::all() });
+        for (method, request) in [("LeaseLeases", dynamic("LeaseLeases", &())), ("Range", keys)] {
+            self.send(methods::named(method), &request, Some(ROOT), Route::default()).await?;
+        }
+        Ok(())
+    }
+
     /// Waits until all members have applied all changes.
     pub(super) async fn await_all_members(&mut self) -> Checked {
         for member in 0..self.channels.len() {
@@ -202,7 +226,13 @@ fn is_linearizable(method: &MethodDescriptor, request: &[u8]) -> bool {
                 _ => true,
             })
         }),
-        "Put" | "DeleteRange" | "Compact" | "LeaseGrant" | "LeaseRevoke" => true,
+        "Put" | "DeleteRange" | "Compact" | "LeaseGrant" | "LeaseRevoke" | "Alarm" => true,
         _ => method.parent_service().name() == "Auth",
     }
+}
+
+pub(super) fn dynamic(method: &str, request: &impl Message) -> DynamicMessage {
+    let decoded =
+        DynamicMessage::decode(methods::named(method).input(), &request.encode_to_vec()[..]);
+    decoded.expect("the request fits its method")
 }

@@ -8,15 +8,15 @@ mod watches;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::*;
 use detcd_node::grpc::Channel;
 use openraft_rt::AsyncRuntime;
-use prost::Message;
 use prost_reflect::{DynamicMessage, MethodDescriptor, ReflectMessage, Value};
 use sim::SimRuntime;
 use sim::cluster::{CERTIFICATE_USER, PROXY};
 
-use self::examiner::{Examiner, ROOT, Route};
+use self::examiner::{Examiner, ROOT, Route, dynamic};
 use super::requests::{accepted, answer};
 use super::{COMMIT_TIME, Instructor};
 use crate::oracle::Oracle;
@@ -36,7 +36,7 @@ const LAG: RangeInclusive<Duration> = Duration::from_millis(8)..=Duration::from_
 /// With a shorter log, the lagging member could need a snapshot, which ends its simple tokens.
 const SNAPSHOT_COUNT_MIN: u64 = 100;
 /// These methods have the most options, or build up the state that other answers depend on.
-const FAVOURITES: [&str; 14] = [
+const FAVOURITES: [&str; 17] = [
     "Put",
     "Put",
     "Put",
@@ -49,6 +49,9 @@ const FAVOURITES: [&str; 14] = [
     "Watch",
     "Watch",
     "LeaseGrant",
+    "LeaseKeepAlive",
+    "LeaseTimeToLive",
+    "RoleGrantPermission",
     "RoleGrantPermission",
     "RoleGrantPermission",
 ];
@@ -82,7 +85,11 @@ impl Instructor {
         examiner.begin(self.dice.percent(70)).await?;
         let mut earlier = Vec::new();
         for _ in 0..REQUESTS {
-            match self.dice.weighted(&[188, 4, 6, 2]) {
+            if let Some(id) = examiner.oracle.full_members().pop().filter(|_| self.dice.percent(12))
+            {
+                examiner.change_alarm(id, AlarmAction::Deactivate).await?;
+            }
+            match self.dice.weighted(&[184, 5, 6, 3, 2]) {
                 0 => {
                     let methods = self.dice.percent(60).then_some(&FAVOURITES[..]);
                     let (method, request) = self.draw_request(methods, &examiner, &mut earlier);
@@ -92,6 +99,9 @@ impl Instructor {
                         is_json: self.dice.percent(25),
                     };
                     examiner.send(method, &request, user, route).await?;
+                    if self.dice.percent(20) {
+                        examiner.read_local_state().await?;
+                    }
                 }
                 1 => {
                     examiner
@@ -104,6 +114,7 @@ impl Instructor {
                         .await?
                 }
                 2 => examiner.try_old_tokens(&mut self.dice).await?,
+                3 => examiner.change_alarm(1, AlarmAction::Activate).await?,
                 _ => {
                     self.restart_some().await;
                     self.settle().await?;
@@ -129,9 +140,7 @@ impl Instructor {
                 request.try_set_field_by_name("serializable", Value::Bool(self.dice.percent(80)));
             if !has_empty_key(&request) {
                 examiner.send(method, &request, None, Route::default()).await?;
-                examiner
-                    .prepare("Range", RangeRequest { serializable: true, ..RangeRequest::all() })
-                    .await?;
+                examiner.read_local_state().await?;
             }
         }
         running.stop().await;
@@ -221,11 +230,13 @@ impl Instructor {
             let children = [0, b'a', 255].map(|last| [&keys[place][..], &[last]].concat());
             keys.extend(children);
         }
+        let lease = self.dice.below(2).cast_signed();
         keys.retain(|_| self.dice.percent(60));
-        let success = keys.into_iter().map(|key| PutRequest::new(key, "").into()).collect();
-        let txn = TxnRequest { success, ..Default::default() }.encode_to_vec();
-        DynamicMessage::decode(methods::named("Txn").input(), &txn[..])
-            .expect("the types are equal")
+        let success = keys
+            .into_iter()
+            .map(|key| PutRequest { lease, ..PutRequest::new(key, "") }.into())
+            .collect();
+        dynamic("Txn", &TxnRequest { success, ..Default::default() })
     }
 }
 

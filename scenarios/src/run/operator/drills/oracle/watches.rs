@@ -5,7 +5,7 @@ use std::time::Duration;
 use detcd_api::Client;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{
-    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
+    WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
 };
 use jepsen_like::workload::convert;
 use openraft_rt::AsyncRuntime;
@@ -23,6 +23,8 @@ use crate::run::operator::mistakes::{Checked, Trouble};
 const WATCHES_MAX: usize = 3;
 /// The watch id in the answer to a progress request.
 const WHOLE_STREAM: i64 = -1;
+/// No random request has this watch id.
+const DECOY: i64 = 77;
 
 /// A stream with one watcher.
 pub(super) struct Watch {
@@ -46,6 +48,14 @@ impl Examiner {
         let mut watcher = self.oracle.watcher(create.clone(), user);
         let (due, (requests, receiver)) =
             (self.oracle.due(&mut watcher), mpsc::unbounded_channel());
+        if matches!(due, Due::Events(_)) && create.prev_kv {
+            // A cancelled watcher must leave no trace in its stream.
+            let decoy =
+                WatchCreateRequest { watch_id: DECOY, start_revision: i64::MAX, ..create.clone() };
+            let cancel = RequestUnion::CancelRequest(WatchCancelRequest { watch_id: DECOY });
+            let _ = requests.send(decoy.into());
+            let _ = requests.send(WatchRequest { request_union: Some(cancel) });
+        }
         let _ = requests.send(create.into());
         // The progress request may arrive while the watcher still reads the history.
         ask_for_progress(&requests, &due);
@@ -125,10 +135,13 @@ impl Watch {
     }
 
     async fn next(&mut self) -> Checked<WatchResponse> {
-        match next_message(&mut self.responses).await {
-            Ok(Some(response)) => Ok(response),
-            Ok(None) => Err(self.violation("its stream ends")),
-            Err(status) => Err(self.violation(status.message())),
+        loop {
+            match next_message(&mut self.responses).await {
+                Ok(Some(response)) if response.watch_id == DECOY => {}
+                Ok(Some(response)) => return Ok(response),
+                Ok(None) => return Err(self.violation("its stream ends")),
+                Err(status) => return Err(self.violation(status.message())),
+            }
         }
     }
 
