@@ -154,6 +154,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("audit-log-names-its-gaps"),
     script!("backups-of-a-cut-off-member"),
     script!("late-founder"),
+    script!("settings-are-reloaded"),
     script!("proxy-with-tls"),
     script!("drills-of-leaders"),
     script!("drills-of-costs"),

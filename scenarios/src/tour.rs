@@ -1,9 +1,13 @@
-//! Selects a few scripts that together use every feature of the scenario language.
+//! Selects a few scripts that, together with the first random plans, use every feature of the scenario language.
 
 use std::collections::BTreeSet;
 
 use crate::plan::Plan;
 use crate::script::setting_words;
+use crate::swarm;
+
+/// The tour includes the random plans of this many seeds.
+pub(crate) const SEEDS: u64 = 100;
 
 /// The settings, steps, drills and mistakes of a plan, by their names.
 fn features(plan: &Plan) -> BTreeSet<String> {
@@ -17,6 +21,16 @@ fn features(plan: &Plan) -> BTreeSet<String> {
     names.map(str::to_owned).collect()
 }
 
+/// Omits drills and mistakes, because a random plan may leave the cluster in no state for them.
+fn random_features() -> BTreeSet<String> {
+    let without_ending = |seed| {
+        let mut plan = swarm::plan(seed);
+        (plan.cluster.drills, plan.cluster.mistake) = (Vec::new(), None);
+        features(&plan)
+    };
+    (0..SEEDS).flat_map(without_ending).collect()
+}
+
 /// A rough measure of the CPU time of a run.
 fn cost(plan: &Plan) -> f64 {
     let requests =
@@ -27,7 +41,9 @@ fn cost(plan: &Plan) -> f64 {
 
 /// Removes the scripts of the tour from `scripts`, and returns them.
 pub(crate) fn take(scripts: &mut Vec<Plan>) -> Vec<Plan> {
-    let mut missing: Vec<BTreeSet<String>> = scripts.iter().map(features).collect();
+    let random = random_features();
+    let mut missing: Vec<BTreeSet<String>> =
+        scripts.iter().map(|plan| &features(plan) - &random).collect();
     let mut tour = Vec::new();
     loop {
         let gain = |place: usize| missing[place].len() as f64 / cost(&scripts[place]);
@@ -44,13 +60,16 @@ pub(crate) fn take(scripts: &mut Vec<Plan>) -> Vec<Plan> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::library;
     use crate::plan::{Drill, Mistake};
-    use crate::{library, swarm};
 
     #[test]
     fn the_tour_has_every_drill_mistake_and_random_step() {
-        let shown: BTreeSet<String> =
-            take(&mut library::all().unwrap()).iter().flat_map(features).collect();
+        let shown: BTreeSet<String> = take(&mut library::all().unwrap())
+            .iter()
+            .flat_map(features)
+            .chain(random_features())
+            .collect();
         let missing: Vec<&str> = (swarm::kinds().into_iter().map(|kind| kind.name()))
             .chain(Drill::ALL.iter().map(|drill| drill.name()))
             .chain(Mistake::ALL.iter().map(|mistake| mistake.name()))

@@ -17,7 +17,7 @@ const ENDLESS: u64 = 1 << 40;
 /// The duration of `cargo sim` without a command: a minute, minus the time for the report.
 const QUICK: Duration = Duration::from_secs(55);
 
-/// Runs the scripts of the tour, however long they take. Further scripts fill the first quarter of a minute, and
+/// Runs the scripts and seeds of the tour, however long they take. Further scripts fill the first quarter of a minute, and
 /// random scenarios fill the rest.
 pub(super) fn quick(common: &Common) -> Result<Verdict, CommandError> {
     let start = Instant::now();
@@ -29,7 +29,7 @@ pub(super) fn quick(common: &Common) -> Result<Verdict, CommandError> {
     all.extend(
         scripts.into_iter().map(|plan| Batch { until: Some(until(QUICK / 4)), ..once(plan) }),
     );
-    all.push(swarm(0, until(QUICK)));
+    all.push(swarm(0, Until { at_least: tour::SEEDS, ..until(QUICK) }));
     let verdict = report(common, batches(common, "one minute", all), Screen::new())?;
     let sim = campaign::invocation();
     say(&format!(
