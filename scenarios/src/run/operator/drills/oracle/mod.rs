@@ -138,7 +138,7 @@ impl Instructor {
             // Only serializable reads use the cache. Other requests lack the field.
             let _ =
                 request.try_set_field_by_name("serializable", Value::Bool(self.dice.percent(80)));
-            if !has_empty_key(&request) {
+            if !depends_on_namespace(&request, false) {
                 examiner.send(method, &request, None, Route::default()).await?;
                 examiner.read_local_state().await?;
             }
@@ -240,10 +240,14 @@ impl Instructor {
     }
 }
 
-/// A namespace would make an empty key valid.
-fn has_empty_key(message: &DynamicMessage) -> bool {
+/// A namespace makes an empty key valid. It also gives an open-ended deletion an end, and only then does etcd refuse a
+/// put into that range in the same transaction.
+fn depends_on_namespace(message: &DynamicMessage, is_nested: bool) -> bool {
+    let bytes = |name| message.get_field_by_name(name).and_then(|it| it.as_bytes().cloned());
+    let is_deletion = message.descriptor().name() == "DeleteRangeRequest";
     let mut values =
         message.fields().flat_map(|(_, it)| it.as_list().unwrap_or(std::slice::from_ref(it)));
-    message.descriptor().get_field_by_name("key").is_some_and(|key| !message.has_field(&key))
-        || values.any(|value| value.as_message().is_some_and(has_empty_key))
+    bytes("key").is_some_and(|key| key.is_empty())
+        || (is_nested && is_deletion && bytes("range_end").is_some_and(|end| end == "\0"))
+        || values.any(|value| value.as_message().is_some_and(|it| depends_on_namespace(it, true)))
 }
