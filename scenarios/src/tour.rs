@@ -12,7 +12,9 @@ pub(crate) const SEEDS: u64 = 100;
 /// The settings, steps, drills and mistakes of a plan, by their names.
 fn features(plan: &Plan) -> BTreeSet<String> {
     let (text, cluster) = (plan.to_string(), &plan.cluster);
-    let settings = setting_words().filter(|word| text.contains(&format!("\n{word} ")));
+    // `proxy` also names a drill, so that setting counts by its value.
+    let settings =
+        setting_words().filter(|word| *word != "proxy" && text.contains(&format!("\n{word} ")));
     let names = settings
         .chain(plan.steps.iter().map(|step| step.action.kind().name()))
         .chain(cluster.drills.iter().map(|drill| drill.name()))

@@ -38,7 +38,7 @@ impl Instructor {
             member_id,
             alarm: kind.into(),
         };
-        let (lease, _) = grant(&client, DISARM_INTERVAL / 2).await?;
+        let (lease, ttl) = grant(&client, DISARM_INTERVAL / 2).await?;
         let put = PutRequest::new(KEY, "");
         accepted("a put", answer(kv.put(PutRequest { lease, ..put.clone() })).await)?;
 
@@ -47,7 +47,7 @@ impl Instructor {
         require(alarms.iter().any(|alarm| alarm.member_id == member_id), || {
             "the answer does not list the raised alarm".to_owned()
         })?;
-        SimRuntime::sleep(DISARM_INTERVAL).await;
+        SimRuntime::sleep(DISARM_INTERVAL.max(2 * ttl)).await;
         if !self.plan.auto_disarm || kind == AlarmType::Corrupt {
             refused("a put", answer(kv.put(put.clone())).await, error)?;
             let grant =

@@ -92,7 +92,7 @@ impl Instructor {
             return self.restart_with_new_url(member).await;
         }
         self.repair();
-        self.await_service(member).await
+        self.settle().await
     }
 
     fn repair(&self) {

@@ -1,4 +1,4 @@
-//! The drill that compares the answers to random requests with those of the oracle. One member lags. Between the
+//! The drill that compares the answers to random requests with those of the oracle. One member may lag. Between the
 //! requests, members restart and time passes.
 
 mod examiner;
