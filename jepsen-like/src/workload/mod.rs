@@ -26,6 +26,7 @@ mod plan;
 mod range_stream;
 mod recorder;
 mod refusal;
+pub mod requests;
 mod rounds;
 mod session;
 mod start_clients;

@@ -1,16 +1,12 @@
-//! Converts requests for keys from their wire types to those of the reference model.
+//! Converts requests for keys to the types of the reference model, and finds the errors that those types cannot express.
 
 use bytes::Bytes;
 use detcd_api::Error;
-use detcd_api::etcdserverpb::compare::{
-    CompareResult as Relation, CompareTarget as Field, TargetUnion,
-};
+use detcd_api::etcdserverpb::compare::{CompareResult as Relation, CompareTarget as Field};
 use detcd_api::etcdserverpb::range_request::{SortOrder as Order, SortTarget as Target};
 use detcd_api::etcdserverpb::{self as rpc, request_op};
-use jepsen_like::history::{
-    Blob, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest, RangeRequest,
-    RequestOp, SortOrder, SortTarget, TxnRequest,
-};
+use jepsen_like::history::{Blob, RangeRequest, RequestOp, TxnRequest};
+use jepsen_like::workload::requests::{self, compare, delete_range, put};
 
 /// Whether all comparisons have a known target and relation. etcd does not document the result of the others.
 pub(super) fn is_defined(txn: &rpc::TxnRequest) -> bool {
@@ -35,42 +31,7 @@ pub(super) fn range(request: &rpc::RangeRequest, flaws: &mut Vec<Error>) -> Rang
     {
         flaws.push(Error::InvalidSortOption);
     }
-    RangeRequest {
-        key: blob(&request.key),
-        range_end: blob(&request.range_end),
-        limit: request.limit,
-        revision: request.revision,
-        sort_order: match request.sort_order() {
-            Order::None => SortOrder::None,
-            Order::Ascend => SortOrder::Ascend,
-            Order::Descend => SortOrder::Descend,
-        },
-        sort_target: match request.sort_target() {
-            Target::Key => SortTarget::Key,
-            Target::Version => SortTarget::Version,
-            Target::Create => SortTarget::Create,
-            Target::Mod => SortTarget::Mod,
-            Target::Value => SortTarget::Value,
-        },
-        serializable: request.serializable,
-        keys_only: request.keys_only,
-        count_only: request.count_only,
-        min_mod_revision: request.min_mod_revision,
-        max_mod_revision: request.max_mod_revision,
-        min_create_revision: request.min_create_revision,
-        max_create_revision: request.max_create_revision,
-    }
-}
-
-pub(super) fn put(request: &rpc::PutRequest) -> PutRequest {
-    let rpc::PutRequest { ref key, ref value, lease, prev_kv, ignore_value, ignore_lease } =
-        *request;
-    PutRequest { key: blob(key), value: blob(value), lease, prev_kv, ignore_value, ignore_lease }
-}
-
-pub(super) fn delete_range(request: &rpc::DeleteRangeRequest) -> DeleteRangeRequest {
-    let rpc::DeleteRangeRequest { key, range_end, prev_kv } = request;
-    DeleteRangeRequest { key: blob(key), range_end: blob(range_end), prev_kv: *prev_kv }
+    requests::range(request)
 }
 
 pub(super) fn txn(request: &rpc::TxnRequest, flaws: &mut Vec<Error>) -> TxnRequest {
@@ -92,27 +53,4 @@ fn operation(op: &rpc::RequestOp, flaws: &mut Vec<Error>) -> Option<RequestOp> {
         Request::RequestDeleteRange(request) => RequestOp::DeleteRange(delete_range(request)),
         Request::RequestTxn(request) => RequestOp::Txn(txn(request, flaws)),
     })
-}
-
-/// A value for another field than the compared one counts as zero.
-fn compare(compare: &rpc::Compare) -> Compare {
-    let target = match (compare.target(), &compare.target_union) {
-        (Field::Version, Some(TargetUnion::Version(it))) => CompareTarget::Version(*it),
-        (Field::Create, Some(TargetUnion::CreateRevision(it))) => CompareTarget::Create(*it),
-        (Field::Mod, Some(TargetUnion::ModRevision(it))) => CompareTarget::Mod(*it),
-        (Field::Value, Some(TargetUnion::Value(it))) => CompareTarget::Value(blob(it)),
-        (Field::Lease, Some(TargetUnion::Lease(it))) => CompareTarget::Lease(*it),
-        (Field::Version, _) => CompareTarget::Version(0),
-        (Field::Create, _) => CompareTarget::Create(0),
-        (Field::Mod, _) => CompareTarget::Mod(0),
-        (Field::Value, _) => CompareTarget::Value(Blob::default()),
-        (Field::Lease, _) => CompareTarget::Lease(0),
-    };
-    let result = match compare.result() {
-        Relation::Equal => CompareResult::Equal,
-        Relation::Greater => CompareResult::Greater,
-        Relation::Less => CompareResult::Less,
-        Relation::NotEqual => CompareResult::NotEqual,
-    };
-    Compare { key: blob(&compare.key), range_end: blob(&compare.range_end), result, target }
 }

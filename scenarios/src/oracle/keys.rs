@@ -8,7 +8,7 @@ use jepsen_like::history::{
     SortTarget, TxnRequest, TxnResponse,
 };
 use jepsen_like::model::{Invalid, difference, validate};
-use jepsen_like::workload::convert;
+use jepsen_like::workload::{convert, requests};
 
 use super::Oracle;
 use super::exchange::{End, Exchange, Step, when};
@@ -46,13 +46,13 @@ impl Oracle {
     }
 
     pub(super) fn put(&mut self, exchange: &Exchange<'_>) -> Step {
-        let request = RequestOp::Put(key_requests::put(&exchange.request()));
+        let request = RequestOp::Put(requests::put(&exchange.request()));
         let right = self.execute(exchange, request, Vec::new())?;
         compare(&right, &Response::Put(convert::put_response(exchange.response()?)))
     }
 
     pub(super) fn delete_range(&mut self, exchange: &Exchange<'_>) -> Step {
-        let request = RequestOp::DeleteRange(key_requests::delete_range(&exchange.request()));
+        let request = RequestOp::DeleteRange(requests::delete_range(&exchange.request()));
         let right = self.execute(exchange, request, Vec::new())?;
         compare(
             &right,

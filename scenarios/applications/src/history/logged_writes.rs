@@ -8,11 +8,9 @@ use detcd_client::api::peer::{self, command::Command};
 use detcd_node::observer::Observation;
 use jepsen_like::checker::strict_serializability::made_its_revision;
 use jepsen_like::history::{History, MemberId, Micros, Operation, Outcome, Request};
-use jepsen_like::workload::Recorder;
+use jepsen_like::workload::{Recorder, requests};
 use prost::Message;
 use sim::cluster::{Cluster, Record};
-
-use super::requests;
 
 struct Entry {
     /// The revision after the entry.

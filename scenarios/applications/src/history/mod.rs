@@ -6,7 +6,6 @@
 mod logged_writes;
 mod messages;
 mod operations;
-mod requests;
 #[cfg(test)]
 mod tests;
 mod verdict;

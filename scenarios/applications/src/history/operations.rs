@@ -6,12 +6,12 @@ use detcd_client::api::etcdserverpb as rpc;
 use jepsen_like::history::{
     Info, InfoKind, LeaseRequest, OpId, Refusal, RefusalKind, Request, Response,
 };
-use jepsen_like::workload::{End, Recorder, convert, end_of};
+use jepsen_like::workload::{End, Recorder, convert, end_of, requests};
 use prost::Message;
 use tonic::Status;
 
+use super::Ends;
 use super::messages::Observer;
-use super::{Ends, requests};
 
 type Decoder<T> = Box<dyn Fn(&[u8]) -> Option<T> + Send>;
 

@@ -1,12 +1,13 @@
 //! Converts key-value requests from their wire types to the types of a history.
 
-use detcd_client::api::etcdserverpb as rpc;
-use jepsen_like::history::{
+use detcd_api::etcdserverpb as rpc;
+
+use crate::history::{
     Blob, CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest,
     RangeRequest, RequestOp, SortOrder, SortTarget, TxnRequest,
 };
 
-pub(super) fn range(request: &rpc::RangeRequest) -> RangeRequest {
+pub fn range(request: &rpc::RangeRequest) -> RangeRequest {
     use rpc::range_request::{SortOrder as Order, SortTarget as Target};
     RangeRequest {
         key: request.key[..].into(),
@@ -35,7 +36,7 @@ pub(super) fn range(request: &rpc::RangeRequest) -> RangeRequest {
     }
 }
 
-pub(super) fn put(request: &rpc::PutRequest) -> PutRequest {
+pub fn put(request: &rpc::PutRequest) -> PutRequest {
     PutRequest {
         key: request.key[..].into(),
         value: request.value[..].into(),
@@ -46,7 +47,7 @@ pub(super) fn put(request: &rpc::PutRequest) -> PutRequest {
     }
 }
 
-pub(super) fn delete_range(request: &rpc::DeleteRangeRequest) -> DeleteRangeRequest {
+pub fn delete_range(request: &rpc::DeleteRangeRequest) -> DeleteRangeRequest {
     DeleteRangeRequest {
         key: request.key[..].into(),
         range_end: request.range_end[..].into(),
@@ -54,12 +55,12 @@ pub(super) fn delete_range(request: &rpc::DeleteRangeRequest) -> DeleteRangeRequ
     }
 }
 
-pub(super) fn compact(request: &rpc::CompactionRequest) -> CompactRequest {
+pub fn compact(request: &rpc::CompactionRequest) -> CompactRequest {
     CompactRequest { revision: request.revision, physical: request.physical }
 }
 
 /// `None` if the transaction has an empty operation. Members refuse such a transaction.
-pub(super) fn txn(request: &rpc::TxnRequest) -> Option<TxnRequest> {
+pub fn txn(request: &rpc::TxnRequest) -> Option<TxnRequest> {
     Some(TxnRequest {
         compare: request.compare.iter().map(compare).collect(),
         success: request.success.iter().map(request_op).collect::<Option<_>>()?,
@@ -77,7 +78,7 @@ fn request_op(op: &rpc::RequestOp) -> Option<RequestOp> {
     })
 }
 
-fn compare(compare: &rpc::Compare) -> Compare {
+pub fn compare(compare: &rpc::Compare) -> Compare {
     use rpc::compare::{CompareResult as Relation, CompareTarget as Target, TargetUnion as Value};
     let result = match compare.result() {
         Relation::Equal => CompareResult::Equal,
