@@ -126,7 +126,7 @@ impl State {
     ) -> Result<(), RefusalKind> {
         for operation in branch(txn, path) {
             match operation {
-                // In a transaction, etcd does not take a negative revision as the current one.
+                // In a transaction, a negative revision can count as compacted. Elsewhere, it means the current one.
                 RequestOp::Range(range)
                     if range.revision != 0 && range.revision < self.compacted =>
                 {

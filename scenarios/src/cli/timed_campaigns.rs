@@ -17,8 +17,8 @@ const ENDLESS: u64 = 1 << 40;
 /// The duration of `cargo sim` without a command: a minute, minus the time for the report.
 const QUICK: Duration = Duration::from_secs(55);
 
-/// Runs the scripts and seeds of the tour, however long they take. Further scripts fill the first quarter of a minute, and
-/// random scenarios fill the rest.
+/// Runs the scripts and seeds of the tour, however long they take. Further scripts may start in the first
+/// quarter of the minute, and further seeds in the rest.
 pub(super) fn quick(common: &Common) -> Result<Verdict, CommandError> {
     let start = Instant::now();
     let until = |time| Until { end: Some(start + time), at_least: 0 };

@@ -95,7 +95,7 @@ impl Oracle {
 
         let savepoint = self.keys.mark();
         let executed = self.keys.step(&request);
-        // The model does not tell which branches a failed transaction took.
+        // If a transaction fails, its executed branches are unknown. Any put may then be refused for its lease.
         let leases = match (&op, &executed) {
             (RequestOp::Txn(txn), Ok(Response::Txn(response))) => executed_leases(txn, response),
             _ => all_leases(&op),

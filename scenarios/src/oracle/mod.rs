@@ -1,7 +1,7 @@
 //! Knows the right answer to each request of a single client, in a cluster without faults.
 //!
-//! The oracle follows etcd's documented rules, and shares no code with the store. The keys are those of the reference
-//! model in `jepsen-like`; the oracle adds leases, alarms, accounts and permissions.
+//! The reference model in `jepsen-like` predicts the keys. The oracle adds leases, alarms, accounts and permissions.
+//! It shares no code with the store, but its rules follow the store's and have not run against a real etcd.
 
 mod accounts;
 mod alarms;
@@ -108,7 +108,7 @@ impl Oracle {
             if exchange.method.starts_with("Range") {
                 return Ok(());
             }
-            // The other responses have their header in field 1, and this type has no further field.
+            // Each remaining response has its header in field 1, so it decodes as this header-only type.
             let header = exchange.response::<AuthEnableResponse>()?.header.unwrap_or_default();
             same("the header's revision", self.revision(), header.revision)
         });

@@ -100,8 +100,7 @@ impl Oracle {
         Due::Events(self.without_removed(events))
     }
 
-    /// Drops the events that a compaction removes at some time: of two changes of a key in the compacted revision, the
-    /// first.
+    /// If the compacted revision changed a key twice, drops the first event. The store may already have removed it.
     pub(crate) fn without_removed(&self, mut events: Vec<KvEvent>) -> Vec<KvEvent> {
         let changes = self.keys.changes_at(self.keys.compacted());
         events.retain(|event| {

@@ -83,7 +83,7 @@ impl Audit {
     }
 
     pub(super) async fn close(self) {
-        // The log would give up after a while, and lose records without a crash.
+        // Failing writes could outlast the time limit of `close`. The checker accepts lost records only after a crash.
         self.disk.fail_writes("", 0);
         self.log.close().await;
         self.disk.is_open.store(false, Ordering::Relaxed);

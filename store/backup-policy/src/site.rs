@@ -11,9 +11,9 @@ impl<T, F: Future<Output = Result<T, String>> + Send> Outcome<T> for F {}
 
 /// Any call may fail, and its future may be dropped.
 pub trait Site: Sync {
-    /// The way to one endpoint.
+    /// Identifies one endpoint.
     type Member: Send + Sync;
-    /// Room for one snapshot. Dropping it frees the room.
+    /// Temporary storage for one snapshot. Dropping the value deletes the snapshot.
     type Scratch: Send + Sync;
 
     /// The endpoints with their names, in the order in which they are tried.

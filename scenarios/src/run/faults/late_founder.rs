@@ -19,7 +19,7 @@ pub(crate) struct LateFounder {
 }
 
 impl LateFounder {
-    /// Must be called before the members have run.
+    /// Kills one founder. Call this at boot, before that founder has written any data.
     pub(crate) fn hold_back(members: &Members) -> Self {
         let mut dice = Dice::new(members.world.streams().source(Stream::Fault, "late founder"));
         let member = 1 + dice.index(members.count());

@@ -35,7 +35,7 @@ impl Run {
         Some(proxy::start(&self.members, kind, self.plan.cluster.tls, "proxy", flags).await)
     }
 
-    /// Starts the backup job and the faults of the audit logs' disks, if the plan has them.
+    /// With `backups`, starts the backup job. With `audit`, starts a task that makes writes to the audit logs fail.
     pub(super) fn start_side_jobs(&self) -> (Tasks, Option<Backups>) {
         let mut tasks = Tasks::default();
         if self.plan.cluster.audit {

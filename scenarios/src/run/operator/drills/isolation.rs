@@ -20,8 +20,8 @@ use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::workload::{Connection, Protocol, methods};
 
 impl Instructor {
-    /// A member without a quorum gives no answer that must be current. It ends the streams that require a leader, and
-    /// reports none. Afterwards, it accepts such streams again.
+    /// A member without a quorum answers no linearizable request. It ends the streams that require a leader, and
+    /// reports no leader. Afterwards, it accepts such streams again.
     pub(super) async fn isolation(&mut self) -> Checked {
         self.leader_among(2)?;
         let (member, timeout) = (self.any_member(), self.plan.election_timeout);

@@ -11,7 +11,7 @@ use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::workload::{Connection, Protocol};
 
 const MESSAGES: usize = 60;
-/// The header of a member whose cluster has the same id, but another history.
+/// This header claims that the sender belongs to another cluster with the same id.
 const OTHER_LINEAGE: raw::Header<'_> = ("detcd-member", "1/7.7");
 
 /// What a message says about its sender, its recipient and the log.
@@ -160,7 +160,7 @@ impl Claim {
         AppendRequest { vote, prev_log_id: Some(id), cluster_id, recipient, ..Default::default() }
     }
 
-    /// The data is no snapshot. Half of the chunks have the right checksum.
+    /// Draws a snapshot chunk with random data. Its checksum is wrong half of the time.
     fn damaged_snapshot(self, dice: &mut Dice) -> SnapshotChunk {
         let Self { cluster_id, recipient, vote, id, .. } = self;
         let meta = SnapshotMeta {

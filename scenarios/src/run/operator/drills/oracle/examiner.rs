@@ -31,7 +31,7 @@ const FORGED_HEADER: raw::Header<'_> = ("detcd-certificate-user", ROOT);
 /// The user that a request acts as, and the header that it carries.
 pub(super) type Caller<'a> = (Option<&'static str>, raw::Header<'a>);
 
-/// The way that a request takes if it can.
+/// The preferred member and protocol of a request. Only linearizable requests change the member.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Route {
     /// A place in [`Examiner::channels`].
