@@ -42,7 +42,7 @@ impl State {
                 let mut path = Vec::new();
                 self.choose(txn, current, &mut path);
                 let mut path = path.into_iter();
-                self.check_branch(txn, current, &mut path.clone())?;
+                self.check_branch(txn, current, &mut path.clone(), &mut Vec::new())?;
                 Ok(Response::Txn(self.answer_txn(txn, current, &mut path)?))
             }
             Request::Lease(request) => self.lease_answer_at(request, current),
@@ -118,11 +118,12 @@ impl State {
     }
 
     /// Refuses the whole transaction if one of its executed operations must be refused.
-    pub(super) fn check_branch(
+    fn check_branch<'r>(
         &self,
-        txn: &TxnRequest,
+        txn: &'r TxnRequest,
         at: i64,
         path: &mut impl Iterator<Item = bool>,
+        deleted: &mut Vec<Span<'r>>,
     ) -> Result<(), RefusalKind> {
         for operation in branch(txn, path) {
             match operation {
@@ -135,12 +136,16 @@ impl State {
                 RequestOp::Range(range) => self.check_range(range, at)?,
                 RequestOp::Put(put) => {
                     let keeps = put.ignore_value || put.ignore_lease;
-                    if keeps && self.at(put.key.as_bytes(), at).is_none() {
+                    let key = put.key.as_bytes();
+                    let is_deleted = deleted.iter().any(|span| span.contains(key));
+                    if keeps && (is_deleted || self.at(key, at).is_none()) {
                         return Err(RefusalKind::KeyNotFound);
                     }
                 }
-                RequestOp::DeleteRange(_) => {}
-                RequestOp::Txn(inner) => self.check_branch(inner, at, path)?,
+                RequestOp::DeleteRange(delete) => {
+                    deleted.push(Span::new(&delete.key, &delete.range_end));
+                }
+                RequestOp::Txn(inner) => self.check_branch(inner, at, path, deleted)?,
             }
         }
         Ok(())

@@ -103,6 +103,20 @@ fn a_later_read_must_see_a_write() {
 }
 
 #[test]
+fn a_put_cannot_keep_a_value_that_its_transaction_has_deleted() {
+    let delete = DeleteRangeRequest { key: "a".into(), range_end: "\0".into(), prev_kv: false };
+    let keep = PutRequest { ignore_value: true, ..PutRequest::new("a", "") };
+    let accepts_refusal = |success| {
+        let mut oracle = Oracle::new(REVISION, 1);
+        oracle.judge(("Put", None), &PutRequest::new("a", ""), done(REVISION + 1)).unwrap();
+        let txn = TxnRequest { success, ..Default::default() };
+        oracle.judge(("Txn", None), &txn, Err(Error::KeyNotFound)).is_ok()
+    };
+    assert!(accepts_refusal(vec![delete.clone().into(), keep.clone().into()]));
+    assert!(!accepts_refusal(vec![keep.into(), delete.into()]));
+}
+
+#[test]
 fn a_watcher_gets_each_event_once_and_ends_with_its_permission() {
     let (mut oracle, root) = (with_ann(), Some("root"));
     let mut watcher = oracle.watcher(WatchCreateRequest::key("a"), Some("ann"));
