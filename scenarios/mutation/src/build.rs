@@ -14,13 +14,26 @@ use crate::sample::{Files, PACKAGES};
 
 const SWITCH: &str = "\n[dependencies.mutant-switch]\npath = \"../../scenarios/mutation/switch\"\n";
 
-/// The search takes much longer than the build, so optimisation pays.
-const PROFILE: &str = "
+/// The search takes much longer than the build, so optimisation pays. Without LTO, the compiler inlines only within a
+/// codegen unit.
+const PROFILE: &str = r#"
 [profile.mutation]
-inherits = \"dev\"
+inherits = "dev"
 opt-level = 2
-package.scenarios.opt-level = 1
-";
+incremental = false
+codegen-units = 1
+
+[profile.mutation.package]
+detcd-audit.opt-level = 2
+detcd-client.opt-level = 2
+detcd-proxy.opt-level = 2
+detcd-tls.opt-level = 2
+prometheus.opt-level = 2
+rustls.opt-level = 2
+jepsen-like.codegen-units = 1
+sim.codegen-units = 2
+scenarios = { opt-level = 2, codegen-units = 4 }
+"#;
 
 /// The bytes of each mutant, by file.
 type Places = BTreeMap<String, Vec<(u32, Range<usize>)>>;

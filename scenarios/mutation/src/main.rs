@@ -2,9 +2,10 @@
 //!
 //! A mutant is one mechanical change of the member, such as a deleted statement. One build contains all mutants of a
 //! sample, each behind a switch. A survey without any mutant records the seeds in which each mutant would change a
-//! result. The search for a mutant then runs only those seeds.
+//! result. The search for a mutant then runs a varied choice of those seeds.
 
 mod build;
+mod choice;
 mod error;
 mod mutant;
 mod report;

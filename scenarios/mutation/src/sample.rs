@@ -12,8 +12,18 @@ use crate::mutant::Mutant;
 use crate::sites;
 
 /// The packages in `store/` that are mutated.
-pub(crate) const PACKAGES: [&str; 9] =
-    ["auth", "lease", "membership", "raft", "replica", "state", "storage", "wal", "watch"];
+pub(crate) const PACKAGES: [&str; 10] = [
+    "auth",
+    "lease",
+    "machine",
+    "membership",
+    "raft",
+    "replica",
+    "state",
+    "storage",
+    "wal",
+    "watch",
+];
 
 /// Files with these words in their paths hold only tests, metrics or log messages.
 const SKIPPED: [&str; 3] = ["tests", "meter", "outage_log"];

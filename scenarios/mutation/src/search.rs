@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use reports::{Campaign, Run, Verdict};
 use serde::{Deserialize, Serialize};
 
+use crate::choice::{self, Profile};
 use crate::error::Error;
 use crate::mutant::Mutant;
 
@@ -19,6 +20,8 @@ use crate::mutant::Mutant;
 const PATIENCE: u32 = 4;
 /// A deadlock uses no CPU time. The limit of the elapsed time is this many times higher, to allow for a busy machine.
 const IDLE_PATIENCE: u32 = 3;
+/// A survey may have one failed seed for this many that pass.
+const RUNS_PER_FAILURE: usize = 500;
 /// The memory of one search, in KiB. A mutant may allocate without end.
 const MEMORY_KIB_MAX: u64 = 6 << 20;
 
@@ -63,7 +66,9 @@ impl fmt::Display for Fate {
 pub(crate) struct Simulator {
     program: PathBuf,
     folder: PathBuf,
-    runs: BTreeMap<u64, Run>,
+    /// The hash of the events of each seed.
+    digests: BTreeMap<u64, String>,
+    profiles: BTreeMap<u64, Profile>,
     /// The seeds in which each mutant would change a result, by the mutant's name.
     seeds: BTreeMap<String, Vec<u64>>,
 }
@@ -81,12 +86,16 @@ impl Simulator {
             command.args(["swarm", "--seeds", &format!("0..{count}")]).env("MUTANT_SURVEY", &lines);
             command.status().map_err(Error::at(&program))?;
         }
-        let runs = read_runs(&reports)?;
-        if let Some(failed) = runs.iter().find(|run| has_failed(run)) {
-            return Err(Error::TreeFails(failed.seed));
+        let (failed, runs): (Vec<_>, Vec<_>) =
+            read_runs(&reports)?.into_iter().partition(has_failed);
+        if failed.len() > runs.len() / RUNS_PER_FAILURE {
+            return Err(Error::TreeFails(failed[0].seed));
         }
-        if runs.len() < count as usize {
+        if runs.len() + failed.len() < count as usize {
             return Err(Error::malformed(&records, "the survey was stopped; delete this file"));
+        }
+        for run in failed {
+            eprintln!("warning: seed {} fails without a mutant, so no search uses it", run.seed);
         }
         let mut seeds = BTreeMap::<String, Vec<u64>>::new();
         for line in fs::read_to_string(&lines).map_err(Error::at(&lines))?.lines() {
@@ -96,8 +105,9 @@ impl Simulator {
             }
         }
         seeds.values_mut().for_each(|seeds| seeds.sort_unstable());
-        let runs = runs.into_iter().map(|run| (run.seed, run)).collect();
-        Ok(Self { program, folder: folder.to_owned(), runs, seeds })
+        let profiles = choice::profiles(&runs);
+        let digests = runs.into_iter().map(|run| (run.seed, run.digest)).collect();
+        Ok(Self { program, folder: folder.to_owned(), digests, profiles, seeds })
     }
 
     /// Searches for the mutants on all processors, and passes each result to `done`.
@@ -124,21 +134,10 @@ impl Simulator {
         })
     }
 
-    /// The first seeds that reach the mutant and fit into the budget, but at least one. Also returns their time.
-    fn seeds_for(&self, mutant: &Mutant, budget: Duration) -> (Vec<u64>, Duration) {
-        let (mut seeds, mut spent) = (Vec::new(), Duration::ZERO);
-        for seed in self.seeds.get(&mutant.name()).into_iter().flatten() {
-            let time = Duration::from_micros(self.runs[seed].wall_us);
-            if seeds.is_empty() || spent + time <= budget {
-                seeds.push(*seed);
-                spent += time;
-            }
-        }
-        (seeds, spent)
-    }
-
     fn fate(&self, mutant: &Mutant, budget: Duration) -> Result<Fate, Error> {
-        let (seeds, expected) = self.seeds_for(mutant, budget);
+        let reaching = self.seeds.get(&mutant.name()).into_iter().flatten();
+        let usable = reaching.filter_map(|seed| Some((*seed, self.profiles.get(seed)?)));
+        let (seeds, expected) = choice::choose(usable.collect(), budget);
         if seeds.is_empty() {
             return Ok(Fate::NotReached);
         }
@@ -162,7 +161,7 @@ impl Simulator {
         }
         let runs = read_runs(&reports)?;
         let Some(place) = runs.iter().position(has_failed) else {
-            let changed = runs.iter().filter(|run| run.digest != self.runs[&run.seed].digest);
+            let changed = runs.iter().filter(|run| run.digest != self.digests[&run.seed]);
             return Ok(Fate::Survived { seeds: runs.len(), changed: changed.count() });
         };
         let checker = runs[place].findings.first().map(|finding| finding.checker.clone());
