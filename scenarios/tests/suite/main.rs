@@ -5,6 +5,7 @@ mod branches;
 mod command;
 mod determinism;
 mod drills;
+mod explore;
 mod fixed_seeds;
 mod follower_reads;
 mod harness;

@@ -178,3 +178,46 @@ fn excesses(
     compare(&format!("{kept}: disk usage"), before.disk, after.disk, DISK_SLACK);
     found
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const START: Footprint = Footprint { memory: 1 << 20, queued: 0, disk: 1 << 20 };
+
+    fn grown(memory: u64, queued: u64, disk: u64) -> Footprint {
+        Footprint { memory: START.memory + memory, queued, disk: START.disk + disk }
+    }
+
+    fn found(full: Footprint, after: Footprint) -> Vec<String> {
+        let excesses = excesses(4_000, 100, START, full, after).into_iter();
+        excesses.map(|text| text.split(" grew").next().unwrap().to_owned()).collect()
+    }
+
+    #[test]
+    fn a_compaction_must_free_the_memory_of_the_history() {
+        let history = grown(4_000 * 500, 0, 0);
+        assert_eq!(found(history, START), [""; 0]);
+        assert_eq!(
+            found(history, history),
+            ["4000 overwrites of 20 keys and a compaction: memory"]
+        );
+    }
+
+    #[test]
+    fn a_write_may_not_hold_many_copies_of_its_value() {
+        let copies = grown(4_000 * 5 * VALUE_BYTES as u64, 0, 0);
+        assert_eq!(found(copies, START), ["4000 overwrites of 20 keys: memory"]);
+    }
+
+    #[test]
+    fn queued_events_are_no_leak() {
+        assert_eq!(found(START, grown(2 << 20, 2 << 20, 0)), [""; 0]);
+    }
+
+    #[test]
+    fn a_growing_disk_is_found() {
+        let expected = "4000 overwrites of 20 keys and a compaction: disk usage";
+        assert_eq!(found(START, grown(0, 0, 4_000 * 300)), [expected]);
+    }
+}
