@@ -59,6 +59,8 @@ named! {
         Recipes = "recipes",
         /// A member is added, gets another URL, and starts.
         Newcomer = "newcomer",
+        /// A user loses its access while its member is cut off.
+        Lockout = "lockout",
     }
 }
 
@@ -77,6 +79,7 @@ impl Drill {
                 | Self::RandomRequests
                 | Self::Churn
                 | Self::Newcomer
+                | Self::Lockout
                 | Self::Oracle
                 | Self::RoguePeer
         )
@@ -88,6 +91,7 @@ impl Drill {
             self,
             Self::Degraded
                 | Self::Newcomer
+                | Self::Lockout
                 | Self::Downgrade
                 | Self::Takeover
                 | Self::RandomRequests

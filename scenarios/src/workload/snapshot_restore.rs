@@ -36,7 +36,7 @@ async fn restore(world: &World, name: &str, file: &[u8]) -> (i64, Vec<KeyValue>)
     let disk = SimDisk::new(name, world.streams(), world.trace().clone());
     let disk = Arc::new(disk.mount());
     let cluster = Config::default().cluster().expect("the defaults are valid");
-    restore_onto(disk.clone(), &cluster, name, file).await;
+    restore_onto(disk.clone(), &cluster, name, file, 0).await;
 
     let identity = Identity { cluster_id: cluster.id, member_id: cluster.local };
     let (_log, durable) = <SimRuntime as AsyncRuntime>::Watch::channel(Some(u64::MAX));
@@ -61,16 +61,18 @@ pub(crate) fn read_snapshot(file: &[u8]) -> Result<(i64, Vec<KeyValue>), ImportE
     Ok((content.state()?.revision, live(rows)))
 }
 
-/// Writes the data directory of a member of `cluster` to an empty disk.
+/// Writes the data directory of a member of `cluster` to an empty disk. `bump` is `--bump-revision`.
 pub(crate) async fn restore_onto(
     disk: Arc<dyn Disk>,
     cluster: &InitialCluster,
     name: &str,
     file: &[u8],
+    bump: i64,
 ) {
     let (database, hash) = file.split_at(file.len().saturating_sub(HASH_BYTES));
     assert_eq!(Sha256::digest(database)[..], *hash, "{name}: the snapshot's hash is wrong");
-    restore_state(&*disk, cluster, database).unwrap_or_else(|error| panic!("{name}: {error}"));
+    restore_state(&*disk, cluster, database, bump)
+        .unwrap_or_else(|error| panic!("{name}: {error}"));
     let restored = restore::restore_log::<SimRuntime>(disk, cluster).await;
     restored.unwrap_or_else(|error| panic!("{name}: {error}"));
 }
@@ -79,9 +81,15 @@ fn restore_state(
     disk: &dyn Disk,
     cluster: &InitialCluster,
     database: &[u8],
+    bump: i64,
 ) -> Result<(), restore::RestoreError> {
     let content = SnapshotContent::open(&database)?;
-    restore::Draft::write(disk, cluster, &content)?.publish(content.state()?)
+    let mut state = content.state()?;
+    if bump > 0 {
+        state.revision += bump;
+        state.compacted = Some(state.revision);
+    }
+    restore::Draft::write(disk, cluster, &content)?.publish(state)
 }
 
 /// The current value of each key, without deleted keys. `rows` are sorted by revision.

@@ -31,7 +31,7 @@ pub(crate) async fn run(
     let report = |begin, checker, name, result: Checked| match result {
         Ok(()) => true,
         Err(Trouble::Unsuitable) => false,
-        Err(Trouble::Violation(problem)) => {
+        Err(Trouble::Violation(problem) | Trouble::WrongAnswer(problem)) => {
             findings.add_since(begin, checker, format!("after `{name}`, {problem}"));
             true
         }

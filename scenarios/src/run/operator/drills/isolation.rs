@@ -68,7 +68,7 @@ impl Instructor {
 
         let passed = (probed.0.is_ok() || probed.1.is_ok()).then_some("a health check");
         if let Some(name) = answered.or(passed) {
-            return Err(Trouble::Violation(format!(
+            return Err(Trouble::WrongAnswer(format!(
                 "member {member} answers {name} without a quorum"
             )));
         }

@@ -11,6 +11,7 @@ mod isolation;
 mod latency;
 mod leadership;
 mod leases;
+mod lockout;
 mod monitoring;
 mod newcomer;
 mod oracle;
@@ -73,7 +74,7 @@ impl Instructor {
         }
         // No later attempt excuses a stop or a wrong state.
         side_effects::check_records(self.members.cluster.observed().records_from(seen), drill)?;
-        if !is_last && !matches!(result, Err(Trouble::Violation(_))) {
+        if !is_last && matches!(result, Ok(()) | Err(Trouble::Unsuitable)) {
             self.repair();
             for member in self.members.all() {
                 self.await_service(member).await?;
@@ -142,6 +143,7 @@ impl Instructor {
             Drill::RoguePeer => self.rogue_peer().await,
             Drill::Costs => self.costs().await,
             Drill::Newcomer => self.newcomer().await,
+            Drill::Lockout => self.lockout().await,
             Drill::Recipes => self.recipes().await,
             Drill::Pages => self.pages().await,
             Drill::RudeClients => self.rude_clients().await,
@@ -188,10 +190,14 @@ impl Instructor {
 
     /// Waits until all members serve under a leader that will stay. A second election may follow the first.
     async fn settle(&self) -> Checked {
+        self.settle_among(&self.members.all().collect::<Vec<_>>()).await
+    }
+
+    async fn settle_among(&self, members: &[usize]) -> Checked {
         for pause in [Duration::ZERO, 3 * self.plan.election_timeout] {
             SimRuntime::sleep(pause).await;
-            for member in self.members.all() {
-                self.await_service(member).await?;
+            for member in members {
+                self.await_service(*member).await?;
             }
         }
         Ok(())

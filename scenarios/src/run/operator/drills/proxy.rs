@@ -17,7 +17,7 @@ use super::requests::{accepted, answer};
 use super::watches::{next, watch};
 use crate::plan::Proxy;
 use crate::run::cluster::proxy;
-use crate::run::operator::mistakes::{Checked, require};
+use crate::run::operator::mistakes::{Checked, insist, require};
 
 const FLAGS: &str = "--namespace=space/ --cache-ttl=1s --resolver-prefix=proxies --resolver-ttl=3 --advertise-client-url=proxy:1";
 const CACHE_TTL: Duration = Duration::from_secs(1);
@@ -49,7 +49,8 @@ impl Instructor {
         self.cache(&proxied, &direct).await?;
         for events in &mut watches {
             let event = next(events).await?.events.into_iter().find_map(|event| event.kv);
-            require(event.as_ref().is_some_and(|kv| kv.key == KEY), || {
+            require(event.is_some(), || "a watcher behind the proxy gets no event".to_owned())?;
+            insist(event.as_ref().is_some_and(|kv| kv.key == KEY), || {
                 format!("a watcher behind the proxy gets {event:?}")
             })?;
         }

@@ -13,7 +13,7 @@ use tonic::Streaming;
 use super::leases::grant;
 use super::requests::{accepted, answer, next_message};
 use super::{Instructor, PATIENCE, POLL};
-use crate::run::operator::mistakes::{Checked, Trouble, require};
+use crate::run::operator::mistakes::{Checked, Trouble, insist, require};
 
 impl Instructor {
     /// A waiting client succeeds the owner when the owner gives up or loses its lease, and not before.
@@ -71,7 +71,7 @@ impl Instructor {
         handed_over?;
         accepted("the second campaign", won)?;
         expect(&mut observed, "second").await?;
-        require(answer(election.proclaim(proclaim("deposed"))).await.is_err(), || {
+        insist(answer(election.proclaim(proclaim("deposed"))).await.is_err(), || {
             "a deposed leader can proclaim".to_owned()
         })
     }
@@ -93,7 +93,7 @@ impl Instructor {
         let (won, held_at) = join(answer(rival.lock(lock(second))), handing_over).await;
         let (held_at, won_at) =
             (held_at?, accepted("the second lock", won)?.header.unwrap_or_default().revision);
-        require(won_at > held_at, || "two clients hold the lock".to_owned())
+        insist(won_at > held_at, || "two clients hold the lock".to_owned())
     }
 
     /// Writes another key, and returns that revision.

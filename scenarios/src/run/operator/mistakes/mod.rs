@@ -29,7 +29,10 @@ const POLL: Duration = Duration::from_millis(50);
 pub(crate) enum Trouble {
     /// The cluster is in no state for it. Nothing was checked.
     Unsuitable,
+    /// A late effect of the faults may be the cause, so a timed drill tries again.
     Violation(String),
+    /// A violation that no delay explains.
+    WrongAnswer(String),
 }
 
 pub(super) type Checked<T = ()> = Result<T, Trouble>;
@@ -45,6 +48,11 @@ pub(crate) struct CarelessOperator {
 
 pub(super) fn require(holds: bool, problem: impl FnOnce() -> String) -> Checked {
     if holds { Ok(()) } else { Err(Trouble::Violation(problem())) }
+}
+
+/// Like [`require`], for a promise that also holds under faults.
+pub(super) fn insist(holds: bool, problem: impl FnOnce() -> String) -> Checked {
+    if holds { Ok(()) } else { Err(Trouble::WrongAnswer(problem())) }
 }
 
 impl CarelessOperator {
@@ -92,7 +100,8 @@ impl CarelessOperator {
         })
     }
 
-    /// The restored members end with the snapshot's keys, and without the later writes of the old cluster.
+    /// The restored members end with the snapshot's keys, and without the later writes of the old cluster. After
+    /// `--bump-revision`, they continue beyond the old cluster's revisions.
     async fn rolling_restore(&mut self) -> Checked {
         let source = self.pick(|_| true)?;
         let mut waiting: Vec<usize> = (1..=self.cluster().founders()).collect();
@@ -100,6 +109,7 @@ impl CarelessOperator {
             return Err(Trouble::Unsuitable);
         }
         let before = self.keys(source)?;
+        let (old_revision, bump) = (self.revision(source), *self.dice.pick(&[0, 1_000]));
         let session = Session::new(self.session.machine().clone(), self.session.recorder());
         MaintenanceSession { session, member: source }.save_snapshot().await;
         let saved = self.session.recorder().take_snapshots().pop();
@@ -112,13 +122,17 @@ impl CarelessOperator {
             let disk = Arc::new(self.members.host(member).disk().mount());
             let founders =
                 self.cluster().founder_config(member).cluster().expect("founders have valid flags");
-            restore_onto(disk, &founders, "the snapshot of the rolling restore", &saved.file).await;
+            let name = "the snapshot of the rolling restore";
+            restore_onto(disk, &founders, name, &saved.file, bump).await;
             self.cluster().restart(member);
             self.pause().await;
         }
         for member in self.members.all() {
             self.write(member, "new cluster").await?;
             self.has_only(member, &before, "new cluster")?;
+            require(self.revision(member) > old_revision + bump, || {
+                format!("member {member} writes at or below revision {old_revision} + {bump}")
+            })?;
         }
         Ok(())
     }
@@ -228,6 +242,10 @@ impl CarelessOperator {
         let view = self.cluster().look(member, usize::MAX);
         view.map(|view| view.keys)
             .ok_or_else(|| Trouble::Violation(format!("member {member} does not run")))
+    }
+
+    fn revision(&self, member: usize) -> i64 {
+        self.cluster().look(member, 0).map_or(0, |view| view.revision)
     }
 
     fn has(&self, member: usize, key: &str) -> bool {
