@@ -6,6 +6,7 @@
 mod accounts;
 mod alarms;
 mod exchange;
+mod hashes;
 mod key_requests;
 mod keys;
 mod leases;
@@ -29,13 +30,12 @@ pub(crate) use self::watches::{Due, Watcher};
 type Rule = fn(&mut Oracle, &Exchange<'_>) -> Step;
 
 /// The oracle knows only that these methods need the role root.
-const FOR_ROOT: [&str; 10] = [
+const FOR_ROOT: [&str; 9] = [
     "MemberAdd",
     "MemberRemove",
     "MemberUpdate",
     "MemberPromote",
     "Defragment",
-    "Hash",
     "HashKV",
     "Snapshot",
     "MoveLeader",
@@ -53,6 +53,7 @@ pub(crate) struct Oracle {
     accounts: Accounts,
     /// The members with the alarm NOSPACE.
     full_members: BTreeSet<u64>,
+    hashes: hashes::Hashes,
 }
 
 impl Oracle {
@@ -63,6 +64,7 @@ impl Oracle {
             leases: BTreeMap::new(),
             accounts: Accounts::new(auth_revision),
             full_members: BTreeSet::new(),
+            hashes: BTreeMap::new(),
         }
     }
 
@@ -133,6 +135,7 @@ fn rule(method: &str) -> Option<Rule> {
         "Put" => Oracle::put,
         "DeleteRange" => Oracle::delete_range,
         "Txn" => Oracle::txn,
+        "Hash" => Oracle::hash,
         "Compact" => Oracle::compact,
         "Alarm" => Oracle::alarm,
         "LeaseGrant" => Oracle::lease_grant,

@@ -117,6 +117,19 @@ fn a_put_cannot_keep_a_value_that_its_transaction_has_deleted() {
 }
 
 #[test]
+fn a_new_lease_changes_the_hash() {
+    let header = Some(ResponseHeader { revision: REVISION, ..Default::default() });
+    let hashed = |hash| Ok(HashResponse { header, hash }.encode_to_vec());
+    let granted = LeaseGrantResponse { header, id: 1, ttl: 60, ..Default::default() };
+    let mut oracle = Oracle::new(REVISION, 1);
+    oracle.judge(("Hash", None), &(), hashed(7)).unwrap();
+    let grant = LeaseGrantRequest { ttl: 60, id: 1 };
+    oracle.judge(("LeaseGrant", None), &grant, Ok(granted.encode_to_vec())).unwrap();
+    assert_eq!(oracle.judge(("Hash", None), &(), hashed(8)), Ok(()));
+    assert!(oracle.judge(("Hash", None), &(), hashed(7)).is_err());
+}
+
+#[test]
 fn a_watcher_gets_each_event_once_and_ends_with_its_permission() {
     let (mut oracle, root) = (with_ann(), Some("root"));
     let mut watcher = oracle.watcher(WatchCreateRequest::key("a"), Some("ann"));

@@ -222,7 +222,7 @@ impl Draft {
     }
 
     fn drills(&mut self) {
-        self.cluster.members = [1, 3, 5][self.dice.weighted(&[15, 75, 10])];
+        self.cluster.members = 1 + self.dice.weighted(&[15, 8, 65, 4, 8]);
         self.workload.clients = self.dice.index(2);
         drills::draw_cheap(&mut self.dice, &mut self.cluster);
         self.perform(|episodes| episodes.wait(1));

@@ -67,6 +67,10 @@ impl Instructor {
             )?;
         }
         if kind == AlarmType::Corrupt {
+            if self.dice.percent(50) {
+                // The leader's next attempt may come first.
+                let _ = answer(client.lease().lease_revoke(LeaseRevokeRequest { id: lease })).await;
+            }
             SimRuntime::sleep(REVOCATION_RETRY).await;
         }
         let left = accepted("a read", answer(kv.range(RangeRequest::key(KEY))).await)?;

@@ -140,6 +140,8 @@ impl Instructor {
     ) -> Checked {
         let (mut kv, put) = (client.kv(), PutRequest::new(name.clone(), [0; 200].as_slice()));
         let delete = DeleteRangeRequest::key(name.clone());
+        let end = if self.dice.percent(50) { format!("{name}/") } else { String::new() };
+        let create = WatchCreateRequest::between(name.clone(), end);
         match activity {
             Activity::NewKeys => {
                 accepted("a put", answer(kv.put(put)).await)?;
@@ -162,12 +164,12 @@ impl Instructor {
                 use_lease(activity, client, put).await
             }
             Activity::Watches => {
-                let mut events = watch(client, name).await?;
+                let mut events = watch(client, create).await?;
                 accepted("a put", answer(kv.put(put)).await)?;
                 next(&mut events).await?;
                 accepted("a deletion", answer(kv.delete_range(delete)).await).map(drop)
             }
-            Activity::Connections => watch(&self.connect(member).await?, name).await.map(drop),
+            Activity::Connections => watch(&self.connect(member).await?, create).await.map(drop),
             Activity::Accounts => {
                 let mut auth = client.auth();
                 accepted(

@@ -14,7 +14,7 @@ use tonic::{Request, Streaming};
 
 use super::leases::grant;
 use super::requests::{accepted, answer};
-use super::{Instructor, PATIENCE, raw};
+use super::{Instructor, PATIENCE, POLL, raw};
 use crate::run::checks::findings::seconds;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::workload::{Connection, Protocol, methods};
@@ -44,6 +44,9 @@ impl Instructor {
         }
         let connection = Connection::new(self.channel(member).await?, Protocol::default());
 
+        // A leader needs only a quorum's answers to confirm this read. The late ones must not confirm the next read.
+        accepted("a read", answer(client.kv().range(RangeRequest::key("isolation"))).await)?;
+        SimRuntime::sleep(POLL).await;
         self.members.cluster.isolate(member);
         // The member waits two election timeouts for its leader, and three more for another one.
         let limit = timeout * 6;
@@ -102,6 +105,8 @@ async fn answered_query(connection: &Connection, id: i64) -> Option<&'static str
         TxnRequest { compare: Vec::new(), success: branch(success), failure: branch(failure) }
     };
     let nested = TxnRequest { success: vec![txn(&[&current], &[]).into()], ..Default::default() };
+    // The other members may have granted a lease with this id.
+    let unknown = !id;
     let queries = [
         ("Range", current.encode_to_vec()),
         ("RangeStream", current.encode_to_vec()),
@@ -111,6 +116,8 @@ async fn answered_query(connection: &Connection, id: i64) -> Option<&'static str
         ("MemberList", MemberListRequest { linearizable: true }.encode_to_vec()),
         ("LeaseKeepAlive", LeaseKeepAliveRequest { id }.encode_to_vec()),
         ("LeaseTimeToLive", LeaseTimeToLiveRequest { id, keys: true }.encode_to_vec()),
+        ("LeaseKeepAlive", LeaseKeepAliveRequest { id: unknown }.encode_to_vec()),
+        ("LeaseTimeToLive", LeaseTimeToLiveRequest { id: unknown, keys: false }.encode_to_vec()),
         ("Alarm", Vec::new()),
         ("AuthStatus", Vec::new()),
         ("UserList", Vec::new()),

@@ -1,9 +1,11 @@
 //! The drills in which a member gains or loses a leader.
 
+use detcd_api::Error;
 use detcd_api::etcdserverpb::MoveLeaderRequest;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
+use super::requests::{answer, refused};
 use super::{Instructor, within};
 use crate::run::checks::findings::seconds;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
@@ -38,6 +40,8 @@ impl Instructor {
         let target_id = self.members.id(target).ok_or(Trouble::Unsuitable)?;
         let (mut client, limit) =
             (self.connect(leader).await?.maintenance(), self.plan.election_timeout / 4);
+        let moved = answer(client.move_leader(MoveLeaderRequest { target_id: !target_id })).await;
+        refused("a transfer to an unknown member", moved, Error::BadLeaderTransferee)?;
         let moved =
             SimRuntime::timeout(limit, client.move_leader(MoveLeaderRequest { target_id })).await;
         require(matches!(moved, Ok(Ok(_))) && self.members.leader() == Some(target), || {

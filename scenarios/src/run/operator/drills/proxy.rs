@@ -44,8 +44,8 @@ impl Instructor {
         let member = self.any_member();
         let (proxied, direct) = (self.connect(PROXY).await?, self.connect(member).await?);
         self.get(PROXY, "/health").await?;
-        let mut watches =
-            [watch(&proxied, KEY.to_owned()).await?, watch(&proxied, KEY.to_owned()).await?];
+        let open = || watch(&proxied, WatchCreateRequest::key(KEY));
+        let mut watches = [open().await?, open().await?];
         self.cache(&proxied, &direct).await?;
         for events in &mut watches {
             let event = next(events).await?.events.into_iter().find_map(|event| event.kv);

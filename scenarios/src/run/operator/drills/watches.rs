@@ -12,10 +12,9 @@ use crate::run::operator::mistakes::Checked;
 /// Returns a confirmed watch.
 pub(super) async fn watch(
     client: &Client<Channel>,
-    key: String,
+    create: WatchCreateRequest,
 ) -> Checked<Streaming<WatchResponse>> {
-    let create = WatchRequest::from(WatchCreateRequest::key(key));
-    let requests = stream::iter([create]).chain(stream::pending());
+    let requests = stream::iter([WatchRequest::from(create)]).chain(stream::pending());
     let mut events = accepted("a watch", answer(client.watch().watch(requests)).await)?;
     next(&mut events).await?;
     Ok(events)

@@ -150,22 +150,19 @@ impl Examiner {
     pub(super) async fn change_alarm(&mut self, member_id: u64, action: AlarmAction) -> Checked {
         let request =
             AlarmRequest { action: action.into(), member_id, alarm: AlarmType::Nospace.into() };
-        self.send(
-            methods::named("Alarm"),
-            &dynamic("Alarm", &request),
-            Some(ROOT),
-            Route::default(),
-        )
-        .await
+        self.send_as_root("Alarm", &request).await
+    }
+
+    pub(super) async fn send_as_root(&mut self, method: &str, request: &impl Message) -> Checked {
+        let request = dynamic(method, request);
+        self.send(methods::named(method), &request, Some(ROOT), Route::default()).await
     }
 
     /// The member that has answered a change must show it at once, even without a read index.
     pub(super) async fn read_local_state(&mut self) -> Checked {
-        let keys = dynamic("Range", &RangeRequest { serializable: true, ..RangeRequest::all() });
-        for (method, request) in [("LeaseLeases", dynamic("LeaseLeases", &())), ("Range", keys)] {
-            self.send(methods::named(method), &request, Some(ROOT), Route::default()).await?;
-        }
-        Ok(())
+        self.send_as_root("LeaseLeases", &()).await?;
+        self.send_as_root("Range", &RangeRequest { serializable: true, ..RangeRequest::all() })
+            .await
     }
 
     /// Waits until all members have applied all changes.
@@ -231,7 +228,7 @@ fn is_linearizable(method: &MethodDescriptor, request: &[u8]) -> bool {
     }
 }
 
-pub(super) fn dynamic(method: &str, request: &impl Message) -> DynamicMessage {
+fn dynamic(method: &str, request: &impl Message) -> DynamicMessage {
     let decoded =
         DynamicMessage::decode(methods::named(method).input(), &request.encode_to_vec()[..]);
     decoded.expect("the request fits its method")

@@ -16,7 +16,7 @@ use prost_reflect::{DynamicMessage, MethodDescriptor, ReflectMessage, Value};
 use sim::SimRuntime;
 use sim::cluster::{CERTIFICATE_USER, PROXY};
 
-use self::examiner::{Examiner, ROOT, Route, dynamic};
+use self::examiner::{Examiner, ROOT, Route};
 use super::requests::{accepted, answer};
 use super::{COMMIT_TIME, Instructor};
 use crate::oracle::Oracle;
@@ -101,17 +101,12 @@ impl Instructor {
                     examiner.send(method, &request, user, route).await?;
                     if self.dice.percent(20) {
                         examiner.read_local_state().await?;
+                        examiner.send_as_root("Hash", &()).await?;
                     }
                 }
                 1 => {
-                    examiner
-                        .send(
-                            methods::named("Txn"),
-                            &self.draw_family(),
-                            Some(ROOT),
-                            Route::default(),
-                        )
-                        .await?
+                    examiner.send_as_root("Txn", &self.draw_family()).await?;
+                    examiner.send_as_root("Txn", &self.draw_read_after_deletion()).await?;
                 }
                 2 => examiner.try_old_tokens(&mut self.dice).await?,
                 3 => examiner.change_alarm(1, AlarmAction::Activate).await?,
@@ -224,7 +219,7 @@ impl Instructor {
     }
 
     /// Draws a transaction that puts many keys, of which some are prefixes of others.
-    fn draw_family(&mut self) -> DynamicMessage {
+    fn draw_family(&mut self) -> TxnRequest {
         let mut keys = vec![b"a".to_vec()];
         for place in 0..13 {
             let children = [0, b'a', 255].map(|last| [&keys[place][..], &[last]].concat());
@@ -236,7 +231,20 @@ impl Instructor {
             .into_iter()
             .map(|key| PutRequest { lease, ..PutRequest::new(key, "") }.into())
             .collect();
-        dynamic("Txn", &TxnRequest { success, ..Default::default() })
+        TxnRequest { success, ..Default::default() }
+    }
+
+    /// Draws a transaction that deletes a part of such a family, and then reads a few of the other keys.
+    fn draw_read_after_deletion(&mut self) -> TxnRequest {
+        let (key, range_end) = *self.dice.pick(&[("a", "a\0a"), ("a\0", "aa"), ("aaa", "b")]);
+        let delete =
+            DeleteRangeRequest { key: key.into(), range_end: range_end.into(), prev_kv: false };
+        let read = RangeRequest {
+            limit: *self.dice.pick(&[1, 2, 5]),
+            sort_order: *self.dice.pick(&[0, 0, 1, 2]),
+            ..RangeRequest::between("a", "b")
+        };
+        TxnRequest { success: vec![delete.into(), read.into()], ..Default::default() }
     }
 }
 

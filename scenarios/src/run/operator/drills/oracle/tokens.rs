@@ -72,7 +72,13 @@ impl Examiner {
         let valid_since = self.oracle.tokens_valid_since(user);
         self.tokens.old.push(OldToken { user, text, valid_since, used_at: Instant::now() });
         self.tokens.old.drain(..self.tokens.old.len().saturating_sub(OLD_TOKENS_MAX));
-        SimRuntime::sleep(SHORT_TOKEN_TTL * *dice.pick(&[0, 2, 2, 2, 4]) / 3).await;
+        if dice.percent(20) {
+            for method in ["AuthDisable", "AuthEnable"] {
+                self.send_as_root(method, &()).await?;
+            }
+        } else {
+            SimRuntime::sleep(SHORT_TOKEN_TTL * *dice.pick(&[0, 2, 2, 2, 4]) / 3).await;
+        }
 
         // Each member counts the idle time of a token by itself.
         let connection = Connection::new(self.channels[0].clone(), Protocol::default());

@@ -48,13 +48,14 @@ impl Examiner {
         let mut watcher = self.oracle.watcher(create.clone(), user);
         let (due, (requests, receiver)) =
             (self.oracle.due(&mut watcher), mpsc::unbounded_channel());
+        // A stream without watchers gets no answer.
+        ask_for_progress(&requests, &due);
         if matches!(due, Due::Events(_)) && create.prev_kv {
             // A cancelled watcher must leave no trace in its stream.
             let decoy =
                 WatchCreateRequest { watch_id: DECOY, start_revision: i64::MAX, ..create.clone() };
-            let cancel = RequestUnion::CancelRequest(WatchCancelRequest { watch_id: DECOY });
             let _ = requests.send(decoy.into());
-            let _ = requests.send(WatchRequest { request_union: Some(cancel) });
+            let _ = requests.send(cancel(DECOY));
         }
         let _ = requests.send(create.into());
         // The progress request may arrive while the watcher still reads the history.
@@ -94,6 +95,12 @@ impl Examiner {
     }
 }
 
+fn cancel(watch_id: i64) -> WatchRequest {
+    WatchRequest {
+        request_union: Some(RequestUnion::CancelRequest(WatchCancelRequest { watch_id })),
+    }
+}
+
 fn ask_for_progress(requests: &mpsc::UnboundedSender<WatchRequest>, due: &Due) {
     if matches!(due, Due::Events(_)) {
         let request_union = Some(RequestUnion::ProgressRequest(WatchProgressRequest {}));
@@ -114,6 +121,11 @@ impl Watch {
             let response = self.next().await?;
             events.extend(response.events.into_iter().map(convert::event));
             if response.canceled && events.is_empty() {
+                if response.compact_revision > 0 {
+                    // As in etcd, the id stays in use until the client cancels it.
+                    let _ = self.requests.send(cancel(response.watch_id));
+                    while !self.next().await?.canceled {}
+                }
                 break Due::End { compact_revision: response.compact_revision };
             }
             if response.watch_id == WHOLE_STREAM {

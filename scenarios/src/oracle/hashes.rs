@@ -1,0 +1,24 @@
+//! The rule of `Hash`. The oracle does not compute hashes, but knows which states must have different ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use detcd_api::etcdserverpb::HashResponse;
+
+use super::Oracle;
+use super::exchange::{End, Exchange, Step};
+
+/// The leases and the members with an alarm, by the hash that they had.
+pub(super) type Hashes = BTreeMap<u32, (BTreeMap<i64, i64>, BTreeSet<u64>)>;
+
+impl Oracle {
+    pub(super) fn hash(&mut self, exchange: &Exchange<'_>) -> Step {
+        exchange.refuse([self.accounts.needs_root(exchange.user)])?;
+        let now = (self.leases.clone(), self.full_members.clone());
+        match self.hashes.insert(exchange.response::<HashResponse>()?.hash, now.clone()) {
+            Some(earlier) if earlier != now => Err(End::Wrong(format!(
+                "the leases and alarms {now:?} have the same hash as {earlier:?}"
+            ))),
+            _ => Ok(()),
+        }
+    }
+}
