@@ -147,6 +147,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("leases-expire-on-skewed-clocks"),
     script!("leases-while-one-member-grows"),
     script!("clean-stop"),
+    script!("clean-stop-with-backlog"),
     script!("clients-behind-a-proxy"),
     script!("proxy-turns-to-lagging-member"),
     script!("reads-meet-corrupt-alarm"),

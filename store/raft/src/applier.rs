@@ -51,6 +51,17 @@ pub struct Applier<R: Runtime> {
     removal: Removal,
     /// Threshold for logging a slow apply (`--warning-apply-duration`).
     patience: Duration,
+    /// Clones get their own, because they only build snapshots.
+    dropped: StopOnDrop,
+}
+
+#[derive(Default)]
+struct StopOnDrop(Stop);
+
+impl Drop for StopOnDrop {
+    fn drop(&mut self) {
+        self.0.stop();
+    }
 }
 
 /// This member's id, and the signal that the applier raises when the cluster has removed this member.
@@ -71,6 +82,7 @@ impl<R: Runtime> Clone for Applier<R> {
             log_store: self.log_store.clone(),
             removal: self.removal.clone(),
             patience: self.patience,
+            dropped: StopOnDrop::default(),
         }
     }
 }
@@ -113,7 +125,14 @@ impl<R: Runtime> Applier<R> {
         removal: Removal,
         patience: Duration,
     ) -> Self {
-        Self { state, hub, tokens, on_applied, observer, log_store, removal, patience }
+        let dropped = StopOnDrop::default();
+        Self { state, hub, tokens, on_applied, observer, log_store, removal, patience, dropped }
+    }
+
+    /// The signal that this applier has applied its last entry. `Raft::shutdown` does not wait for that: openraft's
+    /// worker first finishes its queued commands, and then drops the applier.
+    pub fn finished(&self) -> Stop {
+        self.dropped.0.clone()
     }
 
     async fn apply_entry(&self, entry: &Entry<R>) -> io::Result<Reply> {

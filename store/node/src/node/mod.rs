@@ -101,6 +101,7 @@ pub struct Node<R: Runtime> {
     pub(crate) reloader: Reloader<R>,
     /// Signals that the cluster has removed this member.
     pub(crate) removed: Stop,
+    pub(crate) applier_finished: Stop,
     pub(crate) callers: Callers,
 }
 
@@ -126,6 +127,8 @@ const REMOVED_GRACE: Duration = Duration::from_secs(1);
 const CLIENTS_LIMIT: Duration = Duration::from_secs(8);
 /// How long shutdown waits for the member's background tasks to finish.
 const TASKS_LIMIT: Duration = Duration::from_secs(1);
+/// How long shutdown waits for the applier. After a failure of the log, the applier may wait for a commit in vain.
+const APPLIER_LIMIT: Duration = Duration::from_secs(3);
 
 impl<R: Runtime> Node<R> {
     pub fn replica(&self) -> &Replica<R> {
@@ -197,6 +200,10 @@ impl<R: Runtime> Node<R> {
             tracing::warn!(%error, "raft did not stop cleanly");
         }
         self.tasks.end(TASKS_LIMIT).await;
+        // The next start would apply an entry again that was applied after the last commit, and audit it twice.
+        if R::timeout(APPLIER_LIMIT, self.applier_finished.stopped()).await.is_err() {
+            tracing::warn!("shutdown timed out waiting for committed entries to be applied");
+        }
         // The log stops first, because the database commits only entries that are durable in the log.
         self.log.stop().await;
         self.storage.stop().await;

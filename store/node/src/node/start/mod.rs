@@ -68,6 +68,7 @@ struct Opened<R: Runtime> {
     log: Option<wal::Log<R>>,
     storage: Option<Storage<R>>,
     raft: Option<Raft<R>>,
+    applier_finished: Option<Stop>,
 }
 
 impl<R: Runtime> Default for Opened<R> {
@@ -78,6 +79,7 @@ impl<R: Runtime> Default for Opened<R> {
             log: None,
             storage: None,
             raft: None,
+            applier_finished: None,
         }
     }
 }
@@ -92,6 +94,9 @@ impl<R: Runtime> Opened<R> {
             tracing::debug!(%error, "raft did not stop cleanly");
         }
         self.tasks.end(ABANDON_LIMIT).await;
+        if let Some(finished) = self.applier_finished {
+            let _ = R::timeout(ABANDON_LIMIT, finished.stopped()).await;
+        }
         if let Some(storage) = self.storage {
             storage.stop().await;
         }
@@ -174,12 +179,26 @@ async fn bring_up<R: Runtime>(
     let answering = (pages.clone(), &replica);
     let clients = listen::to_clients(&config, &environment, answering, &hub, to_clients).await?;
     data_tasks::spawn(&tasks, &replica, &raft, lessor, state);
-    let (Some(log), Some(storage)) = (opened.log.take(), opened.storage.take()) else {
-        unreachable!("`recover` has opened the log and the storage");
+    let (Some(log), Some(storage), Some(applier_finished)) =
+        (opened.log.take(), opened.storage.take(), opened.applier_finished.take())
+    else {
+        unreachable!("`recover` and `assemble` have opened these parts");
     };
     let (credentials, disk) = (secured.credentials, environment.disk);
     let reloader = Reloader { replica: replica.clone(), credentials, disk };
-    Ok(Node { replica, raft, log, storage, tasks, clients, hub, reloader, removed, callers })
+    Ok(Node {
+        replica,
+        raft,
+        log,
+        storage,
+        tasks,
+        clients,
+        hub,
+        reloader,
+        removed,
+        applier_finished,
+        callers,
+    })
 }
 
 /// Whether the member has a vote or a log.
@@ -279,6 +298,7 @@ async fn assemble<R: Runtime>(
         Removal { member_id, noticed: removed.clone() },
         config.warning_apply_duration,
     );
+    opened.applier_finished = Some(applier.finished());
     let election_timeout = config.election_timeout();
     let peers = Peers::<R>::new(dialer.clone(), cluster_id, election_timeout).of_member(
         member_id,
