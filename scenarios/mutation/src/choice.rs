@@ -32,6 +32,8 @@ pub(crate) fn profiles(runs: &[Run]) -> BTreeMap<u64, Profile> {
 ///
 /// Cheap runs with features that the earlier ones lack come first. The choice does not depend on the mutant's effect.
 pub(crate) fn choose(mut left: Vec<(u64, &Profile)>, budget: Duration) -> (Vec<u64>, Duration) {
+    let limit = left.iter().map(|(_, profile)| profile.time).min().unwrap_or_default().max(budget);
+    left.retain(|(_, profile)| profile.time <= limit);
     let features = left.iter().flat_map(|(_, profile)| &profile.features);
     let mut worth = vec![1.0; features.max().map_or(0, |last| last + 1)];
     let (mut seeds, mut spent) = (Vec::new(), Duration::ZERO);
@@ -77,6 +79,7 @@ mod tests {
     #[test]
     fn one_seed_runs_even_beyond_the_budget() {
         assert_eq!(chosen(&[(&[0], 9), (&[1], 5)], 1), [1]);
+        assert_eq!(chosen(&[(&[0, 1, 2, 3], 3), (&[0], 1)], 2), [1]);
         assert_eq!(chosen(&[], 1), [0; 0]);
     }
 }

@@ -68,8 +68,12 @@ impl Instructor {
         }
         if kind == AlarmType::Corrupt {
             if self.dice.percent(50) {
+                let revoked =
+                    answer(client.lease().lease_revoke(LeaseRevokeRequest { id: lease })).await;
                 // The leader's next attempt may come first.
-                let _ = answer(client.lease().lease_revoke(LeaseRevokeRequest { id: lease })).await;
+                if revoked.is_err() {
+                    refused("a revocation after the alarm", revoked, Error::LeaseNotFound)?;
+                }
             }
             SimRuntime::sleep(REVOCATION_RETRY).await;
         }

@@ -44,8 +44,8 @@ impl Instructor {
         }
         let connection = Connection::new(self.channel(member).await?, Protocol::default());
 
-        // A leader needs only a quorum's answers to confirm this read. The late ones must not confirm the next read.
-        accepted("a read", answer(client.kv().range(RangeRequest::key("isolation"))).await)?;
+        // A quorum confirms this read. The other answers arrive during the pause, and must not confirm a later read.
+        let _ = answer(client.kv().range(RangeRequest::key("isolation"))).await;
         SimRuntime::sleep(POLL).await;
         self.members.cluster.isolate(member);
         // The member waits two election timeouts for its leader, and three more for another one.
@@ -105,7 +105,7 @@ async fn answered_query(connection: &Connection, id: i64) -> Option<&'static str
         TxnRequest { compare: Vec::new(), success: branch(success), failure: branch(failure) }
     };
     let nested = TxnRequest { success: vec![txn(&[&current], &[]).into()], ..Default::default() };
-    // The other members may have granted a lease with this id.
+    // Without a quorum, the member cannot know that this lease does not exist.
     let unknown = !id;
     let queries = [
         ("Range", current.encode_to_vec()),

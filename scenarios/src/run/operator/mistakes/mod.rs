@@ -101,7 +101,7 @@ impl CarelessOperator {
     }
 
     /// The restored members end with the snapshot's keys, and without the later writes of the old cluster. After
-    /// `--bump-revision`, they continue beyond the old cluster's revisions.
+    /// `--bump-revision`, the old cluster's revisions count as compacted.
     async fn rolling_restore(&mut self) -> Checked {
         let source = self.pick(|_| true)?;
         let mut waiting: Vec<usize> = (1..=self.cluster().founders()).collect();
@@ -109,7 +109,7 @@ impl CarelessOperator {
             return Err(Trouble::Unsuitable);
         }
         let before = self.keys(source)?;
-        let (old_revision, bump) = (self.revision(source), *self.dice.pick(&[0, 1_000]));
+        let (old_revision, bump) = (self.revisions(source).1, *self.dice.pick(&[0, 1_000]));
         let session = Session::new(self.session.machine().clone(), self.session.recorder());
         MaintenanceSession { session, member: source }.save_snapshot().await;
         let saved = self.session.recorder().take_snapshots().pop();
@@ -130,8 +130,12 @@ impl CarelessOperator {
         for member in self.members.all() {
             self.write(member, "new cluster").await?;
             self.has_only(member, &before, "new cluster")?;
-            require(self.revision(member) > old_revision + bump, || {
-                format!("member {member} writes at or below revision {old_revision} + {bump}")
+            let (least, (compacted, revision)) = (old_revision + bump, self.revisions(member));
+            require(revision > least && (bump == 0 || compacted >= least), || {
+                format!(
+                    "member {member} has the revisions {compacted} to {revision}, \
+                     after a restore of {old_revision} with a bump of {bump}"
+                )
             })?;
         }
         Ok(())
@@ -244,8 +248,9 @@ impl CarelessOperator {
             .ok_or_else(|| Trouble::Violation(format!("member {member} does not run")))
     }
 
-    fn revision(&self, member: usize) -> i64 {
-        self.cluster().look(member, 0).map_or(0, |view| view.revision)
+    /// The compacted and the current revision.
+    fn revisions(&self, member: usize) -> (i64, i64) {
+        self.cluster().look(member, 0).map_or((0, 0), |it| (it.compact_revision, it.revision))
     }
 
     fn has(&self, member: usize, key: &str) -> bool {
