@@ -85,6 +85,14 @@ impl<R: Runtime> Default for Opened<R> {
 }
 
 impl<R: Runtime> Opened<R> {
+    /// Takes the parts that the started member closes itself.
+    fn hand_over(&mut self) -> (wal::Log<R>, Storage<R>, Stop) {
+        match (self.log.take(), self.storage.take(), self.applier_finished.take()) {
+            (Some(log), Some(storage), Some(applier_finished)) => (log, storage, applier_finished),
+            _ => unreachable!("`recover` and `assemble` have opened these parts"),
+        }
+    }
+
     async fn abandon(self) {
         self.clients.end(ABANDON_LIMIT).await;
         self.tasks.stop().stop();
@@ -114,12 +122,11 @@ async fn bring_up<R: Runtime>(
     config.validate().map_err(StartError::Config)?;
     let secured = tls::load::<R>(&config, &environment).await?;
     let dialer = &secured.dialer;
-    let clients = opened.clients.clone();
+    let (tasks, clients) = (opened.tasks.clone(), opened.clients.clone());
     let to_clients = (secured.clients.as_ref(), &clients);
     let monitors = listen::to_monitors(&config, &environment, to_clients).await?;
     let origin = identify::<R>(&config, &environment, dialer).await?;
     let ids = (origin.0.cluster_id, origin.0.member_id);
-    let tasks = opened.tasks.clone();
     let served: Arc<OnceLock<Served<R>>> = Arc::default();
     let mut founding = Founding::new(&config, &environment, dialer, origin);
     let (is_founding, serving) = (founding.flag(), (secured.peers.as_ref(), &tasks));
@@ -162,28 +169,14 @@ async fn bring_up<R: Runtime>(
     let meters: [&dyn Meter; 2] = [log.meter(), &hub];
     let pages =
         monitors.get_or_init(|| api::pages(replica.clone(), &meters, environment.observer.clone()));
-    let known = async {
-        let reaching = (peers, dialer.clone());
-        cluster_tasks::spawn(&tasks, &replica, &raft, &environment, reaching, removed.clone());
-        // A new member serves clients only after it has published its name through Raft. The name proves to its peers
-        // that it has run before, so they can refuse it if it later starts with an empty disk.
-        let is_known = || replica.is_founded() && (!is_new || replica.is_published());
-        cluster_tasks::until::<R>(is_known, &removed).await.map_err(StartError::from)
-    };
-    // Also wait for a WAL, storage or Raft failure, because `known` would never complete after one.
-    match R::select2(Box::pin(known), Box::pin(node::failure(&raft, &log, state.storage()))).await {
-        Select2::First(known) => known?,
-        Select2::Second(reason) => return Err(StartError::Failed(reason)),
-    }
+    let reaching = (peers, dialer.clone());
+    cluster_tasks::spawn(&tasks, &replica, &raft, &environment, reaching, removed.clone());
+    until_known(&replica, is_new, &removed, (&raft, &log)).await?;
     data_checks::defragment(&replica).await;
     let answering = (pages.clone(), &replica);
     let clients = listen::to_clients(&config, &environment, answering, &hub, to_clients).await?;
     data_tasks::spawn(&tasks, &replica, &raft, lessor, state);
-    let (Some(log), Some(storage), Some(applier_finished)) =
-        (opened.log.take(), opened.storage.take(), opened.applier_finished.take())
-    else {
-        unreachable!("`recover` and `assemble` have opened these parts");
-    };
+    let (log, storage, applier_finished) = opened.hand_over();
     let (credentials, disk) = (secured.credentials, environment.disk);
     let reloader = Reloader { replica: replica.clone(), credentials, disk };
     Ok(Node {
@@ -199,6 +192,24 @@ async fn bring_up<R: Runtime>(
         applier_finished,
         callers,
     })
+}
+
+/// A new member serves clients only after it has published its name through Raft. The name proves to its peers that it
+/// has run before, so they can refuse it if it later starts with an empty disk.
+async fn until_known<R: Runtime>(
+    replica: &Replica<R>,
+    is_new: bool,
+    removed: &Stop,
+    (raft, log): (&Raft<R>, &wal::Log<R>),
+) -> Result<(), StartError> {
+    let is_known = || replica.is_founded() && (!is_new || replica.is_published());
+    let known = cluster_tasks::until::<R>(is_known, removed);
+    // Also wait for a WAL, storage or Raft failure, because `known` would never complete after one.
+    let failure = node::failure(raft, log, replica.state().storage());
+    match R::select2(Box::pin(known), Box::pin(failure)).await {
+        Select2::First(known) => Ok(known?),
+        Select2::Second(reason) => Err(StartError::Failed(reason)),
+    }
 }
 
 /// Whether the member has a vote or a log.
