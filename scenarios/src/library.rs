@@ -52,6 +52,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("power-loss-in-change"),
     script!("removed-and-cut-off"),
     script!("removed-before-it-began"),
+    script!("removed-before-its-first-heartbeat"),
     script!("newcomer-disk-fails"),
     script!("move-leader"),
     script!("disk-lost"),

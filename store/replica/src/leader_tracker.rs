@@ -4,8 +4,8 @@
 //! hears of a new one. Clients must learn earlier that there is no leader. etcd's members notice this within two
 //! election timeouts.
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use detcd_config::Config;
@@ -13,7 +13,7 @@ use detcd_raft::leader_ops::LeaderError;
 use detcd_raft::{LeaderContact, MemberNode, Raft, Unavailable, leader_of, quorum_silence};
 use detcd_runtime::Runtime;
 use futures_util::FutureExt;
-use openraft_rt::WatchReceiver;
+use openraft_rt::{Instant as _, WatchReceiver};
 
 use crate::Settings;
 
@@ -43,6 +43,8 @@ pub(crate) struct LeaderTracker<R: Runtime> {
     pub(crate) contact: LeaderContact<R>,
     /// The number of leaders that this member has seen since its start.
     pub(crate) changes: AtomicU64,
+    /// The latest term in which this member led without an answer from a quorum, and when it first noticed that.
+    pub(crate) unanswered: Mutex<Option<(u64, R::Instant)>>,
 }
 
 impl<R: Runtime> LeaderTracker<R> {
@@ -77,11 +79,24 @@ impl<R: Runtime> LeaderTracker<R> {
         let patience = 2 * self.config().election_timeout();
         let leader = self.leader()?;
         let is_present = if leader == self.member_id {
-            quorum_silence(&self.raft).is_none_or(|silence| silence < patience)
+            quorum_silence(&self.raft).unwrap_or_else(|| self.first_silence()) < patience
         } else {
             self.contact.is_heard_within(patience)
         };
         is_present.then_some(leader)
+    }
+
+    /// How long this leader has waited for the first answer of a quorum. The only voter needs none.
+    fn first_silence(&self) -> Duration {
+        let metrics = self.raft.server_metrics();
+        let metrics = metrics.borrow_watched();
+        if metrics.membership_config.voter_ids().all(|id| id == self.member_id) {
+            return Duration::ZERO;
+        }
+        let term = metrics.vote.leader_id.term;
+        let mut unanswered = self.unanswered.lock().unwrap_or_else(PoisonError::into_inner);
+        unanswered.take_if(|(known, _)| *known != term);
+        unanswered.get_or_insert_with(|| (term, R::Instant::now())).1.elapsed()
     }
 
     /// Calls `ask` with the current leader, and retries after a leader change.

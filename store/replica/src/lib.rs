@@ -147,7 +147,9 @@ impl<R: Runtime> Replica<R> {
             Reconfigurer::new(raft.clone(), local.clone(), peers.clone(), state.clone(), &config);
         let (settings, contact) = (Settings::new(config), LeaderContact::default());
         let changes = AtomicU64::default();
-        let leadership = Arc::new(LeaderTracker { raft, member_id, settings, contact, changes });
+        let unanswered = std::sync::Mutex::default();
+        let leadership =
+            Arc::new(LeaderTracker { raft, member_id, settings, contact, changes, unanswered });
         let forwarder = Arc::new(Forwarder::new(leadership.clone(), peers.clone()));
         let inner = Inner {
             proposals: Proposals {
