@@ -7,7 +7,7 @@ use reports::Run;
 
 /// What a run of the survey did, and how long it took.
 pub(crate) struct Profile {
-    /// The numbers of the run's kinds of steps, drills, mistakes and rare states.
+    /// One id for each kind of step, drill, mistake and rare state that the run had.
     features: Vec<usize>,
     time: Duration,
 }

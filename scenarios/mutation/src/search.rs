@@ -20,7 +20,7 @@ use crate::mutant::Mutant;
 const PATIENCE: u32 = 4;
 /// A deadlock uses no CPU time. The limit of the elapsed time is this many times higher, to allow for a busy machine.
 const IDLE_PATIENCE: u32 = 3;
-/// A survey may have one failed seed for this many that pass.
+/// A survey tolerates one failed seed per this many passed seeds.
 const RUNS_PER_FAILURE: usize = 500;
 /// The memory of one search, in KiB. A mutant may allocate without end.
 const MEMORY_KIB_MAX: u64 = 6 << 20;

@@ -1,4 +1,4 @@
-//! The rule of `Hash`. The oracle does not compute hashes, but knows which states must have different ones.
+//! Checks that `Hash` returns different values for states with different leases or alarms.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -100,7 +100,7 @@ impl Oracle {
         Due::Events(self.without_removed(events))
     }
 
-    /// If the compacted revision changed a key twice, drops the first event. The store may already have removed it.
+    /// Drops the first of two events for one key at the compacted revision. The compaction may have removed that event.
     pub(crate) fn without_removed(&self, mut events: Vec<KvEvent>) -> Vec<KvEvent> {
         let changes = self.keys.changes_at(self.keys.compacted());
         events.retain(|event| {

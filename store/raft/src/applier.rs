@@ -51,7 +51,7 @@ pub struct Applier<R: Runtime> {
     removal: Removal,
     /// Threshold for logging a slow apply (`--warning-apply-duration`).
     patience: Duration,
-    /// Clones get their own, because they only build snapshots.
+    /// A clone only builds snapshots, so dropping a clone must not raise the signal of the original.
     dropped: StopOnDrop,
 }
 

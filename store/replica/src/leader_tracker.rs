@@ -86,7 +86,7 @@ impl<R: Runtime> LeaderTracker<R> {
         is_present.then_some(leader)
     }
 
-    /// How long this leader has waited for the first answer of a quorum. The only voter needs none.
+    /// How long this leader has waited for the first answer of a quorum. Zero if it is the only voter.
     fn first_silence(&self) -> Duration {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();

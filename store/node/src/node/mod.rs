@@ -200,7 +200,7 @@ impl<R: Runtime> Node<R> {
             tracing::warn!(%error, "raft did not stop cleanly");
         }
         self.tasks.end(TASKS_LIMIT).await;
-        // The next start would apply an entry again that was applied after the last commit, and audit it twice.
+        // No entry may be applied after the last commit. The next start would apply and audit that entry again.
         if R::timeout(APPLIER_LIMIT, self.applier_finished.stopped()).await.is_err() {
             tracing::warn!("shutdown timed out waiting for committed entries to be applied");
         }

@@ -27,8 +27,8 @@ use crate::workload::{Connection, Protocol, methods, random_message};
 const REPETITIONS: u64 = 64;
 /// The growth that sets a new record: a pointer per repetition.
 const LEAK_BYTES: u64 = 8 * REPETITIONS;
-/// A finding needs this many rounds in a row that each set a new record. Under random requests, memory has grown for
-/// more than ten rounds before it stayed level.
+/// A leak is reported after this many growing rounds in a row. Under random requests, the memory of a correct member
+/// can grow for more than ten rounds.
 const RECORDS: u32 = 25;
 const SEGMENT_BYTES_MAX: u64 = 4 << 10;
 /// Time for the commit of the database, and for the end of closed connections.

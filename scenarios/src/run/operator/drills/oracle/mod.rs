@@ -234,7 +234,7 @@ impl Instructor {
         TxnRequest { success, ..Default::default() }
     }
 
-    /// Draws a transaction that deletes a part of such a family, and then reads a few of the other keys.
+    /// Draws a transaction that deletes some keys of [`Self::draw_family`], and then reads a few of the remaining ones.
     fn draw_read_after_deletion(&mut self) -> TxnRequest {
         let (key, range_end) = *self.dice.pick(&[("a", "a\0a"), ("a\0", "aa"), ("aaa", "b")]);
         let delete =
