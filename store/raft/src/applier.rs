@@ -271,6 +271,7 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for Applier<R> {
             super::revoke_watchers::after_snapshot(&self.hub, &before, machine.auth());
         });
         self.hub.reset(advanced.revision);
+        self.log_store.replaced_up_to(advanced.position.index);
         self.log_store.installed(meta.last_membership.clone());
         self.observer.observe(Observation::SnapshotInstalled {
             index: advanced.position.index,

@@ -29,6 +29,12 @@ impl EffectiveMembership {
         observation
     }
 
+    /// Forgets the memberships in the entries that a snapshot replaces. One of them may be newer than the snapshot's
+    /// membership, if it was never committed.
+    pub(super) fn forget_up_to(&mut self, index: u64) {
+        self.stored.retain(|stored| stored.log_id().is_some_and(|id| id.index > index));
+    }
+
     /// Adds the membership of a snapshot, which is committed. A membership in a later log entry stays effective.
     pub(super) fn install(&mut self, snapshot: StoredMembership) -> Observation {
         self.stored.retain(|stored| stored.log_id() > snapshot.log_id());
@@ -113,5 +119,15 @@ mod tests {
         in_force.begin(stored(3, &[&[1, 2, 3]]), stored(7, &[&[1, 2, 3, 4]]));
         assert_eq!(told(&in_force.install(stored(3, &[&[1, 2, 3]]))).0, 7);
         assert_eq!(told(&in_force.install(stored(9, &[&[1, 2]]))), (9, vec![vec![1, 2]]));
+    }
+
+    #[test]
+    fn a_snapshot_replaces_a_membership_that_was_never_committed() {
+        for (last, effective) in [(6, 7), (7, 3)] {
+            let mut in_force = EffectiveMembership::default();
+            in_force.begin(stored(3, &[&[1, 2, 3]]), stored(7, &[&[1, 2, 3], &[1, 2]]));
+            in_force.forget_up_to(last);
+            assert_eq!(told(&in_force.install(stored(3, &[&[1, 2, 3]]))).0, effective);
+        }
     }
 }

@@ -101,6 +101,11 @@ impl<R: Runtime> LogStore<R> {
         self.observer.observe(observation);
     }
 
+    /// Notes that a snapshot has replaced the entries up to `index`. [`Self::installed`] must follow.
+    pub(super) fn replaced_up_to(&self, index: u64) {
+        self.shared().effective.forget_up_to(index);
+    }
+
     /// Sets the membership of an installed snapshot.
     pub fn installed(&self, membership: StoredMembership) {
         let observation = self.shared().effective.install(membership);

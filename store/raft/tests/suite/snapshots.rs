@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::{CompactionRequest, PutRequest};
+use detcd_api::etcdserverpb::{CompactionRequest, MemberRemoveRequest, PutRequest};
 use detcd_config::Config;
 use detcd_raft::observer::Observation;
 use openraft_rt::AsyncRuntime;
+use sim::cluster::Record;
 use sim::disk::Stall;
 use sim::network::LinkOptions;
 use sim::{ClientHost, Cluster, ClusterConfig, SimRuntime, World, run};
@@ -124,5 +125,41 @@ fn a_follower_with_a_hanging_disk_delays_a_purge_only_for_a_minute() {
         assert_eq!(write(10).await, purged);
         assert!(write(55).await > purged);
         assert_eq!(cluster.observed().snapshots_installed(), 0);
+    });
+}
+
+#[test]
+fn a_snapshot_ends_a_joint_membership_that_only_its_receiver_had() {
+    let sets_of_voters = |record: &Record| match &record.observation {
+        Observation::Membership { voters, .. } => Some(voters.len()),
+        _ => None,
+    };
+    run(1, move || async move {
+        let (cluster, old) = cluster_with_short_log().await;
+        SimRuntime::sleep(5 * SECOND).await;
+        let client = cluster.client("client", 1);
+        let (operator, id) = (client.clone(), cluster.id(old).expect("the member has started"));
+        drop(client.host().spawn(async move {
+            let mut members =
+                operator.api(old, SECOND).await.expect("the member listens").cluster();
+            members.member_remove(MemberRemoveRequest { id }).await
+        }));
+        cluster.observed().next(|record| sets_of_voters(record) == Some(2)).await;
+        cluster.isolate(old);
+        SimRuntime::sleep(5 * SECOND).await;
+        let writing = client.host().spawn(overwrite(client.clone(), old % 3 + 1));
+        writing.await.expect("the task completes");
+        cluster.heal_all();
+        SimRuntime::sleep(10 * SECOND).await;
+
+        assert_eq!(cluster.observed().status(old).snapshots_installed, 1);
+        let records = cluster.observed().records_from(0);
+        let reported = |member| {
+            let own = records.iter().filter(|record| record.member == member);
+            own.filter_map(sets_of_voters).collect::<Vec<_>>()
+        };
+        assert!(!reported(old % 3 + 1).contains(&2), "the joint membership has spread");
+        assert_eq!(reported(old).last(), Some(&1));
+        assert_eq!(cluster.look(old, 0).expect("the member runs").raft.voters.len(), 1);
     });
 }
