@@ -1,7 +1,7 @@
 //! Distributes applied revisions to watchers.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, PoisonError};
 
 use detcd_api::Error;
 use detcd_machine::Event;
@@ -13,6 +13,7 @@ use super::index::{Index, Synced};
 use super::queue::{Delivery, Lagging, Output, Queue};
 use super::range::KeyRange;
 use super::subscription::{NO_WATCHER, Subscription};
+use super::sync::{Mutex, MutexGuard};
 use super::watcher::{Watcher, WatcherId};
 
 /// Memory limits of watches.
@@ -59,9 +60,9 @@ pub struct WatcherStatus {
 
 /// Passes each published revision to the watchers of its keys. Clones share the hub.
 ///
-/// One lock serializes three things: publishing a revision, marking a lagging watcher as synced, and queueing a
-/// progress notification. It is held only for steps in memory, never during an await. Each stream's queue also has a
-/// lock; a task that needs both takes the hub's lock first.
+/// One lock serializes four things: publishing a revision, marking a lagging watcher as synced, ending a watcher, and
+/// queueing a progress notification. It is held only for steps in memory, never during an await. Each stream's queue
+/// also has a lock; a task that needs both takes the hub's lock first.
 #[derive(Clone)]
 pub struct Hub {
     shared: Arc<Shared>,
@@ -244,13 +245,23 @@ impl Hub {
     /// Cancels a watcher. Its `canceled` response is queued after all its other messages.
     pub(super) fn cancel(&self, id: WatcherId) {
         let mut state = self.state();
-        if state.queue(id).take_revoked(id.watch).is_some() {
+        if state.queue(id).forget_revoked(id.watch) {
             return;
         }
         let revision = state.revision;
         state.index.remove(id);
         state.queue(id).unlag(id.watch);
         state.queue(id).push(Output::Canceled { watch_id: id.watch, revision });
+    }
+
+    /// Ends a lagging watcher whose next revision is compacted. Returns false if the applier has just revoked it.
+    pub(super) fn end_compacted(&self, id: WatcherId, compact_revision: i64) -> bool {
+        let state = self.state();
+        let was_lagging = state.queue(id).unlag(id.watch).is_some();
+        if was_lagging {
+            state.queue(id).push(Output::Compacted { watch_id: id.watch, compact_revision });
+        }
+        was_lagging
     }
 
     /// Queues a progress notification for `watch_id`, or for the whole stream if that is [`NO_WATCHER`]. `latest_start`

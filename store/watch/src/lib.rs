@@ -45,6 +45,7 @@ mod roster;
 mod service;
 mod session;
 mod subscription;
+mod sync;
 mod watcher;
 
 pub use self::catch_up::Reading;

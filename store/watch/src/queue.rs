@@ -1,12 +1,13 @@
 //! The queue of messages for one client stream.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, PoisonError};
 
 use detcd_api::Error;
 use detcd_machine::Event;
 use tokio::sync::Notify;
 
+use super::sync::{Mutex, MutexGuard};
 use super::watcher::Watcher;
 
 /// Approximate memory of each message and each event, in addition to its key and value.
@@ -109,8 +110,12 @@ struct State {
     /// Number of messages that are not events.
     control_count: usize,
     lagging: BTreeMap<i64, Lagging>,
-    /// The watchers that lost their permission and whose `Canceled` message is still queued.
-    revoked: BTreeMap<i64, Error>,
+    /// The number of messages that have left the queue.
+    popped_count: u64,
+    /// The watchers that lost their permission and whose `Canceled` message is still queued. Each has the position of
+    /// that message in the stream, counted from 1, because the queue may also hold the cancellation of an earlier
+    /// watcher with the same id.
+    revoked: BTreeMap<i64, (u64, Error)>,
 }
 
 impl State {
@@ -178,16 +183,28 @@ impl Queue {
     }
 
     pub(super) fn revoke(&self, watch_id: i64, revision: i64, reason: Error) {
-        self.state().revoked.insert(watch_id, reason);
-        self.push(Output::Canceled { watch_id, revision });
+        let mut state = self.state();
+        state.push(Output::Canceled { watch_id, revision });
+        let position = state.popped_count + state.outputs.len() as u64;
+        state.revoked.insert(watch_id, (position, reason));
+        drop(state);
+        self.changed.notify_one();
     }
 
     pub(super) fn is_revoked(&self, watch_id: i64) -> bool {
         self.state().revoked.contains_key(&watch_id)
     }
 
+    /// Returns whether the watcher was revoked.
+    pub(super) fn forget_revoked(&self, watch_id: i64) -> bool {
+        self.state().revoked.remove(&watch_id).is_some()
+    }
+
+    /// Forgets a revoked watcher and returns the reason, if its `Canceled` message has left the queue.
     pub(super) fn take_revoked(&self, watch_id: i64) -> Option<Error> {
-        self.state().revoked.remove(&watch_id)
+        let mut state = self.state();
+        state.revoked.get(&watch_id).filter(|(position, _)| *position <= state.popped_count)?;
+        state.revoked.remove(&watch_id).map(|(_, reason)| reason)
     }
 
     pub(super) fn is_lagging(&self, watch_id: i64) -> bool {
@@ -213,6 +230,7 @@ impl Queue {
     pub(super) fn pop(&self) -> Option<Output> {
         let mut state = self.state();
         let output = state.outputs.pop_front()?;
+        state.popped_count += 1;
         state.bytes -= output.bytes();
         state.control_count -= usize::from(!output.is_events());
         assert_eq!(state.outputs.is_empty(), state.bytes == 0, "only messages have bytes");

@@ -167,13 +167,15 @@ impl Subscription {
     }
 
     pub(super) fn end_compacted(&mut self, watch_id: i64, compact_revision: i64) {
+        let id = WatcherId { stream: self.stream, watch: watch_id };
+        if !self.hub.end_compacted(id, compact_revision) {
+            return;
+        }
         self.watchers.remove(watch_id);
         self.ended.insert(watch_id);
         if self.ended.len() > ENDED_COUNT_MAX {
             self.ended.pop_first();
         }
-        self.queue.unlag(watch_id);
-        self.queue.push(Output::Compacted { watch_id, compact_revision });
         self.retry_progress();
     }
 }
