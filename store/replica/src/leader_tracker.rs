@@ -79,22 +79,25 @@ impl<R: Runtime> LeaderTracker<R> {
         let patience = 2 * self.config().election_timeout();
         let leader = self.leader()?;
         let is_present = if leader == self.member_id {
-            quorum_silence(&self.raft).unwrap_or_else(|| self.first_silence()) < patience
+            self.silence() < patience
         } else {
             self.contact.is_heard_within(patience)
         };
         is_present.then_some(leader)
     }
 
-    /// How long this leader has waited for the first answer of a quorum. Zero if it is the only voter.
-    fn first_silence(&self) -> Duration {
+    /// How long this leader has waited for an answer of a quorum. Zero if it is the only voter.
+    fn silence(&self) -> Duration {
+        let known = quorum_silence(&self.raft);
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
-        if metrics.membership_config.voter_ids().all(|id| id == self.member_id) {
-            return Duration::ZERO;
+        let mut unanswered = self.unanswered.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.is_some() || metrics.membership_config.voter_ids().all(|id| id == self.member_id) {
+            // After a membership change, the same term may need the first answer of another quorum.
+            *unanswered = None;
+            return known.unwrap_or_default();
         }
         let term = metrics.vote.leader_id.term;
-        let mut unanswered = self.unanswered.lock().unwrap_or_else(PoisonError::into_inner);
         unanswered.take_if(|(known, _)| *known != term);
         unanswered.get_or_insert_with(|| (term, R::Instant::now())).1.elapsed()
     }

@@ -128,6 +128,7 @@ const CLIENTS_LIMIT: Duration = Duration::from_secs(8);
 /// How long shutdown waits for the member's background tasks to finish.
 const TASKS_LIMIT: Duration = Duration::from_secs(1);
 /// How long shutdown waits for the applier. After a failure of the log, the applier may wait for a commit in vain.
+/// If the disk stalls for longer, the next start applies the last entries again, as after a crash.
 const APPLIER_LIMIT: Duration = Duration::from_secs(3);
 
 impl<R: Runtime> Node<R> {
