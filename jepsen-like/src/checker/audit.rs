@@ -8,8 +8,8 @@ use serde::Deserialize;
 use super::strict_serializability::{Committed, Owner};
 use super::{Findings, Verdict, Violation};
 use crate::history::{
-    AccessLine, AccessRecord, AuditLog, Event, History, KvEventKind, MaintenanceLine,
-    MaintenanceRecord, OpId, Outcome, Request,
+    AccessLine, AccessRecord, AuditLog, Event, History, KvEventKind, LeaseRequest, MaintenanceLine,
+    MaintenanceRecord, OpId, Operation, Outcome, Request,
 };
 use crate::workload::Login;
 
@@ -30,6 +30,12 @@ struct Change {
     event: KvEventKind,
     key: String,
     lease: Option<String>,
+}
+
+impl Change {
+    fn is_expiry(&self) -> bool {
+        self.request == "lease-expiry" && self.user.is_none()
+    }
 }
 
 /// The guarantee that a log breaks, and the description.
@@ -127,24 +133,36 @@ impl Truth<'_> {
         };
         let lease = if let Owner::Lease(id) = owner { id } else { change.kv.lease };
         let lease = (lease != 0).then(|| format!("{lease:016x}"));
-        lease == line.lease && self.is_from_writer(line)
+        lease == line.lease && self.has_cause(line)
     }
 
-    fn is_from_writer(&self, line: &Change) -> bool {
-        let Some(writer) = self.committed.writer(line.revision) else {
-            return line.request.starts_with("lease-");
-        };
-        // Another write with an unknown outcome may have had the same effect.
-        if !matches!(writer.outcome, Outcome::Ok(_)) {
-            return true;
+    /// Whether an operation, or the expiry of a lease, explains the user and the kind of request in `line`.
+    fn has_cause(&self, line: &Change) -> bool {
+        let writer = self.committed.writer(line.revision);
+        if let Some(writer) = writer.filter(|writer| matches!(writer.outcome, Outcome::Ok(_))) {
+            return self.is_from(writer, line);
         }
+        let is_candidate = |operation: &&Operation<'_>| match (operation.request, operation.outcome)
+        {
+            (_, Outcome::Fail(_)) => false,
+            (Request::Lease(LeaseRequest::Revoke { id }), _) => {
+                line.lease == Some(format!("{id:016x}"))
+            }
+            // Another write with an unknown outcome may have had the same effect as the writer.
+            (_, outcome) => writer.is_some() && matches!(outcome, Outcome::Info(_)),
+        };
+        let mut candidates = self.committed.operations.iter().filter(is_candidate);
+        line.is_expiry() || candidates.any(|operation| self.is_from(operation, line))
+    }
+
+    fn is_from(&self, writer: &Operation<'_>, line: &Change) -> bool {
         let is_same_request = match writer.request {
             Request::Put(_) => line.request == "put",
             Request::DeleteRange(_) => line.request == "delete",
             Request::Txn(_) => line.request == "txn",
-            Request::Lease(_) => line.request == "lease-revoke",
+            Request::Lease(LeaseRequest::Revoke { .. }) => line.request == "lease-revoke",
             Request::Lock(_) => ["txn", "delete"].contains(&&*line.request),
-            Request::Range(_) | Request::Compact(_) => false,
+            Request::Range(_) | Request::Compact(_) | Request::Lease(_) => false,
         };
         let user = line.user.as_ref().filter(|name| **name != Login::root().name());
         is_same_request && user == self.users.get(&writer.op)

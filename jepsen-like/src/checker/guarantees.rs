@@ -154,6 +154,10 @@ pub const GUARANTEES: &[(&str, &[Guarantee])] = &[
     (
         "local_state",
         &[
+            (
+                "LOCAL_READ",
+                "A read reflects the revisions and compactions that its member has applied.",
+            ),
             ("APPLIED_FIRST", "A member acknowledges a write only after it has applied the write."),
             (
                 "FRESH_SNAPSHOT",

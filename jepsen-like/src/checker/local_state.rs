@@ -7,8 +7,8 @@ use std::collections::HashMap;
 
 use super::{Findings, Verdict, Violation};
 use crate::history::{
-    Event, History, MaintenanceRecord, MemberId, Micros, Operation, Operations, Outcome, Response,
-    Seconds,
+    Event, History, MaintenanceRecord, MemberId, Micros, Operation, Operations, Outcome,
+    RefusalKind, Request, Response, Seconds,
 };
 use crate::observation::Fact;
 
@@ -42,6 +42,13 @@ impl Timelines {
         let during = during.filter(|during| matches!(during.last(), Some((_, Some(_)))));
         during.into_iter().flatten().filter_map(|(_, revision)| *revision)
     }
+
+    /// Whether one process of `member` is known to have run from one time to the other.
+    fn keeps_running(&self, member: MemberId, from: Micros, to: Micros) -> bool {
+        let stops =
+            |(at, revision): &(Micros, Option<i64>)| revision.is_none() && (from..=to).contains(at);
+        self.between(member, from, to).next().is_some() && !self.0[&member].iter().any(stops)
+    }
 }
 
 pub fn check(history: &History, operations: &Operations<'_>) -> Verdict {
@@ -50,7 +57,9 @@ pub fn check(history: &History, operations: &Operations<'_>) -> Verdict {
     let early =
         operations.list.iter().filter_map(|operation| answered_early(operation, &timelines));
     let outdated = history.events.iter().filter_map(|event| outdated_snapshot(event, &timelines));
-    early.chain(outdated).for_each(|violation| findings.add(violation));
+    let compactions: Vec<_> = operations.list.iter().filter_map(compaction).collect();
+    let stale = operations.list.iter().filter_map(|it| stale_read(it, &compactions, &timelines));
+    early.chain(outdated).chain(stale).for_each(|violation| findings.add(violation));
     findings.verdict()
 }
 
@@ -70,6 +79,49 @@ fn answered_early(operation: &Operation<'_>, timelines: &Timelines) -> Option<Vi
         Seconds(end)
     );
     Some(Violation::new(CHECKER, "APPLIED_FIRST", text).at(op, end))
+}
+
+/// An acknowledged compaction, and its revision.
+type Compaction<'a> = (&'a Operation<'a>, i64);
+
+fn compaction<'a>(operation: &'a Operation<'a>) -> Option<Compaction<'a>> {
+    match (operation.request, operation.outcome) {
+        (Request::Compact(compact), Outcome::Ok(_)) => Some((operation, compact.revision)),
+        _ => None,
+    }
+}
+
+/// A read of a given revision may lag behind the cluster, but not behind its own member.
+fn stale_read(
+    operation: &Operation<'_>,
+    compactions: &[Compaction<'_>],
+    timelines: &Timelines,
+) -> Option<Violation> {
+    let Operation { op, member, call, end, outcome, request: Request::Range(range), .. } =
+        *operation
+    else {
+        return None;
+    };
+    let (end, revision) = (end?, Some(range.revision).filter(|revision| *revision > 0)?);
+    let problem = match outcome {
+        Outcome::Fail(refusal) if refusal.kind == RefusalKind::FutureRevision => {
+            let applied =
+                timelines.between(member, call, end).min().filter(|it| *it >= revision)?;
+            format!("called revision {revision} a future one, although it had applied {applied}")
+        }
+        Outcome::Ok(_) => {
+            let (_, compacted) = compactions.iter().find(|(earlier, compacted)| {
+                earlier.member == member
+                    && *compacted > revision
+                    && earlier.end.is_some_and(|acknowledged| acknowledged < call)
+                    && timelines.keeps_running(member, earlier.call, end)
+            })?;
+            format!("returned revision {revision}, although it had compacted to {compacted}")
+        }
+        Outcome::Fail(_) | Outcome::Info(_) => return None,
+    };
+    let text = format!("in operation {op}, member {member} {problem}");
+    Some(Violation::new(CHECKER, "LOCAL_READ", text).at(op, end))
 }
 
 fn outdated_snapshot(event: &Event, timelines: &Timelines) -> Option<Violation> {

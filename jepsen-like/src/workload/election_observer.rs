@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use detcd_api::v3electionpb::LeaderRequest;
+use tonic::Status;
 
 use super::convert::bytes;
 use super::locker::election;
@@ -35,23 +36,22 @@ impl<W: World> Observer<W> {
             let election = election(&mut dice);
             // Ignore the timeout: the loop opens a new stream however this one ends.
             let machine = self.session.machine().clone();
-            let _ = machine.timeout(limit, self.observe(member, &election)).await;
+            if let Ok(Err(status)) = machine.timeout(limit, self.observe(member, &election)).await {
+                self.session.looked_at(&status);
+                self.session.leave(member);
+            }
             machine.sleep(dice.millis(20..=200)).await;
         }
     }
 
-    async fn observe(&mut self, member: usize, election: &Blob) {
-        let Some(caller) = self.session.caller(member, PATIENCE).await else { return };
+    async fn observe(&mut self, member: usize, election: &Blob) -> Result<(), Status> {
+        let Some(caller) = self.session.caller(member, PATIENCE).await else { return Ok(()) };
         let recorder = self.session.recorder().clone();
         let stream = recorder.new_watch();
         let mut client = caller.election();
         let request = LeaderRequest { name: bytes(election) };
-        let Ok(leaders) = client.observe(request).await else {
-            self.session.leave(member);
-            return;
-        };
-        let mut leaders = leaders.into_inner();
-        while let Ok(Some(told)) = leaders.message().await {
+        let mut leaders = client.observe(request).await?.into_inner();
+        while let Some(told) = leaders.message().await? {
             let Some(kv) = told.kv else { continue };
             recorder.leader(LeaderLine {
                 time: recorder.now(),
@@ -65,5 +65,6 @@ impl<W: World> Observer<W> {
             });
         }
         self.session.leave(member);
+        Ok(())
     }
 }

@@ -171,14 +171,15 @@ impl<W: World> Session<W> {
     }
 
     /// Sends a request, and retries once with a new token if the old token is rejected. Returns `None` if the session
-    /// gets no valid token.
+    /// gets no valid token. A lock request is not retried, because its first steps may have taken effect.
     async fn send(
         &mut self,
         channel: W::Channel,
         op: OpId,
         request: &Request,
     ) -> Result<Option<Response>, Status> {
-        for _ in 0..2 {
+        let attempts = if matches!(request, Request::Lock(_)) { 1 } else { 2 };
+        for _ in 0..attempts {
             let Some(token) = self.token(channel.clone(), PATIENCE).await else { return Ok(None) };
             let client = client(channel.clone(), token);
             let elected = match self.elects {

@@ -9,7 +9,7 @@ use crate::history::{Micros, Seconds};
 
 const MILLION: u64 = 1_000_000;
 /// Tolerance for rounding, because clocks count nanoseconds and histories record microseconds.
-const ROUNDING: Micros = 1_000;
+pub(super) const ROUNDING: Micros = 1_000;
 
 /// The shortest real time, in microseconds, after which a lease of `ttl` seconds may expire on the
 /// fastest clock.

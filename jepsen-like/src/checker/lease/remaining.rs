@@ -1,9 +1,10 @@
 //! Checks `TimeToLive` responses (etcd's lease API). The remaining time may exceed the granted TTL
-//! only by a new leader's extension. It may grow only through a renewal or a leader change. The listed keys must be the
-//! lease's keys at some revision between the call and the response.
+//! only by a new leader's extension, and must cover the last renewal's promise. It may grow only through a renewal or a
+//! leader change. The listed keys must be the lease's keys at some revision between the call and the response.
 
 use std::collections::BTreeMap;
 
+use super::early::{ROUNDING, least};
 use super::life::{Life, Lives};
 use super::violation;
 use crate::checker::strict_serializability::Committed;
@@ -120,7 +121,16 @@ fn alone(asked: &Asked<'_>, lives: &Lives, options: &Options) -> Option<String> 
         return Some(format!("was said to be granted for {granted} s, and not {known} s"));
     }
     let most = granted + i64::try_from(options.clocks.extension / 1_000_000 + 1).unwrap_or(0);
-    (ttl > most).then(|| format!("has {ttl} s left of {granted} s"))
+    if ttl > most {
+        return Some(format!("has {ttl} s left of {granted} s"));
+    }
+    // The remaining time is rounded down.
+    let latest_end = end.saturating_add(least(ttl.saturating_add(1), options) + ROUNDING);
+    let (promise, promised) = lives.get(lease)?.promises().find(|(promise, promised)| {
+        promise.end.is_some_and(|answered| answered < call)
+            && promise.call.saturating_add(least(*promised, options)) > latest_end
+    })?;
+    Some(format!("has {ttl} s left of the {promised} s that operation {} promised", promise.op))
 }
 
 /// Whether a renewal may have taken effect between `from` and `to`.

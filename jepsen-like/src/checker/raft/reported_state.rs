@@ -36,6 +36,8 @@ impl Configuration {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Member {
     pub(super) term: u64,
+    /// Whether the history shows the start of the member, and so all its later reports.
+    pub(super) has_started: bool,
     pub(super) started_in: u64,
     pub(super) role: Option<Role>,
     pub(super) last: Option<LogId>,
@@ -75,6 +77,7 @@ impl Member {
             Fact::Started { term, last_log, applied, .. } => {
                 *self = Self {
                     term: *term,
+                    has_started: true,
                     started_in: *term,
                     last: Some(*last_log),
                     durable: Some(*last_log),
@@ -121,13 +124,16 @@ impl Member {
         }
     }
 
+    /// Whether `committed` is the member's commit index. A history may begin in the middle of a member's life.
+    pub(super) fn knows_commit(&self) -> bool {
+        self.has_started || self.committed > 0
+    }
+
     fn learn_snapshot(&mut self, last: LogId, installed: bool) {
         self.snapshot = self.snapshot.max(last.index);
         if installed {
             self.applied = self.applied.max(Some(last.index));
-            // A commit index of 0 means that the member has not reported one since its start. Leave it at 0, so that
-            // the check `applied <= committed` stays off until the first report.
-            if self.committed > 0 {
+            if self.knows_commit() {
                 self.committed = self.committed.max(last.index);
             }
             self.last = self.last.max(Some(last));

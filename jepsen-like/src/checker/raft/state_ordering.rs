@@ -59,10 +59,7 @@ fn committed(member: &Member, last: LogId) -> Option<String> {
 }
 
 fn applied(member: &Member, entry: LogId) -> Option<String> {
-    // After a restart, a member may apply entries before it reports a commit index, because its log
-    // already marks these entries as committed.
-    let is_known = member.committed > 0;
-    (is_known && entry.index > member.committed).then(|| {
+    (member.knows_commit() && entry.index > member.committed).then(|| {
         format!(
             "it applied index {}, but knows only {} as committed",
             entry.index, member.committed

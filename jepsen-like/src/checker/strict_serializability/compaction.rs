@@ -3,6 +3,8 @@
 //! A compaction creates no revision, so its exact place in the order of operations is unknown. It
 //! takes effect at some moment between its call and its response.
 
+use std::collections::BTreeMap;
+
 use crate::checker::running_maximum::{RunningMaximum, Step};
 use crate::history::{Event, History, Micros, Operation, Outcome, Request};
 
@@ -11,6 +13,8 @@ use crate::history::{Event, History, Micros, Operation, Outcome, Request};
 pub struct Compactions {
     possible: RunningMaximum<()>,
     certain: RunningMaximum<()>,
+    /// The earliest time at which a compaction may have taken effect, by its revision.
+    earliest: BTreeMap<i64, Micros>,
 }
 
 impl Compactions {
@@ -37,7 +41,18 @@ impl Compactions {
                 certain.push(step);
             }
         }
-        Self { possible: RunningMaximum::new(possible), certain: RunningMaximum::new(certain) }
+        let mut earliest = BTreeMap::new();
+        for Step { time, value, .. } in &possible {
+            let known: &mut Micros = earliest.entry(*value).or_insert(*time);
+            *known = (*known).min(*time);
+        }
+        let (possible, certain) = (RunningMaximum::new(possible), RunningMaximum::new(certain));
+        Self { possible, certain, earliest }
+    }
+
+    /// Whether a compaction to exactly this revision may have taken effect by this time.
+    pub fn may_include(&self, revision: i64, time: Micros) -> bool {
+        self.earliest.get(&revision).is_some_and(|earliest| *earliest <= time)
     }
 
     /// The highest revision that may have been compacted by this time; -1 if there is none.

@@ -11,9 +11,8 @@ use crate::history::KvEvent;
 /// Whether compaction may have removed this change.
 pub(super) fn may_be_gone(recorded: Recorded<'_>, (position, change): Due<'_>) -> bool {
     let revision = change.kv.mod_revision;
-    let is_compacted = |committed: &Committed<'_>| {
-        committed.compactions.possible_by(recorded.line.time) >= revision
-    };
+    let is_compacted =
+        |committed: &Committed<'_>| committed.compactions.may_include(revision, recorded.line.time);
     recorded.committed.filter(|committed| is_compacted(committed)).is_some_and(|committed| {
         let later = committed.state.changes().get(position + 1..).unwrap_or_default();
         let mut same = later.iter().take_while(|later| later.kv.mod_revision == revision);

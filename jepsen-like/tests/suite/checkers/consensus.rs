@@ -87,6 +87,7 @@ fn a_correct_raft_history_is_legal() {
         (3, applied(1, 3, 13)),
         (1, Fact::Stopped),
         (1, Fact::Started { term: 1, vote: None, last_log: id(1, 3), applied: 2 }),
+        (1, committed(1, 3)),
         (1, applied(1, 3, 13)),
         (2, leads(2)),
     ])
@@ -397,6 +398,7 @@ fn a_leader_without_committed_entries_is_reported() {
 #[test]
 fn a_state_out_of_order_is_reported() {
     breaks(&[(1, committed(1, 3)), (1, applied(1, 4, 0))], "STATE_ORDERING", &["applied index 4"]);
+    breaks(&[(1, starts(0, 1, false, 0)), (1, applied(1, 1, 0))], "STATE_ORDERING", &["only 0"]);
     let ahead = [applied(1, 4, 0), snapshot(9, false), applied(1, 5, 0)].map(|fact| (1, fact));
     breaks(&ahead, "STATE_ORDERING", &["index 9", "only 4"]);
     // The member installs a snapshot at index 9 and builds its own from it, but reports the built one first. This is

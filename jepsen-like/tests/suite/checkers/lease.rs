@@ -272,6 +272,18 @@ fn keys_may_not_outlive_their_lease_nor_be_attached_to_one_that_is_gone() {
 }
 
 #[test]
+fn time_to_live_must_cover_the_promise_of_the_grant() {
+    let verdict = |ttl| {
+        let mut tale = Tale::default().led();
+        tale.grant(100, 7, 5, 1);
+        tale.time_to_live(SECOND + SECOND / 2, 7, ttl, None);
+        tale.verdict()
+    };
+    assert_eq!(verdict(2), lease("REMAINING"));
+    assert_ne!(verdict(3), lease("REMAINING"));
+}
+
+#[test]
 fn time_to_live_must_report_a_shrinking_ttl_and_the_attached_keys() {
     let mut grows = Tale::default().led();
     grows.grant(100, 7, 5, 1);

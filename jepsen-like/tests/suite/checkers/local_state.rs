@@ -1,10 +1,12 @@
 //! Tests the checker that compares responses and snapshots with the member's applied state.
 
 use jepsen_like::checker::Verdict;
-use jepsen_like::history::{Applied, Event, MaintenanceLine, MaintenanceRecord};
+use jepsen_like::history::{
+    Applied, Event, MaintenanceLine, MaintenanceRecord, RangeRequest, RefusalKind, Request,
+};
 use jepsen_like::observation::{Fact, Observation};
 
-use crate::checkers::support::story::{Story, done, kv, put};
+use crate::checkers::support::story::{Story, compact, compacted, done, found, kv, put};
 
 fn applied(mut story: Story, revision: i64) -> Story {
     let (time, index) = (story.tick(), revision.unsigned_abs());
@@ -25,6 +27,15 @@ fn written(mut story: Story, value: &str, revision: i64) -> Story {
     let mut story = applied(story, revision);
     story.answer(op, done(revision));
     story
+}
+
+fn local_read(revision: i64) -> Request {
+    Request::Range(RangeRequest {
+        key: "k".into(),
+        revision,
+        serializable: true,
+        ..RangeRequest::default()
+    })
 }
 
 fn first_write() -> Story {
@@ -51,10 +62,29 @@ fn a_new_member_may_answer_at_the_address_of_a_stopped_one() {
     assert_eq!(report.verdict("local_state"), Some(&Verdict::Pass));
 }
 
+#[test]
+fn a_local_read_must_respect_the_compaction_of_its_member_until_a_restart() {
+    let compacted = || written(first_write(), "2", 3).ok(compact(3), compacted(3));
+    let read = |story: Story| {
+        let report = story.ok(local_read(2), found(3, vec![kv("k", "1", [2, 2, 1])])).check();
+        report.verdict("local_state").unwrap().violation().map(|violation| violation.guarantee)
+    };
+    assert_eq!(read(compacted()), Some("LOCAL_READ"));
+    let mut story = compacted();
+    let stop = Observation { time: story.tick(), member: 1, fact: Fact::Stopped };
+    assert_eq!(read(applied(story.event(Event::Observed(stop)), 3)), None);
+}
+
+#[test]
+fn a_local_read_may_refuse_a_revision_that_its_member_lacks() {
+    first_write().fail(local_read(3), RefusalKind::FutureRevision).is_legal();
+}
+
 /// For each guarantee, a history that violates it.
 pub(crate) fn falsified() -> Vec<(&'static str, Story)> {
     vec![
         ("APPLIED_FIRST", applied(first_write().ok(put("k", "2"), done(3)), 3)),
+        ("LOCAL_READ", first_write().fail(local_read(2), RefusalKind::FutureRevision)),
         ("FRESH_SNAPSHOT", snapshot_of_first_write(written(first_write(), "2", 3))),
     ]
 }
