@@ -61,6 +61,10 @@ named! {
         Newcomer = "newcomer",
         /// A user loses its access while its member is cut off.
         Lockout = "lockout",
+        /// The same requests reach a small store and a large one.
+        Scaling = "scaling",
+        /// One stream creates and cancels lagging watchers during a compaction.
+        Streams = "streams",
     }
 }
 

@@ -165,6 +165,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("drills-of-answers"),
     script!("drills-of-peers"),
     script!("drills-of-newcomers"),
+    script!("drills-of-scaling-and-streams"),
     script!("drills-of-users"),
     script!("mistake-force-new-cluster"),
     script!("mistake-rolling-restore"),

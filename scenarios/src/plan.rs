@@ -152,6 +152,12 @@ impl Plan {
             && self.steps.iter().any(|step| matches!(step.action, Action::Fill(_)))
     }
 
+    /// Whether a setting or a step replaces the default quota, which no run reaches.
+    pub(crate) fn sets_quota(&self) -> bool {
+        let reloads_quota = |step: &Step| matches!(&step.action, Action::Reload(_, reload) if reload.quota.is_some());
+        self.cluster.quota > 0 || self.steps.iter().any(reloads_quota)
+    }
+
     pub(crate) fn fills_disk(&self) -> bool {
         self.steps
             .iter()

@@ -21,6 +21,7 @@ mod maintenance;
 mod membership;
 mod misdirected_writes;
 mod mistakes;
+mod preemption;
 mod schedule;
 mod short;
 mod small_limits;
@@ -87,9 +88,9 @@ pub fn long_plan(seed: u64) -> Plan {
         // such growth.
         cluster.snapshot_count = cluster.snapshot_count.min(100);
     }
-    let (holders, lockers) = leases(&mut dice("swarm leases"), users);
-    let holders = if users > 0 { 0 } else { holders.max(speeds::holders(&cluster.speeds)) };
-    let electors = electors(&mut dice("swarm elections"), users);
+    let (holders, lockers) = leases(&mut dice("swarm leases"));
+    let holders = holders.max(speeds::holders(&cluster.speeds));
+    let electors = electors(&mut dice("swarm elections"));
     let slow_watchers = slow_watchers(&mut dice("swarm slow watchers"));
     let drawn = workload(&mut dice("swarm workload"));
     let workload = Workload { users, slow_watchers, holders, lockers, electors, ..drawn };
@@ -101,6 +102,7 @@ pub fn long_plan(seed: u64) -> Plan {
     steps.extend(misdirected_writes::draw(dice("swarm writes astray"), cluster.members, duration));
     steps.extend(disk_calls::draw(dice("swarm calls"), duration));
     steps.extend(maintenance::draw(dice("swarm upkeep"), cluster.members, duration));
+    steps.extend(preemption::draw(dice("swarm preemption"), duration));
     large_values::draw(dice("swarm large values"), duration, &mut cluster, &mut steps);
     // On slow machines, clients need more time between and after the faults.
     let duration = duration + Duration::from_secs((cluster.speeds.slack() * 5).as_secs());
@@ -206,20 +208,15 @@ fn slow_watchers(dice: &mut Dice) -> usize {
 
 /// Draws how many clients hold leases and how many take locks. One seed in three has lease holders, and one in five has
 /// lock clients.
-///
-/// With authentication, both numbers are 0. Permissions change during such a run, and the checkers cannot see from the
-/// log whether a lease revocation was permitted.
-fn leases(dice: &mut Dice, users: u64) -> (usize, usize) {
+fn leases(dice: &mut Dice) -> (usize, usize) {
     let holders = if dice.below(3) == 0 { dice.between(1..=4) as usize } else { 0 };
     let lockers = if dice.below(5) == 0 { dice.between(2..=4) as usize } else { 0 };
-    if users > 0 { (0, 0) } else { (holders, lockers) }
+    (holders, lockers)
 }
 
-/// Draws how many clients campaign through the election API. One seed in five has such clients. Runs with
-/// authentication have none: elections use leases, and the log does not show whether a revocation was permitted.
-fn electors(dice: &mut Dice, users: u64) -> usize {
-    let electors = if dice.below(5) == 0 { dice.between(2..=4) as usize } else { 0 };
-    if users > 0 { 0 } else { electors }
+/// Draws how many clients campaign through the election API. One seed in five has such clients.
+fn electors(dice: &mut Dice) -> usize {
+    if dice.below(5) == 0 { dice.between(2..=4) as usize } else { 0 }
 }
 
 #[cfg(test)]

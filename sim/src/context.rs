@@ -64,6 +64,8 @@ pub(crate) struct Node {
     entropy_count: AtomicU64,
     blocking_count: AtomicU64,
     spawn_count: AtomicU64,
+    /// Until this time in nanoseconds, the machine's blocking work may be delayed.
+    pub(crate) preempted_until: AtomicU64,
     /// How many processes of this machine have ended so far.
     pub(crate) ended_count: AtomicU64,
     /// How long the last blocking job took, by the type of its closure. This is the estimate for the next job of that
@@ -86,6 +88,7 @@ impl Node {
             entropy_count: AtomicU64::new(0),
             blocking_count: AtomicU64::new(0),
             spawn_count: AtomicU64::new(0),
+            preempted_until: AtomicU64::new(0),
             ended_count: AtomicU64::new(0),
             blocking_nanos: Mutex::default(),
             account,

@@ -5,7 +5,7 @@
 //! machine. This works only in programs whose global allocator is [`tracking_allocator::Allocator`]. It makes
 //! allocations slower, so it is off unless a run requests it.
 
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tracking_allocator::{
@@ -17,11 +17,18 @@ const COUNTERS: usize = 1 << 12;
 
 static LIVE: [AtomicI64; COUNTERS] = [const { AtomicI64::new(0) }; COUNTERS];
 
+/// The bytes that each account has ever allocated.
+static TOTAL: [AtomicU64; COUNTERS] = [const { AtomicU64::new(0) }; COUNTERS];
+
 /// Number of runs in this process that measure memory.
 static METERS: Mutex<usize> = Mutex::new(0);
 
 fn counter(id: &AllocationGroupId) -> &'static AtomicI64 {
     &LIVE[id.as_usize().get() % COUNTERS]
+}
+
+fn total(id: &AllocationGroupId) -> &'static AtomicU64 {
+    &TOTAL[id.as_usize().get() % COUNTERS]
 }
 
 struct Tracker;
@@ -30,6 +37,7 @@ impl Tracker {
     fn add(id: &AllocationGroupId, bytes: i64) {
         if *id != AllocationGroupId::ROOT {
             counter(id).fetch_add(bytes, Ordering::Relaxed);
+            total(id).fetch_add(u64::try_from(bytes).unwrap_or(0), Ordering::Relaxed);
         }
     }
 }
@@ -97,6 +105,7 @@ impl Account {
             AllocationGroupToken::register().expect("a process opens fewer than 2^64 accounts");
         let id = token.id();
         counter(&id).store(0, Ordering::Relaxed);
+        total(&id).store(0, Ordering::Relaxed);
         Self { id, token: Arc::new(Mutex::new(token)) }
     }
 
@@ -110,6 +119,11 @@ impl Account {
             // This call is nested in another call of `charge`, which holds the lock and already counts the allocations.
             Err(_) => work(),
         }
+    }
+
+    /// The number of bytes that were ever allocated.
+    pub(crate) fn total(&self) -> u64 {
+        total(&self.id).load(Ordering::Relaxed)
     }
 
     /// The number of bytes that are allocated now.

@@ -279,6 +279,11 @@ impl Host {
         self.machine.node.account.as_ref().map(Account::live)
     }
 
+    /// Like [`Self::live_bytes`], but includes the freed bytes. This is a measure of the machine's work.
+    pub fn allocated_bytes(&self) -> Option<u64> {
+        self.machine.node.account.as_ref().map(Account::total)
+    }
+
     /// The network interface for a process of this machine.
     pub fn network(&self) -> HostNetwork {
         self.machine.place.clone()
@@ -304,6 +309,13 @@ impl Host {
     pub fn resume(&self) {
         self.event("resume");
         self.machine.executor.resume(self.machine.node_id);
+    }
+
+    /// For the time `lasting`, lets pieces of blocking work start or end up to 64 ms late, as on a machine with too few
+    /// processors. Other tasks overtake these pieces. Replaces an earlier call.
+    pub fn preempt_for(&self, lasting: Duration) {
+        let until = context::true_nanos().saturating_add(nanos(lasting));
+        self.machine.node.preempted_until.store(until, Ordering::Relaxed);
     }
 
     /// Sets how many microseconds the machine's clock gains per second. With a negative value, it loses time.

@@ -28,6 +28,7 @@ use super::checks::findings::{Findings, seconds};
 use super::checks::judge;
 use super::checks::liveness::Liveness;
 use super::checks::monitor::Monitor;
+use super::checks::needless_refusals;
 use super::checks::panic_verdict;
 use super::checks::quorum_recovery;
 use super::cluster::member_events;
@@ -165,7 +166,13 @@ impl Run {
             // Panics are caught only if `options.panics` is set, because only then is their source location recorded.
             world.keep_panics(panics::last);
         }
-        if plan.cluster.overwrites > 0 || plan.cluster.drills.contains(&Drill::Churn) {
+        if plan.cluster.overwrites > 0
+            || plan
+                .cluster
+                .drills
+                .iter()
+                .any(|drill| matches!(drill, Drill::Churn | Drill::Scaling))
+        {
             world.measure_memory();
         }
         world.trace().set_origin(Origin::Pending);
@@ -476,6 +483,11 @@ impl Run {
         let expired = |event: &&Event| matches!(event, Event::Lease(line) if line.change == LeaseChange::Expired);
         let expired_leases = events.iter().filter(expired).count() as u64;
         let counts = Counts { expired_leases, compactions: compactions(&events), ..counts };
+        if let Some((at, message)) =
+            needless_refusals::first(&events, records, self.plan.sets_quota())
+        {
+            self.findings.add_at(at, "needless refusal", message);
+        }
         let findings = self.findings.list();
         let mut reached = rare_states::look(records, &faults, &events);
         let rounds = self.account_rounds.load(Ordering::Relaxed);

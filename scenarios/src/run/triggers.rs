@@ -14,9 +14,15 @@ use crate::workload::{is_compaction, lease_change};
 
 impl Steps {
     pub(super) async fn await_event(&self, trigger: Trigger, name: &str, within: Duration) {
+        let observed = self.members.cluster.observed();
         let is_wanted = |record: &Record| is_meant(trigger, &record.observation);
-        let next = self.members.cluster.observed().next(is_wanted);
-        if let Ok(Record { member, .. }) = SimRuntime::timeout(within, next).await {
+        let next = async {
+            match trigger {
+                Trigger::HistoryRead => observed.next_history_read().await,
+                _ => observed.next(is_wanted).await.member,
+            }
+        };
+        if let Ok(member) = SimRuntime::timeout(within, next).await {
             self.members.log.note(&format!("awaited {} of member {member}", trigger.name()));
             self.selector.remember(name, member);
         } else {

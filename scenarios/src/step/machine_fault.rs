@@ -22,6 +22,7 @@ named! {
         PowerLossInWrite = "power-loss-in-write",
         PowerLossIn = "power-loss-in",
         Pause = "pause",
+        Preempt = "preempt",
         RestartLoop = "restart-loop",
         LoseDisk = "lose-disk",
         SlowDisk = "slow-disk",
@@ -56,6 +57,8 @@ pub enum MachineFault {
     PowerLossIn { call: Call, files: String },
     /// The process is paused for the time `lasting`.
     Pause { lasting: Duration },
+    /// Pieces of blocking work start or end late, so other tasks overtake them.
+    Preempt { lasting: Duration },
     /// The process is killed and restarted repeatedly.
     RestartLoop {
         /// How long the process stays down, and how long it runs.
@@ -130,7 +133,7 @@ impl MachineFaultKind {
             | Self::Pause
             | Self::RestartLoop
             | Self::LoseDisk => Harm::Outage,
-            Self::SlowDisk | Self::StallDisk => Harm::SlowDisk,
+            Self::SlowDisk | Self::StallDisk | Self::Preempt => Harm::SlowDisk,
             Self::FillDisk | Self::FailDisk => Harm::FailedDisk,
             Self::FlipBit | Self::BreakSector | Self::StrayWrite => Harm::DamagedData,
             Self::MisdirectWrite => Harm::MisdirectedWrite,
@@ -149,6 +152,7 @@ impl MachineFault {
             Self::PowerLossInWrite => MachineFaultKind::PowerLossInWrite,
             Self::PowerLossIn { .. } => MachineFaultKind::PowerLossIn,
             Self::Pause { .. } => MachineFaultKind::Pause,
+            Self::Preempt { .. } => MachineFaultKind::Preempt,
             Self::RestartLoop { .. } => MachineFaultKind::RestartLoop,
             Self::LoseDisk => MachineFaultKind::LoseDisk,
             Self::SlowDisk { .. } => MachineFaultKind::SlowDisk,
@@ -166,6 +170,7 @@ impl MachineFault {
     pub fn is_zero(&self) -> bool {
         match self {
             Self::Pause { lasting }
+            | Self::Preempt { lasting }
             | Self::SlowDisk { lasting, .. }
             | Self::StallDisk { lasting, .. }
             | Self::FillDisk { lasting } => lasting.is_zero(),
@@ -195,6 +200,7 @@ impl MachineFault {
                 Self::PowerLossIn { call, files }
             }
             MachineFaultKind::Pause => Self::Pause { lasting: line.lasting()? },
+            MachineFaultKind::Preempt => Self::Preempt { lasting: line.lasting()? },
             MachineFaultKind::RestartLoop => {
                 Self::RestartLoop { every: line.every()?, lasting: line.lasting()? }
             }
@@ -237,7 +243,7 @@ impl MachineFault {
             | Self::PowerLoss
             | Self::PowerLossInWrite
             | Self::LoseDisk => Ok(()),
-            Self::Pause { lasting } | Self::FillDisk { lasting } => {
+            Self::Pause { lasting } | Self::Preempt { lasting } | Self::FillDisk { lasting } => {
                 write!(out, " for {}", Span(*lasting))
             }
             Self::RestartLoop { every, lasting } => {

@@ -22,6 +22,8 @@ named! {
         Purge = "purge",
         /// A leader begins to confirm reads.
         ReadRound = "read-round",
+        /// A member begins to read past events for a lagging watcher.
+        HistoryRead = "history-read",
         Compaction = "compaction",
         /// A member has applied the revocation or expiry of a lease.
         LeaseEnd = "lease-end",

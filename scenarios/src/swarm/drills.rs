@@ -20,10 +20,21 @@ fn draw_among(dice: &mut Dice, cluster: &mut ClusterPlan, may_churn: bool) {
     let (last, mut others): (Vec<Drill>, Vec<Drill>) =
         Drill::ALL.iter().partition(|it| it.is_last());
     others.retain(|drill| may_churn || *drill != Drill::Churn);
+    // `scaling` needs tiny chunks, and these two need the default ones.
+    let omitted: &[Drill] =
+        if dice.percent(35) { &[Drill::Costs, Drill::Churn] } else { &[Drill::Scaling] };
+    others.retain(|drill| !omitted.contains(drill));
     for _ in 0..dice.between(2..=5) {
         cluster.drills.push(others.swap_remove(dice.index(others.len())));
     }
     cluster.drills.extend(dice.percent(65).then(|| *dice.pick(&last)));
+    if cluster.drills.contains(&Drill::Scaling) {
+        (cluster.sizes.chunk_rows, cluster.sizes.pending_bytes) = (Some(7), None);
+        cluster.snapshot_count = 100;
+    }
+    if cluster.drills.contains(&Drill::Streams) {
+        cluster.max_request_bytes = *dice.pick(&[0, 64 << 10]);
+    }
     if cluster.drills.contains(&Drill::Costs) {
         cluster.sizes =
             Sizes { chunk_rows: None, cache_bytes: None, pending_bytes: None, ..cluster.sizes };

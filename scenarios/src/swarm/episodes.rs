@@ -18,7 +18,6 @@ pub(super) struct Episodes {
     dice: Dice,
     members: usize,
     has_leases: bool,
-    has_users: bool,
     /// About the time of an election, in milliseconds.
     election: u64,
     /// The kinds of faults that this plan uses.
@@ -94,7 +93,6 @@ impl Episodes {
             faults: Fault::subset(&mut dice, members),
             members,
             has_leases: workload.holders + workload.lockers + workload.electors > 0,
-            has_users: workload.users > 0,
             election: (cluster.election_timeout + cluster.speeds.slack()).as_millis() as u64,
             now: dice.between(100..=600),
             steps: Vec::new(),

@@ -9,8 +9,8 @@ use sim::Streams;
 
 use super::episodes::{Episode, Episodes};
 use super::{
-    Schedule, companions, disk_calls, drills, mistakes, named_plan, small_limits, source, sped_up,
-    speeds, workload,
+    Schedule, companions, disk_calls, drills, mistakes, named_plan, preemption, small_limits,
+    source, sped_up, speeds, workload,
 };
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Drill, Plan, Step, Workload};
@@ -26,7 +26,7 @@ struct Draft {
 type Subject = fn(&mut Draft);
 
 /// Each subject with its weight.
-const SUBJECTS: [(Subject, u64); 20] = [
+const SUBJECTS: [(Subject, u64); 21] = [
     (Draft::quorums, 22),
     (Draft::any_episode, 12),
     (Draft::timed_faults, 6),
@@ -34,10 +34,11 @@ const SUBJECTS: [(Subject, u64); 20] = [
     (Draft::storage, 12),
     (Draft::damage, 7),
     (Draft::history, 5),
+    (Draft::history_reads, 3),
     (Draft::keys, 8),
     (Draft::watches, 3),
     (Draft::leases, 9),
-    (Draft::users, 2),
+    (Draft::users, 3),
     (Draft::slow_disks, 2),
     (Draft::drills, 17),
     (Draft::mistake, 4),
@@ -69,6 +70,7 @@ pub(super) fn plan(streams: &Streams) -> Plan {
     let subject = SUBJECTS[dice.weighted(&SUBJECTS.map(|(_, weight)| weight))].0;
     let mut draft = Draft { dice, cluster, workload, steps: Vec::new(), duration: Duration::ZERO };
     subject(&mut draft);
+    draft.steps.extend(preemption::draw(Dice::new(source(streams, "preemption")), draft.duration));
     named_plan(draft.cluster, draft.workload, draft.duration, draft.steps)
 }
 
@@ -165,6 +167,12 @@ impl Draft {
         });
     }
 
+    fn history_reads(&mut self) {
+        (self.cluster.members, self.workload.watchers) = (1, 6);
+        self.cluster.sizes.chunk_rows = Some(*self.dice.pick(&[1, 2, 7]));
+        self.perform(Episodes::overtake_history_reads);
+    }
+
     fn keys(&mut self) {
         self.cluster.members = *self.dice.pick(&[1, 1, 1, 3]);
         self.workload.clients = 1 + self.dice.index(3);
@@ -211,6 +219,12 @@ impl Draft {
         self.cluster.audit = self.dice.percent(30);
         self.workload.users = self.dice.between(1..=2);
         self.workload.pace = Duration::from_millis(50);
+        match self.dice.below(6) {
+            0 => self.workload.holders = 2,
+            1 => self.workload.lockers = 2,
+            2 => self.workload.electors = 2,
+            _ => {}
+        }
         self.perform(|episodes| episodes.wait(4));
     }
 

@@ -55,6 +55,7 @@ pub(super) fn plan(streams: &Streams) -> Plan {
     timed.extend(disk_calls::draw(dice("swarm calls"), stretched));
     timed.extend(maintenance::draw(dice("swarm upkeep"), members, stretched));
     steps.extend(timed.into_iter().map(sped_up));
+    steps.extend(super::preemption::draw(dice("swarm preemption"), duration));
     companions::draw(dice("short companions"), &mut cluster, &mut workload, &steps);
 
     named_plan(cluster, workload, duration, steps)
@@ -106,9 +107,7 @@ fn clients(dice: &mut Dice) -> Workload {
     let mut some = |percent, most| if dice.percent(percent) { 1 + dice.index(most) } else { 0 };
     let (clients, watchers, slow_watchers) = (some(85, 3), some(85, 2), some(15, 3));
     let users = some(12, 2) as u64;
-    // The checkers cannot see from the log whether a revocation was permitted, so users and leases exclude each other.
-    let mut with_leases = |percent, most| if users == 0 { some(percent, most) } else { 0 };
-    let (holders, lockers, electors) = (with_leases(30, 3), with_leases(10, 3), with_leases(8, 3));
+    let (holders, lockers, electors) = (some(30, 3), some(10, 3), some(8, 3));
     Workload {
         clients,
         watchers,

@@ -7,8 +7,9 @@ use scenarios::script::parse;
 
 fn verdict(drill: Drill, members: usize) -> (Verdict, Vec<reports::Finding>) {
     let name = drill.name();
+    let chunks = if drill == Drill::Scaling { "chunk-rows 7\n" } else { "" };
     let script = format!(
-        "# A test.\nmembers {members}\nclients 1\npace 200ms\nduration 3s\nquick-end yes\nsnapshot-count 20\nsegment-bytes 4096\ndrill {name}\n"
+        "# A test.\nmembers {members}\nclients 1\npace 200ms\nduration 3s\nquick-end yes\nsnapshot-count 20\nsegment-bytes 4096\n{chunks}drill {name}\n"
     );
     let plan = parse("test", &script).expect("the script is valid");
     let judged = judge(&plan, &simulate(&plan, 1, &Options::default()));

@@ -6,6 +6,7 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
+use detcd_machine::{Applied, Command, Rejection, Requester};
 use detcd_node::observer::{Observation, Observer};
 use detcd_node::wal::DurableEnd;
 
@@ -81,7 +82,9 @@ struct Inner {
     statuses: Vec<Status>,
     terms_with_leader: std::collections::BTreeSet<u64>,
     tolerates_violations: bool,
-    /// The tasks that wait for the next record.
+    /// The number of reads of the history for watchers, and the member that began the last one.
+    history_reads: (u64, usize),
+    /// The tasks that wait for the next record or the next read of the history.
     waiting: Vec<Waker>,
 }
 
@@ -121,6 +124,21 @@ impl Observed {
                 return Poll::Ready(record.clone());
             }
             seen = inner.records.len();
+            inner.waiting.push(task.waker().clone());
+            Poll::Pending
+        })
+        .await
+    }
+
+    /// Waits until a member begins to read past events for a lagging watcher, and returns that member.
+    pub async fn next_history_read(&self) -> usize {
+        let (seen, _) = self.inner().history_reads;
+        poll_fn(|task| {
+            let mut inner = self.inner();
+            let (count, member) = inner.history_reads;
+            if count > seen {
+                return Poll::Ready(member);
+            }
             inner.waiting.push(task.waker().clone());
             Poll::Pending
         })
@@ -345,6 +363,25 @@ impl Observer for Ear {
         uncharged(|| {
             self.observed.record(self.member, self.incarnation, observation, Some(&self.disk));
         });
+    }
+
+    /// Removes a refused grant or revocation from the record of its entry, because the log alone does not show whether
+    /// the user was permitted.
+    fn command_applied(&self, _by: &Requester, command: &Command, applied: &Applied) {
+        if matches!(command, Command::Lease(_))
+            && matches!(applied.outcome, Err(Rejection::Auth(_)))
+            && let Some(record) = self.observed.inner().records.last_mut()
+            && (record.member, record.incarnation) == (self.member, self.incarnation)
+            && let Observation::Applied { command, .. } = &mut record.observation
+        {
+            uncharged(|| *command = Bytes::new());
+        }
+    }
+
+    fn history_read(&self) {
+        let mut inner = self.observed.inner();
+        inner.history_reads = (inner.history_reads.0 + 1, self.member);
+        uncharged(|| inner.waiting.drain(..).for_each(Waker::wake));
     }
 
     /// A real member logs this and goes on. Between simulated members it is a bug, so it ends the run like a panic.

@@ -4,6 +4,9 @@
 //! take: before the work, after it, or half before and half after. The choice is random, which explores races between
 //! pieces of work.
 //!
+//! Work without I/O takes no time, so nothing can happen between it and its caller. On a preempted machine, any work
+//! may start or end late.
+//!
 //! The waiting task does the work when its first sleep ends. If the task is dropped earlier, another task does the
 //! work. A future that is kept but not polled delays its work, unlike a real thread.
 
@@ -23,6 +26,9 @@ thread_local! {
 /// The maximum estimate for the duration of blocking work, in nanoseconds. It limits the sleep before the work. A
 /// higher estimate would come from a disk stall that may be over by now.
 const AHEAD_MAX: u64 = 1_000_000_000;
+
+/// A delay of preempted work is 1 ms, doubled up to this many times.
+const PREEMPTION_DOUBLINGS: u64 = 6;
 
 /// The start and end of the current blocking work, in nanoseconds of simulated time.
 #[derive(Debug, Clone, Copy)]
@@ -63,10 +69,11 @@ where
         1 => guess / 2,
         _ => guess,
     };
-    let started = context::true_nanos();
+    let late_start = preemption(&node);
+    let started = context::true_nanos() + late_start;
     let ended = node.ended_count.load(Ordering::Relaxed);
     let mut due = Due { work: Some(work), started, at: started + ahead, node, ended };
-    if ahead > 0 {
+    if late_start + ahead > 0 {
         Sleep::until_true(due.at).await;
     }
     let work = due.work.take().expect("the work is taken only once");
@@ -76,10 +83,20 @@ where
         return std::future::pending().await;
     }
     due.node.learn_blocking(kind, (done - started).min(AHEAD_MAX));
+    let done = done.max(context::true_nanos()) + preemption(&due.node);
     if done > context::true_nanos() {
         Sleep::until_true(done).await;
     }
     value
+}
+
+/// Draws how many nanoseconds a thread waits for a processor. Most threads do not wait, so they overtake the others.
+fn preemption(node: &Node) -> u64 {
+    let is_preempted = context::true_nanos() < node.preempted_until.load(Ordering::Relaxed);
+    if !is_preempted || node.draw_blocking().below(4) > 0 {
+        return 0;
+    }
+    1_000_000 << node.draw_blocking().below(PREEMPTION_DOUBLINGS + 1)
 }
 
 /// Work that must be done even if the caller stops waiting.

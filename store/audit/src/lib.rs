@@ -98,6 +98,10 @@ impl Observer for Auditor {
         self.next.command_applied(by, command, applied);
     }
 
+    fn history_read(&self) {
+        self.next.history_read();
+    }
+
     #[track_caller]
     fn peer_violated_raft(&self, peer: u64, reason: &str) {
         self.next.peer_violated_raft(peer, reason);

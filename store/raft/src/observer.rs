@@ -117,6 +117,9 @@ pub trait Observer: Send + Sync + 'static {
     /// Called for each applied command in log order, including the commands that a member replays after a crash.
     fn command_applied(&self, _by: &Requester, _command: &Command, _applied: &Applied) {}
 
+    /// Called when the member begins to read past events for a lagging watcher.
+    fn history_read(&self) {}
+
     /// Called when the member `peer` has broken one of Raft's rules. This member goes on.
     /// A panic of the observer counts as a panic of the calling member.
     #[track_caller]

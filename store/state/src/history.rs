@@ -12,11 +12,18 @@ use super::State;
 
 pub struct StateHistory<R: Runtime> {
     state: Arc<State<R>>,
+    on_read: Box<dyn Fn() + Send + Sync>,
 }
 
 impl<R: Runtime> StateHistory<R> {
     pub fn new(state: Arc<State<R>>) -> Self {
-        Self { state }
+        Self { state, on_read: Box::new(|| ()) }
+    }
+
+    /// Calls `on_read` before each read of events.
+    #[must_use]
+    pub fn observed(self, on_read: impl Fn() + Send + Sync + 'static) -> Self {
+        Self { on_read: Box::new(on_read), ..self }
     }
 }
 
@@ -36,6 +43,7 @@ impl<R: Runtime> History for StateHistory<R> {
         revisions_max: usize,
         bytes_max: usize,
     ) -> BoxFuture<'static, Result<Batch, HistoryError>> {
+        (self.on_read)();
         let state = self.state.clone();
         Box::pin(async move { state.events(from, to, revisions_max, bytes_max).await })
     }

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use detcd_api::Client;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
-use detcd_api::etcdserverpb::{WatchCancelRequest, WatchCreateRequest, WatchRequest};
+use detcd_api::etcdserverpb::{
+    AuthenticateRequest, WatchCancelRequest, WatchCreateRequest, WatchRequest,
+};
 use detcd_node::observer::Observation;
 use futures_util::{StreamExt, stream};
 use jepsen_like::history::{CompactRequest, Request};
@@ -44,11 +46,16 @@ impl Liveness {
     /// Checks that automatic compaction keeps the history of its period, and removes older history.
     pub(super) async fn automatic_compaction(&self, plan: &Plan) -> Option<()> {
         let period = plan.cluster.auto_compaction;
-        let is_reloaded = plan.steps.iter().any(|step| matches!(step.action, Action::Reload(..)));
-        if period.is_zero() || period > PERIOD_MAX || is_reloaded {
+        let reloaded = plan.steps.iter().filter_map(|step| match &step.action {
+            Action::Reload(_, reload) => reload.auto_compaction,
+            _ => None,
+        });
+        let periods = reloaded.clone().chain([period]).filter(|period| !period.is_zero());
+        let Some(shortest) = periods.min() else { return Some(()) };
+        self.check_retention(shortest.div_f64(1.0 + plan.fastest_drift_ppm() as f64 / 1e6));
+        if period.is_zero() || period > PERIOD_MAX || reloaded.count() > 0 {
             return Some(());
         }
-        self.check_retention(period.div_f64(1.0 + plan.fastest_drift_ppm() as f64 / 1e6));
         let newest = self.session.recorder().knowledge(|known| known.revision);
         let deadline = self.step_deadline() + 3 * period;
         let compacted =
@@ -115,10 +122,11 @@ impl Liveness {
         self.missed("liveness: compaction", "a physical compaction is not answered".to_owned())
     }
 
-    /// Checks that a watch without events gets a progress notification without asking. The watch has no token.
-    pub(super) async fn progress_notification(&self, slack: Duration) {
+    /// Checks that a watch without events gets a progress notification without asking.
+    pub(super) async fn progress_notification(&self, slack: Duration, has_users: bool) {
         let Some(member) = self.members.leader() else { return };
-        let (begin, limit) = (self.world.true_time(), 3 * PROGRESS_INTERVAL + 2 * slack);
+        let round_trips = if has_users { 3 } else { 2 };
+        let (begin, limit) = (self.world.true_time(), 3 * PROGRESS_INTERVAL + round_trips * slack);
         let watching = async {
             let channel = self.session.machine().connect(member, limit, WINDOW_BYTES).await?;
             let create = WatchCreateRequest {
@@ -127,14 +135,20 @@ impl Liveness {
                 ..Default::default()
             };
             let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-            let mut client = Client::new(channel, http::Uri::from_static("http://member")).watch();
+            let client = Client::new(channel, http::Uri::from_static("http://member"));
             // These requests get no response, and must not postpone the notification.
             let cancels = stream::repeat(()).then(|()| async {
                 SimRuntime::sleep(PROGRESS_INTERVAL / 2).await;
                 let cancel = RequestUnion::CancelRequest(WatchCancelRequest { watch_id: 99 });
                 WatchRequest { request_union: Some(cancel) }
             });
-            let opened = client.watch(stream::iter([request]).chain(cancels)).await;
+            let mut requests = tonic::Request::new(stream::iter([request]).chain(cancels));
+            if has_users {
+                let login = AuthenticateRequest { name: "root".into(), password: "root".into() };
+                let token = client.auth().authenticate(login).await.ok()?.into_inner().token;
+                requests.metadata_mut().insert("token", token.parse().ok()?);
+            }
+            let opened = client.watch().watch(requests).await;
             let mut responses = opened.ok()?.into_inner();
             responses.message().await.ok()?.filter(|first| first.created)?;
             responses.message().await.ok()?.filter(|second| !second.canceled)

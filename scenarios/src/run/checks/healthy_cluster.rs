@@ -88,9 +88,7 @@ impl Liveness {
             SimRuntime::sleep(settling_time(&plan.cluster)).await;
         }
         let from = self.world.true_time();
-        if plan.workload.users == 0 {
-            self.progress_notification(slack).await;
-        }
+        self.progress_notification(slack, plan.workload.users > 0).await;
         self.world.until((from + timeout * CALM).max(self.world.true_time())).await;
         let until = self.world.true_time() + timeout * CALM;
         while self.world.true_time() < until {

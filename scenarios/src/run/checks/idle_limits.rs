@@ -12,9 +12,8 @@ use sim::SimRuntime;
 use super::liveness::Liveness;
 use crate::plan::{ClusterPlan, Plan};
 
-/// The number of log entries that a member may keep beyond its configured limit. The log keeps growing while the member
-/// builds a snapshot and then purges the log.
-const LOG_SLACK: u64 = 500;
+/// A member purges at least this many entries at a time.
+const PURGE_BATCH: u64 = 64;
 /// How long an idle member may keep too much data. A leader purges its log only after its attempt to replicate to an
 /// unreachable member has timed out. This time covers one such attempt and the backoff before it.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -59,7 +58,7 @@ fn excesses(view: &View, plan: &ClusterPlan, leases_are_over: bool) -> Vec<Strin
     let kept = view.raft.last.unwrap_or(0).saturating_sub(purged);
     // A purge keeps `snapshot_count / 4` entries for slow followers. Entries that are being replicated during a
     // snapshot are purged only after the next snapshot, so the log may also hold two snapshot intervals.
-    let allowed = 2 * plan.snapshot_count + plan.snapshot_count / 4 + LOG_SLACK;
+    let allowed = 2 * plan.snapshot_count + plan.snapshot_count / 4 + PURGE_BATCH;
     let mut excesses = Vec::new();
     if kept > allowed {
         excesses.push(format!("its log keeps {kept} entries, at most {allowed} are allowed"));
@@ -127,9 +126,9 @@ mod tests {
     fn excesses_are_reported() {
         let plan = ClusterPlan { snapshot_count: 100, ..ClusterPlan::default() };
         let found = |view: &View| excesses(view, &plan, true).len();
-        assert_eq!(found(&view(10_700, 10_000)), 0);
-        assert_eq!(found(&view(10_800, 10_000)), 1);
-        assert_eq!(found(&View { log_purged: None, ..view(400, 100) }), 1);
+        assert_eq!(found(&view(10_289, 10_000)), 0);
+        assert_eq!(found(&view(10_290, 10_000)), 1);
+        assert_eq!(found(&View { log_purged: None, ..view(200, 100) }), 1);
         assert_eq!(found(&View { log_purged: None, ..view(10_700, 10_000) }), 2);
         assert_eq!(found(&View { queued_bytes: 1 << 20, ..view(1, 0) }), 1);
         assert_eq!(found(&View { queued_bytes: 1 << 20, watch_streams: 1, ..view(1, 0) }), 0);

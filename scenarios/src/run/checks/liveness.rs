@@ -66,7 +66,7 @@ impl Liveness {
         let deadline =
             self.step_deadline() + plan.cluster.speeds.slack() * self.awaited_writes(progress);
         self.watches(progress, deadline, plan.cluster.speeds.bandwidth.is_some()).await;
-        self.final_reads().await;
+        let Some(()) = self.final_reads().await else { return };
         let Some(()) = self.automatic_compaction(plan).await else { return };
         let Some(()) = self.physical_compaction(plan).await else { return };
         // Members with damaged disks need not serve, but they must replicate the log while they run.
@@ -245,7 +245,7 @@ impl Liveness {
     }
 
     /// Reads the final state from every member, at the current and at older revisions.
-    async fn final_reads(&mut self) {
+    async fn final_reads(&mut self) -> Option<()> {
         let (newest, compacted) =
             self.session.recorder().knowledge(|known| (known.revision, known.compacted));
         let oldest = compacted.max(1);
@@ -257,9 +257,32 @@ impl Liveness {
             // A few older revisions, including the oldest readable one.
             for part in 0..4 {
                 let revision = oldest + (newest - oldest) * part / 4;
-                self.session.call(member, everything(true, revision), ATTEMPT).await;
+                self.reads_old_revision(member, revision).await?;
             }
         }
+        Some(())
+    }
+
+    /// Waits until a member returns a revision, or has compacted it. The history checkers judge the answers.
+    async fn reads_old_revision(&mut self, member: usize, revision: i64) -> Option<()> {
+        // One attempt may take the whole limit on a thin link, and another on a dead connection.
+        let deadline = self.step_deadline() + self.limit;
+        while self.session.call(member, everything(true, revision), self.limit).await.is_none() {
+            let view = self.members.cluster.look(member, 0);
+            if view.is_some_and(|view| view.compact_revision > revision) {
+                break;
+            }
+            if self.world.true_time() >= deadline {
+                let text = format!("member {member} does not return revision {revision}");
+                return self.missed("liveness: service", text);
+            }
+            self.restart();
+            if let Some(leader) = self.members.leader() {
+                self.session.log_in(leader, ATTEMPT).await;
+            }
+            SimRuntime::sleep(POLL).await;
+        }
+        Some(())
     }
 
     pub(crate) fn missed<T>(&self, name: &str, what: String) -> Option<T> {

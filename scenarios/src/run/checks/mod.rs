@@ -14,6 +14,7 @@ pub(super) mod idle_limits;
 pub(super) mod judge;
 pub(super) mod liveness;
 pub(super) mod monitor;
+pub(super) mod needless_refusals;
 pub(super) mod panic_verdict;
 pub(super) mod properties;
 pub(super) mod quorum_recovery;

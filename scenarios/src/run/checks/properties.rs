@@ -45,6 +45,9 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         "membership" => "The member list reflects every acknowledged membership change.",
         "mistake" => "An operator's mistake neither mixes two clusters nor harms the intended one.",
         "move-leader" => "After an acknowledged leadership transfer, the chosen member is leader.",
+        "needless refusal" => {
+            "A member refuses a request for an alarm only after that alarm was raised."
+        }
         "reload" => "A member accepts valid settings and refuses invalid ones.",
         "retention" => "Automatic compaction keeps the history of its period.",
         "settled disk" => "An idle member's commits, purges and compactions reach its disk.",

@@ -26,6 +26,7 @@ const VALUE_BYTES: usize = 256;
 /// The time limit of a request. It is long because a physical compaction commits every few rows if `chunk-rows` is
 /// small.
 const PATIENCE: Duration = Duration::from_secs(60);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// The wait after a compaction. It is long enough for a snapshot, the purge of the log, and the database commit.
 const REST: Duration = Duration::from_secs(3);
 
@@ -103,24 +104,33 @@ impl Liveness {
         Some(found)
     }
 
+    /// Returns false if a write keeps failing. A late effect of a fault may still stop a member.
     async fn overwrite(&mut self, writes: u64) -> bool {
-        let mut failures = 0;
         for count in 0..writes {
-            let members = self.members.serving();
-            let place = usize::try_from(count).unwrap_or(0) % members.len().max(1);
-            let Some(member) = members.get(place) else { return false };
-            let op = self.session.recorder().new_op();
-            let put = Request::Put(PutRequest {
-                key: format!("level {}", count % KEYS).as_str().into(),
-                value: Blob::from(format!("{op:.<VALUE_BYTES$}").as_str()),
-                ..PutRequest::default()
-            });
-            if self.session.call_as(op, *member, put, PATIENCE).await.is_none() {
-                failures += 1;
+            let deadline = self.step_deadline();
+            while !self.overwrite_once(count).await {
+                if self.world.true_time() >= deadline {
+                    return false;
+                }
+                self.restart();
+                SimRuntime::sleep(RETRY_PAUSE).await;
             }
         }
-        // Some writes may fail, such as those through a learner.
-        failures <= writes / 2
+        true
+    }
+
+    async fn overwrite_once(&mut self, count: u64) -> bool {
+        let mut members = self.members.serving();
+        members.retain(|member| !self.members.roster.is_learner(*member));
+        let place = usize::try_from(count).unwrap_or(0) % members.len().max(1);
+        let Some(member) = members.get(place) else { return false };
+        let op = self.session.recorder().new_op();
+        let put = Request::Put(PutRequest {
+            key: format!("level {}", count % KEYS).as_str().into(),
+            value: Blob::from(format!("{op:.<VALUE_BYTES$}").as_str()),
+            ..PutRequest::default()
+        });
+        self.session.call_as(op, *member, put, PATIENCE).await.is_some()
     }
 
     /// Compacts the history and waits until the members have released the removed data.

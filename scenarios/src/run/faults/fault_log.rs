@@ -79,6 +79,8 @@ pub(crate) enum Slot {
     Slowness(usize),
     /// The free space on a member's disk.
     Room(usize),
+    /// The delays of a member's blocking work.
+    Preemption(usize),
     /// The rate of a member's clock.
     Rate(usize),
     /// The quality of the link between two members, the lower number first. If the second number is 0, the links

@@ -1,5 +1,7 @@
 //! Ends all faults.
 
+use std::time::Duration;
+
 use sim::disk::Faults;
 
 use super::disk_call_faults;
@@ -26,15 +28,16 @@ pub(crate) fn heal_everything(members: &Members) {
     }
 }
 
-/// Removes all faults of disks and clocks, and restores the quality of all links. Wall clocks are corrected too: a
-/// member whose clock is an hour ahead must refuse all signed tokens of other members, and would never serve again.
-/// The machines of removed members are included, because new members may use them.
+/// Removes all faults of disks, threads and clocks, and restores the quality of all links. Wall clocks are corrected
+/// too: a member whose clock is an hour ahead must refuse all signed tokens of other members, and would never serve
+/// again. The machines of removed members are included, because new members may use them.
 pub(crate) fn cure(members: &Members) {
     disk_call_faults::disarm(members);
     misdirected_writes::settle_writes(members);
     let machines = 1..=members.cluster.size();
     for member in machines.clone() {
         members.host(member).disk().set_faults(|faults| *faults = Faults::default());
+        members.host(member).preempt_for(Duration::ZERO);
         members.host(member).set_clock_drift(0);
         members.host(member).set_wall_clock_right();
         let others = machines.clone().filter(|other| *other != member);

@@ -72,6 +72,7 @@ impl Steps {
                 MachineFault::SlowDisk { times, lasting } => {
                     slow_disk(members, member, *times, *lasting);
                 }
+                MachineFault::Preempt { lasting } => preempt(members, member, *lasting),
                 MachineFault::FillDisk { lasting } => fill_disk(members, member, *lasting),
                 MachineFault::FailDisk { call, files } => {
                     disk_call_faults::arm(members, member, Effect::Fails, *call, files);
@@ -143,9 +144,23 @@ fn slot(fault: &MachineFault, member: usize) -> Option<Slot> {
         MachineFault::StallDisk { .. } => Some(Slot::Stall(member)),
         MachineFault::SlowDisk { .. } => Some(Slot::Slowness(member)),
         MachineFault::FillDisk { .. } => Some(Slot::Room(member)),
+        MachineFault::Preempt { .. } => Some(Slot::Preemption(member)),
         MachineFault::Drift { .. } => Some(Slot::Rate(member)),
         _ => None,
     }
+}
+
+fn preempt(members: &Members, member: usize, lasting: Duration) {
+    members.host(member).preempt_for(lasting);
+    let (slot, text) = (Slot::Preemption(member), format!("threads of {member} are preempted"));
+    let fault = members.log.begin_curable(Place::Process, None, Some(slot), text);
+    let members = members.clone();
+    drop(SimRuntime::spawn(async move {
+        SimRuntime::sleep(lasting).await;
+        if members.log.lasts(fault) {
+            members.log.end(fault);
+        }
+    }));
 }
 
 fn stall_disk(members: &Members, member: usize, files: &str, lasting: Duration) {

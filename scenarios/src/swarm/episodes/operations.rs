@@ -94,6 +94,23 @@ impl Episodes {
         }
     }
 
+    /// Compacts, or lets a member fail, while a watcher reads the history in small chunks.
+    pub(in crate::swarm) fn overtake_history_reads(&mut self) {
+        for _ in 0..self.dice.between(2..=4) {
+            let puts = self.dice.between(5..=30);
+            self.step(format!("burst {puts}"));
+            self.wait(1);
+            self.step(format!("preempt all for {}ms", 4 * self.election));
+            let name = self.at_event(&["history-read"]);
+            match self.dice.weighted(&[75, 15, 10]) {
+                0 => self.step("compact keep 0"),
+                1 => self.step(format!("defragment {name}")),
+                _ => self.hit_disk_call(&name),
+            }
+            self.wait(1);
+        }
+    }
+
     /// Starts several tasks that read or remove the history at almost the same time, on a slow disk.
     pub(in crate::swarm) fn overlap_maintenance(&mut self) {
         for _ in 0..self.dice.between(1..=3) {
@@ -161,9 +178,6 @@ impl Episodes {
     }
 
     pub(super) fn end_leases(&mut self) {
-        if self.has_users {
-            return;
-        }
         if !self.has_leases || self.dice.percent(30) {
             self.has_leases = true;
             let seconds = self.dice.between(1..=3);

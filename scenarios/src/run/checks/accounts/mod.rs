@@ -18,6 +18,7 @@ use detcd_api::etcdserverpb::WatchProgressRequest;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::{Client, Error};
 use jepsen_like::workload::{WINDOW_BYTES, World};
+use sim::cluster::Observed;
 
 use self::calls::{Answer, Caller, Names, Watch, password, permission};
 use self::model::{Account, Change, ROLES, Span};
@@ -59,6 +60,7 @@ pub(crate) fn start(
     let check = Check {
         machine: machine.clone(),
         members: members.endpoints.clone(),
+        observed: members.cluster.observed().clone(),
         findings: findings.clone(),
         rounds: rounds.clone(),
         names: Names(0),
@@ -73,6 +75,7 @@ pub(crate) fn start(
 struct Check {
     machine: Machine,
     members: Endpoints,
+    observed: Observed,
     findings: Findings,
     rounds: Arc<AtomicU64>,
     names: Names,
@@ -106,9 +109,8 @@ impl Check {
             }
             self.root = Some(root);
             let checks = async {
-                // A snapshot may hide that the user was deleted, so a member may end the watch after a new password.
-                if let Some((watch, root)) = watching.filter(|_| change != Change::SetPassword) {
-                    self.check_watch(watch, &root).await;
+                if let Some((watch, root)) = watching {
+                    self.check_watch(watch, &root, change).await;
                 }
                 let root = self.connect(&mut dice).await?;
                 self.check_account(&root, &mut dice).await?;
@@ -160,9 +162,21 @@ impl Check {
     }
 
     /// A watch must end exactly if its user has lost the permission.
-    async fn check_watch(&mut self, (mut watch, span): (Watch, Span), root: &Caller) -> Option<()> {
+    async fn check_watch(
+        &mut self,
+        (mut watch, span): (Watch, Span),
+        root: &Caller,
+        after: Change,
+    ) -> Option<()> {
         root.users().await.ok()?;
         let response = watch.ask(RequestUnion::ProgressRequest(WatchProgressRequest {})).await?;
+        // A snapshot may hide that the user was deleted, so a member may end the watch after a new password.
+        if response.canceled
+            && after == Change::SetPassword
+            && self.observed.snapshots_installed() > 0
+        {
+            return Some(());
+        }
         let answer = match response.canceled {
             true => Err((response.compact_revision == 0).then_some(Error::PermissionDenied)),
             false => Ok(()),

@@ -12,15 +12,17 @@ use detcd_api::v3electionpb::{CampaignRequest, ResignRequest};
 use detcd_api::v3lockpb::{LockRequest, UnlockRequest};
 use detcd_api::{Client, Error};
 use detcd_node::grpc::Channel;
+use futures_util::stream;
 use openraft_rt::AsyncRuntime;
 use prost::Message;
 use sim::SimRuntime;
 
 use super::leases::{grant, renew};
+use super::login::{Login, ROOT};
 use super::requests::{accepted, answer};
 use super::watches::{next, watch};
 use super::{Instructor, PATIENCE, raw};
-use crate::run::operator::mistakes::{Checked, Trouble};
+use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::workload::{Connection, Protocol, methods, random_message};
 
 /// The repetitions in one round.
@@ -44,11 +46,13 @@ enum Activity {
     Watches,
     Connections,
     Accounts,
+    /// Watches with a token.
+    Logins,
     /// Random requests that change nothing.
     Queries,
 }
 
-const ACTIVITIES: [Activity; 9] = [
+const ACTIVITIES: [Activity; 10] = [
     Activity::NewKeys,
     Activity::Transactions,
     Activity::Leases,
@@ -57,6 +61,7 @@ const ACTIVITIES: [Activity; 9] = [
     Activity::Watches,
     Activity::Connections,
     Activity::Accounts,
+    Activity::Logins,
     Activity::Queries,
 ];
 const QUERIES: [&str; 10] = [
@@ -91,10 +96,24 @@ impl Instructor {
         self.await_service(member).await?;
         let client = self.connect(member).await?;
         let mut records = BTreeMap::<String, Record>::new();
+        if self.dice.percent(30) {
+            // A defragmentation tracks the changes during its copy, and must stop afterwards.
+            let defragmented = answer(client.maintenance().defragment(DefragmentRequest {})).await;
+            accepted("a defragmentation", defragmented)?;
+        }
         for round in 0.. {
+            let root = match activity {
+                Activity::Logins => Some(enable_auth(&client, self.channel(member).await?).await?),
+                _ => None,
+            };
             for repetition in 0..REPETITIONS {
-                self.act(activity, member, &client, format!("churn-{round:04}-{repetition:02}"))
-                    .await?;
+                let name = format!("churn-{round:04}-{repetition:02}");
+                self.act(activity, member, &client, root.as_ref(), name).await?;
+            }
+            if let Some(root) = root {
+                root.change("AuthDisable", AuthDisableRequest {}).await?;
+                let delete = AuthUserDeleteRequest { name: ROOT.to_owned() };
+                accepted("deleting root", answer(client.auth().user_delete(delete)).await)?;
             }
             compact(&client).await?;
             SimRuntime::sleep(REST).await;
@@ -136,6 +155,7 @@ impl Instructor {
         activity: Activity,
         member: usize,
         client: &Client<Channel>,
+        root: Option<&Login>,
         name: String,
     ) -> Checked {
         let (mut kv, put) = (client.kv(), PutRequest::new(name.clone(), [0; 200].as_slice()));
@@ -170,6 +190,12 @@ impl Instructor {
                 accepted("a deletion", answer(kv.delete_range(delete)).await).map(drop)
             }
             Activity::Connections => watch(&self.connect(member).await?, create).await.map(drop),
+            Activity::Logins => {
+                let requests = stream::iter([WatchRequest::from(create)]);
+                let request = root.expect("each round logs in").sign(requests);
+                let mut events = accepted("a watch", answer(client.watch().watch(request)).await)?;
+                require(!next(&mut events).await?.canceled, || "root's watch is refused".to_owned())
+            }
             Activity::Accounts => {
                 let mut auth = client.auth();
                 accepted(
@@ -202,6 +228,17 @@ impl Instructor {
     }
 }
 
+async fn enable_auth(client: &Client<Channel>, channel: Channel) -> Checked<Login> {
+    let mut auth = client.auth();
+    accepted("adding root", answer(auth.user_add(AuthUserAddRequest::new(ROOT, ROOT))).await)?;
+    let grant = AuthUserGrantRoleRequest { user: ROOT.to_owned(), role: ROOT.to_owned() };
+    accepted("granting a role", answer(auth.user_grant_role(grant)).await)?;
+    accepted("enabling authentication", answer(auth.auth_enable(AuthEnableRequest {})).await)?;
+    let login = AuthenticateRequest { name: ROOT.to_owned(), password: ROOT.to_owned() };
+    let token = accepted("a login", answer(auth.authenticate(login)).await)?.token;
+    Ok(Login { channel, token })
+}
+
 async fn use_lease(activity: Activity, client: &Client<Channel>, put: PutRequest) -> Checked {
     let (lease, _) = grant(client, Duration::from_secs(600)).await?;
     let name = put.key.clone();
@@ -230,17 +267,18 @@ async fn use_lease(activity: Activity, client: &Client<Channel>, put: PutRequest
     accepted("a revocation", answer(client.lease().lease_revoke(revocation)).await).map(drop)
 }
 
-async fn compact(client: &Client<Channel>) -> Checked {
+/// Removes the history, and returns the compacted revision.
+pub(super) async fn compact(client: &Client<Channel>) -> Checked<i64> {
     // A compaction keeps the deletions of its own revision.
     let put = accepted("a put", answer(client.kv().put(PutRequest::new("churn", ""))).await)?;
-    let request =
-        CompactionRequest { revision: put.header.unwrap_or_default().revision, physical: true };
+    let revision = put.header.unwrap_or_default().revision;
+    let request = CompactionRequest { revision, physical: true };
     let compacted = SimRuntime::timeout(20 * PATIENCE, client.kv().compact(request)).await;
     match compacted
         .map_err(|_| Trouble::Violation("a physical compaction does not end".to_owned()))?
     {
         // An automatic compaction was first.
-        Err(status) if Error::from_status(&status) == Some(Error::Compacted) => Ok(()),
-        answer => accepted("a physical compaction", answer).map(drop),
+        Err(status) if Error::from_status(&status) == Some(Error::Compacted) => Ok(revision),
+        answer => accepted("a physical compaction", answer).map(|_| revision),
     }
 }

@@ -8,15 +8,13 @@ use detcd_api::{Client, Error};
 use detcd_node::auth::{ACCEPTS_LOCAL_TOKEN, LOCAL_TOKEN_PREFIX};
 use detcd_node::grpc::Channel;
 use futures_util::{StreamExt, stream};
-use prost::Message;
 use tonic::{Request, Status};
 
+use super::login::{Login, ROOT};
 use super::requests::{accepted, answer, next_message, refused};
-use super::{Instructor, PATIENCE, raw, watches};
+use super::{Instructor, watches};
 use crate::run::operator::mistakes::{Checked, Trouble, require};
-use crate::workload::{Connection, Protocol, methods};
 
-const ROOT: &str = "root";
 /// The name of a user, of its role, and of the key that the role may read.
 const TENANT: &str = "tenant";
 const PASSWORD: &str = "first";
@@ -74,31 +72,6 @@ impl Lockout {
             }
             Self::GrantOnlyWrites => root.change("RoleGrantPermission", grant(Type::Write)).await,
         }
-    }
-}
-
-/// A token, and the member that gets the calls with it.
-struct Login {
-    channel: Channel,
-    token: String,
-}
-
-impl Login {
-    async fn call(&self, method: &str, request: impl Message) -> Result<(), Status> {
-        let connection = Connection::new(self.channel.clone(), Protocol::default());
-        let path = methods::grpc_path(methods::named(method));
-        let (header, request) = (Some(("token", self.token.as_str())), request.encode_to_vec());
-        raw::call(&connection, &path, header, request.into(), PATIENCE).await.map(drop)
-    }
-
-    async fn change(&self, method: &str, request: impl Message) -> Checked {
-        accepted(method, self.call(method, request).await)
-    }
-
-    fn sign<T>(&self, message: T) -> Request<T> {
-        let mut request = Request::new(message);
-        request.metadata_mut().insert("token", self.token.parse().expect("tokens are ASCII"));
-        request
     }
 }
 

@@ -12,6 +12,7 @@ mod latency;
 mod leadership;
 mod leases;
 mod lockout;
+mod login;
 mod monitoring;
 mod newcomer;
 mod oracle;
@@ -23,7 +24,9 @@ mod recipes;
 mod requests;
 mod rogue_peer;
 mod rude_clients;
+mod scaling;
 mod side_effects;
+mod streams;
 mod takeover;
 mod watches;
 
@@ -149,6 +152,8 @@ impl Instructor {
             Drill::RudeClients => self.rude_clients().await,
             Drill::Leases => self.leases().await,
             Drill::Churn => self.churn().await,
+            Drill::Scaling => self.scaling().await,
+            Drill::Streams => self.streams().await,
             Drill::Proxy => self.proxy().await,
             Drill::Takeover => self.takeover().await,
         }

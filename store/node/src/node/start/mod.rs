@@ -20,6 +20,7 @@ use detcd_raft::applier::{Applier, Removal};
 use detcd_raft::leader_ops::LeaderOps;
 use detcd_raft::log_store::LogStore;
 use detcd_raft::network::Links;
+use detcd_raft::observer::Observer;
 use detcd_raft::peers::Peers;
 use detcd_raft::{self as raft, Raft};
 use detcd_replica::Replica;
@@ -294,7 +295,7 @@ async fn assemble<R: Runtime>(
     if state.with_machine(|machine| machine.removed_members().contains(&member_id)) {
         return Err(BootstrapError::Removed.into());
     }
-    let hub = Hub::new(Arc::new(StateHistory::new(state.clone())), watch_limits(config));
+    let hub = watch_hub(&state, config, environment.observer.clone());
     let removed = Stop::default();
     let tokens =
         Tokens::<R>::new(config).map_err(|error| StartError::Config(vec![error.to_string()]))?;
@@ -338,6 +339,15 @@ async fn assemble<R: Runtime>(
     let lessor =
         Lessor::new(deadlines, state.clone(), raft.clone(), local.clone(), election_timeout);
     Ok(Parts { raft, memberships, local, lessor, state, hub, tokens, peers, removed, log })
+}
+
+fn watch_hub<R: Runtime>(
+    state: &Arc<State<R>>,
+    config: &Config,
+    observer: Arc<dyn Observer>,
+) -> Hub {
+    let history = StateHistory::new(state.clone()).observed(move || observer.history_read());
+    Hub::new(Arc::new(history), watch_limits(config))
 }
 
 fn watch_limits(config: &Config) -> watch::Limits {

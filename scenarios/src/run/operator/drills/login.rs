@@ -1,0 +1,37 @@
+//! Sends the requests of drills with a token.
+
+use detcd_node::grpc::Channel;
+use prost::Message;
+use tonic::{Request, Status};
+
+use super::requests::accepted;
+use super::{PATIENCE, raw};
+use crate::run::operator::mistakes::Checked;
+use crate::workload::{Connection, Protocol, methods};
+
+pub(super) const ROOT: &str = "root";
+
+/// A token, and the member that gets the calls with it.
+pub(super) struct Login {
+    pub(super) channel: Channel,
+    pub(super) token: String,
+}
+
+impl Login {
+    pub(super) async fn call(&self, method: &str, request: impl Message) -> Result<(), Status> {
+        let connection = Connection::new(self.channel.clone(), Protocol::default());
+        let path = methods::grpc_path(methods::named(method));
+        let (header, request) = (Some(("token", self.token.as_str())), request.encode_to_vec());
+        raw::call(&connection, &path, header, request.into(), PATIENCE).await.map(drop)
+    }
+
+    pub(super) async fn change(&self, method: &str, request: impl Message) -> Checked {
+        accepted(method, self.call(method, request).await)
+    }
+
+    pub(super) fn sign<T>(&self, message: T) -> Request<T> {
+        let mut request = Request::new(message);
+        request.metadata_mut().insert("token", self.token.parse().expect("tokens are ASCII"));
+        request
+    }
+}
