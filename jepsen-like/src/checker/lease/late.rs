@@ -65,19 +65,24 @@ fn last_renewal(life: &Life) -> Micros {
     ends.max().unwrap_or(0)
 }
 
-/// The time from which the cluster was stable: all faults had ended, and the last leader was elected. `None` if the
-/// faults never ended.
+/// The time from which the cluster was stable: all faults had ended, and the last leader had applied an entry of its
+/// term. Only then does a leader know which leases exist, and start their timers. `None` if the faults never ended.
 fn calm(history: &History) -> Option<Micros> {
     let healed = history.events.iter().rev().find_map(|event| match event {
         Event::Healed { time } => Some(*time),
         _ => None,
     })?;
-    let led = history.events.iter().filter_map(|event| match event {
-        Event::Observed(seen) => match seen.fact {
-            Fact::Role { role: Role::Leader, .. } => Some(seen.time),
-            _ => None,
-        },
-        _ => None,
-    });
-    Some(led.fold(healed, Micros::max))
+    let (mut calm, mut elected) = (healed, None);
+    for event in &history.events {
+        let Event::Observed(seen) = event else { continue };
+        match seen.fact {
+            Fact::Role { role: Role::Leader, term } => elected = Some((seen.member, term)),
+            Fact::Applied { entry, .. } if elected == Some((seen.member, entry.term)) => {
+                elected = None
+            }
+            _ => continue,
+        }
+        calm = calm.max(seen.time);
+    }
+    Some(calm)
 }

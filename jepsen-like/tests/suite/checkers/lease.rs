@@ -8,7 +8,7 @@ use jepsen_like::history::{
     OpId, PutRequest, PutResponse, Refusal, RefusalKind, Request, RequestOp, Response, TxnRequest,
     WatchLine, WatchRecord, lock_key,
 };
-use jepsen_like::observation::{Fact, Observation, Role};
+use jepsen_like::observation::{Fact, LogId, Observation, Role};
 
 const SECOND: Micros = 1_000_000;
 
@@ -203,6 +203,25 @@ fn an_unrenewed_lease_must_expire_after_faults_end() {
         }
         tale.put(30 * SECOND, "z", 0, 2);
         assert_eq!(tale.verdict(), expected, "{ended:?}");
+    }
+}
+
+#[test]
+fn the_ttl_starts_again_at_the_first_entry_that_a_new_leader_applies() {
+    for (applied_at, expected) in [([11, 19], lease("LATE")), ([18, 19], None)] {
+        let mut tale = Tale::default().led();
+        tale.grant(0, 7, 5, 1);
+        tale.history.push(Event::Healed { time: 10 * SECOND });
+        for (index, second) in (1..).zip(applied_at) {
+            let fact = Fact::Applied { entry: LogId { term: 1, index }, digest: 0 };
+            tale.history.push(Event::Observed(Observation {
+                time: second * SECOND,
+                member: 1,
+                fact,
+            }));
+        }
+        tale.line(27 * SECOND, 1, 7, LeaseChange::Expired);
+        assert_eq!(tale.verdict(), expected, "{applied_at:?}");
     }
 }
 
