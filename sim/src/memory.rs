@@ -17,7 +17,7 @@ const COUNTERS: usize = 1 << 12;
 
 static LIVE: [AtomicI64; COUNTERS] = [const { AtomicI64::new(0) }; COUNTERS];
 
-/// The bytes that each account has ever allocated.
+/// The sum of all allocations of each account, including the freed ones.
 static TOTAL: [AtomicU64; COUNTERS] = [const { AtomicU64::new(0) }; COUNTERS];
 
 /// Number of runs in this process that measure memory.

@@ -365,8 +365,8 @@ impl Observer for Ear {
         });
     }
 
-    /// Removes a refused grant or revocation from the record of its entry, because the log alone does not show whether
-    /// the user was permitted.
+    /// Erases the recorded command if the member refused a lease request for its authentication. The checkers would
+    /// otherwise conclude from the log that the lease was granted or revoked.
     fn command_applied(&self, _by: &Requester, command: &Command, applied: &Applied) {
         if matches!(command, Command::Lease(_))
             && matches!(applied.outcome, Err(Rejection::Auth(_)))

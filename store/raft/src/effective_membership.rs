@@ -29,8 +29,8 @@ impl EffectiveMembership {
         observation
     }
 
-    /// Forgets the memberships in the entries that a snapshot replaces. One of them may be newer than the snapshot's
-    /// membership, if it was never committed.
+    /// Forgets the memberships in the entries that a snapshot replaces. This includes an uncommitted membership that is
+    /// newer than the snapshot's.
     pub(super) fn forget_up_to(&mut self, index: u64) {
         self.stored.retain(|stored| stored.log_id().is_some_and(|id| id.index > index));
     }

@@ -124,7 +124,7 @@ impl Member {
         }
     }
 
-    /// Whether `committed` is the member's commit index. A history may begin in the middle of a member's life.
+    /// False if the history began after the member's start, and the member has not reported a commit since.
     pub(super) fn knows_commit(&self) -> bool {
         self.has_started || self.committed > 0
     }

@@ -265,7 +265,7 @@ impl Liveness {
 
     /// Waits until a member returns a revision, or has compacted it. The history checkers judge the answers.
     async fn reads_old_revision(&mut self, member: usize, revision: i64) -> Option<()> {
-        // One attempt may take the whole limit on a thin link, and another on a dead connection.
+        // The deadline allows two attempts, because the first may use its whole limit on a dead connection.
         let deadline = self.step_deadline() + self.limit;
         while self.session.call(member, everything(true, revision), self.limit).await.is_none() {
             let view = self.members.cluster.look(member, 0);

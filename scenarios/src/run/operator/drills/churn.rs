@@ -46,7 +46,7 @@ enum Activity {
     Watches,
     Connections,
     Accounts,
-    /// Watches with a token.
+    /// Watch streams that a logged-in user opens and closes.
     Logins,
     /// Random requests that change nothing.
     Queries,

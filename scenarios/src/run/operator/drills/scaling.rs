@@ -1,7 +1,7 @@
 //! The drill that compares the work of each request in a small store with its work in a large one.
 //!
-//! Computation takes no simulated time, so the drill measures work in two other ways. Most loops allocate memory. Loops
-//! over keys also pause after each chunk.
+//! Computation takes no simulated time, so the drill measures two side effects of work: the allocated bytes, and the
+//! time that a scan of the keys spends in its pauses between chunks.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ const CHUNK_ROWS_MAX: usize = 8;
 const TOLERANCE: u32 = 2;
 /// Each message has a random latency.
 const JITTER: Duration = Duration::from_millis(15);
-/// A commit or a heartbeat may fall into a measurement, so the cheapest of this many counts.
+/// A commit or a heartbeat may fall into a measurement, so the drill takes the minimum of this many.
 const REPETITIONS: usize = 3;
 
 #[derive(Debug, Clone, Copy)]
