@@ -33,7 +33,6 @@ pub(super) fn spawn<R: Runtime>(
     let published = replica.clone();
     tasks.until_stop(async move { publish(&published).await });
     replica.spawn_replication(tasks, environment.observer.clone());
-    tasks.until_stop(follow_role(raft.clone(), replica.clone(), environment.observer.clone()));
     tasks.until_stop(follow_members(raft.clone(), peers));
     let reconfigurer = replica.reconfigurer().clone();
     tasks.until_stop(async move { reconfigurer.run().await });
@@ -115,6 +114,16 @@ async fn notice_removal<R: Runtime>(replica: Replica<R>, dialer: Dialer, removed
             }
         }
     }
+}
+
+/// Logs and reports each change of the member's term, role or leader.
+pub(super) fn spawn_role_reports<R: Runtime>(
+    tasks: &Tasks<R>,
+    replica: &Replica<R>,
+    raft: &Raft<R>,
+    environment: &Environment,
+) {
+    tasks.until_stop(follow_role(raft.clone(), replica.clone(), environment.observer.clone()));
 }
 
 async fn follow_role<R: Runtime>(raft: Raft<R>, replica: Replica<R>, observer: Arc<dyn Observer>) {

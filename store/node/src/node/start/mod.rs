@@ -122,8 +122,7 @@ async fn bring_up<R: Runtime>(
 ) -> Result<Node<R>, StartError> {
     config.validate().map_err(StartError::Config)?;
     let secured = tls::load::<R>(&config, &environment).await?;
-    let dialer = &secured.dialer;
-    let (tasks, clients) = (opened.tasks.clone(), opened.clients.clone());
+    let (dialer, tasks, clients) = (&secured.dialer, opened.tasks.clone(), opened.clients.clone());
     let to_clients = (secured.clients.as_ref(), &clients);
     let monitors = listen::to_monitors(&config, &environment, to_clients).await?;
     let origin = identify::<R>(&config, &environment, dialer).await?;
@@ -159,6 +158,8 @@ async fn bring_up<R: Runtime>(
     // Write the initial membership before setting `served` below. From then on, peers can request votes, and openraft
     // refuses to initialize a member that has voted.
     founding.initialize(&raft).await?;
+    // The member can win an election during the following checks.
+    cluster_tasks::spawn_role_reports(&tasks, &replica, &raft, &environment);
     if replica.members().len() == 1 && !state.cluster_history().lineage.was_forced() {
         let alone = former_peers::check::<R>(&config, environment.disk.clone(), &callers);
         alone.await.map_err(StartError::Failed)?;
