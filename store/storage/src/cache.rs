@@ -78,6 +78,7 @@ impl Cache {
             self.advance();
         }
         assert!(self.rows.len() <= self.ring.len(), "the clock hand misses a cached row");
+        assert!(self.rows.len() * SLOT_BYTES <= self.bytes, "a cached row is not counted");
     }
 
     pub(super) fn remove(&mut self, revision: Revision) {

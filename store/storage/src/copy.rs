@@ -114,6 +114,7 @@ impl<R: Runtime> Source<R> {
                 break;
             }
         }
+        assert!(delta.sealed.rows() <= sizes.chunk_rows, "a chunk has too many rows");
         Ok(Chunk { delta, left })
     }
 

@@ -33,7 +33,9 @@ pub(super) fn scan<R: Runtime>(
     };
     let view = shared.view()?;
     let stored = view.rows(Bound::Included(from), end)?;
-    merge(stored, pending, budget)
+    let rows = merge(stored, pending, budget)?;
+    assert!(rows.len() <= budget.rows.max(1), "a scan returns {} rows", rows.len());
+    Ok(rows)
 }
 
 /// How many more rows and bytes a scan may return.

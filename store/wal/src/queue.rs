@@ -106,6 +106,7 @@ impl Queue {
             batch.bytes += next.bytes;
             batch.ops.extend(self.ops.pop_front());
         }
+        assert!(batch.ops.len() <= 1 || batch.bytes <= bytes_max, "a batch exceeds its limit");
         (!batch.ops.is_empty()).then_some(batch)
     }
 

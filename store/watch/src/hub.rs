@@ -220,6 +220,7 @@ impl Hub {
         let mut state = self.state();
         state.queues.remove(&stream);
         state.users.remove(&stream);
+        assert!(state.users.len() <= state.queues.len(), "a closed stream still has a user");
         for watch in watch_ids {
             state.index.remove(WatcherId { stream, watch });
         }

@@ -46,6 +46,8 @@ impl<W: Deref<Target = Watcher>> Roster<W> {
         let (id, start, _) = key(&watcher);
         self.starts.remove(&(start, id));
         self.notified.remove(&id);
+        let listed = self.starts.len().max(self.notified.len());
+        assert!(listed <= self.watchers.len(), "a removed watcher is still listed");
         true
     }
 

@@ -218,6 +218,7 @@ impl Auth {
     /// Increments the auth revision. Key-value requests whose credentials were checked at an older auth revision then
     /// fail with `AuthOldRevision`.
     fn changed(&mut self, mut changes: Vec<Change>) -> Vec<Change> {
+        assert_eq!(self.permits.len(), self.users.len(), "each user has its permissions");
         self.revision += 1;
         changes.push(self.kept());
         changes

@@ -157,6 +157,7 @@ impl Index {
             }
             ControlFlow::Continue(())
         });
+        assert!(looked_at.max(removed.len()) <= keys_max, "a step exceeds {keys_max} keys");
         for key in emptied {
             self.tree.remove(&key);
         }

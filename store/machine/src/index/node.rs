@@ -328,6 +328,8 @@ impl<V: Liveness> Inner<V> {
         if self.children[at].fanout() < FANOUT_MIN && self.children.len() > 1 {
             self.join(at.min(self.children.len() - 2));
         }
+        let fanout = self.children[at.min(self.children.len() - 1)].fanout();
+        assert!((FANOUT_MIN..=FANOUT_MAX).contains(&fanout), "a node has {fanout} entries");
         Some(removed)
     }
 

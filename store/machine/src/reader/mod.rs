@@ -196,6 +196,7 @@ impl RangeReader {
             }
             if is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
+        assert!(looked_at <= keys_max, "a step visits {looked_at} of {keys_max} keys");
         match last {
             Some(last) if looked_at == keys_max && !is_over => {
                 Some(self.request.behind(span, last))
