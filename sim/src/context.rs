@@ -205,7 +205,7 @@ pub(crate) fn measure_memory() {
 
 fn introduce(id: NodeId, name: &str, account: Option<Account>) -> Arc<Node> {
     let run = current();
-    let node = Arc::new(Node::new(run.streams, name, account));
+    let node = Arc::new(Node::new(crate::branch::streams(run.streams), name, account));
     let before = run.nodes.borrow_mut().insert(id, Arc::clone(&node));
     assert!(before.is_none(), "node {id} is registered once");
     node

@@ -45,6 +45,7 @@ pub mod watch;
 pub use clock::SimInstant;
 pub use cluster::{ClientHost, Cluster, ClusterConfig, run_client};
 pub use madsim::task::spawn_local;
+pub use memory::Usage;
 pub use process::{Hardware, Host, Surroundings, World};
 pub use runtime::{Panic, SimRuntime, run};
 pub use sim_random::{self as random, Stream, Streams};

@@ -12,39 +12,63 @@ use tracking_allocator::{
     AllocationGroupId, AllocationGroupToken, AllocationRegistry, AllocationTracker,
 };
 
-/// Length of `LIVE`. An account uses slot `id % COUNTERS`, so fewer than `COUNTERS` accounts may be open at once.
-const COUNTERS: usize = 1 << 12;
+/// An account uses the slot `id % SLOTS`, so fewer than `SLOTS` accounts may be open at once.
+const SLOTS: usize = 1 << 12;
 
-static LIVE: [AtomicI64; COUNTERS] = [const { AtomicI64::new(0) }; COUNTERS];
-
-/// The sum of all allocations of each account, including the freed ones.
-static TOTAL: [AtomicU64; COUNTERS] = [const { AtomicU64::new(0) }; COUNTERS];
+static COUNTERS: [Counters; SLOTS] = [const { Counters::new() }; SLOTS];
 
 /// Number of runs in this process that measure memory.
 static METERS: Mutex<usize> = Mutex::new(0);
 
-fn counter(id: &AllocationGroupId) -> &'static AtomicI64 {
-    &LIVE[id.as_usize().get() % COUNTERS]
+/// The work of a machine's processes since the machine was added.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Usage {
+    /// The bytes that are allocated now.
+    pub live_bytes: u64,
+    /// The highest `live_bytes` since the last call of [`crate::Host::take_usage`].
+    pub peak_bytes: u64,
+    /// The sum of all allocations, including the freed ones.
+    pub allocated_bytes: u64,
+    pub allocations: u64,
+    /// How often a task has run.
+    pub polls: u64,
 }
 
-fn total(id: &AllocationGroupId) -> &'static AtomicU64 {
-    &TOTAL[id.as_usize().get() % COUNTERS]
+struct Counters {
+    live_bytes: AtomicI64,
+    peak_bytes: AtomicI64,
+    allocated_bytes: AtomicU64,
+    allocations: AtomicU64,
+    polls: AtomicU64,
+}
+
+impl Counters {
+    const fn new() -> Self {
+        Self {
+            live_bytes: AtomicI64::new(0),
+            peak_bytes: AtomicI64::new(0),
+            allocated_bytes: AtomicU64::new(0),
+            allocations: AtomicU64::new(0),
+            polls: AtomicU64::new(0),
+        }
+    }
+
+    fn of(id: &AllocationGroupId) -> &'static Self {
+        &COUNTERS[id.as_usize().get() % SLOTS]
+    }
 }
 
 struct Tracker;
 
-impl Tracker {
-    fn add(id: &AllocationGroupId, bytes: i64) {
-        if *id != AllocationGroupId::ROOT {
-            counter(id).fetch_add(bytes, Ordering::Relaxed);
-            total(id).fetch_add(u64::try_from(bytes).unwrap_or(0), Ordering::Relaxed);
-        }
-    }
-}
-
 impl AllocationTracker for Tracker {
     fn allocated(&self, _address: usize, bytes: usize, _whole: usize, id: AllocationGroupId) {
-        Self::add(&id, bytes as i64);
+        if id != AllocationGroupId::ROOT {
+            let counters = Counters::of(&id);
+            let before = counters.live_bytes.fetch_add(bytes as i64, Ordering::Relaxed);
+            counters.peak_bytes.fetch_max(before + bytes as i64, Ordering::Relaxed);
+            counters.allocated_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+            counters.allocations.fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     fn deallocated(
@@ -55,7 +79,9 @@ impl AllocationTracker for Tracker {
         id: AllocationGroupId,
         _current: AllocationGroupId,
     ) {
-        Self::add(&id, -(bytes as i64));
+        if id != AllocationGroupId::ROOT {
+            Counters::of(&id).live_bytes.fetch_sub(bytes as i64, Ordering::Relaxed);
+        }
     }
 }
 
@@ -104,13 +130,16 @@ impl Account {
         let token =
             AllocationGroupToken::register().expect("a process opens fewer than 2^64 accounts");
         let id = token.id();
-        counter(&id).store(0, Ordering::Relaxed);
-        total(&id).store(0, Ordering::Relaxed);
+        let Counters { live_bytes, peak_bytes, allocated_bytes, allocations, polls } =
+            Counters::of(&id);
+        [live_bytes, peak_bytes].iter().for_each(|it| it.store(0, Ordering::Relaxed));
+        [allocated_bytes, allocations, polls].iter().for_each(|it| it.store(0, Ordering::Relaxed));
         Self { id, token: Arc::new(Mutex::new(token)) }
     }
 
-    /// Runs `work` and counts its allocations for this machine.
+    /// Runs one poll of a task, and counts its allocations for this machine.
     pub(crate) fn charge<T>(&self, work: impl FnOnce() -> T) -> T {
+        Counters::of(&self.id).polls.fetch_add(1, Ordering::Relaxed);
         match self.token.try_lock() {
             Ok(mut token) => {
                 let _entered = token.enter();
@@ -123,12 +152,24 @@ impl Account {
 
     /// The number of bytes that were ever allocated.
     pub(crate) fn total(&self) -> u64 {
-        total(&self.id).load(Ordering::Relaxed)
+        Counters::of(&self.id).allocated_bytes.load(Ordering::Relaxed)
     }
 
     /// The number of bytes that are allocated now.
     pub(crate) fn live(&self) -> u64 {
-        u64::try_from(counter(&self.id).load(Ordering::Relaxed)).unwrap_or(0)
+        u64::try_from(Counters::of(&self.id).live_bytes.load(Ordering::Relaxed)).unwrap_or(0)
+    }
+
+    pub(crate) fn take_usage(&self) -> Usage {
+        let (counters, live_bytes) = (Counters::of(&self.id), self.live());
+        let peak = counters.peak_bytes.swap(live_bytes.cast_signed(), Ordering::Relaxed);
+        Usage {
+            live_bytes,
+            peak_bytes: u64::try_from(peak).unwrap_or(0),
+            allocated_bytes: self.total(),
+            allocations: counters.allocations.load(Ordering::Relaxed),
+            polls: counters.polls.load(Ordering::Relaxed),
+        }
     }
 }
 

@@ -29,7 +29,7 @@ use crate::branch;
 use crate::clock::nanos;
 use crate::context::{self, Node};
 use crate::disk::{Mount, SimDisk, Timing};
-use crate::memory::Account;
+use crate::memory::{Account, Usage};
 use crate::network::{Farewell, HostId, HostNetwork, LinkOptions, NetworkOptions, SimNetwork};
 use crate::random::Streams;
 use crate::runtime::{Caught, Panic, Sleep};
@@ -112,7 +112,7 @@ impl World {
     }
 
     /// Changes all random choices after the true time `at`. Each `number` gives different choices. This affects links,
-    /// disks, members, and later callers of [`Self::streams`].
+    /// disks, members, the clocks of later machines, and later callers of [`Self::streams`].
     pub fn branch(&self, at: Duration, number: u64) {
         branch::set(nanos(at), number);
     }
@@ -282,6 +282,13 @@ impl Host {
     /// Like [`Self::live_bytes`], but includes the freed bytes. This is a measure of the machine's work.
     pub fn allocated_bytes(&self) -> Option<u64> {
         self.machine.node.account.as_ref().map(Account::total)
+    }
+
+    /// Returns the machine's work so far, and resets its peak. `None` unless [`World::measure_memory`] enabled the
+    /// measurement.
+    pub fn take_usage(&self) -> Option<Usage> {
+        context::forget_tasks();
+        self.machine.node.account.as_ref().map(Account::take_usage)
     }
 
     /// The network interface for a process of this machine.

@@ -14,6 +14,9 @@ use crate::process::World;
 use crate::runtime::SimRuntime;
 
 const FILE: &str = "audit.log";
+/// A stopping member repeats a failed write once a second, and gives up after ten seconds. So this many failures
+/// during a stop may lose records, as a crash does.
+const FAILURES_OF_A_CRASH: u64 = 9;
 
 /// The disk of each member's audit log. Clones share the disks.
 #[derive(Debug, Clone, Default)]
@@ -83,10 +86,10 @@ impl Audit {
     }
 
     pub(super) async fn close(self) {
-        // Failing writes could outlast the time limit of `close`. The checker accepts lost records only after a crash.
-        self.disk.fail_writes("", 0);
+        let failures = || self.disk.disk.strikes().values().sum::<u64>();
+        let before = failures();
         self.log.close().await;
-        self.disk.is_open.store(false, Ordering::Relaxed);
+        self.disk.is_open.store(failures() - before >= FAILURES_OF_A_CRASH, Ordering::Relaxed);
     }
 }
 

@@ -3,10 +3,11 @@
 //! This code works on a copy of the disk, so it does not disturb a running member. The copy contains either what
 //! processes see, or only what is certain to survive a power loss.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use detcd_api::peer::{self, entry::Payload};
+use detcd_machine::{Machine, Revision, RowRef};
 use detcd_node::raft::codec;
 use detcd_node::runtime::Disk;
 use detcd_node::state::State;
@@ -32,6 +33,8 @@ pub struct Content {
     pub compact_revision: i64,
     /// Whether a compaction still has rows to remove.
     pub is_compacting: bool,
+    /// The number of stored rows that the last compaction has made obsolete.
+    pub obsolete_rows: usize,
     pub keys: usize,
     pub leases: usize,
     pub digest: u64,
@@ -136,6 +139,7 @@ async fn recover(disk: Arc<dyn Disk>) -> Result<Content, String> {
     let state = State::restore(storage).await.map_err(text)?;
     let vote = found.vote.and_then(|bytes| peer::Vote::decode(bytes).ok());
     let entries = tail(&log, found.purged).await?;
+    let obsolete_rows = obsolete_rows(&state).await?;
     Ok(state.with_machine(|machine| Content {
         term: vote.map(|vote| vote.term),
         purged: found.purged.map(|position| position.index),
@@ -145,10 +149,25 @@ async fn recover(disk: Arc<dyn Disk>) -> Result<Content, String> {
         revision: machine.revision(),
         compact_revision: machine.compact_revision(),
         is_compacting: machine.compaction_pending(),
+        obsolete_rows,
         keys: machine.key_count(),
         leases: machine.leases().len(),
         digest: machine.digest(),
     }))
+}
+
+/// Counts the rows before the compacted revision that are tombstones, or that a read at that revision does not see.
+async fn obsolete_rows(state: &State<SimRuntime>) -> Result<usize, String> {
+    let compacted = state.with_machine(Machine::compact_revision);
+    let end = Revision { main: compacted + 1, sub: 0 };
+    let rows = state.storage().scan(Revision::default(), end, usize::MAX, usize::MAX).await;
+    let (mut later_keys, mut count) = (BTreeSet::new(), 0);
+    for (revision, row) in rows.map_err(text)?.iter().rev() {
+        let RowRef { key, value } = row.into();
+        let is_visible = later_keys.insert(key.to_vec()) && value.is_some();
+        count += usize::from(!is_visible && revision.main < compacted);
+    }
+    Ok(count)
 }
 
 async fn tail(

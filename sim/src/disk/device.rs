@@ -216,6 +216,15 @@ impl SimDisk {
         }
     }
 
+    pub fn bytes_read(&self) -> u64 {
+        self.shared.state().bytes_read
+    }
+
+    /// The total size of all files, including removed files that are still open.
+    pub fn used_bytes(&self) -> u64 {
+        self.shared.state().used_bytes()
+    }
+
     /// The file names that processes see.
     pub fn names(&self) -> Vec<String> {
         self.shared.state().directory.names()

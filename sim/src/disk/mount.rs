@@ -101,7 +101,7 @@ impl Disk for Mount {
             state.may_fail(place)?;
             let file = match state.directory.get(name) {
                 Some(file) => file,
-                None if create => state.create(name),
+                None if create => state.reserve_name(place).map(|()| state.create(name))?,
                 None => return Err(io::ErrorKind::NotFound.into()),
             };
             let stored = state.stored(file);
@@ -223,7 +223,9 @@ impl File for Handle {
                 state.struck(Strike::Unreadable, place);
                 return Err(eio());
             }
-            stored.image.read(position(offset), buffer)
+            stored.image.read(position(offset), buffer)?;
+            state.bytes_read += buffer.len() as u64;
+            Ok(())
         })
     }
 

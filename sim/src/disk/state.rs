@@ -44,6 +44,7 @@ pub(super) struct State {
     pub(super) faults: Faults,
     pub(super) timing: Timing,
     pub(super) counters: Counters,
+    pub(super) bytes_read: u64,
     pub(super) outside_blocking: u64,
     /// A scheduled power loss: it happens when `counters.operations` reaches this number.
     pub(super) power_until: Option<u64>,
@@ -77,6 +78,7 @@ impl State {
             faults: Faults::default(),
             timing,
             counters: Counters::default(),
+            bytes_read: 0,
             outside_blocking: 0,
             power_until: None,
             is_damaged: false,
@@ -149,6 +151,19 @@ impl State {
             return Err(io::ErrorKind::StorageFull.into());
         }
         Ok(())
+    }
+
+    /// Fails with `StorageFull` if the disk has no room for another file.
+    pub(super) fn reserve_name(&mut self, place: Place) -> io::Result<()> {
+        if self.faults.capacity_bytes.is_some_and(|capacity| self.used_bytes() >= capacity) {
+            self.struck(Strike::NoSpace, place);
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        Ok(())
+    }
+
+    pub(super) fn used_bytes(&self) -> u64 {
+        self.files.values().map(|stored| stored.image.len() as u64).sum()
     }
 
     pub(super) fn is_in(&self, machine: &str) -> bool {

@@ -14,7 +14,7 @@ use tracing_subscriber::fmt::time::FormatTime;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _};
 
-pub use self::warnings::{count_warnings, warnings};
+pub use self::warnings::{count_warnings, lines, warnings};
 use crate::context;
 use crate::trace::Trace;
 
