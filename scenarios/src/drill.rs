@@ -65,10 +65,56 @@ named! {
         Scaling = "scaling",
         /// One stream creates and cancels lagging watchers during a compaction.
         Streams = "streams",
+        /// In a new cluster, fixed tasks stay within their recorded costs.
+        Budgets = "budgets",
+        /// A new member with thousands of keys and many watchers agrees with a model.
+        Bulk = "bulk",
+        /// A new member refuses files with valid checksums and invalid content.
+        DamagedFiles = "damaged-files",
+        /// Founders meet a discovery service that is full, broken or down.
+        Discovery = "discovery",
+        /// Some members of a new cluster get wrong values.
+        Divergence = "divergence",
+        /// Founders start late or without their data.
+        Founding = "founding",
+        /// A follower of a new cluster gets a snapshot while it reads its old database.
+        Installation = "installation",
+        /// A group without a quorum is cut off from a new cluster.
+        Minorities = "minorities",
+        /// A disk or a queue of a new cluster becomes full.
+        Limits = "limits",
+        /// Random membership changes in a new cluster get the answers of a model.
+        Reconfiguration = "reconfiguration",
+        /// Each kind of trouble in a new cluster shows in its metric.
+        Symptoms = "symptoms",
+        /// A new cluster does its scheduled work on time.
+        Timers = "timers",
+        /// A new member gets forged tokens and wrong keys.
+        Tokens = "tokens",
+        /// A lagging watcher of a new member is cancelled, revoked and compacted.
+        WatchEndings = "watch-endings",
     }
 }
 
 impl Drill {
+    /// The drills that start a cluster of their own.
+    pub(crate) const IN_LAB: [Self; 14] = [
+        Self::Budgets,
+        Self::Bulk,
+        Self::DamagedFiles,
+        Self::Discovery,
+        Self::Divergence,
+        Self::Founding,
+        Self::Installation,
+        Self::Limits,
+        Self::Minorities,
+        Self::Reconfiguration,
+        Self::Symptoms,
+        Self::Timers,
+        Self::Tokens,
+        Self::WatchEndings,
+    ];
+
     /// Whether late effects of the faults can make an attempt fail.
     pub(crate) fn is_timed(self) -> bool {
         !matches!(

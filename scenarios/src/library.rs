@@ -167,6 +167,8 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("drills-of-newcomers"),
     script!("drills-of-scaling-and-streams"),
     script!("drills-of-users"),
+    script!("drills-in-the-lab"),
+    script!("drills-of-work-in-the-lab"),
     script!("mistake-force-new-cluster"),
     script!("mistake-rolling-restore"),
     script!("mistake-roll-back-disk"),

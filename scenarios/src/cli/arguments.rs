@@ -76,6 +76,8 @@ pub(super) struct Check {
 pub(super) enum Command {
     /// Lists all scenarios.
     List,
+    /// Measures the tasks of the drill `budgets`, and prints the new content of scenarios/budgets.txt.
+    Budgets,
     /// Prints a scenario as a script.
     Show {
         #[command(flatten)]

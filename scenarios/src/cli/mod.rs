@@ -62,6 +62,8 @@ pub(crate) enum CommandError {
     NothingToShrink(Verdict),
     #[error("only a run with a violation has a cause; the verdict of this run is: {0}")]
     NoCause(Verdict),
+    #[error("cannot measure the tasks of {0}")]
+    Budgets(String),
     #[error("the run panicked: {0}")]
     Panic(String),
     #[error("`shrink` and `cause` work on a single run; remove `--shard`")]
@@ -91,6 +93,7 @@ impl CommandError {
             Self::File { .. }
             | Self::Merge(MergeError::Differs { .. })
             | Self::Mutant(_)
+            | Self::Budgets(_)
             | Self::Panic(_) => Verdict::HarnessError.exit_code(),
         }
     }
@@ -130,6 +133,10 @@ fn perform(arguments: Arguments) -> Result<Verdict, CommandError> {
         // because a shard's work must not depend on the speed of its machine.
         None if common.shard != Shard::WHOLE => campaigns::scripted(&common, None, false, &[]),
         None => timed_campaigns::quick(&common),
+        Some(Command::Budgets) => {
+            say(&crate::run::record_budgets().map_err(CommandError::Budgets)?);
+            Ok(Verdict::Pass)
+        }
         Some(Command::List) => describe::list(),
         Some(Command::Show { run }) => describe::show(&run.into()),
         Some(Command::Run { run, verbose }) => campaigns::single(&common, &run.into(), verbose),

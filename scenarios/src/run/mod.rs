@@ -36,3 +36,4 @@ pub use self::step_counts::{Spared, Struck};
 pub use self::steps::Steps;
 pub(crate) use checks::accounts::ACCOUNT_CHECKED;
 pub(crate) use checks::findings::DETAILS;
+pub(crate) use operator::drills::lab::budgets::record as record_budgets;

@@ -31,6 +31,7 @@ use super::checks::monitor::Monitor;
 use super::checks::needless_refusals;
 use super::checks::panic_verdict;
 use super::checks::quorum_recovery;
+use super::checks::recovered_commits;
 use super::cluster::member_events;
 use super::cluster::members::Members;
 use super::faults::discovery;
@@ -447,6 +448,18 @@ impl Run {
         excused_stops
     }
 
+    fn judge_starts(&self, records: &[Record]) {
+        let is_intact = |member: &usize| {
+            let (host, status) = (self.members.host(*member), self.members.status(*member));
+            !status.has_lost_disk && !host.disk().is_damaged() && host.disk().astray().is_empty()
+        };
+        let intact: Vec<usize> = self.members.all().filter(is_intact).collect();
+        let own = records.iter().filter(|record| intact.contains(&record.member));
+        if let Some((record, message)) = recovered_commits::first_loss(own) {
+            self.findings.add_at(record.time, "recovered commit", message);
+        }
+    }
+
     pub fn finish(self, stopped: Option<Violation>) -> Ran {
         let records = self.members.records();
         self.finish_with(&records, stopped)
@@ -455,6 +468,7 @@ impl Run {
     /// Builds the results from the members' `records`, which end before a mistake or a drill.
     fn finish_with(self, records: &[Record], stopped: Option<Violation>) -> Ran {
         let excused_stops = self.judge_stops(records);
+        self.judge_starts(records);
         for (at, message) in misdirected_writes::undetected(&self.members) {
             self.findings.add_at(at, "undetected damage", message);
         }

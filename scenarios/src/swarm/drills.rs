@@ -17,8 +17,8 @@ pub(super) fn draw_cheap(dice: &mut Dice, cluster: &mut ClusterPlan) {
 }
 
 fn draw_among(dice: &mut Dice, cluster: &mut ClusterPlan, may_churn: bool) {
-    let (last, mut others): (Vec<Drill>, Vec<Drill>) =
-        Drill::ALL.iter().partition(|it| it.is_last());
+    let own = Drill::ALL.iter().filter(|it| !Drill::IN_LAB.contains(it));
+    let (last, mut others): (Vec<Drill>, Vec<Drill>) = own.partition(|it| it.is_last());
     others.retain(|drill| may_churn || *drill != Drill::Churn);
     // `scaling` needs tiny chunks, and these two need the default ones.
     let omitted: &[Drill] =
@@ -30,7 +30,6 @@ fn draw_among(dice: &mut Dice, cluster: &mut ClusterPlan, may_churn: bool) {
     cluster.drills.extend(dice.percent(65).then(|| *dice.pick(&last)));
     if cluster.drills.contains(&Drill::Scaling) {
         (cluster.sizes.chunk_rows, cluster.sizes.pending_bytes) = (Some(7), None);
-        cluster.snapshot_count = 100;
     }
     if cluster.drills.contains(&Drill::Streams) {
         cluster.max_request_bytes = *dice.pick(&[0, 64 << 10]);
@@ -42,6 +41,9 @@ fn draw_among(dice: &mut Dice, cluster: &mut ClusterPlan, may_churn: bool) {
     if cluster.drills.contains(&Drill::CatchUp) {
         // The drill limits the traffic only if the follower needs no snapshot.
         cluster.snapshot_count = *dice.pick(&[1, 20, 1_000]);
+    }
+    if cluster.drills.contains(&Drill::Scaling) {
+        cluster.snapshot_count = cluster.snapshot_count.max(100);
     }
     if cluster.drills.contains(&Drill::Churn) {
         // The log must reach its final size within a few rounds, and tiny chunks would make them slow.

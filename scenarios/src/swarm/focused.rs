@@ -26,7 +26,7 @@ struct Draft {
 type Subject = fn(&mut Draft);
 
 /// Each subject with its weight.
-const SUBJECTS: [(Subject, u64); 21] = [
+const SUBJECTS: [(Subject, u64); 22] = [
     (Draft::quorums, 22),
     (Draft::any_episode, 12),
     (Draft::timed_faults, 6),
@@ -48,6 +48,7 @@ const SUBJECTS: [(Subject, u64); 21] = [
     (Draft::requests, 6),
     (Draft::maintenance, 4),
     (Draft::audit, 2),
+    (Draft::lab, 14),
 ];
 
 pub(super) fn plan(streams: &Streams) -> Plan {
@@ -239,6 +240,12 @@ impl Draft {
         self.cluster.members = 1 + self.dice.weighted(&[15, 8, 65, 4, 8]);
         self.workload.clients = self.dice.index(2);
         drills::draw_cheap(&mut self.dice, &mut self.cluster);
+        self.perform(|episodes| episodes.wait(1));
+    }
+
+    /// The drill starts a cluster of its own, so the run before it is as small as possible.
+    fn lab(&mut self) {
+        (self.cluster.members, self.cluster.drills) = (1, vec![*self.dice.pick(&Drill::IN_LAB)]);
         self.perform(|episodes| episodes.wait(1));
     }
 

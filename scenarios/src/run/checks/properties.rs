@@ -50,6 +50,7 @@ pub(crate) fn rule_of(checker: &str) -> Option<&'static str> {
         }
         "reload" => "A member accepts valid settings and refuses invalid ones.",
         "retention" => "Automatic compaction keeps the history of its period.",
+        "recovered commit" => "A restarted member knows the commit index that its log has stored.",
         "settled disk" => "An idle member's commits, purges and compactions reach its disk.",
         "undetected damage" => "A member detects damaged data before it uses that data.",
         _ => return None,

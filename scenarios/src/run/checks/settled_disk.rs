@@ -52,6 +52,8 @@ fn lag(view: &inspect::View, disk: &Content, awaits_compaction: bool) -> Option<
         Some(format!("has applied {} of {applied} entries", index(disk.applied)))
     } else if index(disk.purged) < purged {
         Some(format!("has purged {} of {purged} entries", index(disk.purged)))
+    } else if !disk.is_compacting && disk.obsolete_rows > 0 {
+        Some(format!("keeps {} obsolete rows after its compaction has ended", disk.obsolete_rows))
     } else {
         let lags = disk.is_compacting && disk.compact_revision <= view.compact_revision;
         (lags && awaits_compaction)

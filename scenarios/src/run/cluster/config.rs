@@ -11,7 +11,12 @@ use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Drill};
 
 /// bcrypt's minimum cost, because password hashing slows down a run.
-const BCRYPT_COST: u32 = 4;
+pub(crate) const BCRYPT_COST: u32 = 4;
+
+pub(crate) const RSA_KEY: &[u8] = include_bytes!("../../../../sim/certificates/token.key");
+pub(crate) const ED25519_KEY: &[u8] = include_bytes!("../../../../sim/certificates/member.key");
+pub(crate) const ED25519_CERTIFICATE: &[u8] =
+    include_bytes!("../../../../sim/certificates/member.crt");
 
 /// Possible intervals between database commits.
 const FLUSH_INTERVALS_MS: [u64; 4] = [20, 100, 100, 1_000];
@@ -33,12 +38,8 @@ fn signed_tokens(dice: &mut Dice) -> AuthToken {
     let (method, public_key, private_key) = *dice.pick(&[
         ("HS256", &b""[..], secret),
         ("HS512", b"", secret),
-        ("RS256", b"", include_bytes!("../../../../sim/certificates/token.key")),
-        (
-            "EdDSA",
-            include_bytes!("../../../../sim/certificates/member.crt"),
-            include_bytes!("../../../../sim/certificates/member.key"),
-        ),
+        ("RS256", b"", RSA_KEY),
+        ("EdDSA", ED25519_CERTIFICATE, ED25519_KEY),
     ]);
     AuthToken::Jwt(JwtOptions {
         method: method.to_owned(),

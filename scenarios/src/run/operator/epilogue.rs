@@ -10,6 +10,7 @@ use crate::dice::Dice;
 use crate::plan::{Action, ClusterPlan, Plan};
 use crate::run::checks::findings::Findings;
 use crate::run::cluster::members::Members;
+use crate::run::shared::Shared;
 use crate::workload::{Machine, Recorder, Session};
 
 /// Returns the descriptions of the mistake or the drills for which the cluster was in the right state. `limit` is the
@@ -45,7 +46,7 @@ pub(crate) async fn run(
             report(begin, "mistake", mistake.name(), result).then(|| mistake.description()),
         );
     } else if cluster.speeds.is_default() {
-        let client = members.client("instructor");
+        let (client, variants) = (members.client("instructor"), Shared::default());
         for (place, drill) in cluster.drills.iter().copied().enumerate() {
             members.log.note(&drill.description());
             let dice = Dice::new(world.streams().source(Stream::Fault, drill.name()));
@@ -53,6 +54,7 @@ pub(crate) async fn run(
                 members: members.clone(),
                 client: client.clone(),
                 dice,
+                variants: variants.clone(),
                 plan: ClusterPlan { auto_compaction: auto_compaction(plan), ..cluster.clone() },
             };
             let begin = world.true_time();
@@ -62,6 +64,7 @@ pub(crate) async fn run(
                 .await;
             let result = result.expect("a drill does not panic");
             made.extend(report(begin, "drill", drill.name(), result).then(|| drill.description()));
+            made.append(&mut variants.lock());
             if !findings.list().is_empty() {
                 break;
             }

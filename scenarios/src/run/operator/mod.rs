@@ -1,6 +1,6 @@
 //! The steps that an operator executes: maintenance, membership changes, reloads and mistakes.
 
-mod drills;
+pub(super) mod drills;
 pub(super) mod epilogue;
 pub(super) mod maintenance;
 pub(super) mod membership_changes;

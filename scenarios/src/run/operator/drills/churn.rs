@@ -18,7 +18,7 @@ use prost::Message;
 use sim::SimRuntime;
 
 use super::leases::{grant, renew};
-use super::login::{Login, ROOT};
+use super::login::{Login, ROOT, enable_auth};
 use super::requests::{accepted, answer};
 use super::watches::{next, watch};
 use super::{Instructor, PATIENCE, raw};
@@ -226,17 +226,6 @@ impl Instructor {
             }
         }
     }
-}
-
-async fn enable_auth(client: &Client<Channel>, channel: Channel) -> Checked<Login> {
-    let mut auth = client.auth();
-    accepted("adding root", answer(auth.user_add(AuthUserAddRequest::new(ROOT, ROOT))).await)?;
-    let grant = AuthUserGrantRoleRequest { user: ROOT.to_owned(), role: ROOT.to_owned() };
-    accepted("granting a role", answer(auth.user_grant_role(grant)).await)?;
-    accepted("enabling authentication", answer(auth.auth_enable(AuthEnableRequest {})).await)?;
-    let login = AuthenticateRequest { name: ROOT.to_owned(), password: ROOT.to_owned() };
-    let token = accepted("a login", answer(auth.authenticate(login)).await)?.token;
-    Ok(Login { channel, token })
 }
 
 async fn use_lease(activity: Activity, client: &Client<Channel>, put: PutRequest) -> Checked {

@@ -96,7 +96,7 @@ async fn watch_with_leader(client: &Client<Channel>) -> Checked<Streaming<WatchR
 }
 
 /// Sends each kind of request that changes nothing but needs a quorum. Returns the method of one that succeeds.
-async fn answered_query(connection: &Connection, id: i64) -> Option<&'static str> {
+pub(super) async fn answered_query(connection: &Connection, id: i64) -> Option<&'static str> {
     let current = RangeRequest::key("isolation");
     let local = RangeRequest { serializable: true, ..current.clone() };
     let txn = |success: &[&RangeRequest], failure: &[&RangeRequest]| {

@@ -5,7 +5,7 @@ use detcd_api::etcdserverpb::MoveLeaderRequest;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
-use super::requests::{answer, refused};
+use super::requests::{accepted, answer, refused};
 use super::{Instructor, within};
 use crate::run::checks::findings::seconds;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
@@ -42,6 +42,13 @@ impl Instructor {
             (self.connect(leader).await?.maintenance(), self.plan.election_timeout / 4);
         let moved = answer(client.move_leader(MoveLeaderRequest { target_id: !target_id })).await;
         refused("a transfer to an unknown member", moved, Error::BadLeaderTransferee)?;
+        let own_id = self.members.id(leader).ok_or(Trouble::Unsuitable)?;
+        let moved = answer(client.move_leader(MoveLeaderRequest { target_id: own_id })).await;
+        accepted("a transfer to the leader", moved)?;
+        self.quick_keys(leader).await?;
+        let mut follower = self.connect(target).await?.maintenance();
+        let moved = answer(follower.move_leader(MoveLeaderRequest { target_id })).await;
+        refused("a transfer by a follower", moved, Error::NotLeader)?;
         let moved =
             SimRuntime::timeout(limit, client.move_leader(MoveLeaderRequest { target_id })).await;
         require(matches!(moved, Ok(Ok(_))) && self.members.leader() == Some(target), || {

@@ -1,10 +1,12 @@
 //! Sends the requests of drills with a token.
 
+use detcd_api::Client;
+use detcd_api::etcdserverpb::*;
 use detcd_node::grpc::Channel;
 use prost::Message;
 use tonic::{Request, Status};
 
-use super::requests::accepted;
+use super::requests::{accepted, answer};
 use super::{PATIENCE, raw};
 use crate::run::operator::mistakes::Checked;
 use crate::workload::{Connection, Protocol, methods};
@@ -34,4 +36,16 @@ impl Login {
         request.metadata_mut().insert("token", self.token.parse().expect("tokens are ASCII"));
         request
     }
+}
+
+/// Adds root, whose password is its name, and logs it in.
+pub(super) async fn enable_auth(client: &Client<Channel>, channel: Channel) -> Checked<Login> {
+    let mut auth = client.auth();
+    accepted("adding root", answer(auth.user_add(AuthUserAddRequest::new(ROOT, ROOT))).await)?;
+    let grant = AuthUserGrantRoleRequest { user: ROOT.to_owned(), role: ROOT.to_owned() };
+    accepted("granting a role", answer(auth.user_grant_role(grant)).await)?;
+    accepted("enabling authentication", answer(auth.auth_enable(AuthEnableRequest {})).await)?;
+    let login = AuthenticateRequest { name: ROOT.to_owned(), password: ROOT.to_owned() };
+    let token = accepted("a login", answer(auth.authenticate(login)).await)?.token;
+    Ok(Login { channel, token })
 }

@@ -8,6 +8,7 @@ mod costs;
 mod export;
 mod idle;
 mod isolation;
+pub(crate) mod lab;
 mod latency;
 mod leadership;
 mod leases;
@@ -23,6 +24,7 @@ mod raw;
 mod recipes;
 mod requests;
 mod rogue_peer;
+mod rogue_snapshots;
 mod rude_clients;
 mod scaling;
 mod side_effects;
@@ -42,7 +44,10 @@ use self::requests::answer;
 use super::mistakes::{Checked, Trouble};
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Drill};
+use crate::run::cluster::links::Link;
 use crate::run::cluster::members::Members;
+use crate::run::shared::Shared;
+use crate::step::Degradation;
 
 const POLL: Duration = Duration::from_millis(10);
 /// The time limit of a request.
@@ -59,6 +64,8 @@ pub(crate) struct Instructor {
     pub(crate) client: ClientHost,
     pub(crate) dice: Dice,
     pub(crate) plan: ClusterPlan,
+    /// Describes the forms that the drills have taken.
+    pub(crate) variants: Shared<Vec<String>>,
 }
 
 impl Instructor {
@@ -156,6 +163,7 @@ impl Instructor {
             Drill::Streams => self.streams().await,
             Drill::Proxy => self.proxy().await,
             Drill::Takeover => self.takeover().await,
+            _ => Box::pin(self.in_lab(drill)).await,
         }
     }
 
@@ -211,6 +219,20 @@ impl Instructor {
     async fn channel(&self, member: usize) -> Checked<Channel> {
         let connected = self.client.connect(member, PATIENCE).await;
         connected.map_err(|_| Trouble::Violation(format!("member {member} accepts no connection")))
+    }
+
+    /// A small window stalls a stream soon after the client has stopped reading it.
+    async fn connect_with_window(&self, member: usize, bytes: u32) -> Checked<Client<Channel>> {
+        let channel = self.client.connect_with_window(member, PATIENCE, bytes).await;
+        let refusal = |_| Trouble::Violation(format!("member {member} accepts no connection"));
+        Ok(Client::new(channel.map_err(refusal)?, http::Uri::from_static("http://member")))
+    }
+
+    fn delay_links_of(&self, member: usize, delay: Duration) {
+        for other in self.followers_of(member) {
+            let delay = Degradation::Delay(delay..=delay);
+            self.members.links.degrade_link(Link::between(member, other), &delay);
+        }
     }
 
     async fn connect(&self, member: usize) -> Checked<Client<Channel>> {

@@ -38,6 +38,12 @@ impl Metrics {
         Self(text.lines().filter_map(series).collect())
     }
 
+    /// The sum over all labels. A series appears only with its first value, so a missing one counts as 0.
+    pub(super) fn sum(&self, name: &str) -> f64 {
+        let series = self.0.iter().filter(|(series, _)| series.split('{').next() == Some(name));
+        series.map(|(_, value)| value).sum()
+    }
+
     pub(super) fn get(&self, name: &str) -> Checked<u64> {
         let value = self.0.get(name).map(|value| *value as u64);
         value.ok_or_else(|| Trouble::Violation(format!("the metric {name} is missing")))

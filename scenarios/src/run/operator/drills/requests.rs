@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use detcd_api::Error;
 use detcd_api::etcdserverpb::downgrade_request::DowngradeAction;
 use detcd_api::etcdserverpb::*;
+use detcd_api::{Client, Error};
 use detcd_machine::Version;
+use detcd_node::grpc::Channel;
 use futures_util::future::try_join_all;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
@@ -13,13 +14,14 @@ use tonic::{Response, Status, Streaming};
 
 use super::{ATTEMPTS, Instructor, PATIENCE};
 use crate::run::operator::mistakes::{Checked, Trouble, require};
+use crate::workload::HASH_BYTES;
 
 const CROWD_CLIENTS: usize = 9;
 const CROWD_ROUNDS: usize = 3;
 /// The leader adds a member only after the others have been connected for this long.
 pub(super) const HEALTH_INTERVAL: Duration = Duration::from_secs(5);
 /// The leader sets the cluster version at least this often.
-const VERSION_INTERVAL: Duration = Duration::from_secs(4);
+pub(super) const VERSION_INTERVAL: Duration = Duration::from_secs(4);
 
 pub(super) async fn answer<T>(
     call: impl Future<Output = Result<Response<T>, Status>> + Send,
@@ -36,6 +38,26 @@ pub(super) async fn next_message<T: Send>(
 
 pub(super) fn accepted<T>(request: &str, answer: Result<T, Status>) -> Checked<T> {
     answer.map_err(|status| Trouble::Violation(format!("{request} fails: {}", status.message())))
+}
+
+/// Makes a call that must succeed.
+pub(super) async fn succeed<T>(
+    request: &str,
+    call: impl Future<Output = Result<Response<T>, Status>> + Send,
+) -> Checked<T> {
+    accepted(request, answer(call).await)
+}
+
+/// Returns the database in a member's snapshot, without the hash after it.
+pub(super) async fn download_snapshot(client: &Client<Channel>) -> Checked<Vec<u8>> {
+    let mut parts =
+        succeed("a snapshot", client.maintenance().snapshot(SnapshotRequest {})).await?;
+    let mut file = Vec::new();
+    while let Some(part) = accepted("a snapshot", next_message(&mut parts).await)? {
+        file.extend_from_slice(&part.blob);
+    }
+    file.truncate(file.len().saturating_sub(HASH_BYTES));
+    Ok(file)
 }
 
 pub(super) fn refused<T>(request: &str, answer: Result<T, Status>, expected: Error) -> Checked {
@@ -212,7 +234,7 @@ pub(super) fn urls(host: u8) -> Vec<String> {
 }
 
 /// The members' minor version, and the one before it.
-fn versions() -> (String, String) {
+pub(super) fn versions() -> (String, String) {
     let own: Version = detcd_node::config::version::ETCD_COMPATIBLE_VERSION
         .parse()
         .expect("the members have a valid version");

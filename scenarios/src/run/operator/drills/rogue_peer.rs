@@ -5,6 +5,7 @@ use detcd_api::peer::*;
 use prost::Message;
 
 use super::requests::{accepted, answer};
+use super::rogue_snapshots::{self, Snapshot};
 use super::{Instructor, PATIENCE, raw};
 use crate::dice::Dice;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
@@ -96,6 +97,19 @@ impl Instructor {
                 format!("member {follower} does not refuse {method} with {claim:?}")
             })?;
         }
+        let Claim { cluster_id, recipient, vote, id, .. } = truth;
+        let header = SnapshotHeader { vote, meta: None, cluster_id, recipient };
+        let send_snapshot = async |flaw: rogue_snapshots::Flaw| {
+            let mut snapshot = Snapshot::new(header.clone(), id);
+            flaw(&mut snapshot);
+            send(truth, ("Snapshot", snapshot.into_chunk().encode_to_vec())).await
+        };
+        for (case, flaw) in rogue_snapshots::FLAWS {
+            require(send_snapshot(flaw).await.is_err(), || {
+                format!("member {follower} accepts a snapshot with {case}")
+            })?;
+        }
+        accepted("a valid snapshot", send_snapshot(|_| {}).await)?;
         let after = status().await?;
         require((after.leader, after.raft_term) == (node_id, term), || {
             format!("member {follower} loses its leader or its term")
@@ -135,12 +149,24 @@ fn draw_lie(truth: Claim, dice: &mut Dice) -> (Claim, (&'static str, Vec<u8>)) {
         }
         2 => ("Snapshot", truth.damaged_snapshot(dice).encode_to_vec()),
         3 => {
-            let next = LogId { index: truth.id.index + dice.pick(&[0, 2]), ..truth.id };
+            let LogId { term, index, .. } = truth.id;
+            let (term, index) = *dice.pick(&[
+                (term, index),
+                (term, index + 2),
+                (term - 1, index + 1),
+                (term + 1, index + 1),
+            ]);
+            let next = LogId { term, index, ..truth.id };
+            let prev_log_id = dice.percent(80).then_some(truth.id);
             let entry = Entry {
                 log_id: dice.percent(70).then_some(next),
                 payload: Some(entry::Payload::Blank(Empty {})),
             };
-            ("Append", AppendRequest { entries: vec![entry], ..truth.append() }.encode_to_vec())
+            (
+                "Append",
+                AppendRequest { entries: vec![entry], prev_log_id, ..truth.append() }
+                    .encode_to_vec(),
+            )
         }
         _ => {
             dice.pick(&[&FLAWS_OF_SENDERS[..], &FLAWS_OF_IDS].concat())(&mut claim);

@@ -20,6 +20,8 @@ const PREFIX: &str = "scaling/";
 const FEW_KEYS: u32 = 32;
 const GROWTH: u32 = 12;
 const CHUNK_ROWS_MAX: usize = 8;
+/// Each snapshot causes a commit, so frequent snapshots would fall into all repetitions of a write.
+const SNAPSHOT_COUNT_MIN: u64 = 20;
 /// How much more a request may cost than its complexity explains.
 const TOLERANCE: u32 = 2;
 /// Each message has a random latency.
@@ -52,6 +54,7 @@ impl Task {
 struct Work {
     time: Duration,
     allocated_bytes: u64,
+    read_bytes: u64,
 }
 
 /// The keys of the drill, and the connection to the measured member.
@@ -65,6 +68,9 @@ impl Instructor {
     pub(super) async fn scaling(&mut self) -> Checked {
         let has_large_chunks = self.plan.sizes.chunk_rows.is_none_or(|rows| rows > CHUNK_ROWS_MAX);
         if has_large_chunks || self.plan.quota > 0 || !self.plan.auto_compaction.is_zero() {
+            return Err(Trouble::Unsuitable);
+        }
+        if self.plan.snapshot_count < SNAPSHOT_COUNT_MIN {
             return Err(Trouble::Unsuitable);
         }
         let member = self.any_member();
@@ -82,8 +88,11 @@ impl Instructor {
         store.grow_to(FEW_KEYS * GROWTH).await?;
         for ((task, factor), small) in tasks().zip(baseline) {
             let large = self.measure(member, &store, task).await?;
+            // A small cache holds only the few keys. A list of the many keys then needs a buffer for each page.
+            let misses_cache = matches!(task, Task::List) && self.plan.sizes.cache_bytes.is_some();
+            let pages = if misses_cache { large.read_bytes } else { 0 };
             let is_bounded = large.time <= small.time * factor + JITTER
-                && large.allocated_bytes <= small.allocated_bytes * u64::from(factor);
+                && large.allocated_bytes <= small.allocated_bytes * u64::from(factor) + pages;
             require(is_bounded, || {
                 format!(
                     "with {GROWTH} times as many keys, {task:?} takes {large:?} instead of {small:?}"
@@ -101,8 +110,10 @@ impl Instructor {
                 .host(member)
                 .allocated_bytes()
                 .expect("the drill turns the meter on"),
+            read_bytes: self.members.host(member).disk().bytes_read(),
         };
-        let mut least = Work { time: Duration::MAX, allocated_bytes: u64::MAX };
+        let mut least =
+            Work { time: Duration::MAX, allocated_bytes: u64::MAX, read_bytes: u64::MAX };
         for _ in 0..REPETITIONS {
             let before = now();
             store.perform(task).await?;
@@ -110,6 +121,7 @@ impl Instructor {
             least.time = least.time.min(after.time - before.time);
             least.allocated_bytes =
                 least.allocated_bytes.min(after.allocated_bytes - before.allocated_bytes);
+            least.read_bytes = least.read_bytes.min(after.read_bytes - before.read_bytes);
         }
         Ok(least)
     }

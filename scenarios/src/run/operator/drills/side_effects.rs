@@ -26,15 +26,25 @@ pub(super) fn check_warnings(before: &BTreeMap<String, u64>, drill: Drill) -> Ch
     }
 }
 
+fn check_stops(records: &[Record]) -> Checked {
+    records.iter().try_for_each(|Record { member, observation, .. }| match observation {
+        Observation::Failed { reason } => {
+            Err(Trouble::Violation(format!("member {member} stops: {reason}")))
+        }
+        _ => Ok(()),
+    })
+}
+
 pub(super) fn check_records(records: Vec<Record>, drill: Drill) -> Checked {
+    check_stops(&records)?;
+    // These drills replace the files of members, or run several clusters.
+    if matches!(drill, Drill::Takeover | Drill::DamagedFiles | Drill::Discovery | Drill::Divergence)
+    {
+        return Ok(());
+    }
     let mut digests = BTreeMap::new();
     for Record { member, observation, .. } in records {
         match observation {
-            Observation::Failed { reason } => {
-                return Err(Trouble::Violation(format!("member {member} stops: {reason}")));
-            }
-            // A takeover uses the indexes after its database again.
-            _ if drill == Drill::Takeover => {}
             Observation::Applied { index, digest, .. }
             | Observation::Restored { index, digest, .. }
             | Observation::SnapshotInstalled { index, digest, .. } => {

@@ -17,14 +17,12 @@ use sim::SimRuntime;
 
 use super::Instructor;
 use super::requests::{accepted, answer};
-use super::watches::{next, watch};
+use super::watches::{WHOLE_STREAM, next, watch};
 use crate::dice::Dice;
 use crate::run::operator::mistakes::{Checked, Trouble, insist, require};
 
 const KEY: &str = "streams";
 const PUTS: i64 = 12;
-/// The watch id in the answer to a progress request.
-const WHOLE_STREAM: i64 = -1;
 /// A stream that is silent for this long has sent everything.
 const SILENCE: Duration = Duration::from_millis(1_500);
 /// A message may exceed `max-request-bytes` by this much.

@@ -9,7 +9,7 @@ use sim::disk::SimDisk;
 use super::{ATTEMPT, CarelessOperator, Checked, Trouble, require};
 
 /// The content of each file, by its name.
-type Files = BTreeMap<String, Vec<u8>>;
+pub(crate) type Files = BTreeMap<String, Vec<u8>>;
 
 impl CarelessOperator {
     /// The follower receives the lost entries again.

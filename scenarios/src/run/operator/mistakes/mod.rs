@@ -6,6 +6,7 @@
 mod edited_database;
 mod files;
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::{ClientHost, Cluster};
 
-pub(super) use self::files::{files_of, write_all};
+pub(super) use self::files::{Files, files_of, write_all};
 use crate::dice::Dice;
 use crate::plan::Mistake;
 use crate::run::cluster::members::Members;
@@ -33,6 +34,15 @@ pub(crate) enum Trouble {
     Violation(String),
     /// A violation that no delay explains.
     WrongAnswer(String),
+}
+
+impl fmt::Display for Trouble {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unsuitable => out.write_str("the cluster is in no state for it"),
+            Self::Violation(problem) | Self::WrongAnswer(problem) => out.write_str(problem),
+        }
+    }
 }
 
 pub(super) type Checked<T = ()> = Result<T, Trouble>;

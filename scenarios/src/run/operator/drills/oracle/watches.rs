@@ -17,12 +17,11 @@ use tonic::{Request, Streaming};
 use super::examiner::{Caller, Examiner};
 use crate::oracle::{Due, Oracle, Watcher};
 use crate::run::operator::drills::requests::{accepted, answer, next_message};
+use crate::run::operator::drills::watches::WHOLE_STREAM;
 use crate::run::operator::drills::{PATIENCE, POLL};
 use crate::run::operator::mistakes::{Checked, Trouble};
 
 const WATCHES_MAX: usize = 3;
-/// The watch id in the answer to a progress request.
-const WHOLE_STREAM: i64 = -1;
 /// No random request has this watch id.
 const DECOY: i64 = 77;
 

@@ -7,7 +7,7 @@ mod tail;
 
 use std::sync::Arc;
 
-use detcd_api::etcdserverpb::{PutRequest, SnapshotRequest, StatusRequest};
+use detcd_api::etcdserverpb::{PutRequest, StatusRequest};
 use detcd_node::etcd_format::SnapshotContent;
 use detcd_node::runtime::{Disk, Runtime};
 use detcd_node::storage::STATE_FILE;
@@ -18,10 +18,9 @@ use sim::disk::{Mount, SimDisk};
 use self::etcd_log::Ending;
 use self::tail::Tail;
 use super::Instructor;
-use super::requests::{accepted, answer, next_message};
+use super::requests::{accepted, answer, download_snapshot};
 use crate::run::DETAILS;
 use crate::run::operator::mistakes::{Checked, Trouble, files_of, require, write_all};
-use crate::workload::HASH_BYTES;
 
 const LEASE_TTL_MIN: i64 = 2;
 /// A takeover of a small database makes about this many disk calls.
@@ -40,7 +39,7 @@ impl Instructor {
         let status =
             answer(self.connect(source).await?.maintenance().status(StatusRequest {})).await;
         let cluster_id = accepted("the status", status)?.header.unwrap_or_default().cluster_id;
-        let database = self.database(source).await?;
+        let database = download_snapshot(&self.connect(source).await?).await?;
         let stored = SnapshotContent::open(&&database[..]).and_then(|content| content.membership());
         let stored = stored.map_err(|error| Trouble::Violation(format!("a snapshot: {error}")))?;
         let tail = self.draw_tail(source).await?;
@@ -89,18 +88,6 @@ impl Instructor {
 
     fn shuffled(&mut self) -> Vec<usize> {
         self.dice.shuffled(self.members.all().collect())
-    }
-
-    async fn database(&self, member: usize) -> Checked<Vec<u8>> {
-        let mut maintenance = self.connect(member).await?.maintenance();
-        let mut parts =
-            accepted("a snapshot", answer(maintenance.snapshot(SnapshotRequest {})).await)?;
-        let mut file = Vec::new();
-        while let Some(part) = accepted("a snapshot", next_message(&mut parts).await)? {
-            file.extend(part.blob);
-        }
-        file.truncate(file.len().saturating_sub(HASH_BYTES));
-        Ok(file)
     }
 
     /// Converts etcd's `files` onto the member's disk. The first attempts lose power.

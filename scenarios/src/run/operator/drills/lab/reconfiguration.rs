@@ -1,0 +1,283 @@
+//! Compares the answers to random membership changes with a model, while members start and stop.
+
+use std::time::Duration;
+
+use detcd_api::etcdserverpb::*;
+use detcd_api::{Client, Error};
+use detcd_node::config::ClusterState;
+use detcd_node::grpc::Channel;
+use futures_util::FutureExt;
+use futures_util::future::{join_all, try_join_all};
+use openraft_rt::AsyncRuntime;
+use sim::cluster::Newcomer;
+use sim::{ClusterConfig, SimRuntime};
+use tonic::Status;
+
+use super::admission::{Admission, Refusal, Seat};
+use super::{Experiment, Lab, put, settings};
+use crate::dice::Dice;
+use crate::run::cluster::roster;
+use crate::run::operator::drills::requests::{HEALTH_INTERVAL, answer, succeed, urls};
+use crate::run::operator::mistakes::{Checked, require};
+
+pub(super) const EXPERIMENTS: [Experiment; 3] = [
+    Experiment {
+        name: "strict checks",
+        settings: |dice| draw_settings(dice, true),
+        perform: |lab| random_changes(lab).boxed(),
+    },
+    Experiment {
+        name: "lax checks",
+        settings: |dice| draw_settings(dice, false),
+        perform: |lab| random_changes(lab).boxed(),
+    },
+    Experiment {
+        name: "simultaneous changes",
+        settings: |dice| draw_settings(dice, false),
+        perform: |lab| simultaneous_changes(lab).boxed(),
+    },
+];
+
+const STEPS: usize = 36;
+const SEATS_MAX: usize = 6;
+/// The time in which the leader notices that a member has started or stopped.
+const NOTICE: Duration = Duration::from_millis(1_200);
+/// No member has this id.
+const NOBODY: u64 = 1;
+
+fn draw_settings(dice: &mut Dice, is_strict: bool) -> ClusterConfig {
+    settings(1 + dice.index(4), |config| {
+        (config.strict_reconfig_check, config.max_learners) = (is_strict, 1 + dice.index(2));
+    })
+}
+
+struct Operator {
+    lab: Lab,
+    model: Admission,
+}
+
+async fn random_changes(lab: Lab) -> Checked {
+    lab.ready().await?;
+    let seat = |member| {
+        let peer_url = lab.members.cluster.founder_config(member).initial_advertise_peer_urls;
+        let machine = Newcomer { member, peer_url: peer_url.concat() };
+        let up_since = Some(lab.now());
+        Seat { id: lab.id(member), machine, is_learner: false, has_started: true, up_since }
+    };
+    let (is_strict, learners_max) = (lab.config.strict_reconfig_check, lab.config.max_learners);
+    let model = Admission { seats: lab.members.all().map(seat).collect(), is_strict, learners_max };
+    let mut operator = Operator { lab, model };
+    operator.rest().await;
+    for _ in 0..STEPS {
+        let seat = operator.lab.dice.pick(&operator.model.seats).clone();
+        let id = if operator.lab.dice.percent(8) { NOBODY } else { seat.id };
+        match operator.lab.dice.weighted(&[8, 5, 2, 4, 5]) {
+            0 => operator.add(&seat).await?,
+            1 => operator.remove(id).await?,
+            2 => operator.update(id).await?,
+            3 => operator.promote(id).await?,
+            _ => operator.start_or_stop(seat).await?,
+        }
+        operator.check_list().await?;
+    }
+    Ok(())
+}
+
+impl Operator {
+    /// Waits until all running members are healthy.
+    async fn rest(&self) {
+        if self.model.is_strict {
+            SimRuntime::sleep(HEALTH_INTERVAL + NOTICE).await;
+        }
+    }
+
+    /// Connects to a running voter at a moment when no member is about to become healthy.
+    async fn voter(&mut self) -> Checked<Client<Channel>> {
+        let ages = || self.model.seats.iter().flat_map(|it| Some(self.lab.now() - it.up_since?));
+        while self.model.is_strict && ages().any(|age| age.abs_diff(HEALTH_INTERVAL) < NOTICE) {
+            SimRuntime::sleep(NOTICE / 4).await;
+        }
+        let mut voters = self.model.seats.clone();
+        voters.retain(|seat| !seat.is_learner && seat.up_since.is_some());
+        let member = self.lab.dice.pick(&voters).machine.member;
+        self.lab.connect(member).await
+    }
+
+    /// Returns the response if the change was accepted.
+    fn judge<T>(&self, case: &str, given: Result<T, Status>, due: Refusal) -> Checked<Option<T>> {
+        let error = given.as_ref().err().map(Status::message);
+        require(error == due.map(|it| it.message()), || {
+            let (now, model) = (self.lab.now(), &self.model);
+            format!("{case} gives {error:?} instead of {due:?} at {now:?} in {model:x?}")
+        })?;
+        Ok(given.ok())
+    }
+
+    async fn add(&mut self, other: &Seat) -> Checked {
+        if self.model.seats.len() >= SEATS_MAX {
+            return Ok(());
+        }
+        let mut machine = self.lab.members.cluster.newcomer();
+        if self.lab.dice.percent(10) {
+            // A member's id follows from its URL and the time in seconds.
+            SimRuntime::sleep(NOTICE).await;
+            machine.peer_url.clone_from(&other.machine.peer_url);
+        }
+        let (mut cluster, is_learner) = (self.voter().await?.cluster(), self.lab.dice.percent(45));
+        let due = self.model.add(&machine.peer_url, is_learner, self.lab.now());
+        let add = MemberAddRequest { peer_ur_ls: vec![machine.peer_url.clone()], is_learner };
+        let case = format!("{add:?}");
+        if let Some(added) = self.judge(&case, answer(cluster.member_add(add)).await, due)? {
+            let id = added.member.unwrap_or_default().id;
+            let seat = Seat { id, machine, is_learner, has_started: false, up_since: None };
+            self.model.seats.push(seat.clone());
+            if self.lab.dice.percent(50) {
+                self.start_or_stop(seat).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn remove(&mut self, id: u64) -> Checked {
+        let mut cluster = self.voter().await?.cluster();
+        let due = self.model.remove(id, self.lab.now());
+        let is_leader = self.lab.id(self.lab.leader_among(1)?) == id;
+        if due.is_none() && (is_leader || !self.model.has_quorum(NOBODY, id)) {
+            return Ok(());
+        }
+        if due.is_none() {
+            // A member that removes itself may stop before it answers.
+            cluster = self.lab.connect(self.lab.leader_among(1)?).await?.cluster();
+        }
+        let given = answer(cluster.member_remove(MemberRemoveRequest { id })).await;
+        self.judge(&format!("removing {id:x}"), given, due)?;
+        let Some(seat) = self.model.seat(id).filter(|_| due.is_none()).cloned() else {
+            return Ok(());
+        };
+        self.model.seats.retain(|seat| seat.id != id);
+        if seat.has_started {
+            self.lab.members.cluster.restart(seat.machine.member);
+            self.lab.await_removal(seat.machine.member).await?;
+            roster::retire(&self.lab.members, seat.machine.member);
+        }
+        Ok(())
+    }
+
+    async fn update(&mut self, id: u64) -> Checked {
+        let url = self.lab.dice.pick(&self.model.seats).machine.peer_url.clone();
+        let (mut cluster, due) = (self.voter().await?.cluster(), self.model.update(id, &url));
+        let update = MemberUpdateRequest { id, peer_ur_ls: vec![url] };
+        let case = format!("{update:x?}");
+        self.judge(&case, answer(cluster.member_update(update)).await, due).map(drop)
+    }
+
+    async fn promote(&mut self, id: u64) -> Checked {
+        let client = self.voter().await?;
+        if self.model.seat(id).is_some_and(|seat| seat.has_started && seat.up_since.is_none()) {
+            let entries = self.lab.members.status(self.lab.leader_among(1)?).applied;
+            try_join_all((0..=entries / 8).map(|_| put(&client, "lag", 0))).await?;
+        }
+        SimRuntime::sleep(self.lab.plan.heartbeat).await;
+        let given = answer(client.cluster().member_promote(MemberPromoteRequest { id })).await;
+        if self.judge(&format!("promoting {id:x}"), given, self.model.promote(id))?.is_some() {
+            self.change(id, |seat| seat.is_learner = false);
+        }
+        Ok(())
+    }
+
+    fn change(&mut self, id: u64, change: impl Fn(&mut Seat)) {
+        self.model.seats.iter_mut().filter(|seat| seat.id == id).for_each(change);
+    }
+
+    async fn start_or_stop(&mut self, seat: Seat) -> Checked {
+        let (member, cluster) = (seat.machine.member, self.lab.members.cluster.clone());
+        if seat.up_since.is_some() {
+            if self.lab.members.leader() == Some(member) || !self.model.has_quorum(seat.id, NOBODY)
+            {
+                return Ok(());
+            }
+            cluster.kill(member);
+            self.change(seat.id, |seat| seat.up_since = None);
+        } else {
+            if seat.has_started {
+                cluster.restart(member);
+            } else {
+                self.join_with_wrong_flags(member).await?;
+                let urls = self.model.seats.iter().map(|it| vec![it.machine.peer_url.clone()]);
+                self.lab.join(&seat.machine, seat.id, urls.collect(), seat.is_learner).await?;
+            }
+            let now = self.lab.now();
+            self.change(seat.id, |seat| (seat.has_started, seat.up_since) = (true, Some(now)));
+        }
+        SimRuntime::sleep(NOTICE).await;
+        Ok(())
+    }
+
+    async fn join_with_wrong_flags(&mut self, member: usize) -> Checked {
+        let leader = self.lab.leader_among(1)?;
+        let flag = |it: &Seat| format!("n{}={}", it.machine.member, it.machine.peer_url);
+        let (mut right, mut others) = (Vec::new(), Vec::new());
+        for seat in &self.model.seats {
+            let is_needed = [member, leader].contains(&seat.machine.member);
+            if is_needed { &mut right } else { &mut others }.push(flag(seat));
+        }
+        let (case, reason) = match self.lab.dice.below(3) {
+            0 if others.pop().is_some() => ("a wrong URL", "no match found"),
+            _ => ("a needless member", "member count is unequal"),
+        };
+        let flags = [right, others, vec![format!("stranger={}", urls(1).concat())]].concat();
+        self.lab.members.cluster.restart_founder_with(member, |config| {
+            config.initial_cluster_state = ClusterState::Existing;
+            config.initial_cluster = flags.join(",");
+        });
+        self.lab.await_refusal(member, case, reason).await
+    }
+
+    async fn check_list(&mut self) -> Checked {
+        let mut cluster = self.voter().await?.cluster();
+        let list = MemberListRequest { linearizable: true };
+        let listed = succeed("the members", cluster.member_list(list)).await?.members;
+        let is_right = |member: &Member| {
+            self.model.seat(member.id).is_some_and(|seat| {
+                (seat.is_learner, seat.has_started) == (member.is_learner, !member.name.is_empty())
+                    && member.peer_ur_ls == [seat.machine.peer_url.clone()]
+            })
+        };
+        require(listed.len() == self.model.seats.len() && listed.iter().all(is_right), || {
+            format!("the cluster lists {listed:x?} instead of {:x?}", self.model.seats)
+        })
+    }
+}
+
+/// The leader makes one change after the other, and its queue has room again afterwards.
+async fn simultaneous_changes(lab: Lab) -> Checked {
+    lab.ready().await?;
+    let client = lab.connect(lab.members.count()).await?;
+    let add = async |host| {
+        let add = MemberAddRequest { peer_ur_ls: urls(host), is_learner: true };
+        answer(client.cluster().member_add(add)).await
+    };
+    for _ in 0..3 {
+        // These requests exceed the queue of 64 changes.
+        let answers = join_all((1..=100).map(add)).await;
+        let added: Vec<u64> =
+            answers.iter().flatten().flat_map(|it| Some(it.member.as_ref()?.id)).collect();
+        let count = |error: Error| {
+            let errors = answers.iter().filter_map(|it| it.as_ref().err());
+            errors.filter(|status| status.message() == error.message()).count()
+        };
+        let (full, busy) = (count(Error::TooManyLearners), count(Error::RequestTooManyRequests));
+        let is_right = added.len() == lab.config.max_learners
+            && added.len() + full + busy == answers.len()
+            && full >= 60;
+        require(is_right, || {
+            format!("of 100 learners, {} are added, {full} refused and {busy} shed", added.len())
+        })?;
+        let remove = async |id| {
+            succeed("a removal", client.cluster().member_remove(MemberRemoveRequest { id })).await
+        };
+        try_join_all(added.into_iter().map(remove)).await?;
+        SimRuntime::sleep(NOTICE).await;
+    }
+    Ok(())
+}

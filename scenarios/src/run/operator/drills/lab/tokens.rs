@@ -1,0 +1,128 @@
+//! Presents forged signed tokens, and starts a member with keys that do not fit.
+
+use std::time::Duration;
+
+use aws_lc_rs::hmac;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use detcd_api::Error;
+use detcd_api::etcdserverpb::*;
+use detcd_node::config::{AuthToken, JwtOptions};
+use detcd_node::runtime::Runtime;
+use futures_util::FutureExt;
+use openraft_rt::AsyncRuntime;
+use serde_json::{Value, json};
+use sim::SimRuntime;
+
+use super::{Experiment, Lab, settings};
+use crate::run::cluster::config::{ED25519_CERTIFICATE, ED25519_KEY, RSA_KEY};
+use crate::run::operator::drills::login::{Login, ROOT, enable_auth};
+use crate::run::operator::drills::requests::{accepted, answer, refused, succeed};
+use crate::run::operator::mistakes::{Checked, require};
+
+pub(super) const EXPERIMENT: Experiment = Experiment {
+    name: "signed tokens",
+    settings: |_| settings(1, |it| it.auth_token = signed_with("HS256", b"", SECRET)),
+    perform: |lab| perform(lab).boxed(),
+};
+
+const SECRET: &[u8] = b"a secret";
+const TTL: Duration = Duration::from_secs(3);
+const OTHER_CERTIFICATE: &[u8] = include_bytes!("../../../../../../sim/certificates/authority.crt");
+
+/// Each method with its public and its private key, and a part of the error.
+const WRONG_KEYS: [(&str, &[u8], &[u8], &str); 9] = [
+    ("none", b"", SECRET, "is not known"),
+    ("HS256", b"", b"", "missing key data"),
+    ("RS256", b"", b"", "missing key data"),
+    ("RS256", b"", SECRET, "private key cannot be used"),
+    ("RS256", b"", ED25519_KEY, "private key cannot be used"),
+    ("RS256", ED25519_CERTIFICATE, b"", "public key cannot be used"),
+    ("ES256", b"", RSA_KEY, "private key cannot be used"),
+    ("EdDSA", b"", RSA_KEY, "private key cannot be used"),
+    ("EdDSA", OTHER_CERTIFICATE, ED25519_KEY, "don't match"),
+];
+
+fn signed_with(method: &str, public: &[u8], private: &[u8]) -> AuthToken {
+    let (public_key, private_key) = (public.to_vec(), private.to_vec());
+    AuthToken::Jwt(JwtOptions { method: method.to_owned(), public_key, private_key, ttl: TTL })
+}
+
+fn forge(method: &str, claims: &Value, secret: &[u8]) -> String {
+    let parts = [&json!({ "alg": method }), claims].map(|part| BASE64.encode(part.to_string()));
+    let signature =
+        hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), parts.join(".").as_bytes());
+    format!("{}.{}", parts.join("."), BASE64.encode(signature))
+}
+
+impl Lab {
+    async fn expect_token(&self, token: String, is_valid: bool, case: &str) -> Checked {
+        let login = Login { channel: self.channel(1).await?, token };
+        let answer = login.call("Range", RangeRequest::key("a")).await;
+        match is_valid {
+            true => accepted(&format!("a token with {case}"), answer),
+            false => refused(&format!("a token with {case}"), answer, Error::InvalidAuthToken),
+        }
+    }
+
+    fn restart_with_keys(&self, method: &str, public: &[u8], private: &[u8]) {
+        self.members.cluster.kill(1);
+        let keys = signed_with(method, public, private);
+        self.members.cluster.restart_founder_with(1, |config| config.auth_token = keys);
+    }
+
+    async fn log_in_as_root(&self) -> Checked<Result<String, tonic::Status>> {
+        let login = AuthenticateRequest { name: ROOT.into(), password: ROOT.into() };
+        Ok(answer(self.ready().await?.auth().authenticate(login)).await.map(|it| it.token))
+    }
+}
+
+async fn perform(lab: Lab) -> Checked {
+    let client = lab.ready().await?;
+    let issued = enable_auth(&client, lab.channel(1).await?).await?.token;
+    lab.expect_token(issued.clone(), true, "the member's signature").await?;
+    let status = succeed("the status", client.auth().auth_status(AuthStatusRequest {})).await?;
+    // The clocks differ by some milliseconds, so the requests must not come near the end of a second.
+    let into_second = Duration::from_nanos(SimRuntime::wall_clock().subsec_nanos().into());
+    SimRuntime::sleep(Duration::from_millis(1_100) - into_second).await;
+    let (now, valid) = (
+        SimRuntime::wall_clock().as_secs(),
+        json!({ "username": ROOT, "revision": status.auth_revision }),
+    );
+    for (claim, value, is_valid) in [
+        ("exp", json!(now + 1), true),
+        ("exp", json!(now), false),
+        ("exp", json!(0), true),
+        ("exp", json!("never"), false),
+        ("nbf", json!(now), true),
+        ("nbf", json!(now + 1), false),
+        ("username", Value::Null, false),
+        ("revision", Value::Null, false),
+    ] {
+        let (case, mut claims) = (format!("{claim} {value} at {now}"), valid.clone());
+        claims[claim] = value;
+        lab.expect_token(forge("HS256", &claims, SECRET), is_valid, &case).await?;
+    }
+    lab.expect_token(forge("HS256", &valid, b"a guess"), false, "a wrong signature").await?;
+    lab.expect_token(forge("none", &valid, SECRET), false, "another method").await?;
+    SimRuntime::sleep(TTL).await;
+    lab.expect_token(issued, false, "an expired lifetime").await?;
+
+    for (method, public, private, reason) in WRONG_KEYS {
+        lab.restart_with_keys(method, public, private);
+        lab.await_refusal(1, &format!("wrong keys for {method}"), reason).await?;
+    }
+    let mut token = String::new();
+    for (method, private) in [("HS384", SECRET), ("RS512", RSA_KEY), ("EdDSA", ED25519_KEY)] {
+        lab.restart_with_keys(method, b"", private);
+        token = accepted("a login", lab.log_in_as_root().await?)?;
+        lab.expect_token(token.clone(), true, method).await?;
+        lab.expect_token(forge(method, &valid, SECRET), false, "a signature of HS256").await?;
+    }
+    lab.restart_with_keys("EdDSA", ED25519_CERTIFICATE, b"");
+    let error = lab.log_in_as_root().await?.err();
+    require(error.as_ref().is_some_and(|it| it.message().contains("verify-only")), || {
+        format!("a login without a private key gives {error:?}")
+    })?;
+    lab.expect_token(token, true, "another member's signature").await
+}

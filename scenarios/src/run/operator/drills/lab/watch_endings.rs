@@ -1,0 +1,137 @@
+//! Ends a lagging watcher in every way, and in several ways at once, while its stream waits for progress.
+
+use std::time::Duration;
+
+use detcd_api::authpb::Permission;
+use detcd_api::etcdserverpb::*;
+use futures_util::FutureExt;
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
+
+use super::{Experiment, Lab, settings};
+use crate::run::operator::drills::login::{Login, enable_auth};
+use crate::run::operator::drills::requests::succeed;
+use crate::run::operator::drills::watches::{Conversation, WHOLE_STREAM};
+use crate::run::operator::mistakes::{Checked, require};
+
+pub(super) const EXPERIMENT: Experiment = Experiment {
+    name: "lagging watchers",
+    settings: |dice| {
+        let bytes = *dice.pick(&[200, 1 << 20]);
+        settings(1, |it| (it.sizes.chunk_rows, it.sizes.chunk_bytes) = (1, bytes))
+    },
+    perform: |lab| perform(lab).boxed(),
+};
+
+/// The name of the user, of its role and of its password.
+const USER: &str = "reader";
+const ROUNDS: usize = 8;
+const PUTS: usize = 16;
+/// The watcher `DOOMED` reads the history of its key, and `BYSTANDER` has nothing to catch up on.
+const DOOMED: i64 = 1;
+const BYSTANDER: i64 = 2;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Ending {
+    Cancel,
+    Revoke,
+    Compact,
+}
+
+async fn permit(root: &Login, key: &'static str) -> Checked {
+    let perm = Some(Permission { key: key.into(), ..Default::default() });
+    let grant = AuthRoleGrantPermissionRequest { name: USER.into(), perm };
+    root.change("RoleGrantPermission", grant).await
+}
+
+async fn perform(mut lab: Lab) -> Checked {
+    let (client, channel) = (lab.ready().await?, lab.channel(1).await?);
+    let root = enable_auth(&client, channel.clone()).await?;
+    root.change("UserAdd", AuthUserAddRequest::new(USER, USER)).await?;
+    root.change("RoleAdd", AuthRoleAddRequest { name: USER.into() }).await?;
+    let grant = AuthUserGrantRoleRequest { user: USER.into(), role: USER.into() };
+    root.change("UserGrantRole", grant).await?;
+    permit(&root, "open").await?;
+    let login = AuthenticateRequest { name: USER.into(), password: USER.into() };
+    let token = succeed("a login", client.auth().authenticate(login)).await?.token;
+    let mut stream = Conversation::open(&client, Some(&Login { channel, token })).await?;
+    stream.send(WatchCreateRequest { watch_id: BYSTANDER, ..WatchCreateRequest::key("open") });
+    stream.until_progress().await?;
+    for _ in 0..ROUNDS {
+        let mut endings = lab.dice.shuffled(vec![Ending::Cancel, Ending::Revoke, Ending::Compact]);
+        endings.truncate(1 + lab.dice.weighted(&[6, 3, 1]));
+        let responses = round(&mut lab, &root, &mut stream, &endings).await?;
+        judge(&responses, &endings)?;
+    }
+    Ok(())
+}
+
+/// Returns all responses of the round. Afterwards the id of the doomed watcher is free.
+async fn round(
+    lab: &mut Lab,
+    root: &Login,
+    stream: &mut Conversation,
+    endings: &[Ending],
+) -> Checked<Vec<WatchResponse>> {
+    permit(root, "secret").await?;
+    let start_revision = lab.members.status(1).revision + 1;
+    for _ in 0..PUTS {
+        root.change("Put", PutRequest::new("secret", "")).await?;
+    }
+    lab.members.host(1).preempt_for(Duration::from_secs(1));
+    let create = WatchCreateRequest::key("secret");
+    stream.send(WatchCreateRequest { watch_id: DOOMED, start_revision, ..create });
+    stream.ask_for_progress();
+    let mut responses = vec![stream.next().await?];
+    for ending in endings {
+        SimRuntime::sleep(lab.dice.millis(0..=20)).await;
+        match ending {
+            Ending::Cancel => stream.cancel(DOOMED),
+            Ending::Revoke => {
+                let (role, key) = (USER.into(), "secret".into());
+                let revoke = AuthRoleRevokePermissionRequest { role, key, ..Default::default() };
+                root.change("RoleRevokePermission", revoke).await?;
+            }
+            Ending::Compact => {
+                let revision = start_revision + PUTS as i64 - 1;
+                root.change("Compact", CompactionRequest { revision, physical: false }).await?;
+            }
+        }
+    }
+    // No further request may be needed for the answer to the progress request.
+    while responses.iter().all(|response| response.watch_id != WHOLE_STREAM) {
+        responses.push(stream.next().await?);
+    }
+    SimRuntime::sleep(Duration::from_millis(200)).await;
+    root.change("Put", PutRequest::new("secret", "too late")).await?;
+    stream.cancel(DOOMED);
+    responses.extend(stream.until_progress().await?);
+    Ok(responses)
+}
+
+fn judge(responses: &[WatchResponse], endings: &[Ending]) -> Checked {
+    let own: Vec<_> = responses.iter().filter(|response| response.watch_id == DOOMED).collect();
+    let mut values = own.iter().flat_map(|it| &it.events).flat_map(|event| &event.kv);
+    let is_late = values.any(|kv| !kv.value.is_empty()) && endings != [Ending::Compact];
+    // A compacted watcher keeps its id until the client cancels it, and that cancellation is confirmed too.
+    let is_ended_once = match &own[own.iter().take_while(|it| !it.canceled).count()..] {
+        [end] => {
+            let is_revoked = !end.cancel_reason.is_empty();
+            let may_be_revoked = endings.contains(&Ending::Revoke);
+            let must_be_revoked = may_be_revoked && !endings.contains(&Ending::Cancel);
+            end.compact_revision == 0 && (must_be_revoked..=may_be_revoked).contains(&is_revoked)
+        }
+        [compacted, end] => {
+            endings.contains(&Ending::Compact) && compacted.compact_revision > 0 && end.canceled
+        }
+        _ => false,
+    };
+    require(responses[0].created && !responses[0].canceled && !is_late && is_ended_once, || {
+        let brief =
+            |it: &WatchResponse| (it.watch_id, it.events.len(), it.canceled, it.compact_revision);
+        format!(
+            "after {endings:?}, a stream gets {:?}",
+            responses.iter().map(brief).collect::<Vec<_>>()
+        )
+    })
+}
