@@ -146,6 +146,8 @@ fn a_snapshot_ends_a_joint_membership_that_only_its_receiver_had() {
         }));
         cluster.observed().next(|record| sets_of_voters(record) == Some(2)).await;
         cluster.isolate(old);
+        // The entry may already be on its way.
+        cluster.members().filter(|it| *it != old).for_each(|it| cluster.reset_connections(old, it));
         SimRuntime::sleep(5 * SECOND).await;
         let writing = client.host().spawn(overwrite(client.clone(), old % 3 + 1));
         writing.await.expect("the task completes");
