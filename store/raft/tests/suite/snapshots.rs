@@ -146,7 +146,7 @@ fn a_snapshot_ends_a_joint_membership_that_only_its_receiver_had() {
         }));
         cluster.observed().next(|record| sets_of_voters(record) == Some(2)).await;
         cluster.isolate(old);
-        // The entry may already be on its way.
+        // The leader may have sent the joint membership before the cut. A reset drops that message.
         cluster.members().filter(|it| *it != old).for_each(|it| cluster.reset_connections(old, it));
         SimRuntime::sleep(5 * SECOND).await;
         let writing = client.host().spawn(overwrite(client.clone(), old % 3 + 1));

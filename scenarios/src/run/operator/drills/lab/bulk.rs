@@ -47,7 +47,7 @@ struct Store {
     lab: Lab,
     client: Client<Channel>,
     model: KeyHistory,
-    /// The keys have the numbers below this one.
+    /// The drill numbers its keys from 0 to `size - 1`.
     size: u64,
     /// The answers of `HashKV` for the last compactions.
     hashes: VecDeque<(i64, u32)>,

@@ -1,4 +1,4 @@
-//! Prepares the files of a member with every kind of state, and starts the member on changed copies of them.
+//! Fills a member with every kind of state, and then restarts it on edited copies of its files.
 //!
 //! Flipped bits and lost sectors fail a checksum. The changes here keep the checksums valid, as a bug or a foreign
 //! tool would, so they reach the checks behind the checksums.
@@ -18,7 +18,7 @@ use crate::run::operator::drills::login::Login;
 use crate::run::operator::drills::requests::{succeed, versions};
 use crate::run::operator::mistakes::{Checked, Files, Trouble, files_of, require, write_all};
 
-/// The revisions of the prepared rows. The key `a` was created before the compaction, and `b` has two lives.
+/// The revisions of the prepared rows. The key `a` was created before the compaction, and `b` was created twice.
 pub(super) const OLDEST_OF_A: i64 = 3;
 pub(super) const NEXT_OF_A: i64 = 4;
 pub(super) const FIRST_OF_B: i64 = 5;

@@ -135,7 +135,7 @@ impl Log {
     }
 }
 
-/// 0 beyond the end.
+/// Returns 0 for an offset beyond the end.
 fn word(bytes: &[u8], at: usize) -> u32 {
     bytes.get(at..).and_then(<[u8]>::first_chunk).map_or(0, |word| u32::from_le_bytes(*word))
 }

@@ -15,7 +15,7 @@ use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The member in an alarm if no majority has equal data.
+/// An alarm names this member id if no majority has equal data.
 const ANYONE: u64 = 0;
 
 pub(super) const EXPERIMENTS: [Experiment; 2] = [
@@ -43,7 +43,7 @@ async fn perform(mut lab: Lab) -> Checked {
     let (members, cluster) = (lab.members.all().collect::<Vec<_>>(), lab.members.cluster.clone());
     members.iter().for_each(|member| cluster.kill(*member));
     let absent = usize::from(members.len() > 2 && lab.dice.percent(30));
-    // The value of each running member, by its id.
+    // Maps the id of each restarted member to the value that its database has for the key `b`.
     let mut values = BTreeMap::new();
     for member in members[absent..].iter().copied() {
         let (files, value) = (lab.files(member), lab.dice.weighted(&[6, 3, 1]));

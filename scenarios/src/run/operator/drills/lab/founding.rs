@@ -25,7 +25,7 @@ pub(super) const EXPERIMENTS: [Experiment; 2] = [
     },
 ];
 
-/// Founders that may start do so within this time.
+/// A founder with a majority creates its files within this time.
 const HESITATION: Duration = Duration::from_secs(2);
 const LOST_DATA: &str = "has already been bootstrapped";
 

@@ -1,4 +1,4 @@
-//! Sends a snapshot to a follower that is busy with its old database, from a leader that is busy with a compaction.
+//! Makes a follower install a snapshot while requests use its old database. The snapshot has an unfinished compaction.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -110,7 +110,7 @@ async fn perform(mut lab: Lab) -> Checked {
     try_join(try_join_all(repeating), catching_up).await?;
     lab.require_snapshot(FOLLOWER)?;
 
-    // No further entry may be needed to finish the compaction.
+    // The follower must finish the compaction without a further entry.
     wait(COMPACTION_MILLIS).await;
     let status = succeed("the status", follower.maintenance().status(StatusRequest {})).await?;
     require(status.db_size_in_use < (3 * KEYS * VALUE_BYTES) as i64, || {

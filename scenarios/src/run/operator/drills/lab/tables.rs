@@ -1,4 +1,4 @@
-//! Reads and writes the tables of a member's database without the member's code, so that they can hold anything.
+//! Reads and writes a member's database directly with redb, so that a drill can store invalid content.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -55,7 +55,7 @@ pub(super) const EXPERIMENTS: [Experiment; 5] = [
 const PERIOD: Duration = Duration::from_secs(4);
 const KEPT_REVISIONS: i64 = 5;
 const REVISION_INTERVAL: Duration = Duration::from_secs(300);
-/// A new leader lets 750 leases expire per second, so it needs more than two seconds for these.
+/// A new leader lets 750 leases expire per second, so it spreads this many leases over two seconds.
 const LEASES: usize = 1_600;
 
 impl Lab {

@@ -98,7 +98,7 @@ async fn round(
             }
         }
     }
-    // No further request may be needed for the answer to the progress request.
+    // The member must answer the progress request without a further request.
     while responses.iter().all(|response| response.watch_id != WHOLE_STREAM) {
         responses.push(stream.next().await?);
     }

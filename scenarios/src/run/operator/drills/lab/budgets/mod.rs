@@ -25,7 +25,7 @@ use crate::plan::Drill;
 use crate::run::operator::mistakes::{Checked, Trouble};
 
 const BUDGETS: &str = include_str!("../../../../../../budgets.txt");
-/// An election can take a second round. So a task fails only if it exceeds a budget in this many clusters.
+/// Costs vary by chance, for example with a split vote. A task fails only if all attempts exceed its budget.
 const ATTEMPTS: usize = 6;
 /// A budget is the highest cost among this many seeds.
 const SEEDS: u64 = 24;
@@ -46,7 +46,7 @@ pub(super) const WORKLOADS: [Workload; 6] = [
     Workload { name: "leaders", members: 3, configure: checked, perform: cluster_tasks::leaders },
 ];
 
-/// Limits that a few hundred kilobytes exceed.
+/// Lowers the member's limits, so that a few hundred kilobytes of data exceed them.
 fn small(config: &mut Config) {
     let sizes = &mut config.sizes;
     (sizes.chunk_rows, sizes.chunk_bytes, sizes.flush_changes) = (32, 8 << 10, 160);
