@@ -9,6 +9,7 @@ use detcd_runtime::tasks::Tasks;
 use openraft::errors::ClientWriteError;
 
 use super::liveness_probe::LivenessProbe;
+use super::log_store::LogStore;
 use super::network::Links;
 use super::proposal_limit::{Admitted, Answering, InFlight};
 use super::read_batching::{Readers, Unserved};
@@ -52,6 +53,7 @@ pub struct LeaderOps<R: Runtime> {
     readers: Arc<Readers<Result<LogId, LeaderError>>>,
     in_flight: InFlight,
     liveness_probe: LivenessProbe<R>,
+    log_store: Option<LogStore<R>>,
     observer: Arc<dyn Observer>,
 }
 
@@ -63,6 +65,7 @@ impl<R: Runtime> Clone for LeaderOps<R> {
             readers: self.readers.clone(),
             in_flight: self.in_flight.clone(),
             liveness_probe: self.liveness_probe.clone(),
+            log_store: self.log_store.clone(),
             observer: self.observer.clone(),
         }
     }
@@ -80,9 +83,11 @@ impl<R: Runtime> LeaderOps<R> {
         tasks: &Tasks<R>,
     ) -> Self {
         let read_index = ReadIndexRounds::new(raft.clone(), links.clone(), member_id, patience);
+        let log_store = links.log_store().cloned();
         let liveness_probe = LivenessProbe::new(raft.clone(), links, member_id, patience);
         let (readers, in_flight) = (Arc::default(), InFlight::default());
-        let local = Self { raft, member_id, readers, in_flight, liveness_probe, observer };
+        let local =
+            Self { raft, member_id, readers, in_flight, liveness_probe, log_store, observer };
         let (rounds, stop) = (local.clone(), tasks.stop().clone());
         let closing = local.readers.closing();
         tasks.spawn(async move {
@@ -91,6 +96,11 @@ impl<R: Runtime> LeaderOps<R> {
             R::select2(Box::pin(stop.stopped()), Box::pin(serving)).await;
         });
         local
+    }
+
+    /// Whether this member has known a leader in any term, even before a restart.
+    pub fn has_known_leader(&self) -> bool {
+        self.log_store.as_ref().is_some_and(LogStore::has_known_leader)
     }
 
     /// Replicates a proposal, and waits until this member has applied it. Works only on the leader.

@@ -39,6 +39,7 @@ mod revoke_watchers;
 mod runtime;
 mod send_snapshot;
 mod snapshot_transfers;
+mod stored_vote;
 mod stream_pool;
 mod unavailable;
 

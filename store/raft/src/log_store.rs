@@ -12,11 +12,11 @@ use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
 use openraft::{EntryPayload, OptionalSend, RaftLogReader, RaftTypeConfig};
-use prost::Message;
 use tokio::sync::oneshot;
 
 use super::effective_membership::EffectiveMembership;
 use super::snapshot_transfers::SnapshotTransfers;
+use super::stored_vote::StoredVote;
 use super::{Entry, LogId, MemberNode, Membership, RaftVote, StoredMembership, TypeConfig, codec};
 use crate::observer::{Observation, Observer, Vote};
 
@@ -38,7 +38,7 @@ pub struct LogStore<R: Runtime> {
 }
 
 struct Shared<R: Runtime> {
-    vote: Option<RaftVote>,
+    vote: Option<StoredVote>,
     committed: Option<LogId>,
     transfers: SnapshotTransfers,
     /// The newest entries, without gaps, up to the end of the log.
@@ -58,12 +58,7 @@ impl<R: Runtime> LogStore<R> {
         recovered: &wal::Recovered,
         observer: Arc<dyn Observer>,
     ) -> Result<Self, codec::DecodeError> {
-        let vote = match &recovered.vote {
-            Some(bytes) => {
-                Some(codec::vote_from_peer(detcd_api::peer::Vote::decode(bytes.clone())?))
-            }
-            None => None,
-        };
+        let vote = recovered.vote.as_deref().map(StoredVote::decode).transpose()?;
         let committed = recovered.committed.map(codec::log_id);
         let shared = Shared {
             vote,
@@ -81,14 +76,22 @@ impl<R: Runtime> LogStore<R> {
         self.shared.lock().expect("no panic happens while the lock is held")
     }
 
+    fn vote(&self) -> Option<RaftVote> {
+        self.shared().vote.map(|stored| stored.vote)
+    }
+
+    pub(super) fn has_known_leader(&self) -> bool {
+        self.shared().vote.is_some_and(|stored| stored.has_known_leader)
+    }
+
     /// The current vote in the observer's format. At startup, this is the recovered vote.
     pub fn found_vote(&self) -> Option<Vote> {
-        let vote = codec::vote_to_peer(&self.shared().vote?);
+        let vote = codec::vote_to_peer(&self.vote()?);
         Some(Vote { term: vote.term, candidate: vote.node_id, committed: vote.committed })
     }
 
     pub(crate) fn term(&self) -> u64 {
-        self.shared().vote.map_or(0, |vote| vote.leader_id.term)
+        self.vote().map_or(0, |vote| vote.leader_id.term)
     }
 
     pub(super) fn transfers(&self) -> SnapshotTransfers {
@@ -180,7 +183,7 @@ impl<R: Runtime> LogStore<R> {
 
     /// Raft 5.2: the term never decreases, and a member votes for one candidate per term.
     fn assert_may_vote(&self, vote: &RaftVote) {
-        let Some(RaftVote { leader_id: old, .. }) = self.shared().vote else { return };
+        let Some(RaftVote { leader_id: old, .. }) = self.vote() else { return };
         let new = vote.leader_id;
         assert!(new.term >= old.term, "the vote {new} follows {old}");
         assert!(
@@ -251,6 +254,8 @@ impl<R: Runtime> Shared<R> {
             left = left.saturating_sub(bytes);
             entries.push(entry.clone());
         }
+        let bytes: usize = entries.iter().skip(1).map(command_bytes::<R>).sum();
+        assert!(bytes <= bytes_max, "a read returns {bytes} of {bytes_max} bytes");
         Some(entries)
     }
 
@@ -321,7 +326,7 @@ impl<R: Runtime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<RaftVote>> {
-        Ok(self.shared().vote)
+        Ok(self.vote())
     }
 }
 
@@ -342,10 +347,11 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
         // The term and the vote are written in one WAL frame, so a crash cannot persist one without the other (Raft
         // 5.2).
         let message = codec::vote_to_peer(vote);
-        let bytes = message.encode_to_vec().into();
+        let stored = StoredVote::after(self.shared().vote, *vote);
+        let bytes = stored.encode();
         let (term, node) = (message.term, message.node_id);
         self.assert_may_vote(vote);
-        let known = self.shared().vote.map(|vote| vote.leader_id.term);
+        let known = self.vote().map(|vote| vote.leader_id.term);
         if message.committed && known == Some(term) {
             // Do not wait for the fsync. A "committed" vote in openraft only records who won the election. The term and
             // this member's own vote are already durable, so it cannot vote twice after a crash. Waiting for a slow
@@ -357,11 +363,11 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
                 }
             };
             self.log.queue_vote(bytes, done).map_err(fatal)?;
-            self.shared().vote = Some(*vote);
+            self.shared().vote = Some(stored);
             return Ok(());
         }
         self.log.save_vote(bytes).await.map_err(fatal)?;
-        self.shared().vote = Some(*vote);
+        self.shared().vote = Some(stored);
         if message.committed {
             self.observer.observe(Observation::Acknowledged { term, leader: node });
         } else if node != NOBODY {

@@ -1,8 +1,8 @@
 //! Implements openraft's network client with gRPC.
 
 use std::future::Future;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use detcd_api::peer;
@@ -31,7 +31,7 @@ use super::log_store::LogStore;
 use super::outage_log::OutageLog;
 use super::peers::{Peers, Purpose};
 use super::pending_votes::PendingVotes;
-use super::plausibility::{Flaw, check_reported_vote};
+use super::plausibility::{Covered, Flaw, check_reported_vote};
 use super::responses::{Acknowledged, Responses};
 use super::revocable::lend;
 use super::snapshot_transfers::SnapshotTransfers;
@@ -80,6 +80,10 @@ impl<R: Runtime> Links<R> {
     #[must_use]
     pub fn with_log_store(self, log_store: LogStore<R>) -> Self {
         Self { log_store: Some(log_store), ..self }
+    }
+
+    pub(super) fn log_store(&self) -> Option<&LogStore<R>> {
+        self.log_store.as_ref()
     }
 
     /// A link for short requests, such as heartbeats.
@@ -274,7 +278,7 @@ impl<R: Runtime> Link<R> {
         interval: Duration,
     ) -> Result<StreamAppendResult<C<R>>, RPCError<C<R>>> {
         let message = append_request::<R>(request, self.peers.cluster_id(), self.target);
-        let responses = self.responses(request);
+        let (responses, covered) = (self.responses(request), Covered::by(&message));
         let Some(heartbeats) = &mut self.heartbeats else { return self.ask(request).await };
         heartbeats.send(message, |requests| {
             let (peers, target, node) = (self.peers.clone(), self.target, self.node.clone());
@@ -294,8 +298,11 @@ impl<R: Runtime> Link<R> {
         // A conflict that belongs to an earlier heartbeat is dropped, because openraft would attribute it to the latest
         // one.
         let is_conflict = matches!(answer.response.result, Some(Conflict(_)));
-        if is_conflict && !answer.is_to_last {
-            return Ok(Ok(None));
+        if is_conflict {
+            if !answer.is_to_last {
+                return Ok(Ok(None));
+            }
+            covered.check(&answer.response).map_err(malformed::<R>)?;
         }
         responses.read(answer.response).map_err(malformed::<R>)
     }
@@ -316,12 +323,13 @@ impl<R: Runtime> Link<R> {
             }
             // There was no pooled stream, or it failed. Resending is safe, because the request carries no entries.
             let client = self.client(self.purpose).await?;
-            let opened = AppendStream::open(client, message).await;
+            let opened = AppendStream::open(client, message.clone()).await;
             let mut exchange = opened.map_err(unreachable::<R>)?;
             let answer = exchange.answer().await.map_err(unreachable::<R>)?;
             Ok((exchange, answer))
         };
         let (exchange, answer) = self.bounded(self.purpose, asking).await?;
+        Covered::by(&message).check(&answer).map_err(malformed::<R>)?;
         let result = responses.read(answer).map_err(malformed::<R>)?;
         // Reuse the stream only after a success: the peer closes it after reporting a log conflict or a higher vote.
         if result.is_ok() {
@@ -381,6 +389,8 @@ fn is_purged<R: Runtime>(log: &wal::Log<R>, request: &AppendEntriesRequest<C<R>>
 struct AppendResponses<R: Runtime> {
     answers: Streaming<peer::AppendResponse>,
     responses: Responses<R>,
+    /// The unanswered requests, oldest first. openraft limits their number.
+    unanswered: mpsc::Receiver<Covered>,
     /// Set if the request stream ended because the entries that the follower needs were purged; see [`is_purged`].
     purged: Arc<AtomicBool>,
     /// Ends the stream of requests when the responses are dropped; see [`revocable`](super::revocable).
@@ -388,9 +398,14 @@ struct AppendResponses<R: Runtime> {
 }
 
 impl<R: Runtime> AppendResponses<R> {
+    fn read(&self, response: peer::AppendResponse) -> Result<StreamAppendResult<C<R>>, Flaw> {
+        self.unanswered.try_recv().map_err(|_| "a response without a request")?.check(&response)?;
+        self.responses.read(response)
+    }
+
     async fn next(&mut self) -> Option<Result<StreamAppendResult<C<R>>, RPCError<C<R>>>> {
         match self.answers.next().await {
-            Some(Ok(response)) => Some(self.responses.read(response).map_err(malformed::<R>)),
+            Some(Ok(response)) => Some(self.read(response).map_err(malformed::<R>)),
             Some(Err(status)) => Some(Err(unreachable::<R>(status).into())),
             None if self.purged.swap(false, Ordering::Relaxed) => {
                 Some(Err(unreachable::<R>("the next entries were purged").into()))
@@ -461,14 +476,25 @@ impl<R: Runtime> RaftNetworkV2<C<R>> for Link<R> {
                 flag.store(is_purged, Ordering::Relaxed);
                 std::future::ready(!is_purged)
             });
-            let requests =
-                available.map(move |request| append_request::<R>(&request, cluster_id, recipient));
+            let (sent, unanswered) = mpsc::channel();
+            let requests = available.map(move |request| {
+                let message = append_request::<R>(&request, cluster_id, recipient);
+                // Sending fails only if the responses were dropped.
+                let _ = sent.send(Covered::by(&message));
+                message
+            });
             let opening = async {
                 let mut client = self.client(self.purpose).await?;
                 client.append(requests).await.map_err(|status| unreachable::<R>(status).into())
             };
             let answers = self.bounded(self.purpose, opening).await?.into_inner();
-            let answers = AppendResponses { answers, responses, purged, _lender: Box::new(lender) };
+            let answers = AppendResponses {
+                answers,
+                responses,
+                unanswered,
+                purged,
+                _lender: Box::new(lender),
+            };
             Ok(unfold(answers, |mut answers| async {
                 answers.next().await.map(|answer| (answer, answers))
             })

@@ -4,10 +4,11 @@
 
 use std::cmp::Ordering;
 
+use detcd_api::peer::append_response::Result as Answer;
 use detcd_api::peer::{self, LogId, Vote};
 
 /// Terms and indexes stay below this limit, so that arithmetic on them cannot overflow.
-const NUMBER_MAX: u64 = 1 << 62;
+pub const NUMBER_MAX: u64 = 1 << 62;
 
 /// Why a message is impossible.
 pub type Flaw = &'static str;
@@ -105,12 +106,55 @@ pub(super) fn check_reported_id(id: LogId, last: Option<LogId>) -> Result<(), Fl
     require(was_sent, "the member reports an entry that this log does not have")
 }
 
+/// The part of the log that one append request covers.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Covered {
+    prev: Option<LogId>,
+    last: Option<LogId>,
+}
+
+impl Covered {
+    pub(super) fn by(request: &peer::AppendRequest) -> Self {
+        let prev = request.prev_log_id;
+        Self { prev, last: request.entries.last().and_then(|entry| entry.log_id).or(prev) }
+    }
+
+    /// Checks that a response can belong to the request.
+    pub(super) fn check(self, response: &peer::AppendResponse) -> Result<(), Flaw> {
+        let place = |id: Option<LogId>| id.map(|id| (id.index, id.term));
+        let fits = match response.result {
+            Some(Answer::Matched(matched)) => place(matched.log_id) == place(self.last),
+            Some(Answer::Conflict(id)) => place(Some(id)) == place(self.prev),
+            Some(Answer::HigherVote(_)) | None => true,
+        };
+        require(fits, "the member reports an entry that its request does not name")
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     const fn id(term: u64, index: u64) -> LogId {
         LogId { term, node_id: 0, index }
+    }
+
+    #[test]
+    fn a_response_must_name_an_end_of_its_request() {
+        let fits = |covered: Covered, answer| {
+            covered.check(&peer::AppendResponse { result: Some(answer) }).is_ok()
+        };
+        let matched = |log_id| Answer::Matched(peer::append_response::Matched { log_id });
+        let covered = Covered { prev: Some(id(1, 3)), last: Some(id(2, 5)) };
+        assert!(fits(covered, matched(Some(id(2, 5)))));
+        assert!(fits(covered, Answer::Conflict(id(1, 3))));
+        for wrong in [None, Some(id(1, 2)), Some(id(1, 5)), Some(id(2, 6))] {
+            assert!(!fits(covered, matched(wrong)), "{wrong:?}");
+            assert!(!fits(covered, Answer::Conflict(wrong.unwrap_or_default())), "{wrong:?}");
+        }
+        let empty = Covered { prev: None, last: None };
+        assert!(fits(empty, matched(None)));
+        assert!(!fits(empty, Answer::Conflict(id(0, 0))));
     }
 
     const RECEIVER: Receiver = Receiver { id: 1, term: 5, committed: Some(id(4, 10)) };

@@ -124,14 +124,15 @@ impl<R: Runtime> Replica<R> {
         let confirmed = request.linearizable
             && self.leader() == Some(self.member_id())
             && R::timeout(patience, self.read_barrier()).await.is_ok_and(|read| read.is_ok());
+        let has_known_leader = self.inner.lessor.local().has_known_leader();
         let (established, term, replication) = {
             let metrics = self.inner.leadership.raft.metrics();
             let metrics = metrics.borrow_watched();
-            // The cluster is established if this member knows an elected leader, or has entries beyond the initial
-            // membership. The first condition covers a member that has no entries because it waits for its first
-            // snapshot.
-            let established =
-                metrics.vote.committed || metrics.last_log_index.is_some_and(|last| last > 0);
+            // The cluster is established if this member has known an elected leader, or has entries beyond the initial
+            // membership. A slow member may have no entries yet, and may have voted again since.
+            let established = has_known_leader
+                || metrics.vote.committed
+                || metrics.last_log_index.is_some_and(|last| last > 0);
             let replication = metrics.replication.clone().unwrap_or_default();
             (established, metrics.vote.leader_id.term, replication)
         };
