@@ -64,6 +64,8 @@ pub fn decode_command(bytes: Bytes) -> Result<(Requester, Command), DecodeError>
         Sent::Alarm(request) => {
             Command::Alarm(alarm::alarm_command(&request).ok_or(DecodeError::Alarm)?)
         }
+        // The proposer chooses an id if the client gives none.
+        Sent::LeaseGrant(peer::LeaseGrant { id: 0, .. }) => return Err(DecodeError::Empty),
         Sent::LeaseGrant(grant) => Command::Lease(LeaseCommand::Grant(lease::grant(grant))),
         Sent::LeaseRevoke(id) => Command::Lease(LeaseCommand::Revoke { id }),
         Sent::LeaseCheckpoint(checkpoint) => Command::Lease(lease::checkpoints(&checkpoint)),
@@ -82,6 +84,13 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn a_grant_without_an_id_is_no_command() {
+        let grant = LeaseCommand::Grant(detcd_machine::LeaseGrant { id: 0, ttl: 5 });
+        let encoded = encode_command(&Requester::Member, &Command::Lease(grant));
+        assert_eq!(decode_command(encoded), Err(DecodeError::Empty));
+    }
 
     fn bytes() -> impl Strategy<Value = Bytes> {
         prop::collection::vec(any::<u8>(), 0..4).prop_map(Bytes::from)

@@ -44,8 +44,11 @@ pub(super) enum Renewal {
     NotLeader,
 }
 
-fn seconds(ttl: i64) -> Duration {
-    Duration::from_secs(u64::try_from(ttl).unwrap_or(0))
+/// Above the TTLs that clients may ask for. A peer can forward any TTL, and a longer one could overflow the clock.
+const SECONDS_MAX: i64 = 10_000_000_000;
+
+pub(super) fn seconds(ttl: i64) -> Duration {
+    Duration::from_secs(ttl.clamp(0, SECONDS_MAX).unsigned_abs())
 }
 
 impl<I: Instant> ExpiryQueue<I> {
@@ -165,8 +168,9 @@ impl<I: Instant> ExpiryQueue<I> {
             let Some((_, id)) = self.due.first().copied().filter(|(at, _)| *at <= now) else {
                 break;
             };
-            self.due.pop_first();
+            let due_at = self.due.pop_first().map(|(at, _)| at);
             let kept = self.leases.get_mut(&id).expect("every lease in `due` is tracked");
+            assert!(kept.due_at == due_at, "lease {id:016x} is listed under another time");
             assert!(kept.expires_at <= now, "lease {id:016x} is revoked before it expires");
             kept.due_at = None;
             kept.ending = true;
@@ -267,6 +271,14 @@ mod tests {
         assert_eq!(expiry.by_expiry(), [8, 7]);
         expiry.revoked(8);
         assert_eq!(expiry.expire(after(start, 599), 9), [0_i64; 0]);
+    }
+
+    #[test]
+    fn the_largest_ttl_does_not_overflow_the_clock() {
+        let (mut expiry, start) = leading();
+        expiry.granted(9, i64::MAX, start);
+        assert_eq!(expiry.renew(3, 9, after(start, 1)), Renewal::Renewed);
+        assert_eq!(expiry.by_expiry(), [8, 7, 9]);
     }
 
     #[test]

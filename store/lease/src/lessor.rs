@@ -119,9 +119,7 @@ impl<R: Runtime> Lessor<R> {
         });
         let ttl =
             |id| leases.binary_search_by_key(&id, |(id, _, _)| *id).map_or(0, |at| leases[at].1);
-        let left = leases
-            .iter()
-            .map(|(id, _, left)| (*id, Duration::from_secs(u64::try_from(*left).unwrap_or(0))));
+        let left = leases.iter().map(|(id, _, left)| (*id, super::expiry::seconds(*left)));
         let deadlines = pacing::deadlines(left, self.extension);
         let kept = deadlines.into_iter().map(|(id, left)| (id, ttl(id), left));
         expiry.promote(term, InstantOf::<R>::now(), kept);

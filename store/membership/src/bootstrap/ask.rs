@@ -6,6 +6,7 @@ use std::time::Duration;
 use detcd_api::peer;
 use detcd_api::peer::peer_client::PeerClient;
 use detcd_config::Url;
+use detcd_raft::plausibility::NUMBER_MAX;
 use detcd_runtime::Runtime;
 use detcd_tls::Dialer;
 use detcd_transport::{self as transport, KeepAlive};
@@ -54,5 +55,10 @@ async fn ask<R: Runtime>(
     let channel = opened.map_err(io::Error::other)?.with_header(header);
     let mut client = PeerClient::with_origin(channel, http::Uri::from_static("http://peer"));
     let reply = client.describe(*request).await;
-    Ok(reply.map_err(|status| io::Error::other(status.message().to_owned()))?.into_inner())
+    let reply = reply.map_err(|status| io::Error::other(status.message().to_owned()))?.into_inner();
+    // A member without data stores this term.
+    if reply.term >= NUMBER_MAX {
+        return Err(io::Error::other(format!("the term {} is out of range", reply.term)));
+    }
+    Ok(reply)
 }

@@ -61,7 +61,7 @@ impl Subscriber {
     ) -> bool {
         let is_wanted = if !response.events.is_empty() {
             through >= self.next
-        } else if through + 1 < self.next {
+        } else if through.saturating_add(1) < self.next {
             // Drop a stale progress notification: a client that resumed from its revision would get events twice.
             false
         } else if response.watch_id == NO_WATCHER {
@@ -74,7 +74,7 @@ impl Subscriber {
         {
             return false;
         }
-        self.next = self.next.max(through + 1);
+        self.next = self.next.max(through.saturating_add(1));
         true
     }
 }
@@ -121,7 +121,7 @@ impl Group {
         // While history is replayed, a response covers only up to its last event, not up to the header revision.
         let last = response.events.last().and_then(|event| event.kv.as_ref());
         let through = last.map_or(revision, |kv| kv.mod_revision);
-        feed.next = feed.next.max(through + 1);
+        feed.next = feed.next.max(through.saturating_add(1));
         feed.is_current = through >= revision;
         feed.reports_progress = true;
         let (bytes, mut slow) = (response.encoded_len(), Vec::new());

@@ -155,7 +155,8 @@ impl<R: Runtime> Session<R> {
         }
         self.header = source.created.header;
         let id = if watch_id == 0 { self.free_id() } else { watch_id };
-        let next = if start_revision == 0 { source.revision() + 1 } else { start_revision };
+        let next =
+            if start_revision == 0 { source.revision().saturating_add(1) } else { start_revision };
         let serial = self.watches.serial();
         self.serials.insert(id, serial);
         self.watchers.insert(
