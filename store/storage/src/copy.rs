@@ -102,6 +102,7 @@ impl<R: Runtime> Source<R> {
         let from = last.map_or(Bound::Unbounded, Bound::Excluded);
         let sealed = &mut delta.sealed;
         let take = |revision, _: RowRef<'_>, stored: &[u8]| {
+            assert!(sealed.rows() == 0 || sealed.bytes() < sizes.chunk_bytes, "the chunk is full");
             sealed.push(revision, stored);
             (revision, sealed.rows() == sizes.chunk_rows || sealed.bytes() >= sizes.chunk_bytes)
         };

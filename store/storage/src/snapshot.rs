@@ -92,6 +92,7 @@ impl Source {
             return Ok(());
         }
         for entry in self.view.rows_summed(next, Bound::Unbounded)? {
+            assert!(self.encoder.len() < bytes, "the encoder runs ahead of its reader");
             let (revision, row, sum) = entry?;
             self.sum.add(sum);
             let key = revision.to_bytes();

@@ -184,6 +184,10 @@ impl Queue {
 
     pub(super) fn revoke(&self, watch_id: i64, revision: i64, reason: Error) {
         let mut state = self.state();
+        assert!(
+            !state.lagging.contains_key(&watch_id),
+            "the revoked watcher {watch_id} still lags"
+        );
         state.push(Output::Canceled { watch_id, revision });
         let position = state.popped_count + state.outputs.len() as u64;
         state.revoked.insert(watch_id, (position, reason));
