@@ -75,6 +75,8 @@ named! {
         Discovery = "discovery",
         /// Some members of a new cluster get wrong values.
         Divergence = "divergence",
+        /// Members of a new cluster get forged responses and random requests from a peer.
+        Forgeries = "forgeries",
         /// Founders start late or without their data.
         Founding = "founding",
         /// A follower of a new cluster gets a snapshot while it reads its old database.
@@ -83,6 +85,8 @@ named! {
         Minorities = "minorities",
         /// A disk or a queue of a new cluster becomes full.
         Limits = "limits",
+        /// A cluster that was forced or founded again meets its predecessor.
+        Lineages = "lineages",
         /// Random membership changes in a new cluster get the answers of a model.
         Reconfiguration = "reconfiguration",
         /// Each kind of trouble in a new cluster shows in its metric.
@@ -98,15 +102,17 @@ named! {
 
 impl Drill {
     /// The drills that start a cluster of their own.
-    pub(crate) const IN_LAB: [Self; 14] = [
+    pub(crate) const IN_LAB: [Self; 16] = [
         Self::Budgets,
         Self::Bulk,
         Self::DamagedFiles,
         Self::Discovery,
         Self::Divergence,
+        Self::Forgeries,
         Self::Founding,
         Self::Installation,
         Self::Limits,
+        Self::Lineages,
         Self::Minorities,
         Self::Reconfiguration,
         Self::Symptoms,

@@ -1,6 +1,6 @@
 //! Selects a few scripts that, together with the first random plans, use every feature of the scenario language.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::plan::Plan;
 use crate::script::setting_words;
@@ -8,6 +8,8 @@ use crate::swarm;
 
 /// The tour includes the random plans of this many seeds.
 pub(crate) const SEEDS: u64 = 100;
+/// A random step may do nothing, so a script must show a feature that fewer random plans have.
+const PLANS_MIN: usize = 3;
 
 /// The settings, steps, drills and mistakes of a plan, by their names.
 fn features(plan: &Plan) -> BTreeSet<String> {
@@ -23,14 +25,19 @@ fn features(plan: &Plan) -> BTreeSet<String> {
     names.map(str::to_owned).collect()
 }
 
-/// Omits drills and mistakes, because a random plan may leave the cluster in no state for them.
+/// The features that the random plans have often enough. Omits drills and mistakes, because a random plan may leave
+/// the cluster in no state for them.
 fn random_features() -> BTreeSet<String> {
     let without_ending = |seed| {
         let mut plan = swarm::plan(seed);
         (plan.cluster.drills, plan.cluster.mistake) = (Vec::new(), None);
         features(&plan)
     };
-    (0..SEEDS).flat_map(without_ending).collect()
+    let mut plans = BTreeMap::<String, usize>::new();
+    for feature in (0..SEEDS).flat_map(without_ending) {
+        *plans.entry(feature).or_default() += 1;
+    }
+    plans.into_iter().filter(|(_, count)| *count >= PLANS_MIN).map(|(name, _)| name).collect()
 }
 
 /// A rough measure of the CPU time of a run.

@@ -13,6 +13,11 @@ pub(crate) static METHODS: LazyLock<Vec<MethodDescriptor>> = LazyLock::new(|| {
     services.flat_map(|service| service.methods().collect::<Vec<_>>()).collect()
 });
 
+pub(crate) static PEER_METHODS: LazyLock<Vec<MethodDescriptor>> = LazyLock::new(|| {
+    let service = POOL.get_service_by_name("detcd.peer.v1.Peer");
+    service.expect("the descriptors have the peer protocol").methods().collect()
+});
+
 pub(crate) fn named(name: &str) -> &'static MethodDescriptor {
     METHODS.iter().find(|method| method.name() == name).expect("the API has this method")
 }

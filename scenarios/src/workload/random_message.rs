@@ -17,7 +17,32 @@ pub(crate) const PASSWORD: &str = "secret";
 
 /// `revision` is the cluster's current one.
 pub(crate) fn draw(kind: &MessageDescriptor, revision: i64, dice: &mut Dice) -> DynamicMessage {
-    Generator { revision, dice }.message(kind, 0)
+    Generator { revision, known: &[], dice }.message(kind, 0)
+}
+
+/// The name of a field, and a number that it has had.
+pub(crate) type Known = (String, u64);
+
+/// Draws a message of the peer protocol. Most of its numbers are near a known one, because a member refuses other
+/// numbers early.
+pub(crate) fn draw_near(
+    kind: &MessageDescriptor,
+    known: &[Known],
+    dice: &mut Dice,
+) -> DynamicMessage {
+    Generator { revision: 2, known, dice }.message(kind, 0)
+}
+
+/// The unsigned numbers in a message, and in the messages within it.
+pub(crate) fn numbers_in(message: &DynamicMessage) -> Vec<Known> {
+    let mut numbers = Vec::new();
+    for (field, value) in message.fields() {
+        for value in value.as_list().unwrap_or(std::slice::from_ref(value)) {
+            numbers.extend(value.as_u64().map(|number| (field.name().to_owned(), number)));
+            numbers.extend(value.as_message().into_iter().flat_map(numbers_in));
+        }
+    }
+    numbers
 }
 
 /// Gives `to` the key range of `from`, so that both requests concern the same keys.
@@ -43,6 +68,7 @@ fn with_key(message: &mut DynamicMessage) -> Option<&mut DynamicMessage> {
 
 struct Generator<'a> {
     revision: i64,
+    known: &'a [Known],
     dice: &'a mut Dice,
 }
 
@@ -61,7 +87,11 @@ impl Generator<'_> {
                 _ if is_message && depth >= DEPTH_MAX => 0,
                 _ if field.containing_oneof().is_some() => 98 * u64::from(chosen.contains(&field)),
                 "key" | "name" | "user" | "role" | "ID" | "password" | "perm" => 97,
-                "range_end" | "permType" => 60,
+                name if self.known.iter().any(|(known, _)| known == name) => 97,
+                "committed" | "granted" | "range_end" | "permType" => 60,
+                "vote" | "log_id" | "prev_log_id" | "outcome" | "id" | "ttl" | "remaining_ttl" => {
+                    90
+                }
                 _ if is_message => 70,
                 _ => density,
             };
@@ -85,14 +115,24 @@ impl Generator<'_> {
             Kind::Bool => Value::Bool(true),
             Kind::Bytes => Value::Bytes(Bytes::from_static(self.dice.pick::<&[u8]>(&KEYS))),
             Kind::String => Value::String(self.text(field.name()).to_owned()),
-            Kind::Int64 => Value::I64(self.number(field.name())),
+            Kind::Int64 | Kind::Sint64 => Value::I64(self.number(field.name())),
             Kind::Uint64 => Value::U64(self.number(field.name()).cast_unsigned()),
-            other => unreachable!("no request has a field of the kind {other:?}"),
+            Kind::Uint32 => Value::U32(self.number(field.name()) as u32),
+            other => unreachable!("no message has a field of the kind {other:?}"),
         }
     }
 
     fn number(&mut self, field: &str) -> i64 {
+        let known: Vec<_> = self.known.iter().filter(|(name, _)| name == field).collect();
         match field {
+            _ if !known.is_empty() && self.dice.percent(94) => {
+                let errors: &[i64] = if ["term", "index"].contains(&field) {
+                    &[-2, -1, 0, 0, 0, 1, 2]
+                } else {
+                    &[0]
+                };
+                self.dice.pick(&known).1.cast_signed().wrapping_add(*self.dice.pick(errors))
+            }
             "ID" | "lease" if self.dice.percent(60) => 1,
             _ if field.ends_with("revision") && self.dice.percent(60) => {
                 self.revision + self.dice.pick(&[-2, -1, 0, 1])

@@ -48,6 +48,7 @@ use crate::run::cluster::links::Link;
 use crate::run::cluster::members::Members;
 use crate::run::shared::Shared;
 use crate::step::Degradation;
+use crate::workload::{Connection, Protocol};
 
 const POLL: Duration = Duration::from_millis(10);
 /// The time limit of a request.
@@ -233,6 +234,12 @@ impl Instructor {
             let delay = Degradation::Delay(delay..=delay);
             self.members.links.degrade_link(Link::between(member, other), &delay);
         }
+    }
+
+    async fn connect_as_peer(&self, member: usize) -> Checked<Connection> {
+        let channel = self.client.connect_as_peer(member).await;
+        let refusal = |_| Trouble::Violation(format!("member {member} accepts no peer"));
+        Ok(Connection::new(channel.map_err(refusal)?, Protocol::default()))
     }
 
     async fn connect(&self, member: usize) -> Checked<Client<Channel>> {

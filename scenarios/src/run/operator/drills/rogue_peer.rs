@@ -9,7 +9,6 @@ use super::rogue_snapshots::{self, Snapshot};
 use super::{Instructor, PATIENCE, raw};
 use crate::dice::Dice;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
-use crate::workload::{Connection, Protocol};
 
 const MESSAGES: usize = 60;
 /// This header claims that the sender belongs to another cluster with the same id.
@@ -69,10 +68,7 @@ impl Instructor {
             id: LogId { term, node_id, index: before.raft_applied_index },
             has_other_lineage: false,
         };
-        let channel = self.client.connect_as_peer(follower).await;
-        let channel =
-            channel.map_err(|_| Trouble::Violation("the peer port is closed".to_owned()))?;
-        let connection = Connection::new(channel, Protocol::default());
+        let connection = self.connect_as_peer(follower).await?;
         let send = async |claim: Claim, (method, message): (&str, Vec<u8>)| {
             let (path, header) = (
                 format!("/detcd.peer.v1.Peer/{method}"),

@@ -37,9 +37,16 @@ fn check_stops(records: &[Record]) -> Checked {
 
 pub(super) fn check_records(records: Vec<Record>, drill: Drill) -> Checked {
     check_stops(&records)?;
-    // These drills replace the files of members, or run several clusters.
-    if matches!(drill, Drill::Takeover | Drill::DamagedFiles | Drill::Discovery | Drill::Divergence)
-    {
+    // These drills replace the files of members, run several clusters, or forge messages.
+    if matches!(
+        drill,
+        Drill::Takeover
+            | Drill::DamagedFiles
+            | Drill::Discovery
+            | Drill::Divergence
+            | Drill::Forgeries
+            | Drill::Lineages
+    ) {
         return Ok(());
     }
     let mut digests = BTreeMap::new();

@@ -3,16 +3,19 @@
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::*;
+use detcd_api::peer::{AppendRequest, LogId, Vote, VoteRequest};
+use detcd_node::observer::Observation;
 use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
+use prost::Message;
 use sim::SimRuntime;
 
 use super::{Experiment, Lab, REACTION, put, settings};
-use crate::run::operator::drills::requests::succeed;
-use crate::run::operator::drills::within;
+use crate::run::operator::drills::requests::{accepted, succeed};
+use crate::run::operator::drills::{PATIENCE, raw, within};
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 2] = [
+pub(super) const EXPERIMENTS: [Experiment; 3] = [
     Experiment {
         name: "late founders",
         settings: |dice| settings(2 + dice.index(4), |it| it.strict_reconfig_check = false),
@@ -23,6 +26,11 @@ pub(super) const EXPERIMENTS: [Experiment; 2] = [
         settings: |_| settings(3, |it| it.strict_reconfig_check = false),
         perform: |lab| grown_cluster(lab).boxed(),
     },
+    Experiment {
+        name: "founders without entries",
+        settings: |_| settings(3, |_| {}),
+        perform: |lab| founder_without_entries(lab).boxed(),
+    },
 ];
 
 /// A founder with a majority creates its files within this time.
@@ -30,6 +38,11 @@ const HESITATION: Duration = Duration::from_secs(2);
 const LOST_DATA: &str = "has already been bootstrapped";
 
 impl Lab {
+    fn has_known_leader(&self, member: usize) -> bool {
+        let records = self.members.records().into_iter().filter(|it| it.member == member);
+        records.map(|it| it.observation).any(|it| matches!(it, Observation::Acknowledged { .. }))
+    }
+
     async fn expect_no_data(&self, members: &[usize]) -> Checked {
         SimRuntime::sleep(HESITATION).await;
         let hasty = members.iter().find(|member| !self.files(**member).is_empty());
@@ -101,4 +114,43 @@ async fn grown_cluster(lab: Lab) -> Checked {
     cluster.kill(2);
     cluster.restart(3);
     lab.await_refusal(1, "a founder's lost disk", LOST_DATA).await
+}
+
+/// Member 1 hears of a leader, gets no entry, and votes in a later term. It still proves that the cluster exists, so
+/// member 2 must not found it again after the loss of its disk. Without the leader, member 2 must start.
+/// The drill sends the messages of member 3.
+async fn founder_without_entries(mut lab: Lab) -> Checked {
+    let cluster = lab.members.cluster.clone();
+    cluster.kill(3);
+    within(REACTION, || !lab.files(1).is_empty()).await;
+    cluster.lose_disk(2);
+    SimRuntime::sleep(HESITATION).await;
+
+    let is_leader_known = lab.dice.percent(75) || lab.has_known_leader(1);
+    let connection = lab.connect_as_peer(1).await?;
+    let call = async |method: &str, request: Vec<u8>| {
+        let path = format!("/detcd.peer.v1.Peer/{method}");
+        accepted(method, raw::call(&connection, &path, None, request.into(), PATIENCE).await)
+    };
+    let flags = cluster.founder_config(1).cluster().expect("founders have valid flags");
+    let (cluster_id, recipient, node_id) = (flags.id, lab.id(1), lab.id(3));
+    let vote = Some(Vote { term: 5, node_id, committed: true });
+    let heartbeat = AppendRequest { vote, cluster_id, recipient, ..Default::default() };
+    if is_leader_known {
+        call("Append", heartbeat.encode_to_vec()).await?;
+    }
+    let request = VoteRequest {
+        vote: Some(Vote { term: 6, node_id, committed: false }),
+        last_log_id: Some(LogId { term: 5, node_id, index: 2 }),
+        leadership_transfer: true,
+        cluster_id,
+        recipient,
+    };
+    call("Vote", request.encode_to_vec()).await?;
+    if lab.dice.percent(50) {
+        cluster.power_loss(1);
+        cluster.restart(1);
+    }
+    cluster.restart(2);
+    if is_leader_known { lab.expect_no_data(&[2]).await } else { lab.await_service(2).await }
 }

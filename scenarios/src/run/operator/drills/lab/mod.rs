@@ -11,10 +11,13 @@ mod damaged_files;
 mod damaged_log;
 mod discovery;
 mod divergence;
+mod forgeries;
 mod founding;
+mod impostor;
 mod installation;
 mod key_history;
 mod limits;
+mod lineages;
 mod minorities;
 mod range_options;
 mod reconfiguration;
@@ -85,10 +88,12 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
         Drill::DamagedFiles => &[damaged_database::EXPERIMENT, damaged_log::EXPERIMENT],
         Drill::Discovery => &discovery::EXPERIMENTS,
         Drill::Divergence => &divergence::EXPERIMENTS,
+        Drill::Forgeries => &forgeries::EXPERIMENTS,
         Drill::Founding => &founding::EXPERIMENTS,
         Drill::Installation => &[installation::EXPERIMENT],
         Drill::Minorities => &[minorities::EXPERIMENT],
         Drill::Limits => &limits::EXPERIMENTS,
+        Drill::Lineages => &lineages::EXPERIMENTS,
         Drill::Reconfiguration => &reconfiguration::EXPERIMENTS,
         Drill::Symptoms => &[symptoms::EXPERIMENT],
         Drill::Timers => &timers::EXPERIMENTS,

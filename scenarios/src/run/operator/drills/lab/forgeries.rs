@@ -1,0 +1,308 @@
+//! Gives members and the gRPC proxy forged responses, and sends members random requests of the peer protocol.
+//!
+//! Raft does not survive a peer that tells plausible lies. So for random messages, the only promise is that no member
+//! panics.
+
+use std::time::Duration;
+
+use detcd_api::etcdserverpb::*;
+use detcd_api::peer::append_response::{Matched, Result as Answer};
+use detcd_api::peer::{AppendRequest, AppendResponse, Entry, LogId, Vote};
+use futures_util::FutureExt;
+use futures_util::future::join_all;
+use prost::Message;
+use prost_reflect::{DynamicMessage, MessageDescriptor, MethodDescriptor, Value};
+use sim::cluster::PROXY;
+
+use super::{Experiment, Lab, put, settings, wait};
+use crate::dice::Dice;
+use crate::plan::Proxy;
+use crate::run::cluster::proxy;
+use crate::run::operator::drills::raw;
+use crate::run::operator::drills::requests::succeed;
+use crate::run::operator::mistakes::{Checked, require};
+use crate::run::shared::Shared;
+use crate::workload::methods::{self, METHODS, PEER_METHODS};
+use crate::workload::random_message::{self, Known};
+use crate::workload::{Connection, Protocol};
+
+pub(super) const EXPERIMENTS: [Experiment; 6] = [
+    Experiment {
+        name: "impossible responses",
+        settings: |_| settings(3, |_| {}),
+        perform: |lab| impossible_responses(lab).boxed(),
+    },
+    Experiment {
+        name: "random responses",
+        settings: |dice| {
+            settings(3, |it| {
+                (it.snapshot_count, it.snapshot_catchup_entries) = (*dice.pick(&[4, 1_000]), 1);
+            })
+        },
+        perform: |lab| random_responses(lab).boxed(),
+    },
+    Experiment {
+        name: "random peer requests",
+        settings: |_| settings(3, |_| {}),
+        perform: |lab| random_requests(lab).boxed(),
+    },
+    Experiment {
+        name: "random entries",
+        settings: |dice| settings(3, |it| it.snapshot_count = *dice.pick(&[4, 1_000])),
+        perform: |lab| random_entries(lab).boxed(),
+    },
+    Experiment {
+        name: "random responses to founders",
+        settings: |_| settings(3, |_| {}),
+        perform: |lab| random_responses_to_founders(lab).boxed(),
+    },
+    Experiment {
+        name: "random responses to the proxy",
+        settings: |_| settings(1, |_| {}),
+        perform: |lab| random_responses_to_proxy(lab).boxed(),
+    },
+];
+
+const IMPOSTOR: usize = 3;
+const FAVOURITES: [&str; 5] = ["Watch", "Watch", "Range", "Txn", "LeaseKeepAlive"];
+const PROXY_FLAGS: [&str; 3] = [
+    "",
+    "--namespace=space/ --endpoints-auto-sync-interval=300ms",
+    "--resolver-prefix=proxies --resolver-ttl=1",
+];
+/// Longer than any of these drills.
+const STOPS_TIME: Duration = Duration::from_secs(60);
+const LIMIT: Duration = Duration::from_millis(60);
+
+/// Each gets the leader's vote, and the id of the last entry that the request mentions.
+const IMPOSSIBLE: [fn(Vote, LogId) -> Option<Answer>; 9] = [
+    |_, _| None,
+    |_, _| matched(LogId::default()),
+    |_, _| Some(Answer::Conflict(LogId::default())),
+    |_, id| matched(LogId { index: id.index + 1_000, ..id }),
+    |_, id| matched(LogId { term: id.term + 1, ..id }),
+    |_, id| Some(Answer::Conflict(LogId { index: id.index + 1_000, ..id })),
+    |_, id| Some(Answer::Conflict(LogId { term: id.term + 1, ..id })),
+    |vote, _| Some(Answer::HigherVote(Vote { term: vote.term + 1, ..vote })),
+    |_, _| Some(Answer::HigherVote(Vote { term: u64::MAX, node_id: 1, committed: true })),
+];
+
+fn matched(id: LogId) -> Option<Answer> {
+    Some(Answer::Matched(Matched { log_id: Some(id) }))
+}
+
+/// The leader keeps its term, and does not count the impostor towards a quorum.
+async fn impossible_responses(mut lab: Lab) -> Checked {
+    let client = lab.ready().await?;
+    let (before, forge) = (lab.status_of(1).await?.raft_term, *lab.dice.pick(&IMPOSSIBLE));
+    lab.impersonate(IMPOSTOR, move |method, request| {
+        let append = (method.name() == "Append").then(|| request.transcode_to::<AppendRequest>());
+        let Some(Ok(append)) = append else { return vec![Vec::new()] };
+        let last = append.entries.last().and_then(|entry| entry.log_id).or(append.prev_log_id);
+        let result = forge(append.vote.unwrap_or_default(), last.unwrap_or_default());
+        vec![AppendResponse { result }.encode_to_vec()]
+    });
+    for _ in 0..4 {
+        put(&client, "a", 0).await?;
+        wait(150).await;
+    }
+    let term = lab.status_of(1).await?.raft_term;
+    require(term == before, || "an impossible response ends the term".to_owned())?;
+    lab.members.cluster.isolate(2);
+    let is_acknowledged = put(&client, "a", 0).await.is_ok();
+    require(!is_acknowledged, || "an impossible response commits an entry".to_owned())?;
+
+    lab.members.cluster.kill(IMPOSTOR);
+    lab.members.cluster.restart_founder_with(IMPOSTOR, |_| {});
+    lab.await_service(IMPOSTOR).await
+}
+
+/// Clients use the other members meanwhile. If the impostor replaces the leader, it also gets forwarded requests.
+async fn random_responses(mut lab: Lab) -> Checked {
+    lab.ready().await?;
+    if lab.dice.percent(60) {
+        lab.make_leader(IMPOSTOR).await?;
+        wait(100).await;
+    }
+    lab.respond_at_random(IMPOSTOR, lab.known_numbers().await?);
+    lab.send_random_calls(&[1, 2]).await
+}
+
+/// The impostor is there from the start, so it answers the founders' questions and the first elections.
+async fn random_responses_to_founders(lab: Lab) -> Checked {
+    lab.respond_at_random(IMPOSTOR, lab.numbers_at(1, 0));
+    wait(3_000).await;
+    Ok(())
+}
+
+async fn random_responses_to_proxy(mut lab: Lab) -> Checked {
+    lab.respond_at_random(1, Vec::new());
+    let flags = *lab.dice.pick(&PROXY_FLAGS);
+    let running = proxy::start(&lab.members, Proxy::Grpc, false, "deceived-proxy", flags).await;
+    lab.client = lab.client.clone().with_proxy(running.host.clone());
+    lab.send_random_calls(&[PROXY]).await?;
+    running.stop().await;
+    Ok(())
+}
+
+/// The requests claim to come from a member that is down.
+async fn random_requests(mut lab: Lab) -> Checked {
+    let client = lab.ready().await?;
+    let member = *lab.dice.pick(&[1, 1, 2]);
+    let mut known = lab.known_numbers().await?;
+    known.push(("recipient".to_owned(), lab.id(member)));
+    lab.expect_lies();
+    lab.members.cluster.kill(IMPOSTOR);
+    let connection = lab.connect_as_peer(member).await?;
+    let methods = match lab.dice.below(3) {
+        0 => PEER_METHODS.iter().collect(),
+        1 => PEER_METHODS.iter().filter(|it| it.name().starts_with("Forward")).collect(),
+        _ => PEER_METHODS.iter().filter(|it| it.name() == "Append").collect::<Vec<_>>(),
+    };
+    for _ in 0..80 {
+        let method = *lab.dice.pick(&methods);
+        let mut request = random_message::draw_near(&method.input(), &known, &mut lab.dice);
+        fill_commands(&mut request, &known, &mut lab.dice);
+        send(&connection, method, request).await;
+    }
+    // The member may have lost its leader, but must get the chance to apply what it has accepted.
+    let _ = put(&client, "a", 0).await;
+    Ok(())
+}
+
+/// A follower gets a valid log from a new leader, but the entries have random commands and memberships. It then
+/// restarts, and may lead with that state.
+async fn random_entries(mut lab: Lab) -> Checked {
+    let cluster = lab.members.cluster.clone();
+    lab.ready().await?;
+    wait(300).await;
+    let status = lab.status_of(2).await?;
+    let known = lab.known_numbers().await?;
+    lab.expect_lies();
+    [1, IMPOSTOR].into_iter().for_each(|member| cluster.kill(member));
+
+    let (term, node_id) = (status.raft_term + 1, lab.id(IMPOSTOR));
+    let mut last = LogId { term: status.raft_term, node_id: lab.id(1), index: status.raft_index };
+    let (connection, kind) = (lab.connect_as_peer(2).await?, peer_message("Entry"));
+    for _ in 0..20 {
+        let mut entry = random_message::draw_near(&kind, &known, &mut lab.dice);
+        fill_commands(&mut entry, &known, &mut lab.dice);
+        let log_id = Some(LogId { term, node_id, index: last.index + 1 });
+        let request = AppendRequest {
+            vote: Some(Vote { term, node_id, committed: true }),
+            prev_log_id: Some(last),
+            entries: vec![Entry { log_id, ..entry.transcode_to().expect("it is an entry") }],
+            leader_commit: log_id,
+            cluster_id: status.header.unwrap_or_default().cluster_id,
+            recipient: lab.id(2),
+        };
+        let request = request.encode_to_vec().into();
+        if raw::call(&connection, "/detcd.peer.v1.Peer/Append", None, request, LIMIT).await.is_ok()
+        {
+            last = log_id.unwrap_or(last);
+        }
+    }
+    wait(200).await;
+    cluster.kill(2);
+    [1, 2].into_iter().for_each(|member| cluster.restart(member));
+    wait(2_000).await;
+    Ok(())
+}
+
+fn peer_message(name: &str) -> MessageDescriptor {
+    let kind = methods::POOL.get_message_by_name(&format!("detcd.peer.v1.{name}"));
+    kind.expect("the peer protocol has this message")
+}
+
+/// Random bytes would not be a command.
+fn fill_commands(message: &mut DynamicMessage, known: &[Known], dice: &mut Dice) {
+    let kind = peer_message("Command");
+    for (field, value) in message.fields_mut() {
+        match value {
+            Value::Bytes(bytes) if field.name() == "command" => {
+                *bytes = random_message::draw_near(&kind, known, dice).encode_to_vec().into();
+            }
+            Value::List(values) => values
+                .iter_mut()
+                .filter_map(Value::as_message_mut)
+                .for_each(|inner| fill_commands(inner, known, dice)),
+            _ => {}
+        }
+    }
+}
+
+/// Any answer is allowed.
+async fn send(connection: &Connection, method: &MethodDescriptor, request: DynamicMessage) {
+    let (path, request) = (methods::grpc_path(method), request.encode_to_vec());
+    let _ = raw::call(connection, &path, None, request.into(), LIMIT).await;
+}
+
+impl Lab {
+    /// Lets members stop with an error, for example at a committed command that they cannot decode. A panic still ends
+    /// the run.
+    fn expect_lies(&self) {
+        self.members.cluster.observed().tolerate_violations();
+        self.members.all().for_each(|member| self.members.may_stop(member, Some(STOPS_TIME)));
+    }
+
+    fn respond_at_random(&self, member: usize, known: Vec<Known>) {
+        self.expect_lies();
+        let dice = Shared::new(self.dice.clone());
+        self.impersonate(member, move |method, request| {
+            let own = random_message::numbers_in(request);
+            let others = known.iter().filter(|(name, _)| own.iter().all(|(it, _)| it != name));
+            let near: Vec<Known> = others.chain(&own).cloned().collect();
+            let dice = &mut dice.lock();
+            let count = if method.name() == "Watch" { 6 } else { *dice.pick(&[1, 1, 1, 1, 2]) };
+            let draw = |_| random_message::draw_near(&method.output(), &near, dice).encode_to_vec();
+            (0..count).map(draw).collect()
+        });
+    }
+
+    async fn send_random_calls(&mut self, targets: &[usize]) -> Checked {
+        let mut connections = Vec::new();
+        for target in targets {
+            connections.push(Connection::new(self.channel(*target).await?, Protocol::default()));
+        }
+        let dice = &mut self.instructor.dice;
+        for _ in 0..12 {
+            let calls = (0..8).map(|_| {
+                let method = match dice.percent(40) {
+                    true => methods::named(dice.pick::<&str>(&FAVOURITES)),
+                    false => dice.pick(&METHODS),
+                };
+                send(
+                    dice.pick(&connections),
+                    method,
+                    random_message::draw(&method.input(), 2, dice),
+                )
+            });
+            join_all(calls.collect::<Vec<_>>()).await;
+            wait(dice.between(0..=100)).await;
+        }
+        Ok(())
+    }
+
+    async fn status_of(&self, member: usize) -> Checked<StatusResponse> {
+        let mut maintenance = self.connect(member).await?.maintenance();
+        succeed("the status", maintenance.status(StatusRequest {})).await
+    }
+
+    async fn known_numbers(&self) -> Checked<Vec<Known>> {
+        let status = self.status_of(1).await?;
+        Ok(self.numbers_at(status.raft_term, status.raft_index))
+    }
+
+    fn numbers_at(&self, term: u64, index: u64) -> Vec<Known> {
+        let flags = self.members.cluster.founder_config(1).cluster();
+        let cluster_id = flags.expect("founders have valid flags").id;
+        let mut known = vec![("cluster_id", cluster_id), ("term", term), ("index", index)];
+        known.extend(["sender", "member_id", "node_id"].map(|name| (name, self.id(IMPOSTOR))));
+        for member in self.members.all() {
+            known.extend(
+                ["node_id", "id", "ids", "to", "remove"].map(|name| (name, self.id(member))),
+            );
+        }
+        known.into_iter().map(|(name, number)| (name.to_owned(), number)).collect()
+    }
+}

@@ -1,0 +1,99 @@
+//! Lets two clusters with one id meet, after one of them was forced or founded again.
+
+use detcd_api::etcdserverpb::*;
+use futures_util::FutureExt;
+
+use super::{Experiment, Lab, put, settings, wait};
+use crate::run::operator::drills::requests::succeed;
+use crate::run::operator::mistakes::{Checked, require};
+
+pub(super) const EXPERIMENTS: [Experiment; 2] = [
+    Experiment {
+        name: "forced members",
+        settings: |_| settings(3, |it| it.strict_reconfig_check = false),
+        perform: |lab| forced_member(lab).boxed(),
+    },
+    Experiment {
+        name: "lone founders",
+        settings: |_| settings(1, |it| it.strict_reconfig_check = false),
+        perform: |lab| lone_founder(lab).boxed(),
+    },
+];
+
+const SECOND_CLUSTER: &str = "founded a second cluster";
+/// In this time, a leader calls every member several times.
+const MEETING_MILLIS: u64 = 1_500;
+
+impl Lab {
+    async fn expect_keys(&self, member: usize, expected: &[&str]) -> Checked {
+        let mut kv = self.connect(member).await?.kv();
+        let kvs = succeed("a read", kv.range(RangeRequest::between("a", "z"))).await?.kvs;
+        let keys: Vec<_> = kvs.into_iter().map(|kv| kv.key).collect();
+        require(keys == expected, || format!("member {member} has {keys:?}, not {expected:?}"))
+    }
+}
+
+/// The old cluster's leader has joined after member 1 stopped, so the forced recovery has not removed it.
+async fn forced_member(mut lab: Lab) -> Checked {
+    let cluster = lab.members.cluster.clone();
+    put(&lab.ready().await?, "before", 0).await?;
+    cluster.kill(1);
+    lab.await_service(2).await?;
+    let stranger = lab.grow(false).await?;
+    let old = [2, 3, stranger];
+    old.iter().for_each(|member| cluster.kill(*member));
+
+    cluster.restart_founder_with(1, |config| config.force_new_cluster = true);
+    lab.await_service(1).await?;
+    let mut new = vec![1];
+    for _ in 0..lab.dice.below(3) {
+        new.push(lab.grow(lab.dice.clone().percent(30) && new.len() == 1).await?);
+    }
+    put(&lab.connect(1).await?, "new", 0).await?;
+    let term = lab.members.status(1).term;
+
+    cluster.partition(&[new.clone(), old.to_vec()]);
+    old.iter().for_each(|member| cluster.restart(*member));
+    lab.settle_among(&old).await?;
+    // Transfers raise the old cluster's term above that of the new one.
+    for leader in [stranger, 2, stranger] {
+        let current = old.into_iter().find(|it| lab.members.status(*it).is_leader).unwrap_or(2);
+        let mut maintenance = lab.connect(current).await?.maintenance();
+        let transfer = MoveLeaderRequest { target_id: lab.id(leader) };
+        succeed("a transfer", maintenance.move_leader(transfer)).await?;
+    }
+    cluster.heal(1, stranger);
+    cluster.heal(stranger, 1);
+    put(&lab.connect(stranger).await?, "old", 0).await?;
+    wait(MEETING_MILLIS).await;
+
+    lab.expect_keys(1, &["before", "new"]).await?;
+    lab.expect_keys(stranger, &["before", "old"]).await?;
+    require(lab.members.status(1).term == term, || "the old cluster ends a term".to_owned())
+}
+
+/// The founder loses its disk while its peers are unreachable. It stops at their first call, and starts again only
+/// when they no longer call.
+async fn lone_founder(lab: Lab) -> Checked {
+    let cluster = lab.members.cluster.clone();
+    put(&lab.ready().await?, "before", 0).await?;
+    let peers = [lab.grow(false).await?, lab.grow(false).await?];
+    cluster.isolate(1);
+    cluster.lose_disk(1);
+    cluster.restart(1);
+    lab.await_service(1).await?;
+    put(&lab.connect(1).await?, "new", 0).await?;
+    lab.await_service(peers[0]).await?;
+
+    lab.members.may_stop(1, None);
+    cluster.heal_all();
+    lab.await_exit(1).await?;
+    cluster.restart(1);
+    lab.await_refusal(1, "former peers", SECOND_CLUSTER).await?;
+    lab.expect_keys(peers[0], &["before"]).await?;
+
+    peers.iter().for_each(|member| cluster.kill(*member));
+    cluster.restart(1);
+    lab.await_service(1).await?;
+    lab.expect_keys(1, &["new"]).await
+}
