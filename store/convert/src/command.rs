@@ -13,7 +13,7 @@ use super::{alarm, auth, cluster, lease, request};
 pub enum DecodeError {
     #[error("malformed: {0}")]
     Malformed(#[from] prost::DecodeError),
-    /// The message is empty, or contains only fields of a newer version.
+    /// The message is empty, lacks its id, or contains only fields of a newer version.
     #[error("empty, or of a newer version")]
     Empty,
     /// The rejection code is unknown. It may come from a newer version.

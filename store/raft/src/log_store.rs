@@ -355,7 +355,8 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
         if message.committed && known == Some(term) {
             // Do not wait for the fsync. A "committed" vote in openraft only records who won the election. The term and
             // this member's own vote are already durable, so it cannot vote twice after a crash. Waiting for a slow
-            // disk would delay the new leader's first heartbeats until the followers start another election.
+            // disk would delay the new leader's first heartbeats until the followers start another election. A power
+            // loss before the next fsync loses only the knowledge of this leader.
             let observer = self.observer.clone();
             let done = move |result: io::Result<()>| {
                 if result.is_ok() {

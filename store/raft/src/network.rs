@@ -329,8 +329,8 @@ impl<R: Runtime> Link<R> {
             Ok((exchange, answer))
         };
         let (exchange, answer) = self.bounded(self.purpose, asking).await?;
-        Covered::by(&message).check(&answer).map_err(malformed::<R>)?;
-        let result = responses.read(answer).map_err(malformed::<R>)?;
+        let result =
+            responses.read_to(Some(Covered::by(&message)), answer).map_err(malformed::<R>)?;
         // Reuse the stream only after a success: the peer closes it after reporting a log conflict or a higher vote.
         if result.is_ok() {
             self.peers.stream_pool().put_back(self.target, epoch, exchange);
@@ -398,14 +398,12 @@ struct AppendResponses<R: Runtime> {
 }
 
 impl<R: Runtime> AppendResponses<R> {
-    fn read(&self, response: peer::AppendResponse) -> Result<StreamAppendResult<C<R>>, Flaw> {
-        self.unanswered.try_recv().map_err(|_| "a response without a request")?.check(&response)?;
-        self.responses.read(response)
-    }
-
     async fn next(&mut self) -> Option<Result<StreamAppendResult<C<R>>, RPCError<C<R>>>> {
         match self.answers.next().await {
-            Some(Ok(response)) => Some(self.read(response).map_err(malformed::<R>)),
+            Some(Ok(response)) => {
+                let covered = self.unanswered.try_recv().ok();
+                Some(self.responses.read_to(covered, response).map_err(malformed::<R>))
+            }
             Some(Err(status)) => Some(Err(unreachable::<R>(status).into())),
             None if self.purged.swap(false, Ordering::Relaxed) => {
                 Some(Err(unreachable::<R>("the next entries were purged").into()))

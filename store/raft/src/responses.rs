@@ -10,7 +10,7 @@ use detcd_wal as wal;
 use openraft::raft::{StreamAppendError, StreamAppendResult};
 
 use super::peers::Peers;
-use super::plausibility::{Flaw, check_reported_id, check_reported_vote};
+use super::plausibility::{Covered, Flaw, check_reported_id, check_reported_vote};
 use super::{TypeConfig, codec};
 
 /// The last entry that each follower has acknowledged, as the leader's term and the entry's index. Clones share it.
@@ -45,6 +45,17 @@ impl<R: Runtime> Responses<R> {
         let acknowledged_before = known.filter(|(then, _)| *then == term).map(|(_, index)| index);
         let (peers, log, acknowledged) = (peers.clone(), log.clone(), acknowledged.clone());
         Self { peers, log, acknowledged, follower, term, acknowledged_before }
+    }
+
+    /// Reads the response to the request that covers `covered`; `None` if all requests are answered.
+    pub(super) fn read_to(
+        &self,
+        covered: Option<Covered>,
+        response: peer::AppendResponse,
+    ) -> Result<StreamAppendResult<TypeConfig<R>>, Flaw> {
+        let checked = covered.map_or(Err("a response has no request"), |it| it.check(&response));
+        checked.inspect_err(|flaw| self.peers.report_violation(self.follower, flaw))?;
+        self.read(response)
     }
 
     pub(super) fn read(

@@ -12,7 +12,7 @@ use detcd_raft::peers::{Peers, Purpose};
 use detcd_runtime::Runtime;
 use futures_util::future::join_all;
 use openraft_rt::{Instant, Select2, WatchReceiver};
-use tonic::{Code, Response, Status};
+use tonic::{Response, Status};
 
 use crate::leader_tracker::LeaderTracker;
 
@@ -86,13 +86,10 @@ impl<R: Runtime> Prober<R> {
         while let Some(node) = self.leadership.node(id) {
             let next = R::Instant::now() + heartbeat;
             if let Ok(mut client) = self.peers.new_client(id, &node, heartbeat).await {
-                // A founder that has founded a second cluster refuses the call. It must be called again after its restart.
-                let refusal = client.progress(request).await.err();
-                if refusal.is_none_or(|status| status.code() == Code::FailedPrecondition) {
-                    return;
-                }
-                // The member is reachable but may be overloaded, which further connections would make worse.
-                break;
+                // A refusal counts as an answer. A founder that has founded a second cluster refuses the call and
+                // stops, and must be called again after its restart.
+                let _ = client.progress(request).await;
+                return;
             }
             R::sleep_until(next).await;
         }

@@ -351,7 +351,7 @@ pub struct DescribeReply {
     pub cluster_id: u64,
     #[prost(uint64, tag = "2")]
     pub member_id: u64,
-    /// Whether the member follows a leader, or its log holds more than the entry that founds a cluster.
+    /// Whether the member has ever known a leader, or its log holds more than the entry that founds a cluster.
     #[prost(bool, tag = "3")]
     pub established: bool,
     /// Whether this is the leader, and a quorum has confirmed it.

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use detcd_api::etcdserverpb::*;
 use detcd_api::peer::append_response::{Matched, Result as Answer};
+use detcd_api::peer::entry::Payload;
 use detcd_api::peer::{AppendRequest, AppendResponse, Entry, LogId, Vote};
+use detcd_node::raft::codec::decode_command;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use prost::Message;
@@ -20,7 +22,7 @@ use crate::plan::Proxy;
 use crate::run::cluster::proxy;
 use crate::run::operator::drills::raw;
 use crate::run::operator::drills::requests::succeed;
-use crate::run::operator::mistakes::{Checked, require};
+use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::run::shared::Shared;
 use crate::workload::methods::{self, METHODS, PEER_METHODS};
 use crate::workload::random_message::{self, Known};
@@ -72,6 +74,7 @@ const PROXY_FLAGS: [&str; 3] = [
 ];
 /// Longer than any of these drills.
 const STOPS_TIME: Duration = Duration::from_secs(60);
+const APPEND: &str = "/detcd.peer.v1.Peer/Append";
 const LIMIT: Duration = Duration::from_millis(60);
 
 /// Each gets the leader's vote, and the id of the last entry that the request mentions.
@@ -159,11 +162,15 @@ async fn random_requests(mut lab: Lab) -> Checked {
         1 => PEER_METHODS.iter().filter(|it| it.name().starts_with("Forward")).collect(),
         _ => PEER_METHODS.iter().filter(|it| it.name() == "Append").collect::<Vec<_>>(),
     };
+    let mut is_admitted = false;
     for _ in 0..80 {
         let method = *lab.dice.pick(&methods);
         let mut request = random_message::draw_near(&method.input(), &known, &mut lab.dice);
         fill_commands(&mut request, &known, &mut lab.dice);
-        send(&connection, method, request).await;
+        is_admitted |= send(&connection, method, request).await;
+    }
+    if !is_admitted {
+        return Err(Trouble::Unsuitable);
     }
     // The member may have lost its leader, but must get the chance to apply what it has accepted.
     let _ = put(&client, "a", 0).await;
@@ -184,24 +191,32 @@ async fn random_entries(mut lab: Lab) -> Checked {
     let (term, node_id) = (status.raft_term + 1, lab.id(IMPOSTOR));
     let mut last = LogId { term: status.raft_term, node_id: lab.id(1), index: status.raft_index };
     let (connection, kind) = (lab.connect_as_peer(2).await?, peer_message("Entry"));
-    for _ in 0..20 {
+    for _ in 0..40 {
         let mut entry = random_message::draw_near(&kind, &known, &mut lab.dice);
         fill_commands(&mut entry, &known, &mut lab.dice);
-        let log_id = Some(LogId { term, node_id, index: last.index + 1 });
+        let entry: Entry = entry.transcode_to().expect("the message is an entry");
+        // The follower would stop at such a command, and apply no later entry.
+        if matches!(&entry.payload, Some(Payload::Command(it)) if decode_command(it.clone()).is_err())
+        {
+            continue;
+        }
+        let id = LogId { term, node_id, index: last.index + 1 };
         let request = AppendRequest {
             vote: Some(Vote { term, node_id, committed: true }),
             prev_log_id: Some(last),
-            entries: vec![Entry { log_id, ..entry.transcode_to().expect("it is an entry") }],
-            leader_commit: log_id,
+            entries: vec![Entry { log_id: Some(id), ..entry }],
+            leader_commit: Some(id),
             cluster_id: status.header.unwrap_or_default().cluster_id,
             recipient: lab.id(2),
         };
         let request = request.encode_to_vec().into();
-        if raw::call(&connection, "/detcd.peer.v1.Peer/Append", None, request, LIMIT).await.is_ok()
-        {
-            last = log_id.unwrap_or(last);
+        let response = raw::call(&connection, APPEND, None, request, LIMIT).await;
+        let response = response.ok().and_then(|it| AppendResponse::decode(it).ok());
+        if response.is_some_and(|it| it.result == matched(id)) {
+            last = id;
         }
     }
+    require(last.term == term, || "the follower accepts no entry of a new leader".to_owned())?;
     wait(200).await;
     cluster.kill(2);
     [1, 2].into_iter().for_each(|member| cluster.restart(member));
@@ -231,10 +246,10 @@ fn fill_commands(message: &mut DynamicMessage, known: &[Known], dice: &mut Dice)
     }
 }
 
-/// Any answer is allowed.
-async fn send(connection: &Connection, method: &MethodDescriptor, request: DynamicMessage) {
+/// Returns whether the call succeeds. Any answer is allowed.
+async fn send(connection: &Connection, method: &MethodDescriptor, request: DynamicMessage) -> bool {
     let (path, request) = (methods::grpc_path(method), request.encode_to_vec());
-    let _ = raw::call(connection, &path, None, request.into(), LIMIT).await;
+    raw::call(connection, &path, None, request.into(), LIMIT).await.is_ok()
 }
 
 impl Lab {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::*;
-use detcd_api::peer::{AppendRequest, LogId, Vote, VoteRequest};
+use detcd_api::peer::{AppendRequest, LogId, Vote, VoteRequest, VoteResponse};
 use detcd_node::observer::Observation;
 use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
@@ -117,8 +117,8 @@ async fn grown_cluster(lab: Lab) -> Checked {
 }
 
 /// Member 1 hears of a leader, gets no entry, and votes in a later term. It still proves that the cluster exists, so
-/// member 2 must not found it again after the loss of its disk. Without the leader, member 2 must start.
-/// The drill sends the messages of member 3.
+/// member 2 must not found it again after the loss of its disk. If member 1 has heard of no leader, member 2 must
+/// start. The drill sends the messages of member 3.
 async fn founder_without_entries(mut lab: Lab) -> Checked {
     let cluster = lab.members.cluster.clone();
     cluster.kill(3);
@@ -146,7 +146,8 @@ async fn founder_without_entries(mut lab: Lab) -> Checked {
         cluster_id,
         recipient,
     };
-    call("Vote", request.encode_to_vec()).await?;
+    let response = VoteResponse::decode(call("Vote", request.encode_to_vec()).await?);
+    require(response.is_ok_and(|it| it.granted), || "member 1 refuses its vote".to_owned())?;
     if lab.dice.percent(50) {
         cluster.power_loss(1);
         cluster.restart(1);

@@ -62,6 +62,8 @@ async fn forced_member(mut lab: Lab) -> Checked {
         let transfer = MoveLeaderRequest { target_id: lab.id(leader) };
         succeed("a transfer", maintenance.move_leader(transfer)).await?;
     }
+    let rival = lab.members.status(stranger).term;
+    require(rival > term, || format!("the old cluster's term {rival} does not exceed {term}"))?;
     cluster.heal(1, stranger);
     cluster.heal(stranger, 1);
     put(&lab.connect(stranger).await?, "old", 0).await?;

@@ -163,7 +163,9 @@ async fn run<T: Send + 'static>(
 
     let mut records = members.records();
     records.retain(|record| {
-        failure(record).is_none() || !members.allowed_stops.lock().take(record.member, record.time)
+        // The storage turns a panic into an error.
+        failure(record).is_none_or(|reason| reason.contains("panicked"))
+            || !members.allowed_stops.lock().take(record.member, record.time)
     });
     // A stop explains a failed request better than the request does.
     side_effects::check_records(records, drill)?;
