@@ -89,6 +89,8 @@ named! {
         Lineages = "lineages",
         /// Random membership changes in a new cluster get the answers of a model.
         Reconfiguration = "reconfiguration",
+        /// Members of a new cluster are forced to continue alone, under faults.
+        Splits = "splits",
         /// Each kind of trouble in a new cluster shows in its metric.
         Symptoms = "symptoms",
         /// A new cluster does its scheduled work on time.
@@ -102,7 +104,7 @@ named! {
 
 impl Drill {
     /// The drills that start a cluster of their own.
-    pub(crate) const IN_LAB: [Self; 16] = [
+    pub(crate) const IN_LAB: [Self; 17] = [
         Self::Budgets,
         Self::Bulk,
         Self::DamagedFiles,
@@ -115,6 +117,7 @@ impl Drill {
         Self::Lineages,
         Self::Minorities,
         Self::Reconfiguration,
+        Self::Splits,
         Self::Symptoms,
         Self::Timers,
         Self::Tokens,

@@ -11,6 +11,8 @@ use crate::dice::Dice;
 
 const DEPTH_MAX: u64 = 5;
 const KEYS: [&[u8]; 8] = [b"a", b"a", b"b", b"a/b", b"k0000", b"\0", b"\xff", b"\xff\xff\0"];
+const STORED_VALUES: [&[u8]; 6] =
+    [b"1", b"2", b"3", b"18446744073709551615", b"a=http://a:1", b"\xff"];
 const NUMBERS: [i64; 10] = [1, 1, 2, 2, 3, 60, -1, 1 << 40, i64::MAX, i64::MIN];
 pub(crate) const USER: &str = "ann";
 pub(crate) const PASSWORD: &str = "secret";
@@ -87,6 +89,7 @@ impl Generator<'_> {
                 _ if is_message && depth >= DEPTH_MAX => 0,
                 _ if field.containing_oneof().is_some() => 98 * u64::from(chosen.contains(&field)),
                 "key" | "name" | "user" | "role" | "ID" | "password" | "perm" => 97,
+                "value" if kind.name() == "KeyValue" => 90,
                 name if self.known.iter().any(|(known, _)| known == name) => 97,
                 "committed" | "granted" | "range_end" | "permType" => 60,
                 "vote" | "log_id" | "prev_log_id" | "outcome" | "id" | "ttl" | "remaining_ttl" => {
@@ -113,6 +116,10 @@ impl Generator<'_> {
                 Value::EnumNumber(if self.dice.percent(4) { 99 } else { *self.dice.pick(&numbers) })
             }
             Kind::Bool => Value::Bool(true),
+            // The discovery service stores the size of a cluster and its founders as text.
+            Kind::Bytes if field.full_name() == "mvccpb.KeyValue.value" => {
+                Value::Bytes(Bytes::from_static(self.dice.pick::<&[u8]>(&STORED_VALUES)))
+            }
             Kind::Bytes => Value::Bytes(Bytes::from_static(self.dice.pick::<&[u8]>(&KEYS))),
             Kind::String => Value::String(self.text(field.name()).to_owned()),
             Kind::Int64 | Kind::Sint64 => Value::I64(self.number(field.name())),

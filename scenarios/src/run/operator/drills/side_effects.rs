@@ -46,6 +46,7 @@ pub(super) fn check_records(records: Vec<Record>, drill: Drill) -> Checked {
             | Drill::Divergence
             | Drill::Forgeries
             | Drill::Lineages
+            | Drill::Splits
     ) {
         return Ok(());
     }

@@ -72,6 +72,7 @@ impl CarelessOperator {
         write_all(&self.members.host(member).disk().mount(), files).expect("the disk has no fault");
         self.pause().await;
         self.cluster().restart(member);
+        self.interrupt_start(member).await;
     }
 }
 

@@ -98,6 +98,7 @@ impl CarelessOperator {
             self.cluster().isolate(forced);
         }
         self.cluster().restart_founder_with(forced, |config| config.force_new_cluster = true);
+        self.interrupt_start(forced).await;
         self.write(forced, "new cluster").await?;
         self.cluster().heal_all();
         self.write_some(&others, "old cluster").await;
@@ -135,6 +136,7 @@ impl CarelessOperator {
             let name = "the snapshot of the rolling restore";
             restore_onto(disk, &founders, name, &saved.file, bump).await;
             self.cluster().restart(member);
+            self.interrupt_start(member).await;
             self.pause().await;
         }
         for member in self.members.all() {
@@ -169,6 +171,7 @@ impl CarelessOperator {
                 config.initial_cluster_state = ClusterState::Existing;
             }
         });
+        self.interrupt_start(member).await;
         self.write(member, "same cluster").await?;
         self.converges(&voters, &before, "same cluster").await
     }
@@ -218,6 +221,18 @@ impl CarelessOperator {
         let deadline = self.members.world.true_time() + limit;
         while !is_so() && self.members.world.true_time() < deadline {
             SimRuntime::sleep(POLL).await;
+        }
+    }
+
+    /// May cut the power of a member that has just been started, and start it again.
+    async fn interrupt_start(&mut self, member: usize) {
+        while self.dice.percent(40) {
+            let millis = *self.dice.pick(&[5, 40, 400]);
+            SimRuntime::sleep(self.dice.millis(0..=millis)).await;
+            if self.members.is_up(member) {
+                self.cluster().power_loss(member);
+                self.cluster().restart(member);
+            }
         }
     }
 

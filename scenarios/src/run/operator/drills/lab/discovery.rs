@@ -40,7 +40,7 @@ impl Lab {
     }
 
     /// Starts a founder on a new machine, and returns its number.
-    fn discover(&self, token: &str, edit: impl FnOnce(&mut Config)) -> usize {
+    pub(super) fn discover(&self, token: &str, edit: impl FnOnce(&mut Config)) -> usize {
         let member = self.members.cluster.newcomer().member;
         self.members.cluster.restart_founder_with(member, |config| {
             let endpoints = vec![format!("http://{}:{CLIENT_PORT}", member_ip(1))];

@@ -28,7 +28,7 @@ use crate::workload::methods::{self, METHODS, PEER_METHODS};
 use crate::workload::random_message::{self, Known};
 use crate::workload::{Connection, Protocol};
 
-pub(super) const EXPERIMENTS: [Experiment; 6] = [
+pub(super) const EXPERIMENTS: [Experiment; 7] = [
     Experiment {
         name: "impossible responses",
         settings: |_| settings(3, |_| {}),
@@ -62,6 +62,11 @@ pub(super) const EXPERIMENTS: [Experiment; 6] = [
         name: "random responses to the proxy",
         settings: |_| settings(1, |_| {}),
         perform: |lab| random_responses_to_proxy(lab).boxed(),
+    },
+    Experiment {
+        name: "random responses to discovery",
+        settings: |_| settings(1, |_| {}),
+        perform: |lab| random_responses_to_discovery(lab).boxed(),
     },
 ];
 
@@ -148,6 +153,15 @@ async fn random_responses_to_proxy(mut lab: Lab) -> Checked {
     Ok(())
 }
 
+async fn random_responses_to_discovery(lab: Lab) -> Checked {
+    lab.respond_at_random(1, Vec::new());
+    for _ in 0..10 {
+        lab.members.may_stop(lab.discover("forged", |_| {}), None);
+    }
+    wait(3_000).await;
+    Ok(())
+}
+
 /// The requests claim to come from a member that is down.
 async fn random_requests(mut lab: Lab) -> Checked {
     let client = lab.ready().await?;
@@ -157,11 +171,9 @@ async fn random_requests(mut lab: Lab) -> Checked {
     lab.expect_lies();
     lab.members.cluster.kill(IMPOSTOR);
     let connection = lab.connect_as_peer(member).await?;
-    let methods = match lab.dice.below(3) {
-        0 => PEER_METHODS.iter().collect(),
-        1 => PEER_METHODS.iter().filter(|it| it.name().starts_with("Forward")).collect(),
-        _ => PEER_METHODS.iter().filter(|it| it.name() == "Append").collect::<Vec<_>>(),
-    };
+    // Only the leader accepts forwarded commands.
+    let prefix = if member == 1 && lab.dice.percent(60) { "Forward" } else { "" };
+    let methods: Vec<_> = PEER_METHODS.iter().filter(|it| it.name().starts_with(prefix)).collect();
     let mut is_admitted = false;
     for _ in 0..80 {
         let method = *lab.dice.pick(&methods);
@@ -212,7 +224,7 @@ async fn random_entries(mut lab: Lab) -> Checked {
         let request = request.encode_to_vec().into();
         let response = raw::call(&connection, APPEND, None, request, LIMIT).await;
         let response = response.ok().and_then(|it| AppendResponse::decode(it).ok());
-        if response.is_some_and(|it| it.result == matched(id)) {
+        if matches!(response.and_then(|it| it.result), Some(Answer::Matched(_))) {
             last = id;
         }
     }
@@ -253,8 +265,8 @@ async fn send(connection: &Connection, method: &MethodDescriptor, request: Dynam
 }
 
 impl Lab {
-    /// Lets members stop with an error, for example at a committed command that they cannot decode. A panic still ends
-    /// the run.
+    /// Lets members stop with an error, for example at a committed command that they cannot decode. A panic still fails
+    /// the drill.
     fn expect_lies(&self) {
         self.members.cluster.observed().tolerate_violations();
         self.members.all().for_each(|member| self.members.may_stop(member, Some(STOPS_TIME)));

@@ -21,6 +21,7 @@ mod lineages;
 mod minorities;
 mod range_options;
 mod reconfiguration;
+mod splits;
 mod symptoms;
 mod tables;
 mod timers;
@@ -95,6 +96,7 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
         Drill::Limits => &limits::EXPERIMENTS,
         Drill::Lineages => &lineages::EXPERIMENTS,
         Drill::Reconfiguration => &reconfiguration::EXPERIMENTS,
+        Drill::Splits => &[splits::EXPERIMENT],
         Drill::Symptoms => &[symptoms::EXPERIMENT],
         Drill::Timers => &timers::EXPERIMENTS,
         Drill::Tokens => &[tokens::EXPERIMENT],
