@@ -1,7 +1,10 @@
 //! Tests data directories that another program, or the same member with other flags, has written.
 
 use std::fs;
+use std::io::Read;
 use std::path::Path;
+
+use flate2::read::GzDecoder;
 
 use super::connections::refused;
 use super::daemon::{Cluster, Member, Scratch};
@@ -46,6 +49,29 @@ async fn an_etcd_directory_is_taken_over_and_its_files_stay() {
     assert_eq!(fs::read(folder.join("etcd/snap/db")).unwrap(), DATABASE);
     assert_eq!(fs::read(folder.join("etcd/wal").join(LOG_NAME)).unwrap(), LOG);
     assert!(is_marked(&folder));
+}
+
+/// detcd wrote these files before its stored vote had a flag for a known leader.
+#[tokio::test]
+async fn the_directory_of_an_earlier_detcd_is_opened() {
+    let member = Member::alone(BINARY.as_ref());
+    let files: [(&str, &[u8]); 2] = [
+        ("state.redb", include_bytes!("earlier-detcd/state.redb.gz")),
+        ("wal-0000000000000001-0000000000000000.log", include_bytes!("earlier-detcd/log.gz")),
+    ];
+    for (name, packed) in files {
+        let mut bytes = Vec::new();
+        GzDecoder::new(packed).read_to_end(&mut bytes).unwrap();
+        write(&member.data_dir.join("member"), name, &bytes);
+    }
+    for restart in 0..2 {
+        member.start();
+        let mut client = connected(&member).await;
+        let row = client.get("greeting", 0).await.unwrap().unwrap();
+        assert_eq!((row.value.as_str(), row.revision), ("hello 2", 3));
+        assert_eq!(client.put("later", "x").await.unwrap(), 4 + restart);
+        member.stop().await;
+    }
 }
 
 /// Whether supervisors find `wal`, and etcd cannot create its folder `snap`.
