@@ -44,7 +44,7 @@ pub(super) enum Renewal {
     NotLeader,
 }
 
-/// Above the TTLs that clients may ask for. A peer can forward any TTL, and a longer one could overflow the clock.
+/// A peer can forward any TTL, so this limit keeps deadlines from overflowing. It exceeds the TTLs of clients.
 const SECONDS_MAX: i64 = 10_000_000_000;
 
 pub(super) fn seconds(ttl: i64) -> Duration {

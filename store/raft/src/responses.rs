@@ -47,7 +47,8 @@ impl<R: Runtime> Responses<R> {
         Self { peers, log, acknowledged, follower, term, acknowledged_before }
     }
 
-    /// Reads the response to the request that covers `covered`; `None` if all requests are answered.
+    /// Like [`Self::read`], but first checks that the response fits its request. `covered` describes that request, and
+    /// is `None` if no request awaits a response.
     pub(super) fn read_to(
         &self,
         covered: Option<Covered>,

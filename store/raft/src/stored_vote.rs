@@ -17,7 +17,7 @@ pub(super) struct StoredVote {
 /// The fields that follow those of a [`peer::Vote`]. Earlier releases skip them.
 #[derive(Clone, Copy, Message)]
 struct Extension {
-    /// Set only if the vote itself is not committed.
+    /// False for a committed vote, which already names its leader.
     #[prost(bool, tag = "15")]
     has_known_leader: bool,
 }

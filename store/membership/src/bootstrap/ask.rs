@@ -56,7 +56,7 @@ async fn ask<R: Runtime>(
     let mut client = PeerClient::with_origin(channel, http::Uri::from_static("http://peer"));
     let reply = client.describe(*request).await;
     let reply = reply.map_err(|status| io::Error::other(status.message().to_owned()))?.into_inner();
-    // A member without data stores this term.
+    // A member without data stores this term, and its next election could overflow it.
     if reply.term >= NUMBER_MAX {
         return Err(io::Error::other(format!("the term {} is out of range", reply.term)));
     }

@@ -15,7 +15,7 @@ use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// An alarm names this member id if no majority has equal data.
+/// The member id in a CORRUPT alarm if no majority of the members has the same hash.
 const ANYONE: u64 = 0;
 
 pub(super) const EXPERIMENTS: [Experiment; 2] = [

@@ -1,7 +1,7 @@
 //! Gives members and the gRPC proxy forged responses, and sends members random requests of the peer protocol.
 //!
-//! Raft does not survive a peer that tells plausible lies. So for random messages, the only promise is that no member
-//! panics.
+//! Raft assumes that peers follow the protocol. A random message can look valid, and then break Raft's guarantees.
+//! So after random messages, the drill checks only that nothing panics.
 
 use std::time::Duration;
 
@@ -82,7 +82,7 @@ const STOPS_TIME: Duration = Duration::from_secs(60);
 const APPEND: &str = "/detcd.peer.v1.Peer/Append";
 const LIMIT: Duration = Duration::from_millis(60);
 
-/// Each gets the leader's vote, and the id of the last entry that the request mentions.
+/// Each function forges one response from the leader's vote and the last log id in the request.
 const IMPOSSIBLE: [fn(Vote, LogId) -> Option<Answer>; 9] = [
     |_, _| None,
     |_, _| matched(LogId::default()),
@@ -184,7 +184,7 @@ async fn random_requests(mut lab: Lab) -> Checked {
     if !is_admitted {
         return Err(Trouble::Unsuitable);
     }
-    // The member may have lost its leader, but must get the chance to apply what it has accepted.
+    // This put gives the member time to apply the forged commands. The put may fail, because there may be no leader.
     let _ = put(&client, "a", 0).await;
     Ok(())
 }
@@ -241,7 +241,7 @@ fn peer_message(name: &str) -> MessageDescriptor {
     kind.expect("the peer protocol has this message")
 }
 
-/// Random bytes would not be a command.
+/// Puts random commands into the `command` fields. Random bytes would fail to decode.
 fn fill_commands(message: &mut DynamicMessage, known: &[Known], dice: &mut Dice) {
     let kind = peer_message("Command");
     for (field, value) in message.fields_mut() {

@@ -1,4 +1,4 @@
-//! A process that takes a member's place, and makes up its responses.
+//! A process that listens on a killed member's ports, and sends forged responses.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::Lab;
 use crate::workload::methods::{self, METHODS, PEER_METHODS};
 
-/// Makes up the encoded responses to one request.
+/// Forges the encoded responses to one request.
 type Respond = Arc<dyn Fn(&MethodDescriptor, &DynamicMessage) -> Vec<Vec<u8>> + Send + Sync>;
 
 struct Call {

@@ -29,7 +29,7 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
 
 const STEPS: usize = 24;
 const MEMBERS_MAX: usize = 6;
-/// Many clusters have no quorum, so a request may get no answer.
+/// The time limit of a request. A cluster without a quorum never answers.
 const LIMIT: Duration = Duration::from_millis(300);
 
 #[derive(Debug, Clone, Default)]
@@ -144,7 +144,7 @@ impl Splits {
         if within(5 * LIMIT, || cluster.look(newcomer.member, 0).is_some()).await {
             self.cluster_of.insert(newcomer.member, self.cluster_of[&member]);
         } else {
-            // Its flags would change with the next addition.
+            // The newcomer must not start later, because the next addition changes its `--initial-cluster`.
             cluster.retire(newcomer.member);
         }
     }
