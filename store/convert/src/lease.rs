@@ -54,8 +54,8 @@ pub(super) mod tests {
         let checkpoint =
             any::<[i64; 2]>().prop_map(|[id, remaining_ttl]| LeaseCheckpoint { id, remaining_ttl });
         prop_oneof![
-            (1..i64::MAX, any::<i64>())
-                .prop_map(|(id, ttl)| LeaseCommand::Grant(LeaseGrant { id, ttl })),
+            any::<(std::num::NonZeroI64, i64)>()
+                .prop_map(|(id, ttl)| LeaseCommand::Grant(LeaseGrant { id: id.get(), ttl })),
             any::<i64>().prop_map(|id| LeaseCommand::Revoke { id }),
             prop::collection::vec(checkpoint, 0..3).prop_map(LeaseCommand::Checkpoint),
         ]
