@@ -5,7 +5,7 @@
 
 use detcd_api::peer;
 use detcd_raft::caller::Caller;
-use detcd_raft::{StoredMembership, is_voter};
+use detcd_raft::{StoredMembership, codec, is_voter};
 use detcd_runtime::Runtime;
 use detcd_telemetry::throttle::KeyedThrottle;
 use openraft_rt::WatchReceiver;
@@ -102,7 +102,9 @@ impl<R: Runtime> Admission<R> {
         let is_sole_voter = is_voter(&metrics.membership_config, self.member_id)
             && metrics.membership_config.voter_ids().count() == 1;
         if history.lineage.is_related(&caller.lineage) {
-            if history.removed.contains(&sender) {
+            if history.removed.contains(&sender)
+                || (is_sole_voter && !is_listed && was_member(member, sender))
+            {
                 // A leader that removes itself must still commit that change and hand over.
                 let followed = metrics.vote.leader_id;
                 let leads =
@@ -170,4 +172,14 @@ impl<R: Runtime> Admission<R> {
 
 pub(super) fn starting() -> Status {
     Status::unavailable("the member is starting")
+}
+
+/// Whether the applied state knows `id` as a present or former member. Between the commit of a removal and its
+/// application, neither Raft's memberships nor the removed ids have that member.
+fn was_member<R: Runtime>(member: &Served<R>, id: u64) -> bool {
+    member.replica.state().with_last_applied(|machine, last_applied| {
+        let applied = codec::decode_stored_membership(last_applied.membership.clone());
+        machine.removed_members().contains(&id)
+            || applied.is_ok_and(|applied| applied.membership().get_node(&id).is_some())
+    })
 }
