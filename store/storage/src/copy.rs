@@ -13,6 +13,7 @@ use super::delta::Delta;
 use super::error::Error;
 use super::last_applied::LastApplied;
 use super::open::{self, new_name};
+use super::page_checksums::PageChecksums;
 use super::shared::Shared;
 
 /// Maximum size of the copy's page cache in bytes.
@@ -171,6 +172,10 @@ impl<R: Runtime> Copy<R> {
     pub(super) fn sync(&mut self) -> Result<(), Error> {
         (self.unsynced_bytes, self.uncommitted_bytes) = (0, 0);
         self.target.sync().map_err(Error::in_unused_file)
+    }
+
+    pub(super) fn pages(&self) -> PageChecksums {
+        self.target.pages()
     }
 
     /// Copies the remaining rows and the metadata, and makes the copy durable. No other task may write to the source

@@ -24,6 +24,7 @@ use super::delta::{Content, Delta};
 use super::error::Error;
 use super::file::RedbFile;
 use super::last_applied::{Identity, LastApplied};
+use super::page_checksums::PageChecksums;
 use super::value_checksum;
 use super::view::View;
 
@@ -57,6 +58,7 @@ pub(super) struct Database {
     /// Set when a disposable database is dropped, to keep redb from using the file.
     is_abandoned: Arc<AtomicBool>,
     file: Arc<dyn File>,
+    pages: PageChecksums,
     name: String,
 }
 
@@ -71,14 +73,19 @@ pub(super) struct Size {
 }
 
 impl Database {
-    /// Opens an existing file.
-    pub(super) fn open(disk: &dyn Disk, name: &str, cache_bytes: usize) -> Result<Self, Error> {
+    /// Opens an existing file. `pages` has the CRCs that are known of it.
+    pub(super) fn open(
+        disk: &dyn Disk,
+        name: &str,
+        cache_bytes: usize,
+        pages: PageChecksums,
+    ) -> Result<Self, Error> {
         let file = disk.open(name, false).map_err(io_error(name, "open the file"))?;
         if file.len().map_err(io_error(name, "read the length"))? == 0 {
             // redb would treat an empty file as a new database and initialize it.
             return Err(damaged(name, "the file is empty"));
         }
-        Self::with_file(file, name, cache_bytes)
+        Self::with_file(file, name, cache_bytes, pages)
     }
 
     /// Creates an empty database. Overwrites an existing file. Dropping the database without [`Self::close`] writes
@@ -86,16 +93,25 @@ impl Database {
     pub(super) fn create(disk: &dyn Disk, name: &str, cache_bytes: usize) -> Result<Self, Error> {
         let file = disk.open(name, true).map_err(io_error(name, "create the file"))?;
         file.set_len(0).map_err(io_error(name, "empty the file"))?;
-        let database = Self::with_file(file, name, cache_bytes)?;
+        let database = Self::with_file(file, name, cache_bytes, PageChecksums::default())?;
         database.dispose();
         Ok(database)
     }
 
-    fn with_file(file: Arc<dyn File>, name: &str, cache_bytes: usize) -> Result<Self, Error> {
+    fn with_file(
+        file: Arc<dyn File>,
+        name: &str,
+        cache_bytes: usize,
+        pages: PageChecksums,
+    ) -> Result<Self, Error> {
         let is_abandoned = Arc::default();
         let redb = redb::Builder::new()
             .set_cache_size(cache_bytes)
-            .create_with_backend(RedbFile::new(Arc::clone(&file), Arc::clone(&is_abandoned)))
+            .create_with_backend(RedbFile::new(
+                Arc::clone(&file),
+                pages.clone(),
+                Arc::clone(&is_abandoned),
+            ))
             .map_err(|error| open_error(name, error))?;
         Ok(Self {
             redb: Some(redb),
@@ -103,8 +119,13 @@ impl Database {
             is_disposable: AtomicBool::new(false),
             is_abandoned,
             file,
+            pages,
             name: name.to_owned(),
         })
+    }
+
+    pub(super) fn pages(&self) -> PageChecksums {
+        self.pages.clone()
     }
 
     pub(super) fn name(&self) -> &str {

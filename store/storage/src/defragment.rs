@@ -155,11 +155,13 @@ impl<R: Runtime> Storage<R> {
         self.shared.check()?;
         self.work(move |shared| {
             let _turn = turn;
+            // No scan verifies the reopened copy, so its pages keep their CRCs.
+            let pages = copy.pages();
             let (ticket, last_applied) = copy.finish(source)?;
             let disk = &*shared.disk;
             open::publish(disk, ticket.name())?;
             let cache = shared.options.sizes.page_cache_bytes;
-            let (database, size, found) = open::open_existing(disk, shared.identity, cache)?;
+            let (database, size, found) = open::open_existing(disk, shared.identity, cache, pages)?;
             assert_eq!(
                 found.as_ref(),
                 Some(&last_applied),

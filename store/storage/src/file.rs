@@ -19,8 +19,12 @@ pub(super) struct RedbFile {
 }
 
 impl RedbFile {
-    pub(super) fn new(file: Arc<dyn File>, is_abandoned: Arc<AtomicBool>) -> Self {
-        Self { file, pages: PageChecksums::default(), is_abandoned }
+    pub(super) fn new(
+        file: Arc<dyn File>,
+        pages: PageChecksums,
+        is_abandoned: Arc<AtomicBool>,
+    ) -> Self {
+        Self { file, pages, is_abandoned }
     }
 
     fn usable(&self) -> io::Result<&dyn File> {

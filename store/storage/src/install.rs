@@ -13,6 +13,7 @@ use super::delta::Delta;
 use super::error::{Error, SnapshotError};
 use super::last_applied::LastApplied;
 use super::open::{self, new_name};
+use super::page_checksums::PageChecksums;
 use super::shared::Shared;
 use super::snapshot_format::{self, Decoder, Frame};
 use super::value_checksum;
@@ -184,7 +185,8 @@ fn swap<R: Runtime>(
     let disk = &*shared.disk;
     open::publish(disk, name)?;
     let cache = shared.options.sizes.page_cache_bytes;
-    let (database, size, found) = open::open_existing(disk, shared.identity, cache)?;
+    let (database, size, found) =
+        open::open_existing(disk, shared.identity, cache, PageChecksums::default())?;
     assert_eq!(
         found.as_ref(),
         Some(&last_applied),

@@ -9,6 +9,7 @@ use super::database::{Database, Size, io_error};
 use super::error::Error;
 use super::header::Header;
 use super::last_applied::{Identity, LastApplied};
+use super::page_checksums::PageChecksums;
 use super::shared::Shared;
 
 /// The file name of the database.
@@ -51,7 +52,8 @@ pub(super) fn open(disk: &dyn Disk, identity: Identity, cache: usize) -> Result<
     if created {
         create(disk, identity, cache)?;
     }
-    let (database, size, last_applied) = open_existing(disk, identity, cache)?;
+    let (database, size, last_applied) =
+        open_existing(disk, identity, cache, PageChecksums::default())?;
     let received = Header::open(&database, &database.begin_read()?)?.received()?;
     Ok(Opened {
         database,
@@ -62,7 +64,7 @@ pub(super) fn open(disk: &dyn Disk, identity: Identity, cache: usize) -> Result<
 
 /// The member that owns the state. Blocks the thread.
 pub(super) fn owner(disk: &dyn Disk) -> Result<Identity, Error> {
-    let database = Arc::new(Database::open(disk, STATE_FILE, 0)?);
+    let database = Arc::new(Database::open(disk, STATE_FILE, 0, PageChecksums::default())?);
     Header::open(&database, &database.begin_read()?)?.owner()
 }
 
@@ -100,8 +102,9 @@ pub(super) fn open_existing(
     disk: &dyn Disk,
     identity: Identity,
     cache: usize,
+    pages: PageChecksums,
 ) -> Result<(Arc<Database>, Size, Option<LastApplied>), Error> {
-    let database = Arc::new(Database::open(disk, STATE_FILE, cache)?);
+    let database = Arc::new(Database::open(disk, STATE_FILE, cache, pages)?);
     // The format is checked before the other tables are opened, because a newer format may have different tables.
     Header::open(&database, &database.begin_read()?)?.verify(identity)?;
     let view = database.view()?;

@@ -4,16 +4,16 @@
 //! silently skip rows. The checksums are kept only in memory, and take 1 MiB for each GiB of the file.
 
 use std::io;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// redb's page size. redb reads and writes whole pages, except for the file's header, which is not checked.
 const PAGE_BYTES: usize = 4096;
 /// Marks a page that was neither read nor written since the file was opened.
 const UNKNOWN: u32 = 0;
 
-/// The expected CRC of each page.
-#[derive(Debug, Default)]
-pub(super) struct PageChecksums(Mutex<Vec<u32>>);
+/// The expected CRC of each page. Clones share the CRCs.
+#[derive(Debug, Clone, Default)]
+pub(super) struct PageChecksums(Arc<Mutex<Vec<u32>>>);
 
 impl PageChecksums {
     pub(super) fn written(&self, offset: u64, data: &[u8]) {
