@@ -25,7 +25,6 @@ impl EffectiveMembership {
     ) -> Observation {
         let observation = observation(&stored);
         self.stored = vec![committed, stored];
-        self.stored.dedup();
         observation
     }
 

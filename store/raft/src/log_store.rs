@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use detcd_runtime::Runtime;
 use detcd_wal as wal;
+use futures_util::FutureExt;
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
@@ -447,15 +448,20 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
             }
         }
         // If `upto` is the end of a snapshot received from the leader, the local log may end before `upto` or conflict
-        // with it. In that case, discard the whole log and continue it after `upto`.
+        // with it. In that case, discard the whole log and continue it after `upto`. A short log can end in an
+        // uncommitted entry of a later term than `upto` (Raft, figure 8), so the indexes are compared too.
         let upto_position = codec::position(upto);
-        if self.log.last().is_none_or(|last| codec::log_id(last) < upto) {
+        if self.log.last().is_none_or(|last| last.index < upto.index || codec::log_id(last) < upto)
+        {
             self.shared().clear_recent();
             self.log.install(upto_position).await.map_err(fatal)?;
         } else {
             // openraft's loop also sends heartbeats, so it must not wait for a slow disk. The next append reports a
             // failed log.
-            drop(self.log.purge(upto_position));
+            let purging = self.log.purge(upto_position).now_or_never();
+            if let Some(Err(refusal @ wal::Error::Refused(_))) = purging {
+                return Err(fatal(refusal));
+            }
         }
         let (index, term) = (upto.index, upto.leader_id.term);
         self.observer.observe(Observation::Purged { index, term });

@@ -1,4 +1,5 @@
-//! Tests of elections and snapshots in a simulated cluster.
+//! Tests of elections, the log and snapshots in a simulated cluster.
 
 mod elections;
+mod log_store;
 mod snapshots;
