@@ -140,7 +140,7 @@ impl<R: Runtime> Log<R> {
             let drained = shared.drained.notified();
             {
                 let state = shared.state();
-                let full = state.queue.bytes() >= self.handle.options.queue_bytes_max;
+                let full = state.queue.is_full(self.handle.options.queue_bytes_max);
                 if !full || state.ended.is_some() {
                     return;
                 }

@@ -67,8 +67,9 @@ impl Op {
 }
 
 impl Queue {
-    pub(super) fn bytes(&self) -> usize {
-        self.bytes
+    /// A commit index alone never fills the queue, because it leaves only with the next operation.
+    pub(super) fn is_full(&self, bytes_max: usize) -> bool {
+        self.bytes >= bytes_max && self.bytes > entry_bytes(0)
     }
 
     /// Whether a truncation, purge or snapshot installation is still waiting to become durable.

@@ -43,7 +43,7 @@ impl Plan {
         let mut plan = Self::default();
         let mut bytes = 0;
         for index in range.start..range.end.min(state.log_ids.next()) {
-            let taken = bytes > 0 || index > range.start;
+            let taken = index > range.start;
             if let Some(entry) = state.cache.get(index) {
                 bytes += entry.payload.len();
                 if taken && bytes > bytes_max {

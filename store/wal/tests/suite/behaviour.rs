@@ -183,6 +183,15 @@ async fn room_blocks_while_the_queue_is_full() {
 }
 
 #[tokio::test]
+async fn a_waiting_commit_index_leaves_room_in_the_smallest_queue() {
+    let options = Options { queue_bytes_max: 1, ..OPTIONS };
+    let (log, _) = open_with(&TestDisk::new(), options).await.unwrap();
+    append(&log, vec![entry(1, 0, 10)]).await.unwrap();
+    log.save_committed(Some(at(1, 0)));
+    assert!(tokio::time::timeout(std::time::Duration::ZERO, log.room()).await.is_ok());
+}
+
+#[tokio::test]
 async fn opening_removes_temporary_segments_but_not_unrelated_files() {
     let disk = TestDisk::new();
     disk.put("wal-notes.txt", b"mine");
