@@ -1,6 +1,7 @@
 //! Checks that a member without data may bootstrap the cluster. This is allowed if the cluster does not exist yet, or
 //! if this member has never started in it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use detcd_api::peer;
@@ -103,7 +104,8 @@ fn learn(flags: &InitialCluster, replies: &[peer::DescribeReply], others: &mut V
 /// Returns true if the replies prove that this member may start, and false if they prove nothing yet. An error means
 /// that this member must not start.
 fn judge(flags: &InitialCluster, replies: &[peer::DescribeReply]) -> Result<bool, BootstrapError> {
-    let (mut founding, mut has_begun) = (1, false);
+    // Several URLs may lead to one process, even to this one.
+    let (mut founding, mut has_begun) = (BTreeSet::from([flags.local]), false);
     for reply in replies.iter().filter(|reply| reply.cluster_id == flags.id) {
         if reply.sender_removed {
             return Err(BootstrapError::Removed);
@@ -111,7 +113,7 @@ fn judge(flags: &InitialCluster, replies: &[peer::DescribeReply]) -> Result<bool
         if reply.established {
             has_begun = true;
         } else if flags.members.contains_key(&reply.member_id) {
-            founding += 1;
+            founding.insert(reply.member_id);
         }
         // Only the leader knows whether this member has ever acknowledged an entry. `confirmed` means that the reply
         // comes from a leader that a quorum has just confirmed.
@@ -127,7 +129,7 @@ fn judge(flags: &InitialCluster, replies: &[peer::DescribeReply]) -> Result<bool
     // No leader has replied. Start only if a majority of the initial members is bootstrapping too, and no member
     // reports a running cluster. If the cluster is running, this member may have been part of its quorum and then lost
     // its disk, which only the leader can rule out.
-    Ok(!has_begun && founding > flags.members.len() / 2)
+    Ok(!has_begun && founding.len() > flags.members.len() / 2)
 }
 
 #[cfg(test)]
@@ -150,6 +152,13 @@ mod tests {
         let member_id =
             flags.members.keys().copied().find(is_other).expect("the cluster has three members");
         peer::DescribeReply { cluster_id, member_id, established, confirmed, ..Default::default() }
+    }
+
+    #[test]
+    fn a_founder_that_reaches_itself_counts_once() {
+        let flags = flags();
+        let own = peer::DescribeReply { member_id: flags.local, ..reply(&flags, false, false) };
+        assert_eq!(judge(&flags, &[own]), Ok(false));
     }
 
     #[test]
