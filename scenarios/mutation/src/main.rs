@@ -41,6 +41,9 @@ struct Arguments {
     /// The length of the search for one mutant, in seconds of the survey.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     budget: u64,
+    /// Draw only from this half, so that the sample shows no mutant of the other one.
+    #[arg(long)]
+    draw_from: Option<Half>,
     /// Search only for the mutants of this half.
     #[arg(long, conflicts_with = "ids")]
     half: Option<Half>,
@@ -77,7 +80,8 @@ fn run(arguments: &Arguments) -> Result<(), Error> {
     let tree = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let folder = std::path::absolute(&arguments.folder).map_err(Error::at(&arguments.folder))?;
     let files = sample::read_files(&tree)?;
-    let drawn = sample::draw(&files, arguments.sample, arguments.count.into())?;
+    let drawn =
+        sample::draw(&files, arguments.sample, arguments.count.into(), arguments.draw_from)?;
     let is_drawn = |id: &&String| drawn.iter().any(|mutant| mutant.name() == **id);
     if let Some(id) = arguments.ids.iter().find(|id| !is_drawn(id)) {
         return Err(Error::UnknownMutant(id.clone()));

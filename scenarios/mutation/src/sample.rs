@@ -8,7 +8,7 @@ use std::process::Command;
 use sim_random::{Key, Stream, Streams};
 
 use crate::error::Error;
-use crate::mutant::Mutant;
+use crate::mutant::{Half, Mutant};
 use crate::sites;
 
 /// The packages in `store/` that are mutated.
@@ -57,13 +57,19 @@ fn is_mutated(file: &str) -> bool {
 }
 
 /// Draws `count` mutants that do not overlap. Each mutant has its own random rank, so an edit of the source changes
-/// few mutants of a sample.
-pub(crate) fn draw(files: &Files, seed: u64, count: usize) -> Result<Vec<Mutant>, Error> {
+/// few mutants of a sample. With `only`, the other half is left out before the draw.
+pub(crate) fn draw(
+    files: &Files,
+    seed: u64,
+    count: usize,
+    only: Option<Half>,
+) -> Result<Vec<Mutant>, Error> {
     let mut all = Vec::new();
     for (file, content) in files.iter().filter(|(file, _)| is_mutated(file)) {
         let listed = sites::list(file, &String::from_utf8_lossy(content));
         all.extend(listed.map_err(|error| Error::malformed(Path::new(file), error))?);
     }
+    all.retain(|mutant| only.is_none_or(|half| half == mutant.half()));
     let key = |mutant: &Mutant| Key::of("rank").number(mutant.id.into());
     all.sort_by_key(|mutant| Streams::new(seed).draw(Stream::Fault, key(mutant)).bits());
     let (sites, mut drawn) = (all.len(), Vec::<Mutant>::new());
