@@ -11,6 +11,9 @@ pub(crate) const SEEDS: u64 = 100;
 /// A random step may do nothing, so a script must show a feature that fewer random plans have.
 const PLANS_MIN: usize = 3;
 
+/// These scripts reach the rare states that few random plans reach. No word of the language implies those states.
+const RARE_SCRIPTS: [&str; 2] = ["membership-is-overwritten", "fragments-then-progress"];
+
 /// The settings, steps, drills and mistakes of a plan, by their names.
 fn features(plan: &Plan) -> BTreeSet<String> {
     let (text, cluster) = (plan.to_string(), &plan.cluster);
@@ -21,7 +24,8 @@ fn features(plan: &Plan) -> BTreeSet<String> {
         .chain(plan.steps.iter().map(|step| step.action.kind().name()))
         .chain(cluster.drills.iter().map(|drill| drill.name()))
         .chain(cluster.mistake.map(|mistake| mistake.name()))
-        .chain(cluster.proxy.map(|proxy| proxy.name()));
+        .chain(cluster.proxy.map(|proxy| proxy.name()))
+        .chain(RARE_SCRIPTS.into_iter().filter(|name| *name == plan.name));
     names.map(str::to_owned).collect()
 }
 
@@ -71,6 +75,7 @@ mod tests {
     use super::*;
     use crate::library;
     use crate::plan::{Drill, Mistake};
+    use crate::run::{Options, RARE_STATES, simulate};
 
     #[test]
     fn the_tour_has_every_drill_mistake_and_random_step() {
@@ -83,8 +88,23 @@ mod tests {
             .chain(Drill::ALL.iter().map(|drill| drill.name()))
             .chain(Mistake::ALL.iter().map(|mistake| mistake.name()))
             .chain(["tls", "grpc", "json", "audit", "backups", "discovery", "users", "electors"])
+            .chain(RARE_SCRIPTS)
             .filter(|name| !shown.contains(*name))
             .collect();
         assert_eq!(missing, [""; 0]);
+    }
+
+    #[test]
+    fn the_tour_reaches_every_rare_state() {
+        let scripts = take(&mut library::all().unwrap()).into_iter().map(|plan| (plan, 0));
+        let mut missing = BTreeSet::from(RARE_STATES);
+        for (plan, seed) in scripts.chain((0..SEEDS).map(|seed| (swarm::plan(seed), seed))) {
+            let reached = simulate(&plan, seed, &Options::default()).reached;
+            missing.retain(|state| !reached.contains_key(*state));
+            if missing.is_empty() {
+                return;
+            }
+        }
+        panic!("the tour never reaches {missing:?}");
     }
 }

@@ -55,7 +55,7 @@ pub(super) fn floor(subjects: &[&Subject], campaign: &Campaign) -> Option<Floor>
     let reached = kinds.iter().filter(is_struck).count();
     let needed = if runs.len() < RUNS_MIN { 0 } else { kinds.len() };
     Some(Floor {
-        name: "kinds of steps that were carried out".to_owned(),
+        name: "kinds of steps that random runs carried out".to_owned(),
         reached: reached as u64,
         needed: needed as u64,
     })
