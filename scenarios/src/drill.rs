@@ -75,49 +75,64 @@ named! {
         Discovery = "discovery",
         /// Some members of a new cluster get wrong values.
         Divergence = "divergence",
+        /// A member of a new cluster stops or fails while it starts, or while requests wait.
+        Endings = "endings",
         /// Members of a new cluster get forged responses and random requests from a peer.
         Forgeries = "forgeries",
         /// Founders start late or without their data.
         Founding = "founding",
         /// A follower of a new cluster gets a snapshot while it reads its old database.
         Installation = "installation",
+        /// Faults interrupt the oracle's requests in a new cluster.
+        Interruptions = "interruptions",
         /// A group without a quorum is cut off from a new cluster.
         Minorities = "minorities",
         /// A disk or a queue of a new cluster becomes full.
         Limits = "limits",
         /// A cluster that was forced or founded again meets its predecessor.
         Lineages = "lineages",
+        /// The members of a new cluster see their leader differently.
+        PartialViews = "partial-views",
         /// Random membership changes in a new cluster get the answers of a model.
         Reconfiguration = "reconfiguration",
         /// Members of a new cluster are forced to continue alone, under faults.
         Splits = "splits",
-        /// Each kind of trouble in a new cluster shows in its metric.
+        /// A disk of a new cluster stalls at an awkward moment.
+        Stalls = "stalls",
+        /// The membership of a new cluster changes together with its leader.
+        Succession = "succession",
+        /// Each kind of trouble in a new cluster shows in its metric, its status or its log.
         Symptoms = "symptoms",
         /// A new cluster does its scheduled work on time.
         Timers = "timers",
         /// A new member gets forged tokens and wrong keys.
         Tokens = "tokens",
-        /// A lagging watcher of a new member is cancelled, revoked and compacted.
+        /// The watchers of a new member lag, and are cancelled, revoked and compacted.
         WatchEndings = "watch-endings",
     }
 }
 
 impl Drill {
     /// The drills that start a cluster of their own.
-    pub(crate) const IN_LAB: [Self; 17] = [
+    pub(crate) const IN_LAB: [Self; 22] = [
         Self::Budgets,
         Self::Bulk,
         Self::DamagedFiles,
         Self::Discovery,
         Self::Divergence,
+        Self::Endings,
         Self::Forgeries,
         Self::Founding,
         Self::Installation,
+        Self::Interruptions,
         Self::Limits,
         Self::Lineages,
         Self::Minorities,
+        Self::PartialViews,
         Self::Reconfiguration,
         Self::Splits,
+        Self::Stalls,
+        Self::Succession,
         Self::Symptoms,
         Self::Timers,
         Self::Tokens,

@@ -13,7 +13,7 @@ use super::exchange::{Exchange, Step, same, when};
 
 const ROOT: &str = "root";
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Accounts {
     pub(super) is_enabled: bool,
     pub(super) revision: u64,
@@ -21,7 +21,7 @@ pub(super) struct Accounts {
     roles: BTreeMap<String, Role>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct User {
     password: Password,
     roles: BTreeSet<String>,
@@ -29,7 +29,7 @@ struct User {
     tokens_valid_since: u64,
 }
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 enum Password {
     Known(String),
     /// The client sent a hash, which matches no password.
@@ -68,6 +68,14 @@ impl Accounts {
 
     pub(super) fn tokens_valid_since(&self, user: &str) -> Option<u64> {
         self.users.get(user).filter(|_| self.is_enabled).map(|user| user.tokens_valid_since)
+    }
+
+    pub(super) fn user_names(&self) -> impl Iterator<Item = &String> {
+        self.users.keys()
+    }
+
+    pub(super) fn role_names(&self) -> impl Iterator<Item = &String> {
+        self.roles.keys()
     }
 
     pub(super) fn needs_user(&self, user: Option<&str>) -> Option<Error> {

@@ -22,8 +22,8 @@ impl Oracle {
         exchange.refuse([self.accounts.needs_user(exchange.user), invalid, self.needs_space()])?;
         exchange.refuse([when(self.leases.contains_key(&id), Error::LeaseExist)])?;
         let granted: LeaseGrantResponse = exchange.response()?;
-        self.leases.insert(granted.id, ttl);
         let id = if id == 0 { granted.id.max(1) } else { id };
+        self.leases.insert(id, ttl);
         same("(id, TTL)", (id, ttl), (granted.id, granted.ttl))
     }
 

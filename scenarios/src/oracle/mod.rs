@@ -1,4 +1,4 @@
-//! Knows the right answer to each request of a single client, in a cluster without faults.
+//! Knows the right answer to each request of a single client.
 //!
 //! The reference model in `jepsen-like` predicts the keys. The oracle adds leases, alarms, accounts and permissions.
 //! It shares no code with the store, but its rules follow the store's and have not run against a real etcd.
@@ -10,6 +10,7 @@ mod hashes;
 mod key_requests;
 mod keys;
 mod leases;
+mod lost_answers;
 #[cfg(test)]
 mod tests;
 mod watches;
@@ -45,7 +46,7 @@ const FOR_ROOT: [&str; 9] = [
 const FOR_USERS: [&str; 7] =
     ["MemberList", "Status", "Lock", "Unlock", "Campaign", "Leader", "Observe"];
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Oracle {
     keys: State,
     /// The granted TTL of each lease. No lease may expire while the oracle is used.
@@ -70,6 +71,10 @@ impl Oracle {
 
     pub(crate) fn revision(&self) -> i64 {
         self.keys.revision()
+    }
+
+    pub(crate) fn compacted(&self) -> i64 {
+        self.keys.compacted()
     }
 
     /// Whether authentication is enabled, and the auth revision.

@@ -142,3 +142,15 @@ fn a_watcher_gets_each_event_once_and_ends_with_its_permission() {
     oracle.judge(("RoleDelete", root), &delete, done(REVISION + 2)).unwrap();
     assert_eq!(oracle.due(&mut watcher), Due::End { compact_revision: 0 });
 }
+
+#[test]
+fn a_request_without_an_answer_takes_effect_only_if_it_is_permitted() {
+    let (oracle, put) = (with_ann(), PutRequest::new("a", "").encode_to_vec());
+    let revision = |user| oracle.after("Put", &put, Some(user)).map(|it| it.revision());
+    assert_eq!((revision("root"), revision("ann")), (Some(REVISION + 1), None));
+    let leases = |id| {
+        let grant = LeaseGrantRequest { ttl: 60, id }.encode_to_vec();
+        oracle.after("LeaseGrant", &grant, Some("ann")).map(|it| it.leases)
+    };
+    assert_eq!((leases(7), leases(0)), (Some([(7, 60)].into()), None));
+}

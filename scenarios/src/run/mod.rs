@@ -37,3 +37,4 @@ pub use self::steps::Steps;
 pub(crate) use checks::accounts::ACCOUNT_CHECKED;
 pub(crate) use checks::findings::DETAILS;
 pub(crate) use operator::drills::lab::budgets::record as record_budgets;
+pub(crate) use operator::drills::lab::weight as lab_weight;

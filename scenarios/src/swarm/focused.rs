@@ -14,6 +14,7 @@ use super::{
 };
 use crate::dice::Dice;
 use crate::plan::{ClusterPlan, Drill, Plan, Step, Workload};
+use crate::run::lab_weight;
 
 struct Draft {
     dice: Dice,
@@ -48,7 +49,7 @@ const SUBJECTS: [(Subject, u64); 22] = [
     (Draft::requests, 6),
     (Draft::maintenance, 4),
     (Draft::audit, 2),
-    (Draft::lab, 14),
+    (Draft::lab, 28),
 ];
 
 pub(super) fn plan(streams: &Streams) -> Plan {
@@ -245,7 +246,8 @@ impl Draft {
 
     /// The drill starts a cluster of its own, so the run before it is as small as possible.
     fn lab(&mut self) {
-        (self.cluster.members, self.cluster.drills) = (1, vec![*self.dice.pick(&Drill::IN_LAB)]);
+        let drill = Drill::IN_LAB[self.dice.weighted(&Drill::IN_LAB.map(lab_weight))];
+        (self.cluster.members, self.cluster.drills) = (1, vec![drill]);
         self.perform(|episodes| episodes.wait(1));
     }
 

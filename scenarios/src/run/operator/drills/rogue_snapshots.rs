@@ -27,7 +27,7 @@ pub(super) struct Snapshot {
 
 pub(super) type Flaw = fn(&mut Snapshot);
 
-pub(super) const FLAWS: [(&str, Flaw); 24] = [
+pub(super) const FLAWS: [(&str, Flaw); 26] = [
     ("no header", |it| _ = it.frames.remove(0)),
     ("another magic number", |it| it.frames[0].1[0] ^= 1),
     ("a newer format", |it| it.frames[0].2[0] += 1),
@@ -46,6 +46,8 @@ pub(super) const FLAWS: [(&str, Flaw); 24] = [
     ("a wrong count of rows", |it| it.end.1[0] += 1),
     ("a wrong count of metadata", |it| it.end.1[1] += 1),
     ("a key in the last frame", |it| it.end.0.push(0)),
+    ("a short last frame", |it| it.frames.push((END, Vec::new(), vec![0; 8]))),
+    ("a long last frame", |it| it.frames.push((END, Vec::new(), vec![0; 21]))),
     ("a wrong checksum", |it| {
         it.finish = |it| edit(it, |data| data.splice(data.len() - 4.., [0; 4]).for_each(drop))
     }),

@@ -1,16 +1,30 @@
 //! A member must refuse a database that contradicts itself, with an error that names the file.
 
+use detcd_api::etcdserverpb::RangeRequest;
 use detcd_machine::{MetaKey, Revision, Row};
 use detcd_node::storage::STATE_FILE;
 use futures_util::FutureExt;
 
 use super::damaged_files::*;
 use super::tables::Tables;
-use super::{Experiment, Lab};
-use crate::run::operator::mistakes::Checked;
+use super::{Experiment, Lab, defragment, put, settings, wait};
+use crate::run::operator::drills::requests::answer;
+use crate::run::operator::mistakes::{Checked, require};
 
 pub(super) const EXPERIMENT: Experiment =
     Experiment { name: "databases", settings: small_segments, perform: |lab| perform(lab).boxed() };
+
+pub(super) const LAST_COMMIT: Experiment = Experiment {
+    name: "last commits",
+    settings: small_segments,
+    perform: |lab| damage_last_commit(lab).boxed(),
+};
+
+pub(super) const COPY: Experiment = Experiment {
+    name: "defragmented copies",
+    settings: |_| settings(1, |it| (it.sizes.row_cache_bytes, it.sizes.page_cache_bytes) = (0, 0)),
+    perform: |lab| damage_copy(lab).boxed(),
+};
 
 type Flaw = (&'static str, fn(&mut Tables));
 
@@ -53,15 +67,15 @@ const FLAWS: &[Flaw] = &[
     ("a negative compaction", |it| set(it, MetaKey::CompactionDone, -2)),
     ("a version with three numbers", |it| value(it, MetaKey::ClusterVersion).extend([0; 4])),
     ("a flag of 2", |it| value(it, MetaKey::Auth)[0] = 2),
-    ("a newer format", |it| header(it, "format")[0] = 3),
     ("another cluster's id", |it| header(it, "identity")[0] ^= 1),
     ("another member's id", |it| header(it, "identity")[8] ^= 1),
     ("a short applied index", |it| header(it, "mark").truncate(20)),
     ("no size", |it| _ = it.about.remove("stored")),
 ];
 
-/// Only the checksum of the whole state reveals these.
+/// These need the current format. Except for the first one, only the checksum of the whole state reveals them.
 const LOSSES: &[Flaw] = &[
+    ("a newer format", |it| header(it, "format")[0] = 3),
     ("a lost row", |it| _ = it.history.pop_last()),
     ("a stale value", |it| it.edit(NEXT_OF_A, |kv| kv.value.clear())),
     ("lost metadata", |it| _ = it.meta.remove(&MetaKey::Alarms.encode())),
@@ -121,4 +135,46 @@ async fn perform(lab: Lab) -> Checked {
     files.insert(STATE_FILE.to_owned(), Vec::new());
     lab.start_on(1, &files);
     lab.await_refusal(1, "an empty database", STATE_FILE).await
+}
+
+/// A member that was killed must not take a damaged commit for an unfinished one, and return to the commit before it.
+async fn damage_last_commit(lab: Lab) -> Checked {
+    const KEY: &str = "only in the last commit";
+    let client = lab.ready().await?;
+    for key in ["earlier", KEY] {
+        put(&client, key, 0).await?;
+        wait(500).await;
+    }
+    lab.members.cluster.kill(1);
+    let mut files = lab.files(1);
+    let database = files.entry(STATE_FILE.to_owned()).or_default();
+    let places = (0..database.len()).filter(|at| database[*at..].starts_with(KEY.as_bytes()));
+    let places: Vec<usize> = places.collect();
+    require(!places.is_empty(), || "the database lacks a key after its commit".to_owned())?;
+    places.into_iter().for_each(|at| database[at] ^= 1);
+    lab.start_on(1, &files);
+    lab.await_refusal(1, "a damaged last commit", STATE_FILE).await
+}
+
+/// A page of a defragmented file differs from its last write, but all its rows are valid, as in an outdated page. The
+/// member must stop at the first read of that page.
+async fn damage_copy(lab: Lab) -> Checked {
+    const KEY: &str = "in a changed page";
+    const PAGE_BYTES: usize = 4_096;
+    let client = lab.ready().await?;
+    for key in ["before", KEY, "after"] {
+        put(&client, key, 2_500).await?;
+    }
+    wait(500).await;
+    defragment(&client).await?;
+    let disk = lab.members.host(1).disk().clone();
+    let file = disk.current_bytes(STATE_FILE).unwrap_or_default();
+    for at in (0..file.len()).filter(|at| file[*at..].starts_with(KEY.as_bytes())) {
+        let unused = at.next_multiple_of(PAGE_BYTES) - 1;
+        disk.flip_bit(STATE_FILE, 8 * unused as u64).expect("the file exists");
+    }
+    lab.members.may_stop(1, None);
+    let is_served = answer(client.kv().range(RangeRequest::key(KEY))).await.is_ok();
+    require(!is_served, || "a member serves a page that it has not written".to_owned())?;
+    lab.await_exit(1).await
 }

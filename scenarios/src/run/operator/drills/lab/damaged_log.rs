@@ -2,6 +2,8 @@
 //!
 //! The module docs of `detcd-wal` describe the format.
 
+use std::collections::BTreeSet;
+
 use futures_util::FutureExt;
 
 use super::damaged_files::small_segments;
@@ -12,6 +14,8 @@ pub(super) const EXPERIMENT: Experiment =
     Experiment { name: "logs", settings: small_segments, perform: |lab| perform(lab).boxed() };
 
 const HEADER_BYTES: usize = 512;
+const TORN_TAIL: [u8; 16] = *b"this was torn...";
+const SALT_OFFSET: usize = 48;
 const FRAME_HEAD_BYTES: usize = 20;
 /// The kinds of frames.
 const CHECKPOINT: u32 = 1;
@@ -145,9 +149,15 @@ async fn perform(lab: Lab) -> Checked {
     let (segments, others): (Vec<_>, Vec<_>) = files.partition(|(name, _)| name.ends_with(".log"));
     let last_index = lab.members.status(1).applied;
     let log = Log { segments, others: others.into_iter().collect(), last_index };
+    // Without a random salt, a client could store a value that passes for a frame.
+    let salts: BTreeSet<u32> = log.segments.iter().map(|(_, it)| word(it, SALT_OFFSET)).collect();
+    require(salts.len() == log.segments.len(), || {
+        format!("the segments share the salts {salts:?}")
+    })?;
 
     let mut valid = log.clone();
     valid.append(COMMITTED, &log.position(1, 0));
+    valid.last().extend([0; 2_000].into_iter().chain(TORN_TAIL));
     valid.others.extend(STRANGERS.iter().chain(&LEFTOVERS).map(|it| ((*it).to_owned(), vec![1])));
     lab.accepts("a copy with other files", &valid.files()).await?;
     let left = lab.files(1);
@@ -156,6 +166,9 @@ async fn perform(lab: Lab) -> Checked {
             && !LEFTOVERS.iter().any(|name| left.contains_key(*name)),
         || format!("a start leaves the files {:?}", left.keys()),
     )?;
+    // Old frames could otherwise continue the log at a later start.
+    let has_tail = |file: &Vec<u8>| file.windows(TORN_TAIL.len()).any(|it| it == TORN_TAIL);
+    require(!left.values().any(has_tail), || "a start keeps a torn tail".to_owned())?;
 
     for (case, reason, flaw) in FLAWS {
         let mut damaged = log.clone();

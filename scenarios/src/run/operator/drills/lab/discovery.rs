@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::*;
-use detcd_node::config::{Config, Discovery};
+use detcd_node::config::{ClusterState, Config, Discovery};
 use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
@@ -67,7 +67,9 @@ async fn surplus_founders(mut lab: Lab) -> Checked {
     lab.register("t", "members/junk", "no registration".to_owned()).await?;
     let mut founders = Vec::new();
     for _ in 0..size {
-        founders.push(lab.discover("t", |config| config.discovery.user = "needless:login".into()));
+        founders.push(lab.discover("t", |Config { discovery, .. }| {
+            (discovery.user, discovery.cacert) = ("needless:login".into(), "needless.crt".into());
+        }));
         SimRuntime::sleep(Duration::from_millis(50)).await;
     }
     // The founders read the list again after this. The key comes first in the order of the ids.
@@ -86,6 +88,14 @@ async fn broken_services(mut lab: Lab) -> Checked {
         lab.register(size, "_config/size", size.to_owned()).await?;
         lab.await_refusal(lab.discover(size, |_| {}), "a bad size", "size key is bad").await?;
     }
+    let secure = lab.discover("none", |config| {
+        let discovery = &mut config.discovery;
+        discovery.endpoints = vec![format!("https://{}:{CLIENT_PORT}", member_ip(1))];
+        (discovery.insecure_transport, discovery.cacert) = (false, "absent.crt".to_owned());
+    });
+    lab.await_refusal(secure, "a missing certificate", "absent.crt").await?;
+    let joiner = lab.discover("none", |it| it.initial_cluster_state = ClusterState::Existing);
+    lab.await_refusal(joiner, "an existing cluster", "cannot fetch cluster info").await?;
     lab.register("twins", "_config/size", "3".to_owned()).await?;
     for (host, name) in [(1, "twin"), (2, "other")] {
         let value = format!("{name}={}", urls(host).concat());

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::*;
+use detcd_machine::MetaKey;
 use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
@@ -18,7 +19,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// The member id in a CORRUPT alarm if no majority of the members has the same hash.
 const ANYONE: u64 = 0;
 
-pub(super) const EXPERIMENTS: [Experiment; 2] = [
+pub(super) const EXPERIMENTS: [Experiment; 3] = [
     Experiment {
         name: "periodic checks",
         settings: |dice| settings(2 + dice.index(3), |it| it.corrupt_check_time = INTERVAL),
@@ -32,6 +33,11 @@ pub(super) const EXPERIMENTS: [Experiment; 2] = [
             })
         },
         perform: |lab| perform(lab).boxed(),
+    },
+    Experiment {
+        name: "members that are ahead",
+        settings: |_| settings(3, |it| it.corrupt_check_time = INTERVAL),
+        perform: |lab| member_ahead(lab).boxed(),
     },
 ];
 
@@ -76,6 +82,30 @@ async fn perform(mut lab: Lab) -> Checked {
     require(raised == due, || {
         format!("the values {values:x?} raise alarms for {raised:x?} instead of {due:x?}")
     })
+}
+
+/// A follower claims a revision or a compaction that the leader does not have.
+async fn member_ahead(mut lab: Lab) -> Checked {
+    let client = lab.ready().await?;
+    compact(&client, put(&client, "a", 0).await?).await?;
+    let revision = put(&client, "b", 0).await?;
+    SimRuntime::sleep(COMMIT_TIME).await;
+    lab.members.cluster.kill(3);
+    let files = lab.files(3);
+    let mut tables = tables_of(&files)?.without_sum();
+    let claims = match lab.dice.percent(50) {
+        true => vec![(MetaKey::Revision, 1)],
+        false => vec![(MetaKey::Compacted, 0), (MetaKey::CompactionDone, 0)],
+    };
+    for (key, excess) in &claims {
+        tables.meta.insert(key.encode(), (revision + excess).to_le_bytes().into());
+    }
+    lab.members.cluster.observed().tolerate_violations();
+    lab.start_on(3, &with_tables(&files, &tables));
+    SimRuntime::sleep(3 * INTERVAL).await;
+    let listed = succeed("the alarms", client.maintenance().alarm(AlarmRequest::default())).await?;
+    let raised: Vec<u64> = listed.alarms.iter().map(|alarm| alarm.member_id).collect();
+    require(raised == [lab.id(3)], || format!("the claims {claims:?} raise alarms for {raised:x?}"))
 }
 
 /// The members whose value is not that of the majority.

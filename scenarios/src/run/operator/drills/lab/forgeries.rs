@@ -5,7 +5,6 @@
 
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::*;
 use detcd_api::peer::append_response::{Matched, Result as Answer};
 use detcd_api::peer::entry::Payload;
 use detcd_api::peer::{AppendRequest, AppendResponse, Entry, LogId, Vote};
@@ -16,19 +15,19 @@ use prost::Message;
 use prost_reflect::{DynamicMessage, MessageDescriptor, MethodDescriptor, Value};
 use sim::cluster::PROXY;
 
-use super::{Experiment, Lab, put, settings, wait};
+use super::{Experiment, Lab, pipelines, put, settings, wait};
 use crate::dice::Dice;
 use crate::plan::Proxy;
 use crate::run::cluster::proxy;
 use crate::run::operator::drills::raw;
-use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::run::shared::Shared;
 use crate::workload::methods::{self, METHODS, PEER_METHODS};
 use crate::workload::random_message::{self, Known};
 use crate::workload::{Connection, Protocol};
 
-pub(super) const EXPERIMENTS: [Experiment; 7] = [
+pub(super) const EXPERIMENTS: [Experiment; 8] = [
+    pipelines::EXPERIMENT,
     Experiment {
         name: "impossible responses",
         settings: |_| settings(3, |_| {}),
@@ -79,11 +78,11 @@ const PROXY_FLAGS: [&str; 3] = [
 ];
 /// Longer than any of these drills.
 const STOPS_TIME: Duration = Duration::from_secs(60);
-const APPEND: &str = "/detcd.peer.v1.Peer/Append";
+pub(super) const APPEND: &str = "/detcd.peer.v1.Peer/Append";
 const LIMIT: Duration = Duration::from_millis(60);
 
 /// Each function forges one response from the leader's vote and the last log id in the request.
-const IMPOSSIBLE: [fn(Vote, LogId) -> Option<Answer>; 9] = [
+const IMPOSSIBLE: [fn(Vote, LogId) -> Option<Answer>; 10] = [
     |_, _| None,
     |_, _| matched(LogId::default()),
     |_, _| Some(Answer::Conflict(LogId::default())),
@@ -92,6 +91,7 @@ const IMPOSSIBLE: [fn(Vote, LogId) -> Option<Answer>; 9] = [
     |_, id| Some(Answer::Conflict(LogId { index: id.index + 1_000, ..id })),
     |_, id| Some(Answer::Conflict(LogId { term: id.term + 1, ..id })),
     |vote, _| Some(Answer::HigherVote(Vote { term: vote.term + 1, ..vote })),
+    |_, _| Some(Answer::HigherVote(Vote { term: 1 << 62, node_id: 1, committed: true })),
     |_, _| Some(Answer::HigherVote(Vote { term: u64::MAX, node_id: 1, committed: true })),
 ];
 
@@ -119,6 +119,13 @@ async fn impossible_responses(mut lab: Lab) -> Checked {
     lab.members.cluster.isolate(2);
     let is_acknowledged = put(&client, "a", 0).await.is_ok();
     require(!is_acknowledged, || "an impossible response commits an entry".to_owned())?;
+    // A response may belong to an earlier heartbeat, so the first log id is a possible answer to one.
+    let is_possible =
+        forge(Vote::default(), LogId { index: 1, ..LogId::default() }) == matched(LogId::default());
+    let leader = lab.status_of(1).await?.leader;
+    require(leader == 0 || is_possible, || {
+        "an impossible response counts as contact with a quorum".to_owned()
+    })?;
 
     lab.members.cluster.kill(IMPOSTOR);
     lab.members.cluster.restart_founder_with(IMPOSTOR, |_| {});
@@ -308,11 +315,6 @@ impl Lab {
             wait(dice.between(0..=100)).await;
         }
         Ok(())
-    }
-
-    async fn status_of(&self, member: usize) -> Checked<StatusResponse> {
-        let mut maintenance = self.connect(member).await?.maintenance();
-        succeed("the status", maintenance.status(StatusRequest {})).await
     }
 
     async fn known_numbers(&self) -> Checked<Vec<Known>> {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use detcd_api::etcdserverpb::*;
 use detcd_api::peer::{AppendRequest, LogId, Vote, VoteRequest, VoteResponse};
+use detcd_node::config::ClusterState;
 use detcd_node::observer::Observation;
 use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
@@ -15,7 +16,7 @@ use crate::run::operator::drills::requests::{accepted, succeed};
 use crate::run::operator::drills::{PATIENCE, raw, within};
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 3] = [
+pub(super) const EXPERIMENTS: [Experiment; 4] = [
     Experiment {
         name: "late founders",
         settings: |dice| settings(2 + dice.index(4), |it| it.strict_reconfig_check = false),
@@ -31,7 +32,19 @@ pub(super) const EXPERIMENTS: [Experiment; 3] = [
         settings: |_| settings(3, |_| {}),
         perform: |lab| founder_without_entries(lab).boxed(),
     },
+    Experiment {
+        name: "hopeless joins",
+        settings: |_| settings(3, |it| it.strict_reconfig_check = false),
+        perform: |lab| hopeless_joins(lab).boxed(),
+    },
 ];
+
+/// A form of the drill `lineages`, because it has two clusters.
+pub(super) const STRANGERS: Experiment = Experiment {
+    name: "reused addresses",
+    settings: |_| settings(3, |it| it.strict_reconfig_check = false),
+    perform: |lab| strangers_at_old_address(lab).boxed(),
+};
 
 /// A founder with a majority creates its files within this time.
 const HESITATION: Duration = Duration::from_secs(2);
@@ -72,6 +85,7 @@ async fn late_founders(mut lab: Lab) -> Checked {
     require(2 * named > order.len(), || format!("a member serves with the list {listed:?}"))?;
     put(&client, "founded", 0).await?;
 
+    let mut is_whole = true;
     for member in late.iter().copied() {
         if lab.dice.percent(30) {
             let remove = MemberRemoveRequest { id: lab.id(member) };
@@ -80,9 +94,15 @@ async fn late_founders(mut lab: Lab) -> Checked {
             lab.await_removal(member).await?;
             let has_data = !lab.files(member).is_empty();
             require(!has_data, || format!("the removed member {member} bootstraps"))?;
+            is_whole = false;
             continue;
         }
-        cluster.restart(member);
+        // A founder that has never run may also join, unless another member has left.
+        let joins = is_whole && lab.dice.percent(50);
+        cluster.restart_founder_with(member, |it| {
+            it.initial_cluster_state =
+                if joins { ClusterState::Existing } else { ClusterState::New };
+        });
         lab.await_service(member).await?;
         if lab.dice.percent(50) {
             cluster.lose_disk(member);
@@ -116,7 +136,56 @@ async fn grown_cluster(lab: Lab) -> Checked {
     lab.await_refusal(1, "a founder's lost disk", LOST_DATA).await
 }
 
-/// Member 1 hears of a leader, gets no entry, and votes in a later term. It still proves that the cluster exists, so
+/// Another cluster takes over a founder's address. Its answers must not replace the proof that this cluster exists.
+async fn strangers_at_old_address(lab: Lab) -> Checked {
+    let cluster = &lab.members.cluster;
+    lab.ready().await?;
+    let (newcomer, _) = (lab.grow(false).await?, lab.grow(false).await?);
+    lab.make_leader(newcomer).await?;
+    cluster.observed().tolerate_violations();
+    cluster.lose_disk(3);
+    cluster.isolate(3);
+    cluster.restart_founder_with(3, |it| {
+        (it.initial_cluster, it.initial_cluster_token) = (String::new(), "other".to_owned());
+    });
+    lab.await_service(3).await?;
+    cluster.heal_all();
+    for founder in [1, 2] {
+        cluster.lose_disk(founder);
+        cluster.restart(founder);
+    }
+    lab.expect_no_data(&[1, 2]).await
+}
+
+/// A member that has run before cannot join again, even under a leader that has never seen its log. A member whose
+/// peers are all down gives up.
+async fn hopeless_joins(lab: Lab) -> Checked {
+    let cluster = lab.members.cluster.clone();
+    lab.ready().await?;
+    let learner = lab.grow(true).await?;
+    // The learner publishes its name.
+    SimRuntime::sleep(HESITATION / 4).await;
+    [3, learner].into_iter().for_each(|member| cluster.lose_disk(member));
+    lab.make_leader(2).await?;
+    cluster.restart(learner);
+    lab.await_refusal(learner, "a lost disk under a new leader", LOST_DATA).await?;
+    let address =
+        format!("n{learner}={}", cluster.founder_config(learner).initial_advertise_peer_urls[0]);
+    cluster.restart_founder_with(3, |it| {
+        it.initial_cluster_state = ClusterState::Existing;
+        it.initial_cluster = format!("{},{address}", it.initial_cluster);
+    });
+    lab.await_refusal(3, "a lost disk under a new leader", LOST_DATA).await?;
+
+    [1, 2].into_iter().for_each(|member| cluster.kill(member));
+    let before = lab.members.network().dials();
+    cluster.restart(3);
+    lab.await_refusal(3, "dead peers", "cannot fetch cluster info").await?;
+    let dials = lab.members.network().dials() - before;
+    require(dials < 500, || format!("a member without peers dials {dials} times"))
+}
+
+/// Member 1 hears of a leader, gets no entry, and votes in that term or a later one. It still proves that the cluster exists, so
 /// member 2 must not found it again after the loss of its disk. If member 1 has heard of no leader, member 2 must
 /// start. The drill sends the messages of member 3.
 async fn founder_without_entries(mut lab: Lab) -> Checked {
@@ -136,19 +205,25 @@ async fn founder_without_entries(mut lab: Lab) -> Checked {
     let (cluster_id, recipient, node_id) = (flags.id, lab.id(1), lab.id(3));
     let vote = Some(Vote { term: 5, node_id, committed: true });
     let heartbeat = AppendRequest { vote, cluster_id, recipient, ..Default::default() };
-    if is_leader_known {
+    let votes_first = is_leader_known && lab.dice.percent(50);
+    if is_leader_known && !votes_first {
         call("Append", heartbeat.encode_to_vec()).await?;
     }
     let request = VoteRequest {
-        vote: Some(Vote { term: 6, node_id, committed: false }),
-        last_log_id: Some(LogId { term: 5, node_id, index: 2 }),
+        vote: Some(Vote { term: if votes_first { 5 } else { 6 }, node_id, committed: false }),
+        last_log_id: Some(LogId { term: 4, node_id, index: 2 }),
         leadership_transfer: true,
         cluster_id,
         recipient,
     };
     let response = VoteResponse::decode(call("Vote", request.encode_to_vec()).await?);
     require(response.is_ok_and(|it| it.granted), || "member 1 refuses its vote".to_owned())?;
-    if lab.dice.percent(50) {
+    if votes_first {
+        call("Append", heartbeat.encode_to_vec()).await?;
+        // The heartbeat does not wait for the disk.
+        SimRuntime::sleep(lab.plan.heartbeat).await;
+    }
+    if lab.dice.percent(70) {
         cluster.power_loss(1);
         cluster.restart(1);
     }

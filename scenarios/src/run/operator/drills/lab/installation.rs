@@ -1,5 +1,6 @@
 //! Makes a follower install a snapshot while requests use its old database. The snapshot has an unfinished compaction.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use detcd_api::Client;
@@ -11,6 +12,7 @@ use futures_util::future::{try_join, try_join_all};
 
 use super::{Experiment, Lab, REACTION, defragment, put, settings, wait};
 use crate::run::operator::drills::requests::{download_snapshot, succeed};
+use crate::run::operator::drills::watches::{next, watch};
 use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, require};
 
@@ -29,7 +31,11 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
 const FOLLOWER: usize = 3;
 const KEYS: usize = 24;
 const VALUE_BYTES: usize = 200;
-const COMPACTION_MILLIS: u64 = 4_000;
+const OWN_ROUNDS: usize = 40;
+const COMPACTION_MILLIS: u64 = 8_000;
+
+/// The hash for each pair of a revision and a compacted revision.
+type Hashes = BTreeMap<(i64, i64), u32>;
 
 #[derive(Debug, Clone, Copy)]
 enum Task {
@@ -47,7 +53,7 @@ async fn overwrite(client: &Client<Channel>, round: u8) -> Checked<i64> {
     Ok(succeed("a transaction", client.kv().txn(txn)).await?.header.unwrap_or_default().revision)
 }
 
-async fn work(client: &Client<Channel>, task: Task) -> Checked {
+async fn work(client: &Client<Channel>, task: Task, hashes: &mut Hashes) -> Checked {
     let all = RangeRequest { serializable: true, ..RangeRequest::between("k", "l") };
     let kvs = match task {
         Task::Read => succeed("a read", client.kv().range(all)).await?.kvs,
@@ -60,7 +66,10 @@ async fn work(client: &Client<Channel>, task: Task) -> Checked {
             }
         }
         Task::Hash => {
-            return succeed("a hash", client.maintenance().hash(HashRequest {})).await.map(drop);
+            let HashKvResponse { hash, hash_revision, compact_revision, .. } =
+                succeed("a hash", client.maintenance().hash_kv(HashKvRequest::default())).await?;
+            let first = *hashes.entry((hash_revision, compact_revision)).or_insert(hash);
+            return require(hash == first, || format!("revision {hash_revision} has two hashes"));
         }
         Task::Snapshot => return download_snapshot(client).await.map(drop),
         Task::Defragment => return defragment(client).await,
@@ -70,8 +79,9 @@ async fn work(client: &Client<Channel>, task: Task) -> Checked {
 }
 
 async fn repeat(client: &Client<Channel>, task: Task, is_done: &AtomicBool) -> Checked {
+    let hashes = &mut Hashes::new();
     while !is_done.load(Ordering::Relaxed) {
-        work(client, task).await?;
+        work(client, task, hashes).await?;
     }
     Ok(())
 }
@@ -79,12 +89,23 @@ async fn repeat(client: &Client<Channel>, task: Task, is_done: &AtomicBool) -> C
 async fn perform(mut lab: Lab) -> Checked {
     let (leader, follower) = (lab.ready().await?, lab.connect(FOLLOWER).await?);
     let cluster = lab.members.cluster.clone();
-    overwrite(&follower, 0).await?;
+    let mut revision = overwrite(&follower, 0).await?;
+    if lab.dice.percent(50) {
+        // The snapshot interrupts a compaction of the follower's own.
+        for _ in 0..OWN_ROUNDS {
+            revision = overwrite(&follower, 0).await?;
+        }
+        succeed(
+            "a compaction",
+            follower.kv().compact(CompactionRequest { revision, physical: false }),
+        )
+        .await?;
+    }
+    let mut events = watch(&follower, WatchCreateRequest::key("k0")).await?;
     cluster.isolate(FOLLOWER);
     cluster.reset_connections(1, FOLLOWER);
     // The leader purges its log in batches.
     try_join_all((0..100).map(|_| put(&leader, "other", 0))).await?;
-    let mut revision = 0;
     for round in 1..=12 {
         revision = overwrite(&leader, round).await?;
     }
@@ -109,6 +130,10 @@ async fn perform(mut lab: Lab) -> Checked {
     };
     try_join(try_join_all(repeating), catching_up).await?;
     lab.require_snapshot(FOLLOWER)?;
+    let end = next(&mut events).await?;
+    require(end.canceled && end.compact_revision == revision, || {
+        format!("a watcher whose events are compacted gets {end:?}")
+    })?;
 
     // The follower must finish the compaction without a further entry.
     wait(COMPACTION_MILLIS).await;

@@ -9,12 +9,12 @@ use futures_util::future::{join_all, try_join_all};
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
-use super::{Experiment, Lab, REACTION, defragment, put, settings};
-use crate::run::operator::drills::requests::{answer, download_snapshot, refused};
+use super::{Experiment, Lab, REACTION, compact, defragment, put, settings};
+use crate::run::operator::drills::requests::{answer, download_snapshot, refused, succeed};
 use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 4] = [
+pub(super) const EXPERIMENTS: [Experiment; 5] = [
     Experiment {
         name: "defragmentations on full disks",
         settings: |dice| {
@@ -44,8 +44,16 @@ pub(super) const EXPERIMENTS: [Experiment; 4] = [
         settings: |_| settings(2, |it| it.election_timeout_ms = 2_000),
         perform: |lab| proposals_without_quorum(lab).boxed(),
     },
+    Experiment {
+        name: "quotas",
+        settings: |_| settings(1, |it| it.quota_backend_bytes = QUOTA),
+        perform: |lab| full_quota(lab).boxed(),
+    },
 ];
 
+const QUOTA: i64 = 400_000;
+/// A member looks at least this often whether it can clear its alarm.
+const DISARM_INTERVAL: Duration = Duration::from_secs(6);
 /// The data that each experiment stores has this many values.
 const VALUES: usize = 100;
 const VALUE_BYTES: usize = 3_000;
@@ -157,4 +165,39 @@ async fn proposals_without_quorum(lab: Lab) -> Checked {
         format!("{} proposals fail instead of 10, first with {:?}", errors.len(), errors.first())
     })?;
     try_join_all((0..20).map(|_| put(&client, "after", 0))).await.map(drop)
+}
+
+/// The alarm NOSPACE stays until a tenth of the quota is free.
+async fn full_quota(lab: Lab) -> Checked {
+    let (client, mut keys) = (lab.ready().await?, 0);
+    while put(&client, &format!("{keys:03}"), VALUE_BYTES).await.is_ok() {
+        keys += 1;
+        require(keys * VALUE_BYTES <= QUOTA as usize, || "the puts exceed the quota".to_owned())?;
+    }
+    require(keys * VALUE_BYTES > QUOTA as usize * 9 / 10, || format!("only {keys} values fit"))?;
+    try_deletion_above_quota(&lab, keys - 1).await?;
+    for (free_percent, is_cleared) in [(4, false), (16, true)] {
+        let end = format!("{:03}", keys * free_percent / 100);
+        let delete = DeleteRangeRequest::between("000", end);
+        let header = succeed("a deletion", client.kv().delete_range(delete)).await?.header;
+        compact(&client, header.unwrap_or_default().revision).await?;
+        defragment(&client).await?;
+        SimRuntime::sleep(DISARM_INTERVAL).await;
+        let accepts = put(&client, "small", 0).await.is_ok();
+        require(accepts == is_cleared, || {
+            format!("with {free_percent}% of the quota free, a put is accepted: {accepts}")
+        })?;
+    }
+    Ok(())
+}
+
+async fn try_deletion_above_quota(lab: &Lab, key: usize) -> Checked {
+    let set_quota = |quota| lab.members.cluster.reload(1, move |it| it.quota_backend_bytes = quota);
+    set_quota(QUOTA / 2).await;
+    let success = vec![DeleteRangeRequest::key(format!("{key:03}")).into()];
+    let mut kv = lab.connect(1).await?.kv();
+    succeed("a deletion above the quota", kv.txn(TxnRequest { success, ..Default::default() }))
+        .await?;
+    set_quota(QUOTA).await;
+    Ok(())
 }

@@ -1,13 +1,16 @@
 //! Lets two clusters with one id meet, after one of them was forced or founded again.
 
 use detcd_api::etcdserverpb::*;
+use detcd_node::observer::Observation;
 use futures_util::FutureExt;
 
-use super::{Experiment, Lab, put, settings, wait};
+use super::{Experiment, Lab, REACTION, founding, put, settings, wait};
 use crate::run::operator::drills::requests::succeed;
+use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 2] = [
+pub(super) const EXPERIMENTS: [Experiment; 5] = [
+    founding::STRANGERS,
     Experiment {
         name: "forced members",
         settings: |_| settings(3, |it| it.strict_reconfig_check = false),
@@ -17,6 +20,16 @@ pub(super) const EXPERIMENTS: [Experiment; 2] = [
         name: "lone founders",
         settings: |_| settings(1, |it| it.strict_reconfig_check = false),
         perform: |lab| lone_founder(lab).boxed(),
+    },
+    Experiment {
+        name: "forced after a removal",
+        settings: |_| settings(3, |it| it.strict_reconfig_check = false),
+        perform: |lab| forced_after_removal(lab).boxed(),
+    },
+    Experiment {
+        name: "outdated learners",
+        settings: |_| settings(1, |it| it.strict_reconfig_check = false),
+        perform: |lab| outdated_learner(lab).boxed(),
     },
 ];
 
@@ -76,13 +89,20 @@ async fn forced_member(mut lab: Lab) -> Checked {
 
 /// The founder loses its disk while its peers are unreachable. It stops at their first call, and starts again only
 /// when they no longer call.
-async fn lone_founder(lab: Lab) -> Checked {
+async fn lone_founder(mut lab: Lab) -> Checked {
     let cluster = lab.members.cluster.clone();
     put(&lab.ready().await?, "before", 0).await?;
     let peers = [lab.grow(false).await?, lab.grow(false).await?];
     cluster.isolate(1);
     cluster.lose_disk(1);
     cluster.restart(1);
+    if lab.dice.percent(70) {
+        let least = lab.dice.between(1..=4);
+        lab.observe(1, |it| matches!(it, Observation::Durable { index, .. } if *index >= least))
+            .await?;
+        cluster.power_loss(1);
+        cluster.restart(1);
+    }
     lab.await_service(1).await?;
     put(&lab.connect(1).await?, "new", 0).await?;
     lab.await_service(peers[0]).await?;
@@ -98,4 +118,38 @@ async fn lone_founder(lab: Lab) -> Checked {
     cluster.restart(1);
     lab.await_service(1).await?;
     lab.expect_keys(1, &["new"]).await
+}
+
+/// The old cluster has removed the forced member. The new cluster must not take that for its own decision.
+async fn forced_after_removal(lab: Lab) -> Checked {
+    let cluster = lab.members.cluster.clone();
+    put(&lab.ready().await?, "before", 0).await?;
+    lab.shut_down(1).await?;
+    lab.settle_among(&[2, 3]).await?;
+    let remove = MemberRemoveRequest { id: lab.id(1) };
+    succeed("a removal", lab.connect(2).await?.cluster().member_remove(remove)).await?;
+    cluster.restart_founder_with(1, |config| config.force_new_cluster = true);
+    lab.await_service(1).await?;
+    let newcomer = lab.grow_through(1, false).await?;
+    cluster.kill(newcomer);
+    // A member without a leader asks its peers whether it was removed.
+    wait(3 * MEETING_MILLIS).await;
+    cluster.restart(newcomer);
+    lab.await_service(1).await?;
+    lab.expect_keys(1, &["before"]).await
+}
+
+/// A learner knows only one voter, and then hears from a leader that has joined later.
+async fn outdated_learner(lab: Lab) -> Checked {
+    let cluster = lab.members.cluster.clone();
+    lab.ready().await?;
+    let learner = lab.grow(true).await?;
+    wait(300).await;
+    cluster.kill(learner);
+    let voter = lab.grow(false).await?;
+    lab.make_leader(voter).await?;
+    let revision = put(&lab.connect(voter).await?, "new", 0).await?;
+    cluster.restart(learner);
+    let has_caught_up = within(REACTION, || lab.members.status(learner).revision == revision).await;
+    require(has_caught_up, || "a learner refuses a leader that it does not know".to_owned())
 }

@@ -11,22 +11,32 @@ mod damaged_files;
 mod damaged_log;
 mod discovery;
 mod divergence;
+mod endings;
+mod first_moments;
 mod forgeries;
 mod founding;
 mod impostor;
 mod installation;
+mod interruptions;
 mod key_history;
 mod limits;
 mod lineages;
+mod long_history;
 mod minorities;
+mod partial_views;
+mod peer_port;
+mod pipelines;
 mod range_options;
 mod reconfiguration;
 mod splits;
+mod stalls;
+mod succession;
 mod symptoms;
 mod tables;
 mod timers;
 mod tokens;
 mod watch_endings;
+mod watch_rules;
 
 use std::time::Duration;
 
@@ -39,6 +49,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use openraft_rt::AsyncRuntime;
 use sim::cluster::{Newcomer, Record};
+use sim::disk::Stall;
 use sim::network::NetworkOptions;
 use sim::{ClusterConfig, SimRuntime, Trace, World};
 
@@ -85,24 +96,51 @@ impl std::ops::DerefMut for Lab {
 
 fn experiments(drill: Drill) -> &'static [Experiment] {
     match drill {
-        Drill::Bulk => &[bulk::EXPERIMENT, range_options::EXPERIMENT],
-        Drill::DamagedFiles => &[damaged_database::EXPERIMENT, damaged_log::EXPERIMENT],
+        Drill::Bulk => &[bulk::EXPERIMENT, long_history::EXPERIMENT, range_options::EXPERIMENT],
+        Drill::DamagedFiles => &[
+            damaged_database::EXPERIMENT,
+            damaged_database::LAST_COMMIT,
+            damaged_database::COPY,
+            damaged_log::EXPERIMENT,
+        ],
         Drill::Discovery => &discovery::EXPERIMENTS,
         Drill::Divergence => &divergence::EXPERIMENTS,
+        Drill::Endings => &endings::EXPERIMENTS,
         Drill::Forgeries => &forgeries::EXPERIMENTS,
         Drill::Founding => &founding::EXPERIMENTS,
         Drill::Installation => &[installation::EXPERIMENT],
+        Drill::Interruptions => &[interruptions::EXPERIMENT],
         Drill::Minorities => &[minorities::EXPERIMENT],
+        Drill::PartialViews => &partial_views::EXPERIMENTS,
         Drill::Limits => &limits::EXPERIMENTS,
         Drill::Lineages => &lineages::EXPERIMENTS,
         Drill::Reconfiguration => &reconfiguration::EXPERIMENTS,
         Drill::Splits => &[splits::EXPERIMENT],
-        Drill::Symptoms => &[symptoms::EXPERIMENT],
+        Drill::Stalls => &stalls::EXPERIMENTS,
+        Drill::Succession => &succession::EXPERIMENTS,
+        Drill::Symptoms => {
+            &[symptoms::EXPERIMENT, first_moments::EXPERIMENT, peer_port::EXPERIMENT]
+        }
         Drill::Timers => &timers::EXPERIMENTS,
         Drill::Tokens => &[tokens::EXPERIMENT],
-        Drill::WatchEndings => &[watch_endings::EXPERIMENT],
+        Drill::WatchEndings => &[
+            watch_endings::EXPERIMENT,
+            watch_rules::IDS,
+            watch_rules::UNREAD,
+            watch_rules::FRAGMENTS,
+            watch_rules::TURNS,
+        ],
         _ => unreachable!("the drill {} has no experiments", drill.name()),
     }
+}
+
+/// How often the swarm draws a drill of the lab. Each form gets the same share.
+pub(crate) fn weight(drill: Drill) -> u64 {
+    let forms =
+        if drill == Drill::Budgets { budgets::WORKLOADS.len() } else { experiments(drill).len() };
+    // These drills have few forms, but each seed gives them other requests and faults.
+    let is_random = matches!(drill, Drill::Installation | Drill::Interruptions | Drill::Splits);
+    forms as u64 + if is_random { 2 } else { 0 }
 }
 
 impl Instructor {
@@ -215,6 +253,28 @@ impl Lab {
         own.map(|(_, bytes)| bytes.len() as u64).sum::<u64>() == disk.used_bytes()
     }
 
+    /// Delays each sync of the files with this prefix by `time`, for the duration `lasting`.
+    fn stall(&self, member: usize, files: &str, time: Duration, lasting: Duration) {
+        let stall = Stall::new(time, files);
+        self.members.host(member).disk().set_faults_for(lasting, |it| it.sync_stalls = stall);
+    }
+
+    /// Waits for the next observation of a member that `is_wanted` accepts.
+    async fn observe(
+        &self,
+        member: usize,
+        is_wanted: impl Fn(&Observation) -> bool + Send + Sync,
+    ) -> Checked {
+        let observed = self.members.cluster.observed();
+        let next = observed.next(|it| it.member == member && is_wanted(&it.observation));
+        SimRuntime::timeout(REACTION, next).await.map(drop).map_err(|_| Trouble::Unsuitable)
+    }
+
+    async fn status_of(&self, member: usize) -> Checked<StatusResponse> {
+        let mut maintenance = self.connect(member).await?.maintenance();
+        succeed("the status", maintenance.status(StatusRequest {})).await
+    }
+
     fn require_snapshot(&self, member: usize) -> Checked {
         let is_installation = |it: &Record| {
             it.member == member && matches!(it.observation, Observation::SnapshotInstalled { .. })
@@ -260,9 +320,13 @@ impl Lab {
 
     /// Adds a member through the leader, and waits until it serves.
     async fn grow(&self, is_learner: bool) -> Checked<usize> {
+        self.grow_through(self.leader_among(1)?, is_learner).await
+    }
+
+    async fn grow_through(&self, leader: usize, is_learner: bool) -> Checked<usize> {
         let newcomer = self.members.cluster.newcomer();
         let add = MemberAddRequest { peer_ur_ls: vec![newcomer.peer_url.clone()], is_learner };
-        let mut cluster = self.connect(self.leader_among(1)?).await?.cluster();
+        let mut cluster = self.connect(leader).await?.cluster();
         let added = succeed("adding a member", cluster.member_add(add)).await?;
         let urls = added.members.into_iter().map(|it| it.peer_ur_ls).collect();
         self.join(&newcomer, added.member.unwrap_or_default().id, urls, is_learner).await?;
@@ -291,6 +355,11 @@ impl Lab {
 
 async fn wait(millis: u64) {
     SimRuntime::sleep(Duration::from_millis(millis)).await;
+}
+
+/// Runs a task whose result does not matter.
+fn in_background<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) {
+    drop(SimRuntime::spawn(task));
 }
 
 /// Returns the revision.

@@ -6,6 +6,7 @@ use detcd_api::etcdserverpb::*;
 use detcd_api::{Client, Error};
 use detcd_node::config::ClusterState;
 use detcd_node::grpc::Channel;
+use detcd_node::runtime::Runtime;
 use futures_util::FutureExt;
 use futures_util::future::{join_all, try_join_all};
 use openraft_rt::AsyncRuntime;
@@ -17,10 +18,13 @@ use super::admission::{Admission, Refusal, Seat};
 use super::{Experiment, Lab, put, settings};
 use crate::dice::Dice;
 use crate::run::cluster::roster;
-use crate::run::operator::drills::requests::{HEALTH_INTERVAL, answer, succeed, urls};
+use crate::run::operator::drills::leases::{grant, time_left};
+use crate::run::operator::drills::requests::{
+    HEALTH_INTERVAL, accepted, answer, refused, succeed, urls,
+};
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 3] = [
+pub(super) const EXPERIMENTS: [Experiment; 4] = [
     Experiment {
         name: "strict checks",
         settings: |dice| draw_settings(dice, true),
@@ -35,6 +39,11 @@ pub(super) const EXPERIMENTS: [Experiment; 3] = [
         name: "simultaneous changes",
         settings: |dice| draw_settings(dice, false),
         perform: |lab| simultaneous_changes(lab).boxed(),
+    },
+    Experiment {
+        name: "repeated additions",
+        settings: |_| settings(1, |it| (it.strict_reconfig_check, it.max_learners) = (false, 2)),
+        perform: |lab| repeated_additions(lab).boxed(),
     },
 ];
 
@@ -280,4 +289,37 @@ async fn simultaneous_changes(lab: Lab) -> Checked {
         SimRuntime::sleep(NOTICE).await;
     }
     Ok(())
+}
+
+/// Within one second, one URL gives one id, and no change extends a lease. Later, the strict checks meet a cluster that grew without them.
+async fn repeated_additions(lab: Lab) -> Checked {
+    let client = lab.ready().await?;
+    let (lease, _) = grant(&client, Duration::from_secs(60)).await?;
+    SimRuntime::sleep(HEALTH_INTERVAL).await;
+    let add = async |host, is_learner| {
+        let add = MemberAddRequest { peer_ur_ls: urls(host), is_learner };
+        answer(client.cluster().member_add(add)).await.map(|it| it.member.unwrap_or_default().id)
+    };
+    for is_learner in [true, false] {
+        let into_second = Duration::from_nanos(SimRuntime::wall_clock().subsec_nanos().into());
+        SimRuntime::sleep(Duration::from_millis(1_100) - into_second).await;
+        let id = accepted("an addition", add(1, is_learner).await)?;
+        refused("the same addition", add(1, is_learner).await, Error::MemberExist)?;
+        succeed("a removal", client.cluster().member_remove(MemberRemoveRequest { id })).await?;
+        refused("adding a removed id", add(1, is_learner).await, Error::MemberNotFound)?;
+    }
+    let left = time_left(&client, lease).await?;
+    require(left < 55, || format!("membership changes extend a lease to {left} s"))?;
+
+    let learner = lab.grow(true).await?;
+    for host in [2, 3] {
+        accepted("an addition", add(host, false).await)?;
+    }
+    lab.members.cluster.kill(1);
+    lab.members.cluster.restart_founder_with(1, |it| it.strict_reconfig_check = true);
+    lab.await_service(1).await?;
+    SimRuntime::sleep(HEALTH_INTERVAL + NOTICE).await;
+    let (mut cluster, id) = (lab.connect(1).await?.cluster(), lab.id(learner));
+    let promoted = answer(cluster.member_promote(MemberPromoteRequest { id })).await;
+    refused("a promotion among absent voters", promoted, Error::MemberNotEnoughStarted)
 }

@@ -5,9 +5,10 @@ use std::time::Duration;
 use aws_lc_rs::hmac;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
-use detcd_api::Error;
 use detcd_api::etcdserverpb::*;
+use detcd_api::{Client, Error};
 use detcd_node::config::{AuthToken, JwtOptions};
+use detcd_node::grpc::Channel;
 use detcd_node::runtime::Runtime;
 use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
@@ -28,10 +29,12 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
 
 const SECRET: &[u8] = b"a secret";
 const TTL: Duration = Duration::from_secs(3);
+const P256_KEY: &[u8] = include_bytes!("../../../../../../sim/certificates/token-p256.key");
+const PASSWORD_BYTES_MAX: usize = 72;
 const OTHER_CERTIFICATE: &[u8] = include_bytes!("../../../../../../sim/certificates/authority.crt");
 
 /// Each method with its public and its private key, and a part of the error.
-const WRONG_KEYS: [(&str, &[u8], &[u8], &str); 9] = [
+const WRONG_KEYS: [(&str, &[u8], &[u8], &str); 10] = [
     ("none", b"", SECRET, "is not known"),
     ("HS256", b"", b"", "missing key data"),
     ("RS256", b"", b"", "missing key data"),
@@ -39,6 +42,7 @@ const WRONG_KEYS: [(&str, &[u8], &[u8], &str); 9] = [
     ("RS256", b"", ED25519_KEY, "private key cannot be used"),
     ("RS256", ED25519_CERTIFICATE, b"", "public key cannot be used"),
     ("ES256", b"", RSA_KEY, "private key cannot be used"),
+    ("ES384", b"", P256_KEY, "private key cannot be used"),
     ("EdDSA", b"", RSA_KEY, "private key cannot be used"),
     ("EdDSA", OTHER_CERTIFICATE, ED25519_KEY, "don't match"),
 ];
@@ -77,8 +81,21 @@ impl Lab {
     }
 }
 
+/// bcrypt would ignore the end of a longer password.
+async fn try_long_passwords(client: &Client<Channel>) -> Checked {
+    for bytes in [PASSWORD_BYTES_MAX + 1, PASSWORD_BYTES_MAX] {
+        let add = AuthUserAddRequest::new("verbose", &"p".repeat(bytes));
+        let added = answer(client.auth().user_add(add)).await;
+        require(added.is_ok() == (bytes == PASSWORD_BYTES_MAX), || {
+            format!("a password of {bytes} bytes gives {added:?}")
+        })?;
+    }
+    Ok(())
+}
+
 async fn perform(lab: Lab) -> Checked {
     let client = lab.ready().await?;
+    try_long_passwords(&client).await?;
     let issued = enable_auth(&client, lab.channel(1).await?).await?.token;
     lab.expect_token(issued.clone(), true, "the member's signature").await?;
     let status = succeed("the status", client.auth().auth_status(AuthStatusRequest {})).await?;
@@ -112,6 +129,10 @@ async fn perform(lab: Lab) -> Checked {
         lab.restart_with_keys(method, public, private);
         lab.await_refusal(1, &format!("wrong keys for {method}"), reason).await?;
     }
+    // ECDSA signatures are random, so a login would make the run irreproducible.
+    lab.restart_with_keys("ES256", b"", P256_KEY);
+    lab.ready().await?;
+    lab.expect_token(forge("ES256", &valid, SECRET), false, "a signature of HS256").await?;
     let mut token = String::new();
     for (method, private) in [("HS384", SECRET), ("RS512", RSA_KEY), ("EdDSA", ED25519_KEY)] {
         lab.restart_with_keys(method, b"", private);

@@ -38,23 +38,34 @@ enum Ending {
     Compact,
 }
 
-async fn permit(root: &Login, key: &'static str) -> Checked {
+pub(super) async fn permit(root: &Login, key: &'static str) -> Checked {
     let perm = Some(Permission { key: key.into(), ..Default::default() });
     let grant = AuthRoleGrantPermissionRequest { name: USER.into(), perm };
     root.change("RoleGrantPermission", grant).await
 }
 
-async fn perform(mut lab: Lab) -> Checked {
-    let (client, channel) = (lab.ready().await?, lab.channel(1).await?);
-    let root = enable_auth(&client, channel.clone()).await?;
+pub(super) async fn revoke(root: &Login, key: &'static str) -> Checked {
+    let (role, key) = (USER.into(), key.into());
+    let revoke = AuthRoleRevokePermissionRequest { role, key, ..Default::default() };
+    root.change("RoleRevokePermission", revoke).await
+}
+
+/// Adds a user that may read the key `open`.
+pub(super) async fn log_in_reader(lab: &Lab, root: &Login) -> Checked<Login> {
     root.change("UserAdd", AuthUserAddRequest::new(USER, USER)).await?;
     root.change("RoleAdd", AuthRoleAddRequest { name: USER.into() }).await?;
     let grant = AuthUserGrantRoleRequest { user: USER.into(), role: USER.into() };
     root.change("UserGrantRole", grant).await?;
-    permit(&root, "open").await?;
+    permit(root, "open").await?;
     let login = AuthenticateRequest { name: USER.into(), password: USER.into() };
-    let token = succeed("a login", client.auth().authenticate(login)).await?.token;
-    let mut stream = Conversation::open(&client, Some(&Login { channel, token })).await?;
+    let token = succeed("a login", lab.connect(1).await?.auth().authenticate(login)).await?.token;
+    Ok(Login { channel: root.channel.clone(), token })
+}
+
+async fn perform(mut lab: Lab) -> Checked {
+    let client = lab.ready().await?;
+    let root = enable_auth(&client, lab.channel(1).await?).await?;
+    let mut stream = Conversation::open(&client, Some(&log_in_reader(&lab, &root).await?)).await?;
     stream.send(WatchCreateRequest { watch_id: BYSTANDER, ..WatchCreateRequest::key("open") });
     stream.until_progress().await?;
     for _ in 0..ROUNDS {
@@ -87,11 +98,7 @@ async fn round(
         SimRuntime::sleep(lab.dice.millis(0..=20)).await;
         match ending {
             Ending::Cancel => stream.cancel(DOOMED),
-            Ending::Revoke => {
-                let (role, key) = (USER.into(), "secret".into());
-                let revoke = AuthRoleRevokePermissionRequest { role, key, ..Default::default() };
-                root.change("RoleRevokePermission", revoke).await?;
-            }
+            Ending::Revoke => revoke(root, "secret").await?,
             Ending::Compact => {
                 let revision = start_revision + PUTS as i64 - 1;
                 root.change("Compact", CompactionRequest { revision, physical: false }).await?;

@@ -26,7 +26,7 @@ use crate::workload::{Connection, Protocol, methods};
 pub(super) const ROOT: &str = "root";
 /// A member names the user of a certificate in this header. Calls without a token forge it, to test
 /// that members ignore it.
-const FORGED_HEADER: raw::Header<'_> = ("detcd-certificate-user", ROOT);
+pub(super) const FORGED_HEADER: raw::Header<'_> = ("detcd-certificate-user", ROOT);
 
 /// The user that a request acts as, and the header that it carries.
 pub(super) type Caller<'a> = (Option<&'static str>, raw::Header<'a>);
@@ -64,9 +64,10 @@ impl Examiner {
         Self { oracle, channels, current: 0, tokens, watches, certified, is_proxied, complaints }
     }
 
-    /// A restart ends watches and simple tokens.
+    /// A restart ends watches and simple tokens. The first member must have applied all changes.
     pub(super) fn reconnect(&mut self, channels: Vec<Channel>) {
         (self.channels, self.tokens, self.watches) = (channels, Tokens::default(), Vec::new());
+        self.current = 0;
     }
 
     /// Compacts the history that the oracle does not know, and adds a lease and the first accounts.
@@ -156,6 +157,23 @@ impl Examiner {
     pub(super) async fn send_as_root(&mut self, method: &str, request: &impl Message) -> Checked {
         let request = dynamic(method, request);
         self.send(methods::named(method), &request, Some(ROOT), Route::default()).await
+    }
+
+    /// Compares the whole state of the first member with the oracle's.
+    pub(super) async fn take_inventory(&mut self) -> Checked {
+        for (method, request) in self.oracle.inventory() {
+            let method = methods::named(method);
+            let request = DynamicMessage::decode(method.input(), &request[..]);
+            let request = request.expect("the request fits its method");
+            self.send(method, &request, Some(ROOT), Route::default()).await?;
+        }
+        let history = WatchCreateRequest {
+            range_end: "\0".into(),
+            start_revision: self.oracle.compacted(),
+            prev_kv: true,
+            ..WatchCreateRequest::key("\0")
+        };
+        self.send_as_root("Watch", &WatchRequest::from(history)).await
     }
 
     /// The member that has answered a change must show it at once, even without a read index.

@@ -2,7 +2,9 @@
 //! requests, members restart and time passes.
 
 mod examiner;
+mod interruptions;
 mod tokens;
+mod tuning;
 mod watches;
 
 use std::ops::RangeInclusive;
@@ -59,6 +61,9 @@ const FAVOURITES: [&str; 17] = [
 const PROXIED: [&str; 8] =
     ["Watch", "Put", "Txn", "Txn", "Range", "Range", "DeleteRange", "Compact"];
 
+/// The requests that were drawn so far.
+type Earlier = Vec<(&'static MethodDescriptor, DynamicMessage)>;
+
 impl Instructor {
     pub(super) async fn oracle(&mut self) -> Checked {
         if self.plan.quota > 0 || !self.plan.auto_compaction.is_zero() {
@@ -85,28 +90,12 @@ impl Instructor {
         examiner.begin(self.dice.percent(70)).await?;
         let mut earlier = Vec::new();
         for _ in 0..REQUESTS {
-            if let Some(id) = examiner.oracle.full_members().pop().filter(|_| self.dice.percent(12))
-            {
-                examiner.change_alarm(id, AlarmAction::Deactivate).await?;
-            }
             match self.dice.weighted(&[184, 5, 6, 3, 2]) {
-                0 => {
-                    let methods = self.dice.percent(60).then_some(&FAVOURITES[..]);
-                    let (method, request) = self.draw_request(methods, &examiner, &mut earlier);
-                    let user = self.draw_user(method);
-                    let route = Route {
-                        member: self.dice.index(self.members.count()),
-                        is_json: self.dice.percent(25),
-                    };
-                    examiner.send(method, &request, user, route).await?;
-                    if self.dice.percent(20) {
-                        examiner.read_local_state().await?;
-                        examiner.send_as_root("Hash", &()).await?;
-                    }
-                }
+                0 => self.ask_at_random(&mut examiner, &mut earlier).await?,
                 1 => {
                     examiner.send_as_root("Txn", &self.draw_family()).await?;
                     examiner.send_as_root("Txn", &self.draw_read_after_deletion()).await?;
+                    examiner.send_as_root("Txn", &self.draw_put_after_deletion()).await?;
                 }
                 2 => examiner.try_old_tokens(&mut self.dice).await?,
                 3 => examiner.change_alarm(1, AlarmAction::Activate).await?,
@@ -118,6 +107,24 @@ impl Instructor {
             }
         }
         examiner.finish()
+    }
+
+    async fn ask_at_random(&mut self, examiner: &mut Examiner, earlier: &mut Earlier) -> Checked {
+        if let Some(id) = examiner.oracle.full_members().pop().filter(|_| self.dice.percent(12)) {
+            examiner.change_alarm(id, AlarmAction::Deactivate).await?;
+        }
+        let methods = self.dice.percent(60).then_some(&FAVOURITES[..]);
+        let (method, request) = self.draw_request(methods, examiner, earlier);
+        let user = self.draw_user(method);
+        let member = self.dice.index(examiner.channels.len());
+        examiner
+            .send(method, &request, user, Route { member, is_json: self.dice.percent(25) })
+            .await?;
+        if self.dice.percent(20) {
+            examiner.read_local_state().await?;
+            examiner.send_as_root("Hash", &()).await?;
+        }
+        Ok(())
     }
 
     async fn examine_proxy(&mut self, oracle: Oracle) -> Checked {
@@ -144,9 +151,13 @@ impl Instructor {
 
     /// Connects to all members. The channel to `first` comes first.
     async fn channels_from(&self, first: usize) -> Checked<Vec<Channel>> {
+        self.channels(&[vec![first], self.followers_of(first)].concat()).await
+    }
+
+    async fn channels(&self, members: &[usize]) -> Checked<Vec<Channel>> {
         let mut channels = Vec::new();
-        for member in [first].into_iter().chain(self.followers_of(first)) {
-            channels.push(self.channel(member).await?);
+        for member in members {
+            channels.push(self.channel(*member).await?);
         }
         Ok(channels)
     }
@@ -187,7 +198,7 @@ impl Instructor {
         &mut self,
         methods: Option<&[&str]>,
         examiner: &Examiner,
-        earlier: &mut Vec<(&'static MethodDescriptor, DynamicMessage)>,
+        earlier: &mut Earlier,
     ) -> (&'static MethodDescriptor, DynamicMessage) {
         let recent = &earlier[earlier.len().saturating_sub(8)..];
         if !earlier.is_empty() && self.dice.percent(25) {
@@ -232,6 +243,20 @@ impl Instructor {
             .map(|key| PutRequest { lease, ..PutRequest::new(key, "") }.into())
             .collect();
         TxnRequest { success, ..Default::default() }
+    }
+
+    /// Draws a transaction that keeps a value or a lease of a key, and may delete that key first. Only a deletion without
+    /// an end may overlap a put.
+    fn draw_put_after_deletion(&mut self) -> TxnRequest {
+        let delete = DeleteRangeRequest::between(*self.dice.pick(&["a", "aa", "b"]), "\0");
+        let ignore_value = self.dice.percent(50);
+        let key = *self.dice.pick(&["a", "a\0", "aa", "aaa"]);
+        let put =
+            PutRequest { ignore_value, ignore_lease: !ignore_value, ..PutRequest::new(key, "") };
+        TxnRequest {
+            success: self.dice.shuffled(vec![delete.into(), put.into()]),
+            ..Default::default()
+        }
     }
 
     /// Draws a transaction that deletes some keys of [`Self::draw_family`], and then reads a few of the remaining ones.

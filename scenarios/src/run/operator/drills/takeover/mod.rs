@@ -7,6 +7,7 @@ mod tail;
 
 use std::sync::Arc;
 
+use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::{PutRequest, StatusRequest};
 use detcd_node::etcd_format::SnapshotContent;
 use detcd_node::runtime::{Disk, Runtime};
@@ -36,6 +37,7 @@ impl Instructor {
         if self.plan.quota > 0 || cluster.look(source, 0).is_none_or(|view| view.leases > 0) {
             return Err(Trouble::Unsuitable);
         }
+        self.furnish(source).await?;
         let status =
             answer(self.connect(source).await?.maintenance().status(StatusRequest {})).await;
         let cluster_id = accepted("the status", status)?.header.unwrap_or_default().cluster_id;
@@ -82,7 +84,10 @@ impl Instructor {
             }
         }
         self.await_service(source).await?;
-        let mut kv = self.connect(source).await?.kv();
+        let client = self.connect(source).await?;
+        let clear = tail::alarm(AlarmAction::Deactivate);
+        accepted("clearing the alarm", answer(client.maintenance().alarm(clear)).await)?;
+        let mut kv = client.kv();
         accepted("a put", answer(kv.put(PutRequest::new("after", ""))).await).map(drop)
     }
 

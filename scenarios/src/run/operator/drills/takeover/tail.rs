@@ -1,5 +1,6 @@
 //! Executes random requests on the cluster, and writes them as the entries of etcd's log.
 
+use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::*;
 use detcd_api::raftpb::{ConfChange, ConfChangeType, Entry, EntryType};
 use prost::Message;
@@ -61,13 +62,34 @@ impl Tail {
     }
 }
 
+pub(super) fn alarm(action: AlarmAction) -> AlarmRequest {
+    AlarmRequest { action: action.into(), member_id: LEARNER, alarm: AlarmType::Nospace.into() }
+}
+
 impl Instructor {
+    /// Adds the kinds of state that etcd's database can hold.
+    pub(super) async fn furnish(&mut self, member: usize) -> Checked {
+        let connection = Connection::new(self.channel(member).await?, Protocol::default());
+        for _ in 0..*self.dice.pick(&[0, 30]) {
+            self.execute(member, &connection).await?;
+        }
+        let mut maintenance = self.connect(member).await?.maintenance();
+        if self.dice.percent(25) {
+            accepted("an alarm", answer(maintenance.alarm(alarm(AlarmAction::Activate))).await)?;
+        }
+        Ok(())
+    }
+
     pub(super) async fn draw_tail(&mut self, member: usize) -> Checked<Tail> {
         let channel = self.channel(member).await?;
         let connection = Connection::new(channel, Protocol::default());
         let mut tail =
             Tail { entries: Vec::new(), states: vec![self.state(member).await?], settled: 0 };
-        if self.dice.percent(40) {
+        // The entries of the users need space, and expect no accounts.
+        if self.dice.percent(40)
+            && !tail.states[0].contains(", user")
+            && !tail.states[0].contains(", alarm")
+        {
             self.add_requests_of_users(member, &mut tail).await?;
         }
         let mut changes = [
@@ -166,7 +188,7 @@ impl Instructor {
         Ok(Some(Entry { data: logged.encode_to_vec().into(), ..Default::default() }))
     }
 
-    /// Describes the keys, leases, users and roles.
+    /// Describes the keys, leases, alarms, users and roles.
     pub(super) async fn state(&self, member: usize) -> Checked<String> {
         let client = self.connect(member).await?;
         let keys = accepted("a read", answer(client.kv().range(RangeRequest::all())).await)?;
@@ -178,6 +200,10 @@ impl Instructor {
         leases.sort_unstable();
         let keys = keys.kvs.iter().map(|kv| (&kv.key, crc32c::crc32c(&kv.encode_to_vec())));
         let mut state = format!("keys {:?}, leases {leases:?}", keys.collect::<Vec<_>>());
+        let mut maintenance = client.maintenance();
+        let alarms =
+            accepted("the alarms", answer(maintenance.alarm(AlarmRequest::default())).await)?;
+        alarms.alarms.iter().for_each(|alarm| state += &format!(", alarm {alarm:?}"));
         let mut auth = client.auth();
         for name in
             accepted("the users", answer(auth.user_list(AuthUserListRequest {})).await)?.users

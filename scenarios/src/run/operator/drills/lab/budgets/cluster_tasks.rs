@@ -136,6 +136,16 @@ pub(super) fn leaders<'a>(lab: &'a Lab, meter: &'a mut Meter) -> BoxFuture<'a, C
         });
         cluster.restart(1);
         lab.ready().await?;
+        task!(meter, "updates", {
+            let peer_ur_ls = cluster.founder_config(3).initial_advertise_peer_urls;
+            let (update, mut members) = (
+                MemberUpdateRequest { id: lab.id(3), peer_ur_ls },
+                lab.connect(1).await?.cluster(),
+            );
+            for _ in 0..24 {
+                succeed("an update", members.member_update(update.clone())).await?;
+            }
+        });
         let voter = task!(meter, "add", lab.grow(false).await?);
         let remove = MemberRemoveRequest { id: lab.id(voter) };
         let mut members = lab.connect(2).await?.cluster();

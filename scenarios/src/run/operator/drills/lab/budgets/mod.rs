@@ -37,10 +37,11 @@ pub(super) struct Workload {
     perform: for<'a> fn(&'a Lab, &'a mut Meter) -> BoxFuture<'a, Checked>,
 }
 
-pub(super) const WORKLOADS: [Workload; 6] = [
+pub(super) const WORKLOADS: [Workload; 7] = [
     Workload { name: "reads", members: 1, configure: |_| {}, perform: store_tasks::reads },
     Workload { name: "small-reads", members: 1, configure: small, perform: store_tasks::reads },
     Workload { name: "small-upkeep", members: 1, configure: small, perform: store_tasks::upkeep },
+    Workload { name: "large-values", members: 1, configure: uncached, perform: store_tasks::large },
     Workload { name: "traffic", members: 3, configure: |_| {}, perform: cluster_tasks::traffic },
     Workload { name: "small-lag", members: 3, configure: small, perform: cluster_tasks::lag },
     Workload { name: "leaders", members: 3, configure: checked, perform: cluster_tasks::leaders },
@@ -56,6 +57,12 @@ fn small(config: &mut Config) {
     (config.snapshot_count, config.snapshot_catchup_entries) = (200, 100);
     (config.wal_segment_bytes, config.lease_checkpoint_interval) =
         (64 << 10, Duration::from_secs(1));
+}
+
+fn uncached(config: &mut Config) {
+    let sizes = &mut config.sizes;
+    (sizes.row_cache_bytes, sizes.page_cache_bytes, sizes.log_cache_bytes) = (0, 0, 0);
+    (sizes.chunk_rows, sizes.chunk_bytes) = (200, 128 << 10);
 }
 
 fn checked(config: &mut Config) {

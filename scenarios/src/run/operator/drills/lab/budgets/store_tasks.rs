@@ -210,6 +210,37 @@ pub(super) fn upkeep<'a>(lab: &'a Lab, meter: &'a mut Meter) -> BoxFuture<'a, Ch
     .boxed()
 }
 
+/// Rows of very different sizes, which fill a chunk by their bytes and not by their number.
+pub(super) fn large<'a>(lab: &'a Lab, meter: &'a mut Meter) -> BoxFuture<'a, Checked> {
+    async move {
+        let client = &lab.ready().await?;
+        task!(meter, "puts", {
+            for number in 0..32 {
+                put(client, &key(KEYS - 1 - number), 60_000).await?;
+            }
+        });
+        task!(meter, "load", load(client, 0..KEYS / 2).await?);
+        task!(meter, "list", read(client, all()).await?);
+        task!(meter, "hash", succeed("a hash", client.maintenance().hash(HashRequest {})).await?);
+        task!(meter, "snapshot", download_snapshot(client).await?);
+        task!(meter, "replay", {
+            let mut stream = Conversation::open(client, None).await?;
+            stream.send(WatchCreateRequest { start_revision: 1, ..WatchCreateRequest::all() });
+            stream.until_progress().await?;
+        });
+        let old = RangeRequest { revision: put(client, "a", 0).await?, keys_only: true, ..all() };
+        load(client, 0..KEYS - 8).await?;
+        task!(meter, "old-keys", read(client, old).await?);
+        task!(meter, "compaction", compact(client, put(client, "a", 0).await?).await?);
+        task!(meter, "defragment", defragment(client).await?);
+        lab.shut_down(1).await?;
+        lab.members.cluster.restart(1);
+        task!(meter, "restart", lab.ready().await?);
+        Ok(())
+    }
+    .boxed()
+}
+
 async fn leases(lab: &Lab, client: &Api, meter: &mut Meter) -> Checked {
     let grants = (0..24).map(|_| grant(client, Duration::from_secs(4)));
     let leases = task!(meter, "grants", try_join_all(grants).await?);

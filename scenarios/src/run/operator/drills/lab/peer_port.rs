@@ -1,0 +1,47 @@
+//! Sends plain HTTP requests to a peer port, as a browser or an etcd member would.
+
+use futures_util::FutureExt;
+use http::{Method, StatusCode};
+use tonic::body::Body;
+use tower_service::Service;
+
+use super::{Experiment, Lab, settings};
+use crate::run::operator::mistakes::{Checked, Trouble, require};
+
+pub(super) const EXPERIMENT: Experiment = Experiment {
+    name: "strangers on the peer port",
+    settings: |_| settings(1, |_| {}),
+    perform: |lab| perform(lab).boxed(),
+};
+
+const MIXED: &str = "the cluster mixes etcd and detcd";
+const PATHS: [&str; 3] = ["/version", "/raft/stream/message/1", "/detcd.peer.v1.Peer/Forward"];
+
+fn warnings() -> u64 {
+    let warnings = sim::log::warnings().into_iter();
+    warnings.filter(|(message, _)| message.starts_with(MIXED)).map(|(_, count)| count).sum()
+}
+
+/// Only etcd's header causes a warning, and only one.
+async fn perform(lab: Lab) -> Checked {
+    lab.ready().await?;
+    let _counting = sim::log::count_warnings();
+    let refusal = || Trouble::Violation("the peer port does not answer".to_owned());
+    let mut channel = lab.client.connect_as_peer(1).await.map_err(|_| refusal())?;
+    for (header, due) in [("origin", 0), ("x-server-from", 1)] {
+        let before = warnings();
+        for (path, method) in PATHS.into_iter().zip([Method::GET, Method::GET, Method::POST]) {
+            let request =
+                http::Request::builder().method(method).uri(format!("http://member{path}"));
+            let request = request.header("content-type", "text/plain").header(header, "2");
+            let request = request.body(Body::empty()).expect("the request is valid");
+            let status = channel.call(request).await.map_err(|_| refusal())?.status();
+            require(status == StatusCode::UNSUPPORTED_MEDIA_TYPE, || {
+                format!("{path} gives {status}")
+            })?;
+        }
+        let given = warnings() - before;
+        require(given == due, || format!("the header {header} causes {given} warnings"))?;
+    }
+    Ok(())
+}
