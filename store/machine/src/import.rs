@@ -15,7 +15,7 @@ pub struct Import {
     pub revision: i64,
     /// The last compacted revision; `None` if nothing was compacted.
     pub compacted: Option<i64>,
-    /// The initial value of the rolling digest, by which the simulator detects divergence. Any number will do, provided
+    /// The initial value of the rolling digest of all applied commands. Any number will do, provided
     /// that different imported states get different numbers.
     pub digest: u64,
     /// Whether authentication is enabled, and the auth revision.

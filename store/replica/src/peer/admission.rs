@@ -5,7 +5,7 @@
 
 use detcd_api::peer;
 use detcd_raft::caller::Caller;
-use detcd_raft::{StoredMembership, codec, is_voter};
+use detcd_raft::{StoredMembership, is_voter};
 use detcd_runtime::Runtime;
 use detcd_telemetry::throttle::KeyedThrottle;
 use openraft_rt::WatchReceiver;
@@ -43,6 +43,8 @@ enum Refusal {
     Removed,
     /// The sender's cluster has the same id, but another history.
     OtherLineage,
+    /// The sender is no member. Entries that are not applied yet may show that it was one.
+    Undecided,
 }
 
 #[derive(Clone)]
@@ -93,6 +95,8 @@ impl<R: Runtime> Admission<R> {
         sender: u64,
         envelope: Envelope,
     ) -> Result<(), Refusal> {
+        // In this order, the history is at least as new as the index.
+        let applied = member.replica.state().applied_index();
         let history = member.replica.state().cluster_history();
         let metrics = member.raft.server_metrics();
         let metrics = metrics.borrow_watched();
@@ -102,9 +106,7 @@ impl<R: Runtime> Admission<R> {
         let is_sole_voter = is_voter(&metrics.membership_config, self.member_id)
             && metrics.membership_config.voter_ids().count() == 1;
         if history.lineage.is_related(&caller.lineage) {
-            if history.removed.contains(&sender)
-                || (is_sole_voter && !is_listed && was_member(member, sender))
-            {
+            if history.removed.contains(&sender) {
                 // A leader that removes itself must still commit that change and hand over.
                 let followed = metrics.vote.leader_id;
                 let leads =
@@ -115,6 +117,10 @@ impl<R: Runtime> Admission<R> {
             // those who join after a forced recovery come to share its lineage.
             if is_listed || !(is_sole_voter || history.lineage.was_forced_since(&caller.lineage)) {
                 return Ok(());
+            }
+            // Between the commit of a removal and its application, no list has the removed member.
+            if metrics.committed_membership_config.log_id().is_some_and(|id| id.index > applied) {
+                return Err(Refusal::Undecided);
             }
         }
         let is_deliberate = history.lineage.began_with_data() || history.lineage.was_forced();
@@ -151,6 +157,7 @@ impl<R: Runtime> Admission<R> {
                     "rejected Raft message from another cluster with the same ID; one of the two \
                      clusters was founded again, restored or forced; stop the other one"
                 ),
+                Refusal::Undecided => {}
             }
         }
         match refusal {
@@ -166,20 +173,11 @@ impl<R: Runtime> Admission<R> {
                 "the member belongs to another cluster with the same ID, which was founded, \
                  restored or forced separately",
             ),
+            Refusal::Undecided => Status::unavailable("the member is applying a membership change"),
         }
     }
 }
 
 pub(super) fn starting() -> Status {
     Status::unavailable("the member is starting")
-}
-
-/// Whether the applied state knows `id` as a present or former member. Between the commit of a removal and its
-/// application, neither Raft's memberships nor the removed ids have that member.
-fn was_member<R: Runtime>(member: &Served<R>, id: u64) -> bool {
-    member.replica.state().with_last_applied(|machine, last_applied| {
-        let applied = codec::decode_stored_membership(last_applied.membership.clone());
-        machine.removed_members().contains(&id)
-            || applied.is_ok_and(|applied| applied.membership().get_node(&id).is_some())
-    })
 }
