@@ -25,6 +25,11 @@ impl Oracle {
         (outline(&after) != outline(self)).then_some(after)
     }
 
+    /// Whether root can still read the whole state.
+    pub(crate) fn admits_root(&self) -> bool {
+        !self.accounts.is_enabled || self.password("root").is_some()
+    }
+
     /// The methods and requests with which root reads the whole state.
     pub(crate) fn inventory(&self) -> Vec<(&'static str, Vec<u8>)> {
         let alarms = AlarmRequest {

@@ -1,4 +1,4 @@
-//! A member must refuse a database that contradicts itself, with an error that names the file.
+//! A member must not serve a damaged database. It refuses to start with an error that names the file, or it stops.
 
 use detcd_api::etcdserverpb::RangeRequest;
 use detcd_machine::{MetaKey, Revision, Row};

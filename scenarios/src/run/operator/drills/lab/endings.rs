@@ -145,7 +145,6 @@ async fn failing_starts(mut lab: Lab) -> Checked {
 
 /// The last commit fails. The member logs the error, and its log still has the write.
 async fn failing_stop(mut lab: Lab) -> Checked {
-    let _counting = sim::log::count_warnings();
     let errors = || sim::log::warnings().get("storage failed").copied().unwrap_or(0);
     let (before, revision) = (errors(), put(&lab.ready().await?, "a", 0).await?);
     lab.members.may_stop(1, Some(REACTION));

@@ -39,13 +39,6 @@ pub(super) const EXPERIMENTS: [Experiment; 4] = [
     },
 ];
 
-/// A form of the drill `lineages`, because it has two clusters.
-pub(super) const STRANGERS: Experiment = Experiment {
-    name: "reused addresses",
-    settings: |_| settings(3, |it| it.strict_reconfig_check = false),
-    perform: |lab| strangers_at_old_address(lab).boxed(),
-};
-
 /// A founder with a majority creates its files within this time.
 const HESITATION: Duration = Duration::from_secs(2);
 const LOST_DATA: &str = "has already been bootstrapped";
@@ -56,7 +49,7 @@ impl Lab {
         records.map(|it| it.observation).any(|it| matches!(it, Observation::Acknowledged { .. }))
     }
 
-    async fn expect_no_data(&self, members: &[usize]) -> Checked {
+    pub(super) async fn expect_no_data(&self, members: &[usize]) -> Checked {
         SimRuntime::sleep(HESITATION).await;
         let hasty = members.iter().find(|member| !self.files(**member).is_empty());
         require(hasty.is_none(), || format!("member {hasty:?} founds a cluster without a majority"))
@@ -134,27 +127,6 @@ async fn grown_cluster(lab: Lab) -> Checked {
     cluster.kill(2);
     cluster.restart(3);
     lab.await_refusal(1, "a founder's lost disk", LOST_DATA).await
-}
-
-/// Another cluster takes over a founder's address. Its answers must not replace the proof that this cluster exists.
-async fn strangers_at_old_address(lab: Lab) -> Checked {
-    let cluster = &lab.members.cluster;
-    lab.ready().await?;
-    let (newcomer, _) = (lab.grow(false).await?, lab.grow(false).await?);
-    lab.make_leader(newcomer).await?;
-    cluster.observed().tolerate_violations();
-    cluster.lose_disk(3);
-    cluster.isolate(3);
-    cluster.restart_founder_with(3, |it| {
-        (it.initial_cluster, it.initial_cluster_token) = (String::new(), "other".to_owned());
-    });
-    lab.await_service(3).await?;
-    cluster.heal_all();
-    for founder in [1, 2] {
-        cluster.lose_disk(founder);
-        cluster.restart(founder);
-    }
-    lab.expect_no_data(&[1, 2]).await
 }
 
 /// A member that has run before cannot join again, even under a leader that has never seen its log. A member whose

@@ -10,7 +10,9 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
 use super::{Experiment, Lab, REACTION, compact, defragment, put, settings};
-use crate::run::operator::drills::requests::{answer, download_snapshot, refused, succeed};
+use crate::run::operator::drills::requests::{
+    accepted, answer, download_snapshot, refused, succeed,
+};
 use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, require};
 
@@ -183,21 +185,25 @@ async fn full_quota(lab: Lab) -> Checked {
         compact(&client, header.unwrap_or_default().revision).await?;
         defragment(&client).await?;
         SimRuntime::sleep(DISARM_INTERVAL).await;
-        let accepts = put(&client, "small", 0).await.is_ok();
-        require(accepts == is_cleared, || {
-            format!("with {free_percent}% of the quota free, a put is accepted: {accepts}")
-        })?;
+        let case = format!("a put with {free_percent}% of the quota free");
+        match answer(client.kv().put(PutRequest::new("small", ""))).await {
+            given if is_cleared => drop(accepted(&case, given)?),
+            given => refused(&case, given, Error::NoSpace)?,
+        }
     }
     Ok(())
 }
 
 async fn try_deletion_above_quota(lab: &Lab, key: usize) -> Checked {
-    let set_quota = |quota| lab.members.cluster.reload(1, move |it| it.quota_backend_bytes = quota);
-    set_quota(QUOTA / 2).await;
+    let set_quota = async |quota| {
+        let reloaded =
+            lab.members.cluster.reload(1, move |it| it.quota_backend_bytes = quota).await;
+        require(reloaded == Some(Ok(())), || format!("a new quota gives {reloaded:?}"))
+    };
+    set_quota(QUOTA / 2).await?;
     let success = vec![DeleteRangeRequest::key(format!("{key:03}")).into()];
     let mut kv = lab.connect(1).await?.kv();
     succeed("a deletion above the quota", kv.txn(TxnRequest { success, ..Default::default() }))
         .await?;
-    set_quota(QUOTA).await;
-    Ok(())
+    set_quota(QUOTA).await
 }

@@ -4,13 +4,17 @@ use detcd_api::etcdserverpb::*;
 use detcd_node::observer::Observation;
 use futures_util::FutureExt;
 
-use super::{Experiment, Lab, REACTION, founding, put, settings, wait};
+use super::{Experiment, Lab, REACTION, put, settings, wait};
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, require};
 
 pub(super) const EXPERIMENTS: [Experiment; 5] = [
-    founding::STRANGERS,
+    Experiment {
+        name: "reused addresses",
+        settings: |_| settings(3, |it| it.strict_reconfig_check = false),
+        perform: |lab| strangers_at_old_address(lab).boxed(),
+    },
     Experiment {
         name: "forced members",
         settings: |_| settings(3, |it| it.strict_reconfig_check = false),
@@ -152,4 +156,25 @@ async fn outdated_learner(lab: Lab) -> Checked {
     cluster.restart(learner);
     let has_caught_up = within(REACTION, || lab.members.status(learner).revision == revision).await;
     require(has_caught_up, || "a learner refuses a leader that it does not know".to_owned())
+}
+
+/// Another cluster takes over a founder's address. Its answers must not replace the proof that this cluster exists.
+async fn strangers_at_old_address(lab: Lab) -> Checked {
+    let cluster = &lab.members.cluster;
+    lab.ready().await?;
+    let (newcomer, _) = (lab.grow(false).await?, lab.grow(false).await?);
+    lab.make_leader(newcomer).await?;
+    cluster.observed().tolerate_violations();
+    cluster.lose_disk(3);
+    cluster.isolate(3);
+    cluster.restart_founder_with(3, |it| {
+        (it.initial_cluster, it.initial_cluster_token) = (String::new(), "other".to_owned());
+    });
+    lab.await_service(3).await?;
+    cluster.heal_all();
+    for founder in [1, 2] {
+        cluster.lose_disk(founder);
+        cluster.restart(founder);
+    }
+    lab.expect_no_data(&[1, 2]).await
 }

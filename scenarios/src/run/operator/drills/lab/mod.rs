@@ -126,7 +126,7 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
         Drill::WatchEndings => &[
             watch_endings::EXPERIMENT,
             watch_rules::IDS,
-            watch_rules::UNREAD,
+            watch_endings::UNREAD,
             watch_rules::FRAGMENTS,
             watch_rules::TURNS,
         ],
@@ -134,7 +134,7 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
     }
 }
 
-/// How often the swarm draws a drill of the lab. Each form gets the same share.
+/// How often the swarm draws a drill of the lab. Each form counts once.
 pub(crate) fn weight(drill: Drill) -> u64 {
     let forms =
         if drill == Drill::Budgets { budgets::WORKLOADS.len() } else { experiments(drill).len() };
@@ -155,7 +155,9 @@ impl Instructor {
             let config = settings(&mut self.dice);
             (*name, run(&self.members.world, drill, &config, self.dice.clone(), perform).await)
         };
-        self.variants.lock().push(format!("the drill {} covered {name}", drill.name()));
+        if !matches!(result, Err(Trouble::Unsuitable)) {
+            self.variants.lock().push(format!("the drill {} covered {name}", drill.name()));
+        }
         result.map_err(|trouble| match trouble {
             // The lab has had no faults, so a failure gets no second attempt.
             Trouble::Violation(problem) | Trouble::WrongAnswer(problem) => {
@@ -267,7 +269,8 @@ impl Lab {
     ) -> Checked {
         let observed = self.members.cluster.observed();
         let next = observed.next(|it| it.member == member && is_wanted(&it.observation));
-        SimRuntime::timeout(REACTION, next).await.map(drop).map_err(|_| Trouble::Unsuitable)
+        let is_seen = SimRuntime::timeout(REACTION, next).await.is_ok();
+        require(is_seen, || format!("member {member} does not take its next step"))
     }
 
     async fn status_of(&self, member: usize) -> Checked<StatusResponse> {
@@ -391,7 +394,7 @@ mod tests {
         perform: impl FnOnce(World, Dice) -> F + Send + 'static,
     ) {
         let result = sim::run(1, move || async move {
-            let world = World::default();
+            let (world, _counting) = (World::default(), sim::log::count_warnings());
             let dice = Dice::new(world.streams().source(Stream::Fault, "lab"));
             perform(world, dice).await.map_err(|trouble| trouble.to_string())
         });

@@ -129,10 +129,9 @@ async fn uneven_failovers(lab: Lab) -> Checked {
     require(fastest < PROMPT, || format!("the fastest of three failovers takes {fastest:?}"))
 }
 
-/// Two survivors ask for votes. Each reports the three dead members, and not the other survivor.
+/// Two survivors ask for votes. They warn of each dead member at most once each, and count the failures.
 async fn survivors(lab: Lab) -> Checked {
     lab.ready().await?;
-    let _counting = sim::log::count_warnings();
     let warnings = || sim::log::warnings().get(SILENT).copied().unwrap_or(0);
     let failures = async || Ok(Metrics::parse(&lab.get(2, "/metrics").await?).sum(FAILED_MESSAGES));
     wait(500).await;

@@ -25,7 +25,6 @@ fn warnings() -> u64 {
 /// Only etcd's header causes a warning, and only one.
 async fn perform(lab: Lab) -> Checked {
     lab.ready().await?;
-    let _counting = sim::log::count_warnings();
     let refusal = || Trouble::Violation("the peer port does not answer".to_owned());
     let mut channel = lab.client.connect_as_peer(1).await.map_err(|_| refusal())?;
     for (header, due) in [("origin", 0), ("x-server-from", 1)] {

@@ -24,7 +24,7 @@ use crate::run::operator::drills::requests::{
 };
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 4] = [
+pub(super) const EXPERIMENTS: [Experiment; 5] = [
     Experiment {
         name: "strict checks",
         settings: |dice| draw_settings(dice, true),
@@ -44,6 +44,11 @@ pub(super) const EXPERIMENTS: [Experiment; 4] = [
         name: "repeated additions",
         settings: |_| settings(1, |it| (it.strict_reconfig_check, it.max_learners) = (false, 2)),
         perform: |lab| repeated_additions(lab).boxed(),
+    },
+    Experiment {
+        name: "late strictness",
+        settings: |_| settings(1, |it| it.strict_reconfig_check = false),
+        perform: |lab| late_strictness(lab).boxed(),
     },
 ];
 
@@ -291,7 +296,7 @@ async fn simultaneous_changes(lab: Lab) -> Checked {
     Ok(())
 }
 
-/// Within one second, one URL gives one id, and no change extends a lease. Later, the strict checks meet a cluster that grew without them.
+/// Within one second, one URL gives one id, and no change extends a lease.
 async fn repeated_additions(lab: Lab) -> Checked {
     let client = lab.ready().await?;
     let (lease, _) = grant(&client, Duration::from_secs(60)).await?;
@@ -309,11 +314,16 @@ async fn repeated_additions(lab: Lab) -> Checked {
         refused("adding a removed id", add(1, is_learner).await, Error::MemberNotFound)?;
     }
     let left = time_left(&client, lease).await?;
-    require(left < 55, || format!("membership changes extend a lease to {left} s"))?;
+    require(left < 55, || format!("membership changes extend a lease to {left} s"))
+}
 
+/// The strict checks meet a cluster that has grown without them.
+async fn late_strictness(lab: Lab) -> Checked {
+    let mut cluster = lab.ready().await?.cluster();
     let learner = lab.grow(true).await?;
     for host in [2, 3] {
-        accepted("an addition", add(host, false).await)?;
+        let add = MemberAddRequest { peer_ur_ls: urls(host), is_learner: false };
+        succeed("an addition", cluster.member_add(add)).await?;
     }
     lab.members.cluster.kill(1);
     lab.members.cluster.restart_founder_with(1, |it| it.strict_reconfig_check = true);

@@ -228,9 +228,8 @@ async fn stalled_snapshot(lab: Lab) -> Checked {
     let stall = 3 * TRANSFER_PATIENCE;
     lab.stall(3, NEW_FILES, stall, stall);
     lab.members.cluster.restart(3);
-    if !within(REACTION, || lab.new_files(3) > 0).await {
-        return Err(Trouble::Unsuitable);
-    }
+    let has_begun = within(REACTION, || lab.new_files(3) > 0).await;
+    require(has_begun, || "a follower gets no snapshot".to_owned())?;
     lab.outrun_log().await?;
     let before = lab.purged();
     SimRuntime::sleep(TRANSFER_PATIENCE / 2).await;
@@ -244,7 +243,7 @@ async fn stalled_snapshot(lab: Lab) -> Checked {
 /// A vote takes more than a third of the election timeout.
 async fn slow_votes(mut lab: Lab) -> Checked {
     lab.ready().await?;
-    let sync = lab.dice.millis(330..=400);
+    let sync = lab.dice.millis(340..=400);
     [2, 3].into_iter().for_each(|member| lab.stall(member, "wal", sync, 10 * REACTION));
     lab.members.cluster.power_loss(1);
     let has_leader = within(3 * REACTION, || lab.members.leader().is_some()).await;

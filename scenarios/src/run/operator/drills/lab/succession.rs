@@ -9,13 +9,14 @@ use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
+use tonic::Code;
 
 use super::{Experiment, Lab, REACTION, in_background, put, settings, wait};
 use crate::run::cluster::links::Link;
 use crate::run::cluster::roster;
 use crate::run::operator::drills::requests::{HEALTH_INTERVAL, answer, refused, succeed, urls};
 use crate::run::operator::drills::within;
-use crate::run::operator::mistakes::{Checked, require};
+use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::step::Degradation;
 
 pub(super) const EXPERIMENTS: [Experiment; 6] = [
@@ -109,7 +110,9 @@ async fn unfinished_change(lab: Lab) -> Checked {
         None => !remains,
         Some(Some(Error::PeerURLExist)) => remains,
         // The successor may be the member that leaves.
-        Some(_) => true,
+        Some(Some(Error::LeaderChanged | Error::NoLeader | Error::Stopped)) => true,
+        Some(Some(_)) => false,
+        Some(None) => error.as_ref().is_some_and(|it| it.code() == Code::DeadlineExceeded),
     };
     require(is_right, || format!("a used URL gives {error:?}, and its owner remains: {remains}"))
 }
@@ -164,11 +167,13 @@ async fn dying_newcomer(lab: Lab) -> Checked {
     lab.observe(newcomer, |it| matches!(it, Observation::Applied { .. })).await?;
     wait(3).await;
     cluster.kill(newcomer);
+    // This request makes the leader probe the newcomer.
     let add = MemberAddRequest { peer_ur_ls: urls(1), is_learner: false };
     let is_refused = answer(client.cluster().member_add(add)).await.is_err();
     require(is_refused, || "a voter is added while another one is dead".to_owned())?;
+    // The leader may have given the vote before it knew of the death.
     if lab.has_second_voter() {
-        return Ok(());
+        return Err(Trouble::Unsuitable);
     }
     wait(1_000).await;
     require(!lab.has_second_voter(), || "a dead member gets a vote".to_owned())?;

@@ -8,7 +8,7 @@ use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
-use super::{Experiment, Lab, settings};
+use super::{Experiment, Lab, settings, wait};
 use crate::run::operator::drills::login::{Login, enable_auth};
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::drills::watches::{Conversation, WHOLE_STREAM};
@@ -21,6 +21,12 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
         settings(1, |it| (it.sizes.chunk_rows, it.sizes.chunk_bytes) = (1, bytes))
     },
     perform: |lab| perform(lab).boxed(),
+};
+
+pub(super) const UNREAD: Experiment = Experiment {
+    name: "unread streams",
+    settings: |_| settings(1, |it| it.watch_progress_notify_interval = Duration::from_millis(300)),
+    perform: |lab| unread_stream(lab).boxed(),
 };
 
 /// The name of the user, of its role and of its password.
@@ -38,20 +44,20 @@ enum Ending {
     Compact,
 }
 
-pub(super) async fn permit(root: &Login, key: &'static str) -> Checked {
+async fn permit(root: &Login, key: &'static str) -> Checked {
     let perm = Some(Permission { key: key.into(), ..Default::default() });
     let grant = AuthRoleGrantPermissionRequest { name: USER.into(), perm };
     root.change("RoleGrantPermission", grant).await
 }
 
-pub(super) async fn revoke(root: &Login, key: &'static str) -> Checked {
+async fn revoke(root: &Login, key: &'static str) -> Checked {
     let (role, key) = (USER.into(), key.into());
     let revoke = AuthRoleRevokePermissionRequest { role, key, ..Default::default() };
     root.change("RoleRevokePermission", revoke).await
 }
 
 /// Adds a user that may read the key `open`.
-pub(super) async fn log_in_reader(lab: &Lab, root: &Login) -> Checked<Login> {
+async fn log_in_reader(lab: &Lab, root: &Login) -> Checked<Login> {
     root.change("UserAdd", AuthUserAddRequest::new(USER, USER)).await?;
     root.change("RoleAdd", AuthRoleAddRequest { name: USER.into() }).await?;
     let grant = AuthUserGrantRoleRequest { user: USER.into(), role: USER.into() };
@@ -140,5 +146,41 @@ fn judge(responses: &[WatchResponse], endings: &[Ending]) -> Checked {
             "after {endings:?}, a stream gets {:?}",
             responses.iter().map(brief).collect::<Vec<_>>()
         )
+    })
+}
+
+/// A watcher loses its permission while its stream is blocked. Only its last cancellation has a reason, and no progress
+/// notification follows it.
+async fn unread_stream(mut lab: Lab) -> Checked {
+    let root = enable_auth(&lab.ready().await?, lab.channel(1).await?).await?;
+    let reader = log_in_reader(&lab, &root).await?;
+    permit(&root, "secret").await?;
+    let client = lab.connect_with_window(1, 1 << 10).await?;
+    let mut stream = Conversation::open(&client, Some(&reader)).await?;
+    let create = |watch_id, key| WatchCreateRequest {
+        watch_id,
+        progress_notify: true,
+        ..WatchCreateRequest::key(key)
+    };
+    stream.send(create(1, "secret"));
+    stream.send(create(2, "open"));
+    stream.until_progress().await?;
+    for _ in 0..12 {
+        root.change("Put", PutRequest::new("open", vec![0; 50_000])).await?;
+    }
+    if lab.dice.percent(50) {
+        stream.cancel(1);
+        stream.send(create(1, "secret"));
+        wait(100).await;
+    }
+    revoke(&root, "secret").await?;
+    root.change("Put", PutRequest::new("secret", "")).await?;
+    wait(1_000).await;
+    let mut responses = stream.until_progress().await?;
+    responses.retain(|response| response.watch_id == 1);
+    let end = responses.iter().position(|response| !response.cancel_reason.is_empty());
+    let has_events = responses.iter().any(|response| !response.events.is_empty());
+    require(end.is_some_and(|end| end + 1 == responses.len()) && !has_events, || {
+        format!("a watcher without a permission gets {responses:?}")
     })
 }

@@ -1,14 +1,11 @@
-//! Checks the ids and the progress notifications of a watch stream.
+//! Checks how the watchers of one stream share it: their ids, turns, fragments and progress notifications.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use detcd_api::etcdserverpb::*;
 use futures_util::FutureExt;
 
-use super::watch_endings::{log_in_reader, permit, revoke};
 use super::{Experiment, Lab, compact, put, settings, wait};
-use crate::run::operator::drills::login::enable_auth;
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::drills::watches::{Conversation, WHOLE_STREAM};
 use crate::run::operator::mistakes::{Checked, require};
@@ -17,12 +14,6 @@ pub(super) const IDS: Experiment = Experiment {
     name: "watch ids",
     settings: |_| settings(1, |_| {}),
     perform: |lab| ids(lab).boxed(),
-};
-
-pub(super) const UNREAD: Experiment = Experiment {
-    name: "unread streams",
-    settings: |_| settings(1, |it| it.watch_progress_notify_interval = Duration::from_millis(300)),
-    perform: |lab| unread_stream(lab).boxed(),
 };
 
 pub(super) const FRAGMENTS: Experiment = Experiment {
@@ -123,6 +114,9 @@ async fn turns(lab: Lab) -> Checked {
         for id in 1..=3 {
             let own = responses.iter().enumerate().filter(|(_, it)| it.watch_id == id);
             let places: Vec<usize> = own.map(|(place, _)| place).collect();
+            let events = places.iter().map(|place| responses[*place].events.len() as i64);
+            let (given, due) = (events.sum::<i64>(), PUTS + 2 - starts[id as usize - 1]);
+            require(given == due, || format!("watcher {id} gets {given} of {due} events"))?;
             let pause = places.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(0);
             require(pause <= 12, || {
                 format!("among {starts:?}, watcher {id} misses {pause} turns")
@@ -154,41 +148,5 @@ async fn large_response(lab: Lab) -> Checked {
     let [whole, parts] = [1, 2].map(|id| sizes(id).collect::<Vec<_>>());
     require(whole == [4] && parts == [3, 1], || {
         format!("four large events come as {whole:?} and {parts:?}")
-    })
-}
-
-/// A watcher loses its permission while its stream is blocked. Only its last cancellation has a reason, and no progress
-/// notification follows it.
-async fn unread_stream(mut lab: Lab) -> Checked {
-    let root = enable_auth(&lab.ready().await?, lab.channel(1).await?).await?;
-    let reader = log_in_reader(&lab, &root).await?;
-    permit(&root, "secret").await?;
-    let client = lab.connect_with_window(1, 1 << 10).await?;
-    let mut stream = Conversation::open(&client, Some(&reader)).await?;
-    let create = |watch_id, key| WatchCreateRequest {
-        watch_id,
-        progress_notify: true,
-        ..WatchCreateRequest::key(key)
-    };
-    stream.send(create(1, "secret"));
-    stream.send(create(2, "open"));
-    stream.until_progress().await?;
-    for _ in 0..12 {
-        root.change("Put", PutRequest::new("open", vec![0; 50_000])).await?;
-    }
-    if lab.dice.percent(50) {
-        stream.cancel(1);
-        stream.send(create(1, "secret"));
-        wait(100).await;
-    }
-    revoke(&root, "secret").await?;
-    root.change("Put", PutRequest::new("secret", "")).await?;
-    wait(1_000).await;
-    let mut responses = stream.until_progress().await?;
-    responses.retain(|response| response.watch_id == 1);
-    let end = responses.iter().position(|response| !response.cancel_reason.is_empty());
-    let has_events = responses.iter().any(|response| !response.events.is_empty());
-    require(end.is_some_and(|end| end + 1 == responses.len()) && !has_events, || {
-        format!("a watcher without a permission gets {responses:?}")
     })
 }

@@ -46,6 +46,8 @@ pub(super) struct Examiner {
     pub(super) current: usize,
     pub(super) tokens: Tokens,
     pub(super) watches: Vec<Watch>,
+    /// Whether requests that would lock root out are skipped.
+    pub(super) protects_root: bool,
     /// The user of calls without a token.
     certified: Option<&'static str>,
     is_proxied: bool,
@@ -60,8 +62,18 @@ impl Examiner {
         certified: Option<&'static str>,
         is_proxied: bool,
     ) -> Self {
-        let (tokens, watches, complaints) = Default::default();
-        Self { oracle, channels, current: 0, tokens, watches, certified, is_proxied, complaints }
+        let (current, tokens, watches, protects_root, complaints) = Default::default();
+        Self {
+            oracle,
+            channels,
+            current,
+            tokens,
+            watches,
+            protects_root,
+            certified,
+            is_proxied,
+            complaints,
+        }
     }
 
     /// A restart ends watches and simple tokens. The first member must have applied all changes.
@@ -121,6 +133,11 @@ impl Examiner {
             None => (self.certified, FORGED_HEADER),
         };
         let (name, request) = (method.name(), Bytes::from(request.encode_to_vec()));
+        let locks_out =
+            || self.oracle.after(name, &request, caller.0).is_some_and(|it| !it.admits_root());
+        if self.protects_root && method.parent_service().name() == "Auth" && locks_out() {
+            return Ok(());
+        }
         let before = (self.oracle.revision(), self.oracle.auth_state());
         if self.oracle.knows(name, &request, caller.0) {
             // The JSON gateway refuses clients whose certificates name a user.

@@ -13,7 +13,7 @@ use prost_reflect::MethodDescriptor;
 use sim::SimRuntime;
 use tonic::{Code, Status};
 
-use super::examiner::{Examiner, FORGED_HEADER, ROOT};
+use super::examiner::{Examiner, FORGED_HEADER};
 use super::{Earlier, tuning};
 use crate::oracle::{Exchange, Oracle};
 use crate::run::operator::drills::{Instructor, PATIENCE, raw};
@@ -48,6 +48,7 @@ impl Instructor {
         let (oracle, channels) = (self.clear(1).await?, self.channels_from(1).await?);
         let (mut examiner, mut earlier) =
             (Examiner::new(oracle, channels, None, false), Vec::new());
+        examiner.protects_root = true;
         examiner.begin(self.dice.percent(60)).await?;
         for _ in 0..ROUNDS {
             if self.members.count() >= 3 && self.dice.percent(35) {
@@ -115,20 +116,19 @@ impl Instructor {
         examiner.oracle.check(&exchange).map_err(|problem| change.violation(&problem))
     }
 
-    /// Returns `None` if the state allows few changes, or if root could not read the result.
+    /// Returns `None` if the state allows few changes.
     async fn draw_change(
         &mut self,
         examiner: &mut Examiner,
         earlier: &mut Earlier,
     ) -> Checked<Option<Change>> {
-        let is_open = |oracle: &Oracle| !oracle.auth_state().0 || oracle.password(ROOT).is_some();
-        for _ in 0..if is_open(&examiner.oracle) { DRAWS_MAX } else { 0 } {
+        for _ in 0..DRAWS_MAX {
             let name = self.dice.pick(&METHODS).name();
             let (method, request) = self.draw_request(Some(&[name]), examiner, earlier);
             let user = self.draw_user(method).filter(|it| examiner.oracle.password(it).is_some());
             let request = Bytes::from(request.encode_to_vec());
             if let Some(after) =
-                examiner.oracle.after(method.name(), &request, user).filter(is_open)
+                examiner.oracle.after(method.name(), &request, user).filter(Oracle::admits_root)
             {
                 let token = examiner.fresh_token(user).await?;
                 return Ok(Some(Change { method, request, user, token, after }));
