@@ -1,5 +1,8 @@
 //! Tests the guarantees of the write-ahead log, one in each test.
 
+use std::pin::pin;
+use std::task::{Context, Waker};
+
 use detcd_runtime::tokio::TokioRuntime;
 use detcd_testing::disk::{HeldSyncs, TestDisk};
 use detcd_wal::{Error, Options, Refusal};
@@ -188,7 +191,7 @@ async fn a_waiting_commit_index_leaves_room_in_the_smallest_queue() {
     let (log, _) = open_with(&TestDisk::new(), options).await.unwrap();
     append(&log, vec![entry(1, 0, 10)]).await.unwrap();
     log.save_committed(Some(at(1, 0)));
-    assert!(tokio::time::timeout(std::time::Duration::ZERO, log.room()).await.is_ok());
+    assert!(pin!(log.room()).poll(&mut Context::from_waker(Waker::noop())).is_ready());
 }
 
 #[tokio::test]

@@ -157,9 +157,9 @@ async fn hopeless_joins(lab: Lab) -> Checked {
     require(dials < 500, || format!("a member without peers dials {dials} times"))
 }
 
-/// Member 1 hears of a leader, gets no entry, and votes in that term or a later one. It still proves that the cluster exists, so
-/// member 2 must not found it again after the loss of its disk. If member 1 has heard of no leader, member 2 must
-/// start. The drill sends the messages of member 3.
+/// Member 1 hears of a leader, gets no entry, and votes in that term or a later one. It still proves that the cluster
+/// exists, so member 2 must not found it again after the loss of its disk. If member 1 has heard of no leader, member 2
+/// must start. The drill sends the messages of member 3.
 async fn founder_without_entries(mut lab: Lab) -> Checked {
     let cluster = lab.members.cluster.clone();
     cluster.kill(3);

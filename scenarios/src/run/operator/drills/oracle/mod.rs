@@ -245,8 +245,8 @@ impl Instructor {
         TxnRequest { success, ..Default::default() }
     }
 
-    /// Draws a transaction that keeps a value or a lease of a key, and may delete that key first. Only a deletion without
-    /// an end may overlap a put.
+    /// Draws a transaction that keeps a value or a lease of a key, and may delete that key first. Only a deletion
+    /// without an end may overlap a put.
     fn draw_put_after_deletion(&mut self) -> TxnRequest {
         let delete = DeleteRangeRequest::between(*self.dice.pick(&["a", "aa", "b"]), "\0");
         let ignore_value = self.dice.percent(50);
