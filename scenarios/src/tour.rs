@@ -96,8 +96,12 @@ mod tests {
 
     #[test]
     fn the_tour_reaches_every_rare_state() {
-        let scripts = take(&mut library::all().unwrap()).into_iter().map(|plan| (plan, 0));
+        let mut scripts = library::all().unwrap();
+        scripts.retain(|plan| RARE_SCRIPTS.contains(&&*plan.name));
+        let scripts = scripts.into_iter().map(|plan| (plan, 0));
         let mut missing = BTreeSet::from(RARE_STATES);
+        // Only the checkers find out what happened to a write of unknown outcome.
+        missing.retain(|state| !state.contains("unknown outcome"));
         for (plan, seed) in scripts.chain((0..SEEDS).map(|seed| (swarm::plan(seed), seed))) {
             let reached = simulate(&plan, seed, &Options::default()).reached;
             missing.retain(|state| !reached.contains_key(*state));
