@@ -73,7 +73,7 @@ pub(super) struct Size {
 }
 
 impl Database {
-    /// Opens an existing file. `pages` has the CRCs that are known of it.
+    /// Opens an existing file. `pages` has the known CRCs of its pages.
     pub(super) fn open(
         disk: &dyn Disk,
         name: &str,

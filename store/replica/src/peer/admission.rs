@@ -43,7 +43,7 @@ enum Refusal {
     Removed,
     /// The sender's cluster has the same id, but another history.
     OtherLineage,
-    /// The sender is no member. Entries that are not applied yet may show that it was one.
+    /// The sender is unknown, but a committed removal that is not applied yet may name it.
     Undecided,
 }
 
@@ -95,7 +95,7 @@ impl<R: Runtime> Admission<R> {
         sender: u64,
         envelope: Envelope,
     ) -> Result<(), Refusal> {
-        // In this order, the history is at least as new as the index.
+        // The index is read first, so that the history is at least as new.
         let applied = member.replica.state().applied_index();
         let history = member.replica.state().cluster_history();
         let metrics = member.raft.server_metrics();

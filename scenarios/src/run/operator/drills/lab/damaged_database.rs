@@ -137,7 +137,7 @@ async fn perform(lab: Lab) -> Checked {
     lab.await_refusal(1, "an empty database", STATE_FILE).await
 }
 
-/// A member that was killed must not take a damaged commit for an unfinished one, and return to the commit before it.
+/// After a kill, the last commit is damaged. The member must refuse to start, and not fall back to the commit before.
 async fn damage_last_commit(lab: Lab) -> Checked {
     const KEY: &str = "only in the last commit";
     let client = lab.ready().await?;

@@ -118,7 +118,7 @@ async fn busy_members(mut lab: Lab) -> Checked {
     Ok(())
 }
 
-/// One kind of disk call fails from some moment of the start on. The member must not hang, or ignore the error.
+/// During the start, one kind of disk call begins to fail. The member must not hang, or ignore the error.
 async fn failing_starts(mut lab: Lab) -> Checked {
     let mut files = lab.prepare_files().await?;
     files.insert(format!("{STATE_FILE}.new-7"), vec![1]);

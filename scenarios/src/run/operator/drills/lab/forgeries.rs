@@ -119,7 +119,7 @@ async fn impossible_responses(mut lab: Lab) -> Checked {
     lab.members.cluster.isolate(2);
     let is_acknowledged = put(&client, "a", 0).await.is_ok();
     require(!is_acknowledged, || "an impossible response commits an entry".to_owned())?;
-    // A response may belong to an earlier heartbeat, so the first log id is a possible answer to one.
+    // A match of the first log id could answer an earlier heartbeat, so the leader may accept it.
     let is_possible =
         forge(Vote::default(), LogId { index: 1, ..LogId::default() }) == matched(LogId::default());
     let leader = lab.status_of(1).await?.leader;

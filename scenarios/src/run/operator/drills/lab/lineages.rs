@@ -124,7 +124,7 @@ async fn lone_founder(mut lab: Lab) -> Checked {
     lab.expect_keys(1, &["new"]).await
 }
 
-/// The old cluster has removed the forced member. The new cluster must not take that for its own decision.
+/// The old cluster has removed the forced member. That removal must not stop it in its new cluster.
 async fn forced_after_removal(lab: Lab) -> Checked {
     let cluster = lab.members.cluster.clone();
     put(&lab.ready().await?, "before", 0).await?;

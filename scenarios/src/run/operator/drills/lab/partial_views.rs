@@ -48,7 +48,7 @@ const PROMPT: Duration = Duration::from_millis(60);
 const SILENT: &str = "a member does not answer";
 const FAILED_MESSAGES: &str = "etcd_network_peer_sent_failures_total";
 
-/// Whichever follower has answered last, the leader does not wait for it when it falls silent.
+/// The leader does not wait for a silent follower, even if that follower confirmed the last read.
 async fn silent_followers(mut lab: Lab) -> Checked {
     let client = lab.ready().await?;
     let read = async || succeed("a read", client.kv().range(RangeRequest::key("a"))).await;
@@ -129,7 +129,7 @@ async fn uneven_failovers(lab: Lab) -> Checked {
     require(fastest < PROMPT, || format!("the fastest of three failovers takes {fastest:?}"))
 }
 
-/// Two survivors ask for votes. They warn of each dead member at most once each, and count the failures.
+/// Two survivors ask for votes. Together they warn 3 to 6 times about three dead members.
 async fn survivors(lab: Lab) -> Checked {
     lab.ready().await?;
     let warnings = || sim::log::warnings().get(SILENT).copied().unwrap_or(0);

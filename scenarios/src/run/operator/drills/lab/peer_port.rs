@@ -22,7 +22,7 @@ fn warnings() -> u64 {
     warnings.filter(|(message, _)| message.starts_with(MIXED)).map(|(_, count)| count).sum()
 }
 
-/// Only etcd's header causes a warning, and only one.
+/// Requests with etcd's header cause one warning in total. Other requests cause none.
 async fn perform(lab: Lab) -> Checked {
     lab.ready().await?;
     let refusal = || Trouble::Violation("the peer port does not answer".to_owned());

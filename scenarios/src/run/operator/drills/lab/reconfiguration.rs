@@ -296,7 +296,7 @@ async fn simultaneous_changes(lab: Lab) -> Checked {
     Ok(())
 }
 
-/// Within one second, one URL gives one id, and no change extends a lease.
+/// Additions of one URL within a second get the same member id. No membership change may extend a lease.
 async fn repeated_additions(lab: Lab) -> Checked {
     let client = lab.ready().await?;
     let (lease, _) = grant(&client, Duration::from_secs(60)).await?;
@@ -317,7 +317,7 @@ async fn repeated_additions(lab: Lab) -> Checked {
     require(left < 55, || format!("membership changes extend a lease to {left} s"))
 }
 
-/// The strict checks meet a cluster that has grown without them.
+/// A cluster grows without `--strict-reconfig-check`, and restarts with it.
 async fn late_strictness(lab: Lab) -> Checked {
     let mut cluster = lab.ready().await?.cluster();
     let learner = lab.grow(true).await?;

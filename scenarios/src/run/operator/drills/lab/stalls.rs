@@ -65,7 +65,7 @@ pub(super) const EXPERIMENTS: [Experiment; 8] = [
 
 const SECOND: Duration = Duration::from_secs(1);
 const NEW_FILES: &str = "state.redb.new";
-/// The leader keeps its log for a snapshot transfer without progress for this long.
+/// After a snapshot transfer has stalled for this long, the leader purges its log again.
 const TRANSFER_PATIENCE: Duration = Duration::from_secs(60);
 
 fn short_log(_: &mut Dice) -> ClusterConfig {
@@ -83,7 +83,7 @@ fn short_queues(members: usize) -> ClusterConfig {
 }
 
 impl Lab {
-    /// Stalls files of a member for a second, and fills their queue.
+    /// Stalls the syncs of `files` for a second, and sends enough puts to fill the member's write queue.
     async fn clog(&self, member: usize, files: &str) -> Checked {
         let client = self.connect(1).await?;
         self.stall(member, files, SECOND, SECOND);
@@ -145,7 +145,7 @@ async fn lagging_leader(mut lab: Lab) -> Checked {
     })
 }
 
-/// The new leader has not applied the entry with which a renewal has cleared a checkpoint.
+/// A renewal clears a lease's checkpoint. The next leader is elected before it has applied that entry.
 async fn lagging_successor(lab: Lab) -> Checked {
     let client = lab.ready().await?;
     let (id, _) = grant(&client, 60 * SECOND).await?;

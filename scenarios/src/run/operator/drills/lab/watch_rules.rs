@@ -34,7 +34,7 @@ const FUTURE: i64 = 999;
 /// The id of a watcher that only marks the end of a step's responses.
 const MARKER: i64 = 99;
 
-/// The id, whether the response creates, whether it cancels, and its compacted revision.
+/// The fields `watch_id`, `created`, `canceled` and `compact_revision` of a response.
 type Brief = (i64, bool, bool, i64);
 
 /// An id is in use from its creation to its cancellation by the client, even after a compaction has ended its watcher.

@@ -23,7 +23,7 @@ impl Tuner<'_> {
 }
 
 pub(super) fn draw(dice: &mut Dice, config: &mut Config) {
-    // A cost that bcrypt does not have means the default cost, which is slow.
+    // An invalid cost falls back to the slow default, so it is drawn rarely.
     if dice.percent(2) {
         config.bcrypt_cost = *dice.pick(&[0, 3, 32, u32::MAX]);
     }

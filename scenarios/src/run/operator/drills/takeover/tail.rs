@@ -85,7 +85,7 @@ impl Instructor {
         let connection = Connection::new(channel, Protocol::default());
         let mut tail =
             Tail { entries: Vec::new(), states: vec![self.state(member).await?], settled: 0 };
-        // The entries of the users need space, and expect no accounts.
+        // These entries would fail under NOSPACE, or if users already exist.
         if self.dice.percent(40)
             && !tail.states[0].contains(", user")
             && !tail.states[0].contains(", alarm")
