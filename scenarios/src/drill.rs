@@ -65,12 +65,16 @@ named! {
         Scaling = "scaling",
         /// One stream creates and cancels lagging watchers during a compaction.
         Streams = "streams",
+        /// The memory of a new member levels off while a consumer has stopped.
+        Backlogs = "backlogs",
         /// In a new cluster, fixed tasks stay within their recorded costs.
         Budgets = "budgets",
         /// A new member with thousands of keys and many watchers agrees with a model.
         Bulk = "bulk",
         /// A new member refuses files with valid checksums and invalid content.
         DamagedFiles = "damaged-files",
+        /// Leases of a new cluster are renewed around their deadlines, under faults.
+        Deadlines = "deadlines",
         /// Founders meet a discovery service that is full, broken or down.
         Discovery = "discovery",
         /// Some members of a new cluster get wrong values.
@@ -114,10 +118,12 @@ named! {
 
 impl Drill {
     /// The drills that start a cluster of their own.
-    pub(crate) const IN_LAB: [Self; 22] = [
+    pub(crate) const IN_LAB: [Self; 24] = [
+        Self::Backlogs,
         Self::Budgets,
         Self::Bulk,
         Self::DamagedFiles,
+        Self::Deadlines,
         Self::Discovery,
         Self::Divergence,
         Self::Endings,

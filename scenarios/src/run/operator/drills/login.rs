@@ -1,5 +1,7 @@
 //! Sends the requests of drills with a token.
 
+use std::collections::BTreeSet;
+
 use detcd_api::Client;
 use detcd_api::etcdserverpb::*;
 use detcd_node::grpc::Channel;
@@ -8,10 +10,12 @@ use tonic::{Request, Status};
 
 use super::requests::{accepted, answer};
 use super::{PATIENCE, raw};
-use crate::run::operator::mistakes::Checked;
+use crate::run::operator::mistakes::{Checked, require};
 use crate::workload::{Connection, Protocol, methods};
 
 pub(super) const ROOT: &str = "root";
+/// One random token in ten billion has fewer different letters.
+const LETTERS_MIN: usize = 6;
 
 /// A token, and the member that gets the calls with it.
 pub(super) struct Login {
@@ -47,5 +51,7 @@ pub(super) async fn enable_auth(client: &Client<Channel>, channel: Channel) -> C
     accepted("enabling authentication", answer(auth.auth_enable(AuthEnableRequest {})).await)?;
     let login = AuthenticateRequest { name: ROOT.to_owned(), password: ROOT.to_owned() };
     let token = accepted("a login", answer(auth.authenticate(login)).await)?.token;
+    let letters: BTreeSet<char> = token.chars().filter(char::is_ascii_alphabetic).collect();
+    require(letters.len() >= LETTERS_MIN, || format!("the token {token} is not random"))?;
     Ok(Login { channel, token })
 }

@@ -45,7 +45,7 @@ const FLAWS_OF_IDS: [Flaw; 4] = [
 ];
 
 impl Instructor {
-    /// The follower refuses each message, and keeps its leader and its term.
+    /// The follower refuses and logs each message, and keeps its leader and its term.
     pub(super) async fn rogue_peer(&mut self) -> Checked {
         self.settle().await?;
         let leader = self.leader_among(2)?;
@@ -91,6 +91,12 @@ impl Instructor {
                 answer.is_err_and(|status| status.code() != tonic::Code::DeadlineExceeded);
             require(is_refused, || {
                 format!("member {follower} does not refuse {method} with {claim:?}")
+            })?;
+            let warning = claim.warning(truth);
+            let is_logged = sim::log::warnings().keys().any(|it| it.starts_with(warning));
+            // A damaged snapshot breaks no rule of Raft.
+            require(is_logged || method == "Snapshot", || {
+                format!("member {follower} does not log {warning:?} for {method} with {claim:?}")
             })?;
         }
         let Claim { cluster_id, recipient, vote, id, .. } = truth;
@@ -177,6 +183,19 @@ fn draw_lie(truth: Claim, dice: &mut Dice) -> (Claim, (&'static str, Vec<u8>)) {
 }
 
 impl Claim {
+    /// The start of the line that a member logs when it refuses this lie for the first time.
+    fn warning(self, truth: Self) -> &'static str {
+        if self.cluster_id != truth.cluster_id {
+            "request cluster ID mismatch"
+        } else if self.recipient != truth.recipient {
+            "ignored streaming request; ID mismatch"
+        } else if self.has_other_lineage {
+            "rejected Raft message from another cluster"
+        } else {
+            "a member broke Raft's rules"
+        }
+    }
+
     fn append(self) -> AppendRequest {
         let Self { cluster_id, recipient, vote, id, .. } = self;
         AppendRequest { vote, prev_log_id: Some(id), cluster_id, recipient, ..Default::default() }

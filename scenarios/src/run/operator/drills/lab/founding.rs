@@ -3,17 +3,14 @@
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::*;
-use detcd_api::peer::{AppendRequest, LogId, Vote, VoteRequest, VoteResponse};
 use detcd_node::config::ClusterState;
-use detcd_node::observer::Observation;
 use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
-use prost::Message;
 use sim::SimRuntime;
 
-use super::{Experiment, Lab, REACTION, put, settings};
-use crate::run::operator::drills::requests::{accepted, succeed};
-use crate::run::operator::drills::{PATIENCE, raw, within};
+use super::{Experiment, Lab, REACTION, lone_voter, put, settings};
+use crate::run::operator::drills::requests::succeed;
+use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, require};
 
 pub(super) const EXPERIMENTS: [Experiment; 4] = [
@@ -27,11 +24,7 @@ pub(super) const EXPERIMENTS: [Experiment; 4] = [
         settings: |_| settings(3, |it| it.strict_reconfig_check = false),
         perform: |lab| grown_cluster(lab).boxed(),
     },
-    Experiment {
-        name: "founders without entries",
-        settings: |_| settings(3, |_| {}),
-        perform: |lab| founder_without_entries(lab).boxed(),
-    },
+    lone_voter::EXPERIMENT,
     Experiment {
         name: "hopeless joins",
         settings: |_| settings(3, |it| it.strict_reconfig_check = false),
@@ -40,15 +33,10 @@ pub(super) const EXPERIMENTS: [Experiment; 4] = [
 ];
 
 /// A founder with a majority creates its files within this time.
-const HESITATION: Duration = Duration::from_secs(2);
+pub(super) const HESITATION: Duration = Duration::from_secs(2);
 const LOST_DATA: &str = "has already been bootstrapped";
 
 impl Lab {
-    fn has_known_leader(&self, member: usize) -> bool {
-        let records = self.members.records().into_iter().filter(|it| it.member == member);
-        records.map(|it| it.observation).any(|it| matches!(it, Observation::Acknowledged { .. }))
-    }
-
     pub(super) async fn expect_no_data(&self, members: &[usize]) -> Checked {
         SimRuntime::sleep(HESITATION).await;
         let hasty = members.iter().find(|member| !self.files(**member).is_empty());
@@ -155,50 +143,4 @@ async fn hopeless_joins(lab: Lab) -> Checked {
     lab.await_refusal(3, "dead peers", "cannot fetch cluster info").await?;
     let dials = lab.members.network().dials() - before;
     require(dials < 500, || format!("a member without peers dials {dials} times"))
-}
-
-/// Member 1 hears of a leader, gets no entry, and votes in that term or a later one. It still proves that the cluster
-/// exists, so member 2 must not found it again after the loss of its disk. If member 1 has heard of no leader, member 2
-/// must start. The drill sends the messages of member 3.
-async fn founder_without_entries(mut lab: Lab) -> Checked {
-    let cluster = lab.members.cluster.clone();
-    cluster.kill(3);
-    within(REACTION, || !lab.files(1).is_empty()).await;
-    cluster.lose_disk(2);
-    SimRuntime::sleep(HESITATION).await;
-
-    let is_leader_known = lab.dice.percent(75) || lab.has_known_leader(1);
-    let connection = lab.connect_as_peer(1).await?;
-    let call = async |method: &str, request: Vec<u8>| {
-        let path = format!("/detcd.peer.v1.Peer/{method}");
-        accepted(method, raw::call(&connection, &path, None, request.into(), PATIENCE).await)
-    };
-    let flags = cluster.founder_config(1).cluster().expect("founders have valid flags");
-    let (cluster_id, recipient, node_id) = (flags.id, lab.id(1), lab.id(3));
-    let vote = Some(Vote { term: 5, node_id, committed: true });
-    let heartbeat = AppendRequest { vote, cluster_id, recipient, ..Default::default() };
-    let votes_first = is_leader_known && lab.dice.percent(50);
-    if is_leader_known && !votes_first {
-        call("Append", heartbeat.encode_to_vec()).await?;
-    }
-    let request = VoteRequest {
-        vote: Some(Vote { term: if votes_first { 5 } else { 6 }, node_id, committed: false }),
-        last_log_id: Some(LogId { term: 4, node_id, index: 2 }),
-        leadership_transfer: true,
-        cluster_id,
-        recipient,
-    };
-    let response = VoteResponse::decode(call("Vote", request.encode_to_vec()).await?);
-    require(response.is_ok_and(|it| it.granted), || "member 1 refuses its vote".to_owned())?;
-    if votes_first {
-        call("Append", heartbeat.encode_to_vec()).await?;
-        // The heartbeat does not wait for the disk.
-        SimRuntime::sleep(lab.plan.heartbeat).await;
-    }
-    if lab.dice.percent(70) {
-        cluster.power_loss(1);
-        cluster.restart(1);
-    }
-    cluster.restart(2);
-    if is_leader_known { lab.expect_no_data(&[2]).await } else { lab.await_service(2).await }
 }

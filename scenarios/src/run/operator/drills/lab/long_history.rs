@@ -17,7 +17,8 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
 
 const BATCH: usize = 128;
 const BATCHES: usize = 44;
-const STEPS: &str = "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds_count";
+pub(super) const STEPS: &str =
+    "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds_count";
 
 fn key(number: usize) -> String {
     format!("{number:04}")

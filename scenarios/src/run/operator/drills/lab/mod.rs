@@ -4,11 +4,13 @@
 //! requests, the timing and the order of tasks.
 
 mod admission;
+mod backlogs;
 pub(crate) mod budgets;
 mod bulk;
 mod damaged_database;
 mod damaged_files;
 mod damaged_log;
+mod deadlines;
 mod discovery;
 mod divergence;
 mod endings;
@@ -21,7 +23,9 @@ mod interruptions;
 mod key_history;
 mod limits;
 mod lineages;
+mod lone_voter;
 mod long_history;
+mod long_work;
 mod minorities;
 mod partial_views;
 mod peer_port;
@@ -96,13 +100,20 @@ impl std::ops::DerefMut for Lab {
 
 fn experiments(drill: Drill) -> &'static [Experiment] {
     match drill {
-        Drill::Bulk => &[bulk::EXPERIMENT, long_history::EXPERIMENT, range_options::EXPERIMENT],
+        Drill::Backlogs => &backlogs::EXPERIMENTS,
+        Drill::Bulk => &[
+            bulk::EXPERIMENT,
+            long_history::EXPERIMENT,
+            long_work::EXPERIMENT,
+            range_options::EXPERIMENT,
+        ],
         Drill::DamagedFiles => &[
             damaged_database::EXPERIMENT,
             damaged_database::LAST_COMMIT,
             damaged_database::COPY,
             damaged_log::EXPERIMENT,
         ],
+        Drill::Deadlines => &[deadlines::EXPERIMENT],
         Drill::Discovery => &discovery::EXPERIMENTS,
         Drill::Divergence => &divergence::EXPERIMENTS,
         Drill::Endings => &endings::EXPERIMENTS,
@@ -139,7 +150,10 @@ pub(crate) fn weight(drill: Drill) -> u64 {
     let forms =
         if drill == Drill::Budgets { budgets::WORKLOADS.len() } else { experiments(drill).len() };
     // These drills have few forms, but each seed gives them other requests and faults.
-    let is_random = matches!(drill, Drill::Installation | Drill::Interruptions | Drill::Splits);
+    let is_random = matches!(
+        drill,
+        Drill::Deadlines | Drill::Installation | Drill::Interruptions | Drill::Splits
+    );
     forms as u64 + if is_random { 2 } else { 0 }
 }
 
@@ -188,6 +202,9 @@ async fn run<T: Send + 'static>(
     perform: impl FnOnce(Lab) -> BoxFuture<'static, Checked<T>>,
 ) -> Checked<T> {
     let world = World::new(Trace::default(), NetworkOptions::default());
+    if drill == Drill::Backlogs {
+        world.measure_memory();
+    }
     let members = Members::boot_with(&world, config, None);
     let client = members.client("instructor");
     let plan = ClusterPlan {

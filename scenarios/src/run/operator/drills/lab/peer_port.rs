@@ -1,12 +1,16 @@
-//! Sends plain HTTP requests to a peer port, as a browser or an etcd member would.
+//! Calls a peer port as a browser, an etcd member or a client would.
 
+use bytes::Bytes;
 use futures_util::FutureExt;
 use http::{Method, StatusCode};
+use tonic::Code;
 use tonic::body::Body;
 use tower_service::Service;
 
 use super::{Experiment, Lab, settings};
+use crate::run::operator::drills::{PATIENCE, raw};
 use crate::run::operator::mistakes::{Checked, Trouble, require};
+use crate::workload::methods::{self, METHODS};
 
 pub(super) const EXPERIMENT: Experiment = Experiment {
     name: "strangers on the peer port",
@@ -22,7 +26,7 @@ fn warnings() -> u64 {
     warnings.filter(|(message, _)| message.starts_with(MIXED)).map(|(_, count)| count).sum()
 }
 
-/// Requests with etcd's header cause one warning in total. Other requests cause none.
+/// Requests with etcd's header cause one warning in total. Other requests cause none. The client API is absent.
 async fn perform(lab: Lab) -> Checked {
     lab.ready().await?;
     let refusal = || Trouble::Violation("the peer port does not answer".to_owned());
@@ -41,6 +45,13 @@ async fn perform(lab: Lab) -> Checked {
         }
         let given = warnings() - before;
         require(given == due, || format!("the header {header} causes {given} warnings"))?;
+    }
+    let connection = lab.connect_as_peer(1).await?;
+    for path in METHODS.iter().map(methods::grpc_path) {
+        let answer = raw::call(&connection, &path, None, Bytes::new(), PATIENCE).await;
+        require(answer.as_ref().is_err_and(|it| it.code() == Code::Unimplemented), || {
+            format!("the peer port answers {path} with {answer:?}")
+        })?;
     }
     Ok(())
 }

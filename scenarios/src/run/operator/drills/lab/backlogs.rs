@@ -1,0 +1,107 @@
+//! Keeps a producer going while its consumer has stopped. The member's memory must level off.
+
+use std::time::Duration;
+
+use detcd_api::etcdserverpb::*;
+use detcd_node::storage::STATE_FILE;
+use futures_util::FutureExt;
+use sim::ClusterConfig;
+
+use super::{Experiment, Lab, REACTION, in_background, put, settings, wait};
+use crate::run::operator::drills::login::{ROOT, enable_auth};
+use crate::run::operator::drills::requests::succeed;
+use crate::run::operator::drills::watches::Conversation;
+use crate::run::operator::mistakes::{Checked, require};
+
+pub(super) const EXPERIMENTS: [Experiment; 3] = [
+    Experiment {
+        name: "unread notifications",
+        settings: |_| small_queues(1),
+        perform: |lab| unread_notifications(lab).boxed(),
+    },
+    Experiment {
+        name: "unused tokens",
+        settings: |_| {
+            let mut config = small_queues(1);
+            // Each login is an entry, so the log must stay short.
+            (config.member.snapshot_count, config.member.snapshot_catchup_entries) = (8, 1);
+            config.member.wal_segment_bytes = 4 << 10;
+            config
+        },
+        perform: |lab| unused_tokens(lab).boxed(),
+    },
+    Experiment {
+        name: "unwritten entries",
+        settings: |_| small_queues(3),
+        perform: |lab| unwritten_entries(lab).boxed(),
+    },
+];
+
+const ROUND_MILLIS: u64 = 200;
+/// The queues fill during this many rounds. The same number of rounds follows.
+const ROUNDS: usize = 4;
+
+fn small_queues(members: usize) -> ClusterConfig {
+    settings(members, |it| {
+        (it.sizes.chunk_bytes, it.sizes.pending_bytes) = (4 << 10, 16 << 10);
+        (it.sizes.row_cache_bytes, it.sizes.log_cache_bytes) = (0, 0);
+        it.watch_progress_notify_interval = Duration::from_millis(100);
+        it.auth_token_ttl = Duration::from_millis(ROUND_MILLIS / 2);
+    })
+}
+
+impl Lab {
+    /// Fails if the member's memory grows by `bytes` after the queues have filled.
+    async fn expect_plateau(
+        &self,
+        member: usize,
+        bytes: u64,
+        mut round: impl AsyncFnMut() -> Checked,
+    ) -> Checked {
+        let mut usage = Vec::new();
+        for _ in 0..2 * ROUNDS {
+            round().await?;
+            wait(ROUND_MILLIS).await;
+            usage.push(self.members.host(member).live_bytes().expect("this drill measures memory"));
+        }
+        let levels_off = usage[2 * ROUNDS - 1] < usage[ROUNDS - 1] + bytes;
+        require(levels_off, || format!("the memory of member {member} keeps growing: {usage:?}"))
+    }
+}
+
+async fn unread_notifications(lab: Lab) -> Checked {
+    lab.ready().await?;
+    let client = lab.connect_with_window(1, 1 << 10).await?;
+    let mut stream = Conversation::open(&client, None).await?;
+    let create = WatchCreateRequest { progress_notify: true, ..WatchCreateRequest::key("idle") };
+    (0..2_000).for_each(|_| stream.send(create.clone()));
+    stream.until_progress().await?;
+    lab.expect_plateau(1, 40_000, async || Ok(())).await
+}
+
+async fn unused_tokens(lab: Lab) -> Checked {
+    let client = lab.ready().await?;
+    enable_auth(&client, lab.channel(1).await?).await?;
+    let login = AuthenticateRequest { name: ROOT.into(), password: ROOT.into() };
+    let log_in = async move || {
+        for _ in 0..24 {
+            succeed("a login", client.auth().authenticate(login.clone())).await?;
+        }
+        Ok(())
+    };
+    lab.expect_plateau(1, 6_000, log_in).await
+}
+
+/// The other two members have a quorum, so only the member's own limit can stop the writes.
+async fn unwritten_entries(mut lab: Lab) -> Checked {
+    let client = lab.ready().await?;
+    // Entries for a follower's log wait in its connection, whose window takes too long to fill.
+    let (member, files) = *lab.dice.pick(&[(1, "wal"), (1, STATE_FILE), (2, STATE_FILE)]);
+    lab.stall(member, files, REACTION, REACTION);
+    in_background(async move {
+        while put(&client, "a", 3_000).await.is_ok() {
+            wait(ROUND_MILLIS / 10).await;
+        }
+    });
+    lab.expect_plateau(member, 40_000, async || Ok(())).await
+}

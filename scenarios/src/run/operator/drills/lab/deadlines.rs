@@ -1,0 +1,122 @@
+//! Renews leases around their checkpoint or their expiry, while a fault strikes the leader.
+
+use std::time::Duration;
+
+use detcd_api::Client;
+use detcd_api::etcdserverpb::MoveLeaderRequest;
+use detcd_node::grpc::Channel;
+use detcd_node::storage::STATE_FILE;
+use futures_util::FutureExt;
+use futures_util::future::{join, join_all};
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
+
+use super::{Experiment, Lab, put, settings};
+use crate::dice::Dice;
+use crate::run::operator::drills::leases::{grant, renew, time_left};
+use crate::run::operator::drills::requests::answer;
+use crate::run::operator::mistakes::{Checked, require};
+
+pub(super) const EXPERIMENT: Experiment = Experiment {
+    name: "renewals under faults",
+    settings: |_| settings(3, |it| it.lease_checkpoint_interval = DUE),
+    perform: |lab| perform(lab).boxed(),
+};
+
+const SECOND: Duration = Duration::from_secs(1);
+/// At this age, a short lease expires and a long lease gets a checkpoint.
+const DUE: Duration = Duration::from_secs(4);
+const LONG: Duration = Duration::from_secs(600);
+const LEASES: usize = 16;
+/// Enough for an election and for the retries of a forwarded request.
+const RECOVERY: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Clone, Copy)]
+enum Fault {
+    FollowersLogs,
+    LeadersDatabase,
+    Isolation,
+    Transfer,
+}
+
+#[derive(Debug)]
+struct Renewal {
+    id: i64,
+    ttl: Duration,
+    sent: Duration,
+    answered: Duration,
+    /// Whether the lease was renewed, or the error.
+    outcome: Result<bool, String>,
+}
+
+impl Lab {
+    /// Returns the time at which the fault has ended.
+    async fn strike(&self, fault: Fault, mut dice: Dice) -> Checked<Duration> {
+        SimRuntime::sleep(DUE - dice.millis(0..=300)).await;
+        let time = dice.millis(700..=1_600);
+        match fault {
+            Fault::FollowersLogs => {
+                [2, 3].into_iter().for_each(|it| self.stall(it, "wal", time / 2, time));
+            }
+            Fault::LeadersDatabase => self.stall(1, STATE_FILE, time / 2, time),
+            Fault::Isolation => self.members.cluster.isolate(1),
+            Fault::Transfer => {
+                SimRuntime::sleep(time / 3).await;
+                let request = MoveLeaderRequest { target_id: self.id(2) };
+                _ = answer(self.connect(1).await?.maintenance().move_leader(request)).await;
+            }
+        }
+        SimRuntime::sleep(time).await;
+        self.members.cluster.heal_all();
+        Ok(self.now())
+    }
+
+    async fn renew_after(
+        &self,
+        pause: Duration,
+        client: &Client<Channel>,
+        (id, ttl): (i64, Duration),
+    ) -> Renewal {
+        SimRuntime::sleep(pause).await;
+        let sent = self.now();
+        let outcome = renew(client, id).await.map_err(|status| status.message().to_owned());
+        Renewal { id, ttl, sent, answered: self.now(), outcome }
+    }
+}
+
+async fn perform(mut lab: Lab) -> Checked {
+    let clients = [lab.ready().await?, lab.connect(2).await?, lab.connect(3).await?];
+    let (begin, mut plans) = (lab.now(), Vec::new());
+    for _ in 0..LEASES {
+        let lease = grant(&clients[0], *lab.dice.pick(&[DUE, LONG])).await?;
+        let pause = DUE - SECOND / 4 + lab.dice.millis(0..=1_000);
+        plans.push((pause, &clients[lab.dice.weighted(&[2, 1, 1])], lease));
+    }
+    let faults = [Fault::FollowersLogs, Fault::LeadersDatabase, Fault::Isolation, Fault::Transfer];
+    let fault = faults[lab.dice.weighted(&[3, 1, 3, 1])];
+    let renewing = plans.into_iter().map(|(pause, to, lease)| lab.renew_after(pause, to, lease));
+    let (renewals, end) = join(join_all(renewing), lab.strike(fault, lab.dice.clone())).await;
+    let end = end?;
+    lab.await_service(1).await?;
+    // The simulator may delay the first write after a stall. That write must not be the vote of the transfer.
+    put(&clients[0], "healed", 0).await?;
+    lab.settle().await?;
+    // A new leader knows only the checkpoints.
+    lab.make_leader(3).await?;
+    for renewal in renewals {
+        let Renewal { id, ttl, sent, answered, ref outcome } = renewal;
+        let left = time_left(&clients[2], id).await?;
+        let is_correct = match outcome {
+            Ok(true) => {
+                let due = (sent + ttl).saturating_sub(lab.now());
+                due.is_zero() || left >= due.as_secs().cast_signed()
+            }
+            Ok(false) => left == -1 && answered >= begin + ttl,
+            Err(_) => matches!(fault, Fault::Isolation | Fault::FollowersLogs),
+        };
+        require(is_correct && answered <= end + RECOVERY, || {
+            format!("after {fault:?} until {end:?}, {renewal:?} leaves {left} s at {:?}", lab.now())
+        })?;
+    }
+    Ok(())
+}

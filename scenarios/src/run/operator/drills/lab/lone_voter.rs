@@ -1,0 +1,99 @@
+//! Sends a founder without entries a random series of vote requests and heartbeats, between power losses.
+//!
+//! The drill sends the messages of members 2 and 3. A model of Raft's rules gives the answers.
+
+use detcd_api::peer::{AppendRequest, LogId, Vote, VoteRequest, VoteResponse};
+use detcd_node::observer::Observation;
+use futures_util::FutureExt;
+use openraft_rt::AsyncRuntime;
+use prost::Message;
+use sim::SimRuntime;
+
+use super::founding::HESITATION;
+use super::{Experiment, Lab, REACTION, settings};
+use crate::run::operator::drills::requests::accepted;
+use crate::run::operator::drills::{PATIENCE, raw, within};
+use crate::run::operator::mistakes::{Checked, require};
+
+pub(super) const EXPERIMENT: Experiment = Experiment {
+    name: "founders without entries",
+    settings: |_| settings(3, |_| {}),
+    perform: |lab| perform(lab).boxed(),
+};
+
+/// Higher than any term that the founders reach by themselves.
+const FIRST_TERM: u64 = 5;
+
+impl Lab {
+    fn has_known_leader(&self, member: usize) -> bool {
+        let records = self.members.records().into_iter().filter(|it| it.member == member);
+        records.map(|it| it.observation).any(|it| matches!(it, Observation::Acknowledged { .. }))
+    }
+
+    /// Sends a heartbeat for a committed vote, and a vote request otherwise. Returns whether member 1 grants a vote.
+    async fn send_vote(&self, vote: Vote) -> Checked<bool> {
+        let flags = self.members.cluster.founder_config(1).cluster();
+        let (cluster_id, recipient) = (flags.expect("founders have valid flags").id, self.id(1));
+        let (method, request) = if vote.committed {
+            let vote = Some(vote);
+            let heartbeat = AppendRequest { vote, cluster_id, recipient, ..Default::default() };
+            ("Append", heartbeat.encode_to_vec())
+        } else {
+            let request = VoteRequest {
+                vote: Some(vote),
+                last_log_id: Some(LogId { term: FIRST_TERM - 1, node_id: vote.node_id, index: 2 }),
+                leadership_transfer: true,
+                cluster_id,
+                recipient,
+            };
+            ("Vote", request.encode_to_vec())
+        };
+        let (connection, path) =
+            (self.connect_as_peer(1).await?, format!("/detcd.peer.v1.Peer/{method}"));
+        let answer = raw::call(&connection, &path, None, request.into(), PATIENCE).await;
+        let response = accepted(method, answer)?;
+        Ok(!vote.committed && VoteResponse::decode(response).is_ok_and(|it| it.granted))
+    }
+}
+
+/// If member 1 has ever heard of a leader, it proves that the cluster exists. Member 2 must then not found the cluster
+/// again after the loss of its disk. Otherwise member 2 must start.
+async fn perform(mut lab: Lab) -> Checked {
+    let cluster = lab.members.cluster.clone();
+    cluster.kill(3);
+    within(REACTION, || !lab.files(1).is_empty()).await;
+    cluster.lose_disk(2);
+    SimRuntime::sleep(HESITATION).await;
+
+    let (mut is_leader_known, mut sent) = (lab.has_known_leader(1), Vec::new());
+    let mut held = Vote { term: FIRST_TERM - 1, node_id: 0, committed: true };
+    for _ in 0..lab.dice.between(1..=6) {
+        let is_new_term = sent.is_empty() || lab.dice.percent(40);
+        let sender = 2 + lab.dice.index(2);
+        let mut vote = Vote {
+            term: held.term + u64::from(is_new_term),
+            node_id: lab.id(sender),
+            committed: lab.dice.percent(if is_new_term { 10 } else { 60 }),
+        };
+        if vote.committed && !is_new_term {
+            vote.node_id = held.node_id;
+        }
+        sent.push(vote);
+        let is_accepted = is_new_term || vote == held || vote.committed;
+        let is_granted = lab.send_vote(vote).await?;
+        require(vote.committed || is_granted == is_accepted, || {
+            format!("member 1 grants the last of {sent:?}: {is_granted}")
+        })?;
+        held = if is_accepted { vote } else { held };
+        is_leader_known |= vote.committed;
+        if lab.dice.percent(25) {
+            // A heartbeat does not wait for the disk.
+            SimRuntime::sleep(lab.plan.heartbeat).await;
+            cluster.power_loss(1);
+            cluster.restart(1);
+            SimRuntime::sleep(lab.plan.election_timeout / 2).await;
+        }
+    }
+    cluster.restart(2);
+    if is_leader_known { lab.expect_no_data(&[2]).await } else { lab.await_service(2).await }
+}
