@@ -73,6 +73,7 @@ pub fn inspect(
     sim::run(seed, move || async move {
         slot.enter();
         let world = World::new(Trace::with_tail(EVENTS_MAX), NetworkOptions::default());
+        let _logging = sim::log::count_warnings();
         let options = Options { panics: Some(slot.clone()), ..Options::default() };
         let run = Run::boot(world.clone(), plan, &options);
         let cluster = run.cluster().clone();
@@ -120,6 +121,7 @@ fn events_before(plan: Plan, seed: u64, at: Duration) -> Option<u64> {
         let slot = Slot::default();
         slot.enter();
         let world = World::new(Trace::recorded(), NetworkOptions::default());
+        let _logging = sim::log::count_warnings();
         let options = Options { panics: Some(slot), ..Options::default() };
         let mut running = pin!(Run::boot(world.clone(), plan, &options).run());
         // The run's monitor wakes this task often, so it needs no timer.

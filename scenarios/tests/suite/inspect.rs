@@ -56,3 +56,13 @@ fn a_late_moment_of_a_random_run_belongs_to_the_same_run() {
         assert_eq!(whole[count - found.events.len()..count], found.events, "{seconds} s");
     }
 }
+
+#[test]
+fn a_drill_that_reads_the_log_takes_the_same_course_in_an_inspection() {
+    let script = "# A test.\nclients 1\npace 200ms\nduration 1s\nquick-end yes\ndrill rogue-peer\n";
+    let plan = scenarios::script::parse("test", script).expect("the script is valid");
+    let options = Options { is_recorded: true, ..Options::default() };
+    let whole = simulate(&plan, 1, &options).recording.events;
+    let found = inspect(&plan, 1, Duration::from_secs(600), Some(1), &Slot::default());
+    assert_eq!(found.digest.count as usize, whole.len());
+}
