@@ -4,6 +4,7 @@ use reports::Verdict;
 use scenarios::plan::Drill;
 use scenarios::run::{Options, judge, simulate};
 use scenarios::script::parse;
+use sim_allocator as _;
 
 fn verdict(drill: Drill, members: usize) -> (Verdict, Vec<reports::Finding>) {
     let name = drill.name();

@@ -45,7 +45,7 @@ const FLAWS_OF_IDS: [Flaw; 4] = [
 ];
 
 impl Instructor {
-    /// The follower refuses and logs each message, and keeps its leader and its term.
+    /// The follower refuses each message, logs each kind of reason, and keeps its leader and its term.
     pub(super) async fn rogue_peer(&mut self) -> Checked {
         self.settle().await?;
         let leader = self.leader_among(2)?;

@@ -11,7 +11,7 @@ use super::{Experiment, Lab, REACTION, in_background, put, settings, wait};
 use crate::run::operator::drills::login::{ROOT, enable_auth};
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::drills::watches::Conversation;
-use crate::run::operator::mistakes::{Checked, require};
+use crate::run::operator::mistakes::{Checked, Trouble, require};
 
 pub(super) const EXPERIMENTS: [Experiment; 3] = [
     Experiment {
@@ -38,7 +38,7 @@ pub(super) const EXPERIMENTS: [Experiment; 3] = [
 ];
 
 const ROUND_MILLIS: u64 = 200;
-/// The queues fill during this many rounds. The same number of rounds follows.
+/// The queues fill during this many rounds.
 const ROUNDS: usize = 4;
 
 fn small_queues(members: usize) -> ClusterConfig {
@@ -51,7 +51,7 @@ fn small_queues(members: usize) -> ClusterConfig {
 }
 
 impl Lab {
-    /// Fails if the member's memory grows by `bytes` after the queues have filled.
+    /// Fails if the member's memory grows by `bytes` in two periods in a row. A bounded table may double once.
     async fn expect_plateau(
         &self,
         member: usize,
@@ -59,13 +59,20 @@ impl Lab {
         mut round: impl AsyncFnMut() -> Checked,
     ) -> Checked {
         let mut usage = Vec::new();
-        for _ in 0..2 * ROUNDS {
-            round().await?;
-            wait(ROUND_MILLIS).await;
-            usage.push(self.members.host(member).live_bytes().expect("this drill measures memory"));
+        // Each period is as long as all earlier ones together, so a growing table doubles in each.
+        for rounds in [ROUNDS, ROUNDS, 2 * ROUNDS] {
+            for _ in 0..rounds {
+                round().await?;
+                wait(ROUND_MILLIS).await;
+            }
+            // A program without the simulator's allocator counts no bytes.
+            let used = self.members.host(member).live_bytes().filter(|used| *used > 0);
+            usage.push(used.ok_or(Trouble::Unsuitable)?);
+            if matches!(usage[..], [.., before, after] if after < before + bytes) {
+                return Ok(());
+            }
         }
-        let levels_off = usage[2 * ROUNDS - 1] < usage[ROUNDS - 1] + bytes;
-        require(levels_off, || format!("the memory of member {member} keeps growing: {usage:?}"))
+        Err(Trouble::Violation(format!("the memory of member {member} keeps growing: {usage:?}")))
     }
 }
 
@@ -92,16 +99,18 @@ async fn unused_tokens(lab: Lab) -> Checked {
     lab.expect_plateau(1, 6_000, log_in).await
 }
 
-/// The other two members have a quorum, so only the member's own limit can stop the writes.
+/// The other two members have a quorum, so they never slow the writer down.
 async fn unwritten_entries(mut lab: Lab) -> Checked {
     let client = lab.ready().await?;
     // Entries for a follower's log wait in its connection, whose window takes too long to fill.
     let (member, files) = *lab.dice.pick(&[(1, "wal"), (1, STATE_FILE), (2, STATE_FILE)]);
     lab.stall(member, files, REACTION, REACTION);
+    let before = lab.members.status(3).revision;
     in_background(async move {
         while put(&client, "a", 3_000).await.is_ok() {
             wait(ROUND_MILLIS / 10).await;
         }
     });
-    lab.expect_plateau(member, 40_000, async || Ok(())).await
+    lab.expect_plateau(member, 40_000, async || Ok(())).await?;
+    require(lab.members.status(3).revision > before + 2, || "the writer stops too early".to_owned())
 }

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use detcd_api::Client;
-use detcd_api::etcdserverpb::MoveLeaderRequest;
+use detcd_api::etcdserverpb::{LeaseKeepAliveRequest, MoveLeaderRequest};
 use detcd_node::grpc::Channel;
 use detcd_node::storage::STATE_FILE;
-use futures_util::FutureExt;
 use futures_util::future::{join, join_all};
+use futures_util::{FutureExt, stream};
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
-use super::{Experiment, Lab, put, settings};
+use super::{Experiment, Lab, REACTION, put, settings};
 use crate::dice::Dice;
-use crate::run::operator::drills::leases::{grant, renew, time_left};
+use crate::run::operator::drills::leases::{grant, time_left};
 use crate::run::operator::drills::requests::answer;
 use crate::run::operator::mistakes::{Checked, require};
 
@@ -25,7 +25,7 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
 
 const SECOND: Duration = Duration::from_secs(1);
 /// At this age, a short lease expires and a long lease gets a checkpoint.
-const DUE: Duration = Duration::from_secs(4);
+const DUE: Duration = Duration::from_secs(6);
 const LONG: Duration = Duration::from_secs(600);
 const LEASES: usize = 16;
 /// Enough for an election and for the retries of a forwarded request.
@@ -79,7 +79,15 @@ impl Lab {
     ) -> Renewal {
         SimRuntime::sleep(pause).await;
         let sent = self.now();
-        let outcome = renew(client, id).await.map_err(|status| status.message().to_owned());
+        let renewing = async {
+            let requests = stream::iter([LeaseKeepAliveRequest { id }]);
+            client.lease().lease_keep_alive(requests).await?.into_inner().message().await
+        };
+        let outcome = match SimRuntime::timeout(REACTION, renewing).await {
+            Ok(Ok(response)) => Ok(response.is_some_and(|it| it.ttl > 0)),
+            Ok(Err(status)) => Err(status.message().to_owned()),
+            Err(_) => Err("no answer".to_owned()),
+        };
         Renewal { id, ttl, sent, answered: self.now(), outcome }
     }
 }
@@ -97,12 +105,12 @@ async fn perform(mut lab: Lab) -> Checked {
     let renewing = plans.into_iter().map(|(pause, to, lease)| lab.renew_after(pause, to, lease));
     let (renewals, end) = join(join_all(renewing), lab.strike(fault, lab.dice.clone())).await;
     let end = end?;
-    lab.await_service(1).await?;
+    lab.settle().await?;
     // The simulator may delay the first write after a stall. That write must not be the vote of the transfer.
     put(&clients[0], "healed", 0).await?;
-    lab.settle().await?;
+    SimRuntime::sleep(SECOND).await;
     // A new leader knows only the checkpoints.
-    lab.make_leader(3).await?;
+    lab.make_leader(lab.leader_among(3)? % 3 + 1).await?;
     for renewal in renewals {
         let Renewal { id, ttl, sent, answered, ref outcome } = renewal;
         let left = time_left(&clients[2], id).await?;

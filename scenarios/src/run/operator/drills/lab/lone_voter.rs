@@ -94,6 +94,11 @@ async fn perform(mut lab: Lab) -> Checked {
             SimRuntime::sleep(lab.plan.election_timeout / 2).await;
         }
     }
+    if lab.dice.percent(50) {
+        SimRuntime::sleep(lab.plan.heartbeat).await;
+        cluster.power_loss(1);
+        cluster.restart(1);
+    }
     cluster.restart(2);
     if is_leader_known { lab.expect_no_data(&[2]).await } else { lab.await_service(2).await }
 }

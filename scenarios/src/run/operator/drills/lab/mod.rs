@@ -403,6 +403,7 @@ async fn defragment(client: &Client<Channel>) -> Checked {
 #[cfg(test)]
 mod tests {
     use sim::random::Stream;
+    use sim_allocator as _;
 
     use super::*;
 
