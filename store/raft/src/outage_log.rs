@@ -56,10 +56,13 @@ impl<I: Instant> OutageLog<I> {
         if now - silence.last_request > self.pause_max {
             silence.begin = now;
         }
+        // The member may have come up during a pause. This request will show that, unless the outage is proven already.
+        let is_outdated = now - silence.last_request > self.patience / 2
+            && silence.last_request < silence.begin + self.patience;
         silence.last_request = now;
         let is_due = silence.last_line.is_none_or(|line| now - line > REMINDER);
         let silent_for = now - silence.begin;
-        if !is_due || silent_for < self.patience {
+        if !is_due || is_outdated || silent_for < self.patience {
             return false;
         }
         silence.last_line = Some(now);
@@ -119,17 +122,22 @@ mod tests {
 
     /// Sends a request to a dead member at each of `seconds`, and returns the seconds at which a warning was logged.
     fn logged(seconds: impl Iterator<Item = u64>) -> Vec<u64> {
-        let (contacts, begin) = (OutageLog::new(Duration::from_secs(1)), <Now as Instant>::now());
+        let (contacts, begin) = (OutageLog::new(Duration::from_secs(2)), <Now as Instant>::now());
         seconds.filter(|second| contacts.asks_at(1, begin + Duration::from_secs(*second))).collect()
     }
 
     #[test]
     fn a_long_silence_gets_a_reminder_every_ten_minutes() {
-        assert_eq!(logged(0..1500), [1, 602, 1203]);
+        assert_eq!(logged(0..1500), [2, 603, 1204]);
     }
 
     #[test]
     fn time_without_requests_does_not_count_as_an_outage() {
-        assert_eq!(logged([0, 60, 120, 121].into_iter()), [121]);
+        assert_eq!(logged([0, 60, 120, 121, 122].into_iter()), [122]);
+    }
+
+    #[test]
+    fn an_old_failure_needs_a_new_one_to_confirm_it() {
+        assert_eq!(logged([0, 3, 6, 9].into_iter()), [6]);
     }
 }
