@@ -30,6 +30,8 @@ const LONG: Duration = Duration::from_secs(600);
 const LEASES: usize = 16;
 /// Enough for an election and for the retries of a forwarded request.
 const RECOVERY: Duration = Duration::from_secs(3);
+/// Like etcd, a leader repeats a failed revocation after this time. A renewal of that lease waits for it.
+const REVOKE_RETRY: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, Copy)]
 enum Fault {
@@ -109,8 +111,9 @@ async fn perform(mut lab: Lab) -> Checked {
     // The simulator may delay the first write after a stall. That write must not be the vote of the transfer.
     put(&clients[0], "healed", 0).await?;
     SimRuntime::sleep(SECOND).await;
+    let leader = lab.leader_among(3)?;
     // A new leader knows only the checkpoints.
-    lab.make_leader(lab.leader_among(3)? % 3 + 1).await?;
+    lab.make_leader(leader % 3 + 1).await?;
     for renewal in renewals {
         let Renewal { id, ttl, sent, answered, ref outcome } = renewal;
         let left = time_left(&clients[2], id).await?;
@@ -122,7 +125,9 @@ async fn perform(mut lab: Lab) -> Checked {
             Ok(false) => left == -1 && answered >= begin + ttl,
             Err(_) => matches!(fault, Fault::Isolation | Fault::FollowersLogs),
         };
-        require(is_correct && answered <= end + RECOVERY, || {
+        let may_await_retry = leader == 1 && *outcome == Ok(false);
+        let limit = if may_await_retry { REVOKE_RETRY + SECOND } else { RECOVERY };
+        require(is_correct && answered <= end + limit, || {
             format!("after {fault:?} until {end:?}, {renewal:?} leaves {left} s at {:?}", lab.now())
         })?;
     }
