@@ -23,7 +23,7 @@ pub(super) const EXPERIMENTS: [Experiment; 3] = [
         name: "unused tokens",
         settings: |_| {
             let mut config = small_queues(1);
-            // Each login is an entry, so the log must stay short.
+            // Each login adds a log entry. Frequent snapshots keep those entries from looking like a leak.
             (config.member.snapshot_count, config.member.snapshot_catchup_entries) = (8, 1);
             config.member.wal_segment_bytes = 4 << 10;
             config
@@ -102,7 +102,7 @@ async fn unused_tokens(lab: Lab) -> Checked {
 /// The other two members have a quorum, so they never slow the writer down.
 async fn unwritten_entries(mut lab: Lab) -> Checked {
     let client = lab.ready().await?;
-    // Entries for a follower's log wait in its connection, whose window takes too long to fill.
+    // A follower's log is left out: the follower buffers about 12 MB, which would take too long to fill.
     let (member, files) = *lab.dice.pick(&[(1, "wal"), (1, STATE_FILE), (2, STATE_FILE)]);
     lab.stall(member, files, REACTION, REACTION);
     let before = lab.members.status(3).revision;

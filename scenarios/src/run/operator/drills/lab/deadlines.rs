@@ -30,7 +30,7 @@ const LONG: Duration = Duration::from_secs(600);
 const LEASES: usize = 16;
 /// Enough for an election and for the retries of a forwarded request.
 const RECOVERY: Duration = Duration::from_secs(3);
-/// Like etcd, a leader repeats a failed revocation after this time. A renewal of that lease waits for it.
+/// A leader retries a failed revocation after this delay. A renewal of the expired lease is answered only then.
 const REVOKE_RETRY: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, Copy)]
@@ -47,12 +47,12 @@ struct Renewal {
     ttl: Duration,
     sent: Duration,
     answered: Duration,
-    /// Whether the lease was renewed, or the error.
+    /// `Ok(true)` if the lease was renewed, and `Ok(false)` if the lease had ended.
     outcome: Result<bool, String>,
 }
 
 impl Lab {
-    /// Returns the time at which the fault has ended.
+    /// Injects the fault shortly before the leases are due. Returns the time of the repair.
     async fn strike(&self, fault: Fault, mut dice: Dice) -> Checked<Duration> {
         SimRuntime::sleep(DUE - dice.millis(0..=300)).await;
         let time = dice.millis(700..=1_600);
@@ -81,6 +81,7 @@ impl Lab {
     ) -> Renewal {
         SimRuntime::sleep(pause).await;
         let sent = self.now();
+        // `leases::renew` gives up too early to tell a late answer from none.
         let renewing = async {
             let requests = stream::iter([LeaseKeepAliveRequest { id }]);
             client.lease().lease_keep_alive(requests).await?.into_inner().message().await
@@ -108,7 +109,7 @@ async fn perform(mut lab: Lab) -> Checked {
     let (renewals, end) = join(join_all(renewing), lab.strike(fault, lab.dice.clone())).await;
     let end = end?;
     lab.settle().await?;
-    // The simulator may delay the first write after a stall. That write must not be the vote of the transfer.
+    // The simulator may delay a disk's first write after a stall. This put takes that delay, so the transfer does not.
     put(&clients[0], "healed", 0).await?;
     SimRuntime::sleep(SECOND).await;
     let leader = lab.leader_among(3)?;

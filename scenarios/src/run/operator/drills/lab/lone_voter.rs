@@ -1,4 +1,4 @@
-//! Sends a founder without entries a random series of vote requests and heartbeats, between power losses.
+//! Sends random vote requests and heartbeats to a founder that has no log entries. The founder may also lose power.
 //!
 //! The drill sends the messages of members 2 and 3. A model of Raft's rules gives the answers.
 

@@ -26,7 +26,7 @@ fn warnings() -> u64 {
     warnings.filter(|(message, _)| message.starts_with(MIXED)).map(|(_, count)| count).sum()
 }
 
-/// Requests with etcd's header cause one warning in total. Other requests cause none. The client API is absent.
+/// Requests with etcd's header cause one warning in total. Other requests cause none. Client RPCs get `Unimplemented`.
 async fn perform(lab: Lab) -> Checked {
     lab.ready().await?;
     let refusal = || Trouble::Violation("the peer port does not answer".to_owned());
