@@ -44,6 +44,9 @@ struct Arguments {
     /// Draw only from this half, so that the sample shows no mutant of the other one.
     #[arg(long)]
     draw_from: Option<Half>,
+    /// Leave out the mutants of these samples, drawn with the same count and half.
+    #[arg(long, value_name = "SAMPLES", value_delimiter = ',')]
+    without: Vec<u64>,
     /// Search only for the mutants of this half.
     #[arg(long, conflicts_with = "ids")]
     half: Option<Half>,
@@ -80,8 +83,9 @@ fn run(arguments: &Arguments) -> Result<(), Error> {
     let tree = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let folder = std::path::absolute(&arguments.folder).map_err(Error::at(&arguments.folder))?;
     let files = sample::read_files(&tree)?;
-    let drawn =
-        sample::draw(&files, arguments.sample, arguments.count.into(), arguments.draw_from)?;
+    let all = sample::list(&files, arguments.draw_from)?;
+    let drawn = sample::draw(&all, arguments.sample, arguments.count.into(), &arguments.without);
+    eprintln!("drew {} of {} mutants", drawn.len(), all.len());
     let is_drawn = |id: &&String| drawn.iter().any(|mutant| mutant.name() == **id);
     if let Some(id) = arguments.ids.iter().find(|id| !is_drawn(id)) {
         return Err(Error::UnknownMutant(id.clone()));

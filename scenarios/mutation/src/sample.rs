@@ -1,6 +1,6 @@
 //! Draws mutants from the core of the member.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -56,28 +56,48 @@ fn is_mutated(file: &str) -> bool {
         && !SKIPPED.iter().any(|word| file.contains(word))
 }
 
-/// Draws `count` mutants that do not overlap. Each mutant has its own random rank, so an edit of the source changes
-/// few mutants of a sample. With `only`, the other half is left out before the draw.
-pub(crate) fn draw(
-    files: &Files,
-    seed: u64,
-    count: usize,
-    only: Option<Half>,
-) -> Result<Vec<Mutant>, Error> {
+/// Lists every mutant of the member, or those of one half.
+pub(crate) fn list(files: &Files, only: Option<Half>) -> Result<Vec<Mutant>, Error> {
     let mut all = Vec::new();
     for (file, content) in files.iter().filter(|(file, _)| is_mutated(file)) {
         let listed = sites::list(file, &String::from_utf8_lossy(content));
         all.extend(listed.map_err(|error| Error::malformed(Path::new(file), error))?);
     }
     all.retain(|mutant| only.is_none_or(|half| half == mutant.half()));
+    Ok(all)
+}
+
+/// Draws `count` mutants that do not overlap, and that the samples `without` do not draw. Each mutant has its own
+/// random rank, so an edit of the source changes few mutants of a sample.
+pub(crate) fn draw(all: &[Mutant], sample: u64, count: usize, without: &[u64]) -> Vec<Mutant> {
+    let earlier = without.iter().flat_map(|sample| draw(all, *sample, count, &[]));
+    let seen: BTreeSet<u32> = earlier.map(|mutant| mutant.id).collect();
+    let mut ranked: Vec<&Mutant> = all.iter().filter(|mutant| !seen.contains(&mutant.id)).collect();
     let key = |mutant: &Mutant| Key::of("rank").number(mutant.id.into());
-    all.sort_by_key(|mutant| Streams::new(seed).draw(Stream::Fault, key(mutant)).bits());
-    let (sites, mut drawn) = (all.len(), Vec::<Mutant>::new());
-    for mutant in all {
-        if drawn.len() < count && !drawn.iter().any(|earlier| earlier.overlaps(&mutant)) {
-            drawn.push(mutant);
+    ranked.sort_by_key(|mutant| Streams::new(sample).draw(Stream::Fault, key(mutant)).bits());
+    let mut drawn = Vec::<Mutant>::new();
+    for mutant in ranked {
+        if drawn.len() < count && !drawn.iter().any(|earlier| earlier.overlaps(mutant)) {
+            drawn.push(mutant.clone());
         }
     }
-    eprintln!("drew {} of {sites} mutants", drawn.len());
-    Ok(drawn)
+    drawn
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sample_leaves_out_the_mutants_of_earlier_samples() {
+        let source = format!("fn run() {{ {} }}", "step(); ".repeat(30));
+        let all = sites::list("log.rs", &source).unwrap();
+        let ids = |sample, without: &[u64]| -> BTreeSet<u32> {
+            draw(&all, sample, 10, without).iter().map(|mutant| mutant.id).collect()
+        };
+        let seen = &ids(0, &[]) | &ids(1, &[]);
+        assert!(!ids(2, &[]).is_disjoint(&seen));
+        assert!(ids(2, &[0, 1]).is_disjoint(&seen));
+        assert_eq!(ids(2, &[0, 1]).len(), 10);
+    }
 }
