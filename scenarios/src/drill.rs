@@ -71,6 +71,8 @@ named! {
         Budgets = "budgets",
         /// A new member with thousands of keys and many watchers agrees with a model.
         Bulk = "bulk",
+        /// A log, a database, a follower or a founder runs by itself, and agrees with a model.
+        Components = "components",
         /// A new member refuses files with valid checksums and invalid content.
         DamagedFiles = "damaged-files",
         /// Leases of a new cluster are renewed around their deadlines, under faults.
@@ -118,10 +120,11 @@ named! {
 
 impl Drill {
     /// The drills that start a cluster of their own.
-    pub(crate) const IN_LAB: [Self; 24] = [
+    pub(crate) const IN_LAB: [Self; 25] = [
         Self::Backlogs,
         Self::Budgets,
         Self::Bulk,
+        Self::Components,
         Self::DamagedFiles,
         Self::Deadlines,
         Self::Discovery,

@@ -6,7 +6,7 @@ use prost::Message;
 
 use super::requests::{accepted, answer};
 use super::rogue_snapshots::{self, Snapshot};
-use super::{Instructor, PATIENCE, raw};
+use super::{Instructor, PATIENCE, raw, side_effects};
 use crate::dice::Dice;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
@@ -83,6 +83,7 @@ impl Instructor {
         )?;
 
         self.members.cluster.observed().tolerate_violations();
+        let warnings = sim::log::warnings();
         for _ in 0..MESSAGES {
             let (claim, message) = draw_lie(truth, &mut self.dice);
             let method = message.0;
@@ -112,6 +113,7 @@ impl Instructor {
             })?;
         }
         accepted("a valid snapshot", send_snapshot(|_| {}).await)?;
+        side_effects::check_repeats(&warnings)?;
         let after = status().await?;
         require((after.leader, after.raft_term) == (node_id, term), || {
             format!("member {follower} loses its leader or its term")

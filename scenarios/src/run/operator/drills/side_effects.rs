@@ -8,13 +8,28 @@ use sim::cluster::Record;
 use crate::plan::Drill;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
-/// `before` has the warnings from before the drill.
-pub(super) fn check_warnings(before: &BTreeMap<String, u64>, drill: Drill) -> Checked {
+/// A member limits a warning for each of its reasons. No warning has more reasons than this.
+const REPEATS_MAX: u64 = 12;
+
+fn warnings_since(before: &BTreeMap<String, u64>) -> BTreeMap<String, u64> {
     let mut warnings = sim::log::warnings();
     for (message, count) in &mut warnings {
         *count -= before.get(message).unwrap_or(&0);
     }
     warnings.retain(|_, count| *count > 0);
+    warnings
+}
+
+/// A peer that repeats its mistakes does not fill the log.
+pub(super) fn check_repeats(before: &BTreeMap<String, u64>) -> Checked {
+    warnings_since(before).into_iter().try_for_each(|(message, count)| {
+        require(count <= REPEATS_MAX, || format!("members log {message} {count} times"))
+    })
+}
+
+/// `before` has the warnings from before the drill.
+pub(super) fn check_warnings(before: &BTreeMap<String, u64>, drill: Drill) -> Checked {
+    let warnings = warnings_since(before);
     match drill {
         Drill::Idle | Drill::Latency | Drill::Monitoring | Drill::Pages => {
             require(warnings.is_empty(), || format!("a healthy member logs {warnings:?}"))

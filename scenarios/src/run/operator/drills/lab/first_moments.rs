@@ -18,11 +18,24 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
 
 const SUCCESSFUL_PUTS: &str =
     r#"etcd_server_request_duration_seconds_count{success="true",type="Put"}"#;
+/// These count work that a new member has not done yet.
+const UNUSED: [&str; 6] = [
+    "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count",
+    "etcd_debugging_mvcc_db_compaction_keys_total",
+    "etcd_debugging_lease_granted_total",
+    "etcd_debugging_server_lease_expired_total",
+    "etcd_disk_backend_defrag_duration_seconds_count",
+    "etcd_mvcc_put_total",
+];
 const PAGE_BYTES: i64 = 4_096;
 
 async fn perform(lab: Lab) -> Checked {
     let cluster = lab.members.cluster.clone();
     lab.ready().await?;
+    let metrics = Metrics::parse(&lab.get(2, "/metrics").await?);
+    for name in UNUSED {
+        require(metrics.get(name)? == 0, || format!("{name} of a new member is not 0"))?;
+    }
     // Each of these requests may cause the first commit, so each gets a member of its own.
     defragment(&lab.connect(1).await?).await?;
     download_snapshot(&lab.connect(2).await?).await?;

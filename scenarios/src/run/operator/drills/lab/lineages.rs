@@ -1,15 +1,22 @@
 //! Lets two clusters with one id meet, after one of them was forced or founded again.
 
 use detcd_api::etcdserverpb::*;
+use detcd_machine::MetaKey;
 use detcd_node::observer::Observation;
 use futures_util::FutureExt;
 
+use super::damaged_files::{tables_of, with_tables};
 use super::{Experiment, Lab, REACTION, put, settings, wait};
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 5] = [
+pub(super) const EXPERIMENTS: [Experiment; 6] = [
+    Experiment {
+        name: "mixed restores",
+        settings: |_| settings(3, |_| {}),
+        perform: |lab| mixed_restore(lab).boxed(),
+    },
     Experiment {
         name: "reused addresses",
         settings: |_| settings(3, |it| it.strict_reconfig_check = false),
@@ -177,4 +184,27 @@ async fn strangers_at_old_address(lab: Lab) -> Checked {
         cluster.restart(founder);
     }
     lab.expect_no_data(&[1, 2]).await
+}
+
+/// An earlier release has restored some members, so only the others know the source of the data. They form one cluster
+/// under any leader.
+async fn mixed_restore(mut lab: Lab) -> Checked {
+    /// The stored name "7", which is a lineage with only a source.
+    const SOURCE: [u8; 5] = [1, 0, 0, 0, b'7'];
+    put(&lab.ready().await?, "before", 0).await?;
+    wait(500).await;
+    lab.members.all().for_each(|member| lab.members.cluster.kill(member));
+    let (key, informed) = (MetaKey::Member(0).encode(), lab.dice.index(3));
+    for member in lab.dice.shuffled(vec![1, 2, 3]) {
+        let files = lab.files(member);
+        let mut tables = tables_of(&files)?.without_sum();
+        tables.meta.remove(&key);
+        if member == 1 + informed || lab.dice.percent(30) {
+            tables.meta.insert(key.clone(), SOURCE.into());
+        }
+        lab.start_on(member, &with_tables(&files, &tables));
+    }
+    lab.settle().await?;
+    put(&lab.ready().await?, "new", 0).await?;
+    lab.expect_keys(1 + informed, &["before", "new"]).await
 }

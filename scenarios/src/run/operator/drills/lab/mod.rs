@@ -7,6 +7,7 @@ mod admission;
 mod backlogs;
 pub(crate) mod budgets;
 mod bulk;
+mod components;
 mod damaged_database;
 mod damaged_files;
 mod damaged_log;
@@ -27,11 +28,13 @@ mod lone_voter;
 mod long_history;
 mod long_work;
 mod minorities;
+mod orphans;
 mod partial_views;
 mod peer_port;
 mod pipelines;
 mod range_options;
 mod reconfiguration;
+mod revocations;
 mod splits;
 mod stalls;
 mod succession;
@@ -107,6 +110,7 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
             long_work::EXPERIMENT,
             range_options::EXPERIMENT,
         ],
+        Drill::Components => &components::EXPERIMENTS,
         Drill::DamagedFiles => &[
             damaged_database::EXPERIMENT,
             damaged_database::LAST_COMMIT,
@@ -133,7 +137,7 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
             &[symptoms::EXPERIMENT, first_moments::EXPERIMENT, peer_port::EXPERIMENT]
         }
         Drill::Timers => &timers::EXPERIMENTS,
-        Drill::Tokens => &[tokens::EXPERIMENT],
+        Drill::Tokens => &[tokens::EXPERIMENT, revocations::EXPERIMENT],
         Drill::WatchEndings => &[
             watch_endings::EXPERIMENT,
             watch_rules::IDS,
@@ -152,7 +156,11 @@ pub(crate) fn weight(drill: Drill) -> u64 {
     // These drills have few forms, but each seed gives them other requests and faults.
     let is_random = matches!(
         drill,
-        Drill::Deadlines | Drill::Installation | Drill::Interruptions | Drill::Splits
+        Drill::Components
+            | Drill::Deadlines
+            | Drill::Installation
+            | Drill::Interruptions
+            | Drill::Splits
     );
     forms as u64 + if is_random { 2 } else { 0 }
 }

@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
-use super::{Experiment, Lab, REACTION, put, settings, wait};
+use super::{Experiment, Lab, REACTION, orphans, put, settings, wait};
 use crate::run::cluster::links::Link;
 use crate::run::operator::drills::monitoring::Metrics;
 use crate::run::operator::drills::requests::succeed;
@@ -15,7 +15,8 @@ use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::step::Degradation;
 
-pub(super) const EXPERIMENTS: [Experiment; 5] = [
+pub(super) const EXPERIMENTS: [Experiment; 6] = [
+    orphans::EXPERIMENT,
     Experiment {
         name: "silent followers",
         settings: |dice| settings(*dice.pick(&[3, 3, 5]), |_| {}),

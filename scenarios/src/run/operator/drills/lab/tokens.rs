@@ -18,7 +18,9 @@ use sim::SimRuntime;
 use super::{Experiment, Lab, settings};
 use crate::run::cluster::config::{ED25519_CERTIFICATE, ED25519_KEY, RSA_KEY};
 use crate::run::operator::drills::login::{Login, ROOT, enable_auth};
-use crate::run::operator::drills::requests::{accepted, answer, refused, succeed};
+use crate::run::operator::drills::requests::{
+    accepted, answer, download_snapshot, refused, succeed,
+};
 use crate::run::operator::mistakes::{Checked, require};
 
 pub(super) const EXPERIMENT: Experiment = Experiment {
@@ -93,8 +95,22 @@ async fn try_long_passwords(client: &Client<Channel>) -> Checked {
     Ok(())
 }
 
+/// Each letter of a salt varies between users.
+async fn check_salts(client: &Client<Channel>) -> Checked {
+    const SALT: std::ops::Range<usize> = 7..28;
+    for user in 0..8 {
+        let add = AuthUserAddRequest::new(&format!("twin{user}"), "the same");
+        succeed("adding a user", client.auth().user_add(add)).await?;
+    }
+    let file = download_snapshot(client).await?;
+    let hashes: Vec<_> = file.windows(SALT.end).filter(|it| it.starts_with(b"$2a$")).collect();
+    let varies = |place: usize| hashes.iter().any(|it| it[place] != hashes[0][place]);
+    require(SALT.clone().all(varies), || format!("the {} salts have equal parts", hashes.len()))
+}
+
 async fn perform(lab: Lab) -> Checked {
     let client = lab.ready().await?;
+    check_salts(&client).await?;
     try_long_passwords(&client).await?;
     let issued = enable_auth(&client, lab.channel(1).await?).await?.token;
     lab.expect_token(issued.clone(), true, "the member's signature").await?;
@@ -120,6 +136,9 @@ async fn perform(lab: Lab) -> Checked {
         claims[claim] = value;
         lab.expect_token(forge("HS256", &claims, SECRET), is_valid, &case).await?;
     }
+    let token = forge("HS256", &json!({ "username": ROOT, "revision": 0 }), SECRET);
+    let login = Login { channel: lab.channel(1).await?, token };
+    refused("revision 0", login.call("Range", RangeRequest::key("a")).await, Error::UserEmpty)?;
     lab.expect_token(forge("HS256", &valid, b"a guess"), false, "a wrong signature").await?;
     lab.expect_token(forge("none", &valid, SECRET), false, "another method").await?;
     SimRuntime::sleep(TTL).await;

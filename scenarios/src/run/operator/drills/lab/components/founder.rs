@@ -1,0 +1,169 @@
+//! Starts a member without data between two impostors, which describe random clusters. A model of the rules for
+//! founding and joining says whether the member starts, waits or stops.
+
+use std::time::Duration;
+
+use detcd_api::peer::{DescribeReply, MemberDescription};
+use detcd_node::config::ClusterState;
+use futures_util::FutureExt;
+use openraft_rt::AsyncRuntime;
+use prost::Message;
+use sim::SimRuntime;
+
+use crate::run::operator::drills::lab::{Experiment, Lab, settings, wait};
+use crate::run::operator::drills::within;
+use crate::run::operator::mistakes::{Checked, require};
+use crate::run::shared::Shared;
+
+pub(super) const EXPERIMENT: Experiment = Experiment {
+    name: "members without data",
+    settings: |_| settings(3, |_| {}),
+    perform: |lab| perform(lab).boxed(),
+};
+
+const CASES: usize = 24;
+const PEERS: [usize; 2] = [2, 3];
+/// Longer than a founder listens for former peers.
+const DECISION: Duration = Duration::from_millis(500);
+const LOST_DATA: Outcome = Outcome::Stops("has already been bootstrapped");
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Starts,
+    Waits,
+    IsRemoved,
+    /// With this part of the error.
+    Stops(&'static str),
+}
+
+/// What the starting member knows from its flags.
+struct Flags {
+    cluster_id: u64,
+    /// The first one is the starting member.
+    members: Vec<MemberDescription>,
+}
+
+impl Flags {
+    fn own<'a>(&self, reply: &'a DescribeReply) -> Option<&'a MemberDescription> {
+        reply.members.iter().find(|it| it.id == self.members[0].id)
+    }
+
+    fn founding(&self, replies: &[DescribeReply]) -> Outcome {
+        let replies = || replies.iter().filter(|it| it.cluster_id == self.cluster_id);
+        if replies().any(|it| it.sender_removed) {
+            return Outcome::IsRemoved;
+        }
+        match replies().find(|it| it.confirmed).map(|leader| self.own(leader)) {
+            Some(Some(own)) if own.name.is_empty() && !own.has_log => Outcome::Starts,
+            Some(Some(_)) => LOST_DATA,
+            Some(None) => Outcome::IsRemoved,
+            None if replies().any(|it| it.established) => Outcome::Waits,
+            None if replies().any(|it| self.is_founder(it.member_id)) => Outcome::Starts,
+            None => Outcome::Waits,
+        }
+    }
+
+    fn is_founder(&self, id: u64) -> bool {
+        self.members[1..].iter().any(|it| it.id == id)
+    }
+
+    fn joining(&self, replies: &[DescribeReply]) -> Outcome {
+        let judge = |reply: &DescribeReply| {
+            let urls = |all: &[MemberDescription]| -> Vec<_> {
+                all.iter().map(|it| it.peer_urls.clone()).collect()
+            };
+            match self.own(reply).filter(|_| urls(&reply.members) == urls(&self.members)) {
+                Some(own) if own.name.is_empty() && !own.has_log && !own.votes => Outcome::Starts,
+                Some(_) => LOST_DATA,
+                None => Outcome::Stops("error validating peerURLs"),
+            }
+        };
+        // The only running voter of two needs no confirmation, because it is part of every quorum.
+        let is_only_voter = |reply: &&DescribeReply| {
+            let voters: Vec<_> = reply.members.iter().filter(|it| !it.is_learner).collect();
+            let fits = |it: &&MemberDescription| (it.id == reply.member_id) != it.name.is_empty();
+            let is_voter = voters.iter().any(|it| it.id == reply.member_id);
+            voters.len() == 2 && is_voter && voters.iter().all(fits)
+        };
+        let admits = replies.iter().filter(is_only_voter).any(|it| judge(it) == Outcome::Starts);
+        let unconfirmed = if admits { Outcome::Starts } else { Outcome::Waits };
+        replies.iter().find(|it| it.confirmed).map_or(unconfirmed, judge)
+    }
+}
+
+impl Lab {
+    /// The replies describe one membership. At most one of them comes from a leader.
+    fn draw_replies(&mut self, flags: &Flags) -> [DescribeReply; 2] {
+        let (dice, mut members) = (&mut self.dice, flags.members.clone());
+        members[0].name = if dice.percent(15) { "own".to_owned() } else { String::new() };
+        (members[0].has_log, members[0].votes) = (dice.percent(25), dice.percent(15));
+        members[1].name = "second".to_owned();
+        members[2].is_learner = dice.percent(50);
+        match dice.below(12) {
+            0 => _ = members.remove(0),
+            1 => members[2].peer_urls = vec!["http://10.0.9.1:2380".to_owned()],
+            _ => {}
+        }
+        let (leader, is_removed) = (dice.index(4), dice.percent(8));
+        [0, 1].map(|place| {
+            let established = place == leader || dice.percent(35);
+            let is_stranger = !established && dice.percent(30);
+            DescribeReply {
+                cluster_id: flags.cluster_id ^ u64::from(dice.percent(10)),
+                member_id: flags.members[if is_stranger { 0 } else { 1 + place }].id,
+                established,
+                confirmed: place == leader,
+                sender_removed: is_removed && established && (place == leader || leader > 1),
+                members: if established { members.clone() } else { Vec::new() },
+                ..Default::default()
+            }
+        })
+    }
+
+    async fn expect_outcome(&self, due: Outcome, case: &str) -> Checked {
+        let has_data = || !self.members.host(1).disk().names().is_empty();
+        if let Outcome::Stops(reason) = due {
+            self.await_refusal(1, case, reason).await?;
+        } else if due == Outcome::IsRemoved {
+            SimRuntime::sleep(DECISION).await;
+            self.await_removal(1).await?;
+        } else if !within(DECISION, has_data).await {
+            let lines = sim::log::lines();
+            wait(300).await;
+            require(sim::log::lines() == lines, || format!("with {case}, the log fills up"))?;
+        }
+        require(has_data() == (due == Outcome::Starts), || {
+            format!("with {case}, the outcome is not {due:?}")
+        })
+    }
+}
+
+async fn perform(mut lab: Lab) -> Checked {
+    let cluster = lab.members.cluster.clone();
+    let describe = |member| MemberDescription {
+        id: lab.id(member),
+        peer_urls: cluster.founder_config(member).initial_advertise_peer_urls,
+        ..Default::default()
+    };
+    let cluster_id = cluster.founder_config(1).cluster().expect("founders have valid flags").id;
+    let flags = Flags { cluster_id, members: (1..=3).map(describe).collect() };
+    let current = Shared::<[DescribeReply; 2]>::default();
+    for (place, member) in PEERS.into_iter().enumerate() {
+        let current = current.clone();
+        lab.impersonate(member, move |method, _| match method.name() {
+            "Describe" => vec![current.lock()[place].encode_to_vec()],
+            _ => Vec::new(),
+        });
+    }
+    for _ in 0..CASES {
+        cluster.lose_disk(1);
+        let (replies, joins) = (lab.draw_replies(&flags), lab.dice.percent(50));
+        let due = if joins { flags.joining(&replies) } else { flags.founding(&replies) };
+        let state = if joins { ClusterState::Existing } else { ClusterState::New };
+        let case = format!("the state {state:?} and {replies:?}");
+        *current.lock() = replies;
+        cluster.restart_founder_with(1, |it| it.initial_cluster_state = state);
+        lab.expect_outcome(due, &case).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,22 @@
+//! Runs one part of a member by itself, with random requests and faults, and compares it with a model.
+//!
+//! A whole cluster seldom brings its log or its database into an unusual state. Here a seed reaches many such states.
+
+mod database;
+mod database_model;
+mod follower;
+mod founder;
+mod lives;
+mod log;
+mod log_model;
+mod transfers;
+
+use super::Experiment;
+
+pub(super) const EXPERIMENTS: [Experiment; 5] = [
+    log::EXPERIMENT,
+    database::EXPERIMENT,
+    transfers::SLOW_COPIES,
+    follower::EXPERIMENT,
+    founder::EXPERIMENT,
+];
