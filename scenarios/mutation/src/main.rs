@@ -44,7 +44,8 @@ struct Arguments {
     /// Draw only from this half, so that the sample shows no mutant of the other one.
     #[arg(long)]
     draw_from: Option<Half>,
-    /// Leave out the mutants of these samples, drawn with the same count and half.
+    /// Leave out the mutants of these samples. They are drawn in order, with this count and half, and each without
+    /// those before it.
     #[arg(long, value_name = "SAMPLES", value_delimiter = ',')]
     without: Vec<u64>,
     /// Search only for the mutants of this half.

@@ -67,11 +67,18 @@ pub(crate) fn list(files: &Files, only: Option<Half>) -> Result<Vec<Mutant>, Err
     Ok(all)
 }
 
-/// Draws `count` mutants that do not overlap, and that the samples `without` do not draw. Each mutant has its own
-/// random rank, so an edit of the source changes few mutants of a sample.
+/// Draws `count` mutants that do not overlap, and that the samples `without` do not draw.
 pub(crate) fn draw(all: &[Mutant], sample: u64, count: usize, without: &[u64]) -> Vec<Mutant> {
-    let earlier = without.iter().flat_map(|sample| draw(all, *sample, count, &[]));
-    let seen: BTreeSet<u32> = earlier.map(|mutant| mutant.id).collect();
+    let mut seen = BTreeSet::new();
+    for earlier in without {
+        let drawn = draw_unseen(all, *earlier, count, &seen);
+        seen.extend(drawn.iter().map(|mutant| mutant.id));
+    }
+    draw_unseen(all, sample, count, &seen)
+}
+
+/// Each mutant has its own random rank, so an edit of the source changes few mutants of a sample.
+fn draw_unseen(all: &[Mutant], sample: u64, count: usize, seen: &BTreeSet<u32>) -> Vec<Mutant> {
     let mut ranked: Vec<&Mutant> = all.iter().filter(|mutant| !seen.contains(&mutant.id)).collect();
     let key = |mutant: &Mutant| Key::of("rank").number(mutant.id.into());
     ranked.sort_by_key(|mutant| Streams::new(sample).draw(Stream::Fault, key(mutant)).bits());
@@ -95,7 +102,7 @@ mod tests {
         let ids = |sample, without: &[u64]| -> BTreeSet<u32> {
             draw(&all, sample, 10, without).iter().map(|mutant| mutant.id).collect()
         };
-        let seen = &ids(0, &[]) | &ids(1, &[]);
+        let seen = &ids(0, &[]) | &(&ids(1, &[]) | &ids(1, &[0]));
         assert!(!ids(2, &[]).is_disjoint(&seen));
         assert!(ids(2, &[0, 1]).is_disjoint(&seen));
         assert_eq!(ids(2, &[0, 1]).len(), 10);
