@@ -8,8 +8,11 @@ use sim::cluster::Record;
 use crate::plan::Drill;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
-/// A member limits a warning for each of its reasons. No warning has more reasons than this.
-const REPEATS_MAX: u64 = 12;
+/// Parts of the warnings about a peer's messages.
+const REFUSALS: [&str; 4] =
+    ["ID mismatch", "rejected Raft message", "receiving a snapshot", BROKEN_RULES.0];
+/// A member limits this warning separately for each of its reasons. Twelve reasons concern requests.
+const BROKEN_RULES: (&str, u64) = ("a member broke Raft's rules", 12);
 
 fn warnings_since(before: &BTreeMap<String, u64>) -> BTreeMap<String, u64> {
     let mut warnings = sim::log::warnings();
@@ -22,8 +25,10 @@ fn warnings_since(before: &BTreeMap<String, u64>) -> BTreeMap<String, u64> {
 
 /// A peer that repeats its mistakes does not fill the log.
 pub(super) fn check_repeats(before: &BTreeMap<String, u64>) -> Checked {
-    warnings_since(before).into_iter().try_for_each(|(message, count)| {
-        require(count <= REPEATS_MAX, || format!("members log {message} {count} times"))
+    let is_refusal = |(message, _): &(String, u64)| REFUSALS.iter().any(|it| message.contains(it));
+    warnings_since(before).into_iter().filter(is_refusal).try_for_each(|(message, count)| {
+        let count_max = if message == BROKEN_RULES.0 { BROKEN_RULES.1 } else { 1 };
+        require(count <= count_max, || format!("members log {message} {count} times"))
     })
 }
 

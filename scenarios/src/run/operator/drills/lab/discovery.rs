@@ -67,12 +67,12 @@ async fn surplus_founders(mut lab: Lab) -> Checked {
     lab.register("t", "members/junk", "no registration".to_owned()).await?;
     let mut founders = Vec::new();
     for _ in 0..size {
-        // Founders that wait for the others log nothing new.
-        let lines = sim::log::lines();
-        SimRuntime::sleep(Duration::from_secs(1)).await;
-        require(sim::log::lines() <= lines + founders.len() as u64, || {
-            "waiting founders fill their logs".to_owned()
-        })?;
+        if !founders.is_empty() {
+            SimRuntime::sleep(Duration::from_secs(1)).await;
+            let lines = sim::log::lines();
+            SimRuntime::sleep(Duration::from_secs(1)).await;
+            require(sim::log::lines() == lines, || "waiting founders fill their logs".to_owned())?;
+        }
         founders.push(lab.discover("t", |Config { discovery, .. }| {
             (discovery.user, discovery.cacert) = ("needless:login".into(), "needless.crt".into());
         }));

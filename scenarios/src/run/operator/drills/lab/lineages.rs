@@ -189,7 +189,7 @@ async fn strangers_at_old_address(lab: Lab) -> Checked {
 /// An earlier release has restored some members, so only the others know the source of the data. They form one cluster
 /// under any leader.
 async fn mixed_restore(mut lab: Lab) -> Checked {
-    /// The stored name "7", which is a lineage with only a source.
+    /// The lineage is stored as the name of member 0, after its length. The lineage "7" has only a source.
     const SOURCE: [u8; 5] = [1, 0, 0, 0, b'7'];
     put(&lab.ready().await?, "before", 0).await?;
     wait(500).await;

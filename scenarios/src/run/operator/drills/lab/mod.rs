@@ -153,16 +153,13 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
 pub(crate) fn weight(drill: Drill) -> u64 {
     let forms =
         if drill == Drill::Budgets { budgets::WORKLOADS.len() } else { experiments(drill).len() };
-    // These drills have few forms, but each seed gives them other requests and faults.
-    let is_random = matches!(
-        drill,
-        Drill::Components
-            | Drill::Deadlines
-            | Drill::Installation
-            | Drill::Interruptions
-            | Drill::Splits
-    );
-    forms as u64 + if is_random { 2 } else { 0 }
+    // Each seed gives these drills other requests and faults.
+    let extra = match drill {
+        Drill::Components => 2 * forms,
+        Drill::Deadlines | Drill::Installation | Drill::Interruptions | Drill::Splits => 2,
+        _ => 0,
+    };
+    (forms + extra) as u64
 }
 
 impl Instructor {

@@ -1,4 +1,4 @@
-//! Kills the leader while a follower waits for it with every kind of request. Each request must end long before its
+//! Kills the leader while a follower waits for it with several kinds of requests. Each request must end long before its
 //! time limit, with an answer or with an error.
 
 use std::time::Duration;
@@ -43,6 +43,8 @@ async fn perform(mut lab: Lab) -> Checked {
     let (times, ()) =
         join(join_all(timed), wait(pause).map(|()| lab.members.cluster.kill(1))).await;
     times.into_iter().try_for_each(|(name, time)| {
-        require(time < LIMIT, || format!("{name} waits {time:?} for a dead leader"))
+        require((Duration::from_millis(pause)..LIMIT).contains(&time), || {
+            format!("{name} waits {time:?} for a leader that dies after {pause} ms")
+        })
     })
 }

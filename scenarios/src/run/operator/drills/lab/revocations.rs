@@ -1,5 +1,6 @@
 //! Changes what a user may do while a long read of that user runs. The read must then give no keys.
 
+use detcd_api::Error;
 use detcd_api::authpb::Permission;
 use detcd_api::etcdserverpb::*;
 use futures_util::FutureExt;
@@ -59,5 +60,8 @@ async fn perform(mut lab: Lab) -> Checked {
     if answered_at < revoked_at? {
         return Err(Trouble::Unsuitable);
     }
-    require(answer.is_err(), || "a read ends well after its permission has ended".to_owned())
+    let error = answer.err().and_then(|status| Error::from_status(&status));
+    require(matches!(error, Some(Error::AuthOldRevision | Error::PermissionDenied)), || {
+        format!("a read ends with {error:?} after its permission has ended")
+    })
 }

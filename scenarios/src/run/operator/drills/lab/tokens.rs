@@ -1,5 +1,6 @@
 //! Presents forged signed tokens, and starts a member with keys that do not fit.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use aws_lc_rs::hmac;
@@ -98,14 +99,18 @@ async fn try_long_passwords(client: &Client<Channel>) -> Checked {
 /// Each letter of a salt varies between users.
 async fn check_salts(client: &Client<Channel>) -> Checked {
     const SALT: std::ops::Range<usize> = 7..28;
-    for user in 0..8 {
+    const USERS: usize = 8;
+    for user in 0..USERS {
         let add = AuthUserAddRequest::new(&format!("twin{user}"), "the same");
         succeed("adding a user", client.auth().user_add(add)).await?;
     }
     let file = download_snapshot(client).await?;
     let hashes: Vec<_> = file.windows(SALT.end).filter(|it| it.starts_with(b"$2a$")).collect();
     let varies = |place: usize| hashes.iter().any(|it| it[place] != hashes[0][place]);
-    require(SALT.clone().all(varies), || format!("the {} salts have equal parts", hashes.len()))
+    let is_each_new = hashes.iter().collect::<BTreeSet<_>>().len() == USERS;
+    require(is_each_new && SALT.clone().all(varies), || {
+        format!("the {} salts have equal parts", hashes.len())
+    })
 }
 
 async fn perform(lab: Lab) -> Checked {

@@ -13,7 +13,7 @@ use openraft_rt::{AsyncRuntime, WatchSender};
 use sim::SimRuntime;
 use sim::disk::Timing;
 
-use super::database_model::{Content, bytes_of};
+use super::database_model::{Content, bytes_of, put};
 use super::lives::{Bench, in_time, local, verify, working};
 use super::transfers::{self, Opened, Pinned, Reader, Storage, read_pinned, replay};
 use crate::dice::Dice;
@@ -43,7 +43,7 @@ struct Examiner {
 /// An open database with its unfinished work.
 struct Life<'a> {
     examiner: &'a mut Examiner,
-    opened: Opened,
+    opened: &'a Opened,
     defragmentations: Vec<BoxFuture<'static, Checked>>,
     /// Each view has the state and the size at its opening.
     views: Vec<(Pinned, Reader, Content, u64)>,
@@ -81,25 +81,20 @@ impl Examiner {
 
     async fn live(&mut self) -> Checked {
         self.bench.risk_fault(8);
-        let (result, storage) = match self.recover().await {
-            Ok(opened) => {
-                let storage = opened.storage.clone();
-                let (defragmentations, views) = (Vec::new(), Vec::new());
-                let mut life =
-                    Life { examiner: self, opened, defragmentations, views, held_bytes: 0 };
-                (life.run().await, Some(storage))
-            }
-            Err(trouble) => (Err(trouble), None),
+        let opened = match self.recover().await {
+            Ok(opened) => opened,
+            Err(trouble) => return self.bench.excuse(Err(trouble)).map(|()| self.bench.crash()),
         };
-        let has_error = result.is_err();
-        self.bench.excuse(result)?;
-        if let Some(storage) = storage.as_ref().filter(|_| has_error) {
-            self.check_failure(storage).await?;
+        let (defragmentations, views) = (Vec::new(), Vec::new());
+        let mut life =
+            Life { examiner: self, opened: &opened, defragmentations, views, held_bytes: 0 };
+        if let Err(trouble) = life.run().await {
+            let error = trouble.to_string();
+            self.bench.excuse(Err(trouble))?;
+            self.check_failure(&opened.storage, &error).await?;
         }
         self.bench.crash();
-        if let Some(storage) = storage {
-            storage.stop().await;
-        }
+        opened.storage.stop().await;
         Ok(())
     }
 
@@ -112,7 +107,7 @@ impl Examiner {
             format!("recovery finds {found}, after {least} and with a log up to {most}")
         })?;
         (self.covered, self.states) = (found.index(), vec![found]);
-        _ = opened.log.send(Some(self.covered));
+        _ = opened.log_durable.send(Some(self.covered));
         self.check_files().map(|()| opened)
     }
 
@@ -122,10 +117,12 @@ impl Examiner {
     }
 
     /// A failed database refuses all work, and leaves the disk alone.
-    async fn check_failure(&self, storage: &Storage) -> Checked {
+    async fn check_failure(&self, storage: &Storage, error: &str) -> Checked {
         wait(REST_MILLIS).await;
         let calls = self.bench.disk.counters().operations;
-        verify(storage.failed().now_or_never().is_some(), || "a failure is ignored".to_owned())?;
+        verify(storage.failed().now_or_never().is_some(), || {
+            format!("the storage works on after: {error}")
+        })?;
         storage.room().await;
         let (first, last) = (Revision { main: 0, sub: 0 }, self.model().next_revision(0));
         let errors = [
@@ -144,12 +141,18 @@ impl Examiner {
 
     /// Every way of reading the whole database notices a lost row.
     async fn lose_a_row(&mut self) -> Checked {
-        self.recover().await?.storage.stop().await;
+        let Opened { storage, log_durable } = self.recover().await?;
+        let mut model = self.model().clone();
+        let row = put(model.next_revision(0), 0, &mut self.bench.dice);
+        storage.stage(model.advance(), vec![row]);
+        _ = log_durable.send(Some(model.index()));
+        storage.stop().await;
         let Bench { disk, dice, .. } = &mut self.bench;
         let file = disk.current_bytes(STATE_FILE).unwrap_or_default();
         let mut tables = working("reading the file", Tables::read(&file))?;
-        let Some(lost) = tables.history.keys().nth(dice.index(4)).copied() else { return Ok(()) };
-        tables.history.remove(&lost);
+        let rows: Vec<_> = tables.history.keys().copied().collect();
+        verify(!rows.is_empty(), || "a stop loses a row".to_owned())?;
+        tables.history.remove(dice.pick(&rows));
         let files = [(STATE_FILE.to_owned(), working("writing a file", tables.write())?)].into();
         for way in ["a replay", "a backup", "a snapshot", "a defragmentation"] {
             let disk = transfers::spare_disk();
@@ -215,10 +218,15 @@ impl Life<'_> {
             self.cover();
             self.await_defragmentations().await?;
             self.storage().stop().await;
-            working("a stop", self.storage().failed().now_or_never().map_or(Ok(()), Err))?;
+            self.check_health()?;
             self.examiner.states = vec![self.examiner.model().clone()];
         }
-        Ok(())
+        self.defragmentations.iter_mut().filter_map(|it| it.now_or_never()).collect::<Checked>()?;
+        self.check_health()
+    }
+
+    fn check_health(&self) -> Checked {
+        working("the storage", self.storage().failed().now_or_never().map_or(Ok(()), Err))
     }
 
     fn stage(&mut self) {
@@ -241,7 +249,7 @@ impl Life<'_> {
     fn cover(&mut self) {
         (self.examiner.covered, self.held_bytes) = (self.examiner.model().index(), 0);
         // A failed database no longer listens.
-        _ = self.opened.log.send(Some(self.examiner.covered));
+        _ = self.opened.log_durable.send(Some(self.examiner.covered));
     }
 
     async fn read(&mut self) -> Checked {
@@ -257,9 +265,9 @@ impl Life<'_> {
         }
         let (one, other) = (wanted[0], model.draw_revision(dice));
         let (from, to, rows_max) = (one.min(other), one.max(other), 1 + dice.index(20));
-        let scanned = storage.scan(from, to, rows_max, *dice.pick(&[1, 100, usize::MAX])).await;
-        let scanned = working("a scan", scanned)?;
-        let due = model.rows.range(from..to).take(scanned.len().clamp(1, rows_max));
+        let (bytes_max, count) = *dice.pick(&[(1, 1), (usize::MAX, rows_max)]);
+        let scanned = working("a scan", storage.scan(from, to, rows_max, bytes_max).await)?;
+        let due = model.rows.range(from..to).take(count);
         verify(due.eq(scanned.iter().map(|(revision, row)| (revision, row))), || {
             format!("a scan from {from:?} to {to:?} gives {} wrong rows", scanned.len())
         })
@@ -282,7 +290,7 @@ impl Life<'_> {
         let storage = self.storage();
         SimRuntime::sleep(storage.options().flush_interval).await;
         wait(REST_MILLIS).await;
-        working("a commit", storage.failed().now_or_never().map_or(Ok(()), Err))?;
+        self.check_health()?;
         let model = self.examiner.model().clone();
         verify(storage.durable() == model.applied, || "a commit is late".to_owned())?;
         self.examiner.states = vec![model];
@@ -294,7 +302,7 @@ impl Life<'_> {
         if self.held_bytes > storage.options().sizes.pending_bytes {
             let has_room =
                 SimRuntime::timeout(Duration::from_secs(1), storage.room()).await.is_ok();
-            working("a commit", storage.failed().now_or_never().map_or(Ok(()), Err))?;
+            self.check_health()?;
             verify(!has_room, || format!("a queue of {} bytes has room", self.held_bytes))?;
         }
         self.cover();

@@ -71,7 +71,7 @@ async fn perform(lab: Lab) -> Checked {
             1 => leader.succeed_leader(count).await?,
             2 => leader.commit().await?,
             3 => leader.repeat().await?,
-            4 => leader.err().await?,
+            4 => leader.send_misfit().await?,
             _ => leader.cut_power().await?,
         }
     }
@@ -169,7 +169,7 @@ impl Leader {
     }
 
     /// Sends a request that the follower must reject or refuse.
-    async fn err(&mut self) -> Checked {
+    async fn send_misfit(&mut self) -> Checked {
         let (term, last) = (self.term, self.last());
         if self.lab.dice.percent(30) {
             let unknown = LogId { term, index: last.index + 1, ..last };

@@ -31,6 +31,7 @@ const LOST_DATA: Outcome = Outcome::Stops("has already been bootstrapped");
 enum Outcome {
     Starts,
     Waits,
+    /// The member exits without an error.
     IsRemoved,
     /// With this part of the error.
     Stops(&'static str),
@@ -110,7 +111,11 @@ impl Lab {
             let is_stranger = !established && dice.percent(30);
             DescribeReply {
                 cluster_id: flags.cluster_id ^ u64::from(dice.percent(10)),
-                member_id: flags.members[if is_stranger { 0 } else { 1 + place }].id,
+                member_id: if is_stranger {
+                    *dice.pick(&[flags.members[0].id, 7])
+                } else {
+                    flags.members[1 + place].id
+                },
                 established,
                 confirmed: place == leader,
                 sender_removed: is_removed && established && (place == leader || leader > 1),
@@ -126,11 +131,14 @@ impl Lab {
             self.await_refusal(1, case, reason).await?;
         } else if due == Outcome::IsRemoved {
             SimRuntime::sleep(DECISION).await;
-            self.await_removal(1).await?;
+            self.await_exit(1).await?;
         } else if !within(DECISION, has_data).await {
             let lines = sim::log::lines();
             wait(300).await;
             require(sim::log::lines() == lines, || format!("with {case}, the log fills up"))?;
+            require(self.members.host(1).is_running(), || {
+                format!("with {case}, the member exits")
+            })?;
         }
         require(has_data() == (due == Outcome::Starts), || {
             format!("with {case}, the outcome is not {due:?}")

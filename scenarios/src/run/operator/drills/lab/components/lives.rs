@@ -1,6 +1,7 @@
-//! A life of a log or a database lasts from its opening to a stop or a crash. Half of the lives get a disk fault.
+//! A life of a log or a database lasts from its opening to a stop or a crash. About a third of the lives get a disk fault.
 //!
-//! A [`Trouble::Violation`] here is an error of the component, which a fault excuses. Nothing excuses a wrong answer.
+//! A [`Trouble::Violation`] here is an error of the component, which a fault excuses once it has struck. Nothing
+//! excuses a wrong answer.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -19,10 +20,12 @@ const LIFE_MAX: Duration = Duration::from_secs(600);
 /// A count of disk calls that no life reaches.
 const NEVER: u64 = 1 << 60;
 
+/// Like `require`, but no fault excuses the problem.
 pub(super) fn verify(holds: bool, problem: impl FnOnce() -> String) -> Checked {
     if holds { Ok(()) } else { Err(Trouble::WrongAnswer(problem())) }
 }
 
+/// Reports an error that only a fault may cause.
 pub(super) fn working<T>(action: &str, result: Result<T, impl Display>) -> Checked<T> {
     result.map_err(|error| Trouble::Violation(format!("{action} fails: {error}")))
 }
@@ -41,7 +44,9 @@ pub(super) async fn in_time<T>(work: impl Future<Output = Checked<T>>) -> Checke
 pub(super) struct Bench {
     pub(super) disk: SimDisk,
     pub(super) dice: Dice,
-    is_faulty: bool,
+    is_armed: bool,
+    /// The count of faults that struck in earlier lives.
+    strikes: u64,
 }
 
 impl Bench {
@@ -49,15 +54,15 @@ impl Bench {
         lab.members.cluster.kill(1);
         let (streams, trace) = (Streams::new(lab.dice.below(NEVER)), lab.members.world.trace());
         let disk = SimDisk::with_timing("bench", streams, trace.clone(), timing);
-        Self { disk, dice: lab.dice.clone(), is_faulty: false }
+        Self { disk, dice: lab.dice.clone(), is_armed: false, strikes: 0 }
     }
 
-    /// Injects a fault in about half of all lives, if a life calls this `calls` times.
+    /// Arms at most one fault per life. The chance is lower if the caller expects many `calls`.
     pub(super) fn risk_fault(&mut self, calls: u64) {
-        if self.is_faulty || self.dice.below(3 * calls / 2) > 0 {
+        if self.is_armed || self.dice.below(3 * calls / 2) > 0 {
             return;
         }
-        self.is_faulty = true;
+        self.is_armed = true;
         let call = *self.dice.pick(&Call::ALL);
         match self.dice.below(3) {
             0 => self.disk.power_loss_at(self.dice.between(1..=30)),
@@ -68,8 +73,10 @@ impl Bench {
 
     /// Passes on the result of a life, unless a fault explains its error.
     pub(super) fn excuse(&self, result: Checked) -> Checked {
+        let has_struck = self.disk.strikes().values().sum::<u64>() > self.strikes;
         match result {
-            Err(Trouble::Violation(_)) if self.is_faulty => Ok(()),
+            // The storage turns a panic into an error.
+            Err(Trouble::Violation(error)) if has_struck && !error.contains("panicked") => Ok(()),
             result => result,
         }
     }
@@ -83,6 +90,6 @@ impl Bench {
         }
         self.disk.set_faults(|it| *it = Faults::default());
         self.disk.power_loss_at(NEVER);
-        self.is_faulty = false;
+        (self.is_armed, self.strikes) = (false, self.disk.strikes().values().sum());
     }
 }

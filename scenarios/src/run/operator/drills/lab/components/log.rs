@@ -53,7 +53,7 @@ async fn run(mut lab: Lab) -> Checked {
         wait(REST_MILLIS).await;
         *examiner.error.lock() = Ok(());
     }
-    Ok(())
+    examiner.recover().await.map(drop)
 }
 
 /// Queues the request at once. The future ends when the request is durable, except for a commit.
@@ -131,9 +131,14 @@ impl Examiner {
         let is_possible = possible.iter().any(|it| it.committed == committed)
             && possible.iter().any(|it| Content { committed, ..it.clone() } == found);
         verify(is_possible && last == found.last(), || {
-            let outline = |it: &Content| (it.purged, it.committed, it.last());
-            let (found, least) = (outline(&found), outline(&possible[0]));
-            format!("recovery finds {found:?} as purged, committed and last, after {least:?}")
+            let outline = |Content { entries, purged, vote, committed }: &Content| {
+                let (last, vote) =
+                    (entries.last().map(|it| it.position), vote.as_ref().map(|it| it.len()));
+                format!(
+                    "{purged:?} purged, {committed:?} committed, {last:?} last, a vote of {vote:?} bytes"
+                )
+            };
+            format!("recovery finds {}, after {}", outline(&found), outline(&possible[0]))
         })?;
         (self.states, self.acknowledged) = (vec![found], Shared::new(0));
         Ok(log)
@@ -200,7 +205,7 @@ impl Examiner {
         Ok(())
     }
 
-    /// An idle log is durable, and keeps no file for purged entries.
+    /// An idle log is durable. Without entries, it keeps only one file.
     async fn rest(&mut self, log: &Log) -> Checked {
         wait(REST_MILLIS).await;
         self.check_ends(log).await?;

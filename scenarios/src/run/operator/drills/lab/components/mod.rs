@@ -2,6 +2,7 @@
 //!
 //! A whole cluster seldom brings its log or its database into an unusual state. Here a seed reaches many such states.
 
+mod applied_state;
 mod database;
 mod database_model;
 mod follower;
@@ -13,7 +14,8 @@ mod transfers;
 
 use super::Experiment;
 
-pub(super) const EXPERIMENTS: [Experiment; 5] = [
+pub(super) const EXPERIMENTS: [Experiment; 6] = [
+    applied_state::EXPERIMENT,
     log::EXPERIMENT,
     database::EXPERIMENT,
     transfers::SLOW_COPIES,

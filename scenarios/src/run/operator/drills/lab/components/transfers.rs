@@ -12,7 +12,7 @@ use openraft_rt::{AsyncRuntime, Watch};
 use sim::disk::{SimDisk, Timing};
 use sim::{SimRuntime, Streams, Trace};
 
-use super::database_model::{Content, put};
+use super::database_model::{Content, bytes_of, put};
 use super::lives::{Bench, local, verify, working};
 use crate::dice::Dice;
 use crate::run::operator::drills::lab::{Experiment, Lab, settings};
@@ -35,13 +35,13 @@ const IDENTITY: Identity = Identity { cluster_id: 1, member_id: 2 };
 /// An open database, and the durable index of its log.
 pub(super) struct Opened {
     pub(super) storage: Storage,
-    pub(super) log: <Watched as Watch>::Sender<Option<u64>>,
+    pub(super) log_durable: <Watched as Watch>::Sender<Option<u64>>,
 }
 
 pub(super) async fn open(disk: &SimDisk, options: Options, log: u64) -> Result<Opened, Error> {
-    let (log, durable) = Watched::channel(Some(log));
+    let (log_durable, durable) = Watched::channel(Some(log));
     let (storage, _) = Storage::open(Arc::new(disk.mount()), IDENTITY, options, durable).await?;
-    Ok(Opened { storage, log })
+    Ok(Opened { storage, log_durable })
 }
 
 pub(super) fn spare_disk() -> SimDisk {
@@ -71,7 +71,10 @@ pub(super) async fn read_pinned(pinned: &mut Pinned, dice: &mut Dice) -> Checked
     let mut content = Content { applied, meta: meta.collect(), ..Content::default() };
     let size = ChunkSize { rows: 1 + dice.index(20), bytes: 1 + dice.index(2_000) };
     while let Some(rows) = working("a backup", pinned.rows(size).await)? {
-        verify(rows.len() <= size.rows, || format!("a chunk of a backup exceeds {size:?}"))?;
+        let before_last: usize = rows.iter().rev().skip(1).map(|(_, row)| bytes_of(row)).sum();
+        verify(rows.len() <= size.rows && before_last < size.bytes, || {
+            format!("a chunk of a backup exceeds {size:?}")
+        })?;
         working("a backup", Replay::rows(&mut content, rows))?;
     }
     Ok(content)
@@ -114,7 +117,7 @@ async fn slow_copy(mut lab: Lab) -> Checked {
         ..Sizes::default()
     };
     let opened = open(&disk, Options { sizes, ..Options::default() }, u64::MAX).await;
-    let (Opened { storage, log: _log }, mut content) =
+    let (Opened { storage, log_durable: _sender }, mut content) =
         (working("opening", opened)?, Content::default());
     let mut commit = async |rows| {
         let changes: Vec<_> =
