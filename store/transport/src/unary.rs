@@ -22,7 +22,7 @@ use super::reply::{InParts, PREFIX_BYTES, Reply, ReplyBody};
 
 const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
-type Executing<'a> = BoxFuture<'a, Result<Box<dyn Reply>, Status>>;
+type Executing<'a> = BoxFuture<'a, Result<(MetadataMap, Box<dyn Reply>), Status>>;
 type Read = Option<Result<Frame<Bytes>, Status>>;
 
 /// A unary method without its message types, so that the rest of this module is compiled only once.
@@ -43,8 +43,8 @@ where
             (self.function)(&self.service, request)
         });
         Box::pin(async move {
-            let response = executing.map_err(malformed)?.await?;
-            Ok(Box::new(response.into_inner()) as Box<dyn Reply>)
+            let (metadata, reply, _) = executing.map_err(malformed)?.await?.into_parts();
+            Ok((metadata, Box::new(reply) as Box<dyn Reply>))
         })
     }
 }
@@ -63,9 +63,12 @@ pub(super) async fn answer(
     };
     let metadata = MetadataMap::from_headers(std::mem::take(request.headers_mut()));
     let reply = method.call(metadata, message).await;
-    match reply.and_then(|reply| ReplyBody::new(reply, limits.response)) {
-        Ok(body) => {
+    match reply
+        .and_then(|(metadata, reply)| Ok((metadata, ReplyBody::new(reply, limits.response)?)))
+    {
+        Ok((metadata, body)) => {
             let mut response = http::Response::new(body);
+            *response.headers_mut() = metadata.into_headers();
             if response.body().has_several_parts() {
                 response.extensions_mut().insert(InParts);
             }
@@ -141,8 +144,9 @@ struct Untyped {
 impl Untyped {
     async fn call(&self, request: Request<Bytes>) -> Result<Response<Bytes>, Status> {
         let (metadata, _, message) = request.into_parts();
-        let reply = self.method.call(metadata, message).await?;
-        Ok(Response::new(ReplyBody::new(reply, self.limits.response)?.into_message()))
+        let (metadata, reply) = self.method.call(metadata, message).await?;
+        let message = ReplyBody::new(reply, self.limits.response)?.into_message();
+        Ok(Response::from_parts(metadata, message, http::Extensions::new()))
     }
 }
 
@@ -163,12 +167,14 @@ mod tests {
     const ABC: &[u8] = b"\0\0\0\0\x05\x0a\x03abc";
     const LIMITS: MessageLimits = MessageLimits { request: 5, response: 5 };
 
-    /// Sends `frames` to a method that returns its request.
+    /// Sends `frames` to a method that returns its request. A successful response must keep the method's metadata.
     fn echo(frames: &[&[u8]], limits: MessageLimits) -> (Code, Bytes) {
         let method = Bound {
             service: Arc::new(()),
             function: |(), request: Request<String>| {
-                Box::pin(async { Ok(Response::new(request.into_inner())) })
+                let mut response = Response::new(request.into_inner());
+                response.metadata_mut().insert("note", "kept".parse().unwrap());
+                Box::pin(async { Ok(response) })
             },
         };
         let frame = |data: &&[u8]| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(data)));
@@ -178,7 +184,9 @@ mod tests {
         let (parts, body) = response.into_parts();
         let body = body.collect().now_or_never().unwrap().unwrap();
         let status = Status::from_header_map(body.trailers().unwrap_or(&parts.headers));
-        (status.unwrap().code(), body.to_bytes())
+        let code = status.unwrap().code();
+        assert_eq!(parts.headers.contains_key("note"), code == Code::Ok, "{:?}", parts.headers);
+        (code, body.to_bytes())
     }
 
     #[test]

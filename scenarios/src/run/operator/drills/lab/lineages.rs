@@ -206,5 +206,11 @@ async fn mixed_restore(mut lab: Lab) -> Checked {
     }
     lab.settle().await?;
     put(&lab.ready().await?, "new", 0).await?;
-    lab.expect_keys(1 + informed, &["before", "new"]).await
+    lab.expect_keys(1 + informed, &["before", "new"]).await?;
+    // A member that was down meanwhile would refuse a lineage with another source.
+    lab.shut_down(1).await?;
+    let stored = tables_of(&lab.files(1))?.meta.remove(&key).unwrap_or_default();
+    require(stored.get(4..6) == Some(b"7."), || {
+        format!("the lineage {} lacks its source", stored.escape_ascii())
+    })
 }
