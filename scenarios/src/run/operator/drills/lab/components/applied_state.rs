@@ -1,5 +1,5 @@
 //! Reads a follower's applied state without pause, while the follower applies commands, compacts and installs
-//! snapshots. Each answer must fit the events that the leader has published.
+//! snapshots. The expected answers are computed from the leader's events.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Changes, reads, copies and replaces a database at once, and crashes it. Recovery must find a state that the database
-//! went through after its last commit, and that the log covers.
+//! Changes, reads, copies and replaces a database at once, and crashes it. Recovery must find the state of the last
+//! known commit, or a later one. That state must not be ahead of the durable log.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -47,7 +47,7 @@ struct Life<'a> {
     defragmentations: Vec<BoxFuture<'static, Checked>>,
     /// Each view has the state and the size at its opening.
     views: Vec<(Pinned, Reader, Content, u64)>,
-    /// The size of the rows that wait for the log.
+    /// The size of the staged rows whose log entries are not durable yet. The database cannot commit them.
     held_bytes: usize,
 }
 
@@ -245,10 +245,10 @@ impl Life<'_> {
         self.opened.storage.stage(applied, changes);
     }
 
-    /// Lets the log catch up.
+    /// Tells the database that the log entries of all staged changes are durable.
     fn cover(&mut self) {
         (self.examiner.covered, self.held_bytes) = (self.examiner.model().index(), 0);
-        // A failed database no longer listens.
+        // Sending fails only if the database has failed.
         _ = self.opened.log_durable.send(Some(self.examiner.covered));
     }
 

@@ -41,7 +41,7 @@ impl Content {
         Revision { main: self.index().cast_signed() + 1, sub: sub.cast_signed() }
     }
 
-    /// Draws the changes of the next entry.
+    /// Draws the rows and the metadata that the next log entry writes.
     pub(super) fn draw_entry(&self, dice: &mut Dice) -> Vec<Change> {
         let count = *dice.pick(&[0, 1, 1, 2, 3, 14]);
         let mut changes: Vec<Change> = (0..count)

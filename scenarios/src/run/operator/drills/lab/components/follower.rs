@@ -177,7 +177,8 @@ impl Leader {
                 .expect(&self.request(term, unknown, Vec::new()), Answer::Conflict(unknown))
                 .await;
         }
-        // The sender's term is `term + 2`, and each pair has an entry's term and index.
+        // Each pair is added to `term` and to the last index, and gives an entry's id.
+        // The two entries have a falling term, a gap, a repeated index, or a term above the sender's `term + 2`.
         let ids = *self.lab.dice.pick(&[
             [(2, 1), (1, 2)],
             [(1, 1), (1, 3)],

@@ -33,7 +33,7 @@ enum Outcome {
     Waits,
     /// The member exits without an error.
     IsRemoved,
-    /// With this part of the error.
+    /// The member exits with an error that contains this text.
     Stops(&'static str),
 }
 

@@ -1,4 +1,4 @@
-//! A life of a log or a database lasts from its opening to a stop or a crash. About a third of the lives get a disk fault.
+//! A life of a log or a database lasts from its opening to a stop or a crash. Some lives get a disk fault.
 //!
 //! A [`Trouble::Violation`] here is an error of the component, which a fault excuses once it has struck. Nothing
 //! excuses a wrong answer.
@@ -25,7 +25,7 @@ pub(super) fn verify(holds: bool, problem: impl FnOnce() -> String) -> Checked {
     if holds { Ok(()) } else { Err(Trouble::WrongAnswer(problem())) }
 }
 
-/// Reports an error that only a fault may cause.
+/// Turns an error of the component into a violation, which [`Bench::excuse`] accepts only after a disk fault.
 pub(super) fn working<T>(action: &str, result: Result<T, impl Display>) -> Checked<T> {
     result.map_err(|error| Trouble::Violation(format!("{action} fails: {error}")))
 }

@@ -1,5 +1,5 @@
-//! Sends overlapping requests to a write-ahead log, and crashes it. Recovery must find a state that the log went
-//! through after its last acknowledgement.
+//! Sends overlapping requests to a write-ahead log, and crashes it. Recovery must find all acknowledged requests.
+//! It may also find later requests, but only in their order.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,7 +49,7 @@ async fn run(mut lab: Lab) -> Checked {
         let result = in_time(examiner.live()).await;
         examiner.bench.excuse(result)?;
         examiner.bench.crash();
-        // A write may have ended just before the crash.
+        // A write that ended just before the crash is still acknowledged, so the drill waits for that.
         wait(REST_MILLIS).await;
         *examiner.error.lock() = Ok(());
     }
@@ -183,7 +183,7 @@ impl Examiner {
 
     /// Checks what the log says about its ends, and about its durable part.
     async fn check_ends(&mut self, log: &Log) -> Checked {
-        // A failed log keeps its last state, and the model does not.
+        // This read fails if the log has failed. Such a log ignores requests, so it differs from the model.
         working("a request", log.read(u64::MAX - 1..u64::MAX, 0).await)?;
         working("a request", self.error.lock().clone())?;
         let (model, ends) = (self.model(), (log.purged(), log.last()));

@@ -32,7 +32,7 @@ type Watched = <SimRuntime as AsyncRuntime>::Watch;
 
 const IDENTITY: Identity = Identity { cluster_id: 1, member_id: 2 };
 
-/// An open database, and the durable index of its log.
+/// An open database. The drill plays its log, and reports the durable index through `log_durable`.
 pub(super) struct Opened {
     pub(super) storage: Storage,
     pub(super) log_durable: <Watched as Watch>::Sender<Option<u64>>,
