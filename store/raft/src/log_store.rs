@@ -288,6 +288,8 @@ impl<R: Runtime> Shared<R> {
             let dropped = self.recent.pop_back();
             self.recent_bytes -= dropped.as_ref().map_or(0, command_bytes::<R>);
         }
+        let bytes: usize = self.recent.iter().map(command_bytes::<R>).sum();
+        assert_eq!(self.recent_bytes, bytes, "the cache counts only its own entries");
     }
 }
 

@@ -86,7 +86,8 @@ impl<V: Default> IntervalTree<V> {
 impl<V> Node<V> {
     fn refresh(&mut self) {
         let mut children = [&self.left, &self.right].into_iter().flatten();
-        assert!(children.all(|child| child.priority <= self.priority), "a treap is a heap");
+        // `scatter` gives each node a different priority. Equal priorities would turn the tree into a list.
+        assert!(children.all(|child| child.priority < self.priority), "a treap is a heap");
         let below = [&self.left, &self.right].into_iter().flatten().map(|node| &node.end_max);
         self.end_max = below
             .chain([&self.span.end])
