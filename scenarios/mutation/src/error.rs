@@ -11,8 +11,10 @@ pub(crate) enum Error {
     Malformed { path: PathBuf, reason: String },
     #[error("`{program}` failed:\n{output}")]
     Program { program: &'static str, output: String },
-    #[error("the sample has no mutant `{0}`; the report lists the ids")]
+    #[error("there is no mutant `{0}`, or `--draw-from` excludes it; the report lists the ids")]
     UnknownMutant(String),
+    #[error("the mutants `{0}` and `{1}` change the same code; search for them one by one")]
+    Overlap(String, String),
     #[error("the mutant `{0}` does not compile")]
     BrokenMutant(String),
     #[error("the swarm found {found}% of the harmful mutants; --least asks for {least}%")]

@@ -66,7 +66,8 @@ struct Arguments {
     /// The folder for the mutated source, its build and the report.
     #[arg(long, default_value = "target/mutation")]
     folder: PathBuf,
-    /// Search only for the mutants with these ids.
+    /// Search only for the mutants with these ids. If the sample lacks one of them, they replace the sample, also in
+    /// the report.
     ids: Vec<String>,
 }
 
@@ -86,11 +87,8 @@ fn run(arguments: &Arguments) -> Result<(), Error> {
     let files = sample::read_files(&tree)?;
     let all = sample::list(&files, arguments.draw_from)?;
     let drawn = sample::draw(&all, arguments.sample, arguments.count.into(), &arguments.without);
+    let drawn = sample::with_ids(&all, drawn, &arguments.ids)?;
     eprintln!("drew {} of {} mutants", drawn.len(), all.len());
-    let is_drawn = |id: &&String| drawn.iter().any(|mutant| mutant.name() == **id);
-    if let Some(id) = arguments.ids.iter().find(|id| !is_drawn(id)) {
-        return Err(Error::UnknownMutant(id.clone()));
-    }
     let mut results = Results::open(&tree, &folder)?;
     if !arguments.report {
         let (program, mut mutants) = build::build(&files, &folder, drawn.clone())?;

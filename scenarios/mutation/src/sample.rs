@@ -77,6 +77,27 @@ pub(crate) fn draw(all: &[Mutant], sample: u64, count: usize, without: &[u64]) -
     draw_unseen(all, sample, count, &seen)
 }
 
+/// Keeps a sample that has all `ids`, so that its build and its survey are reused. Otherwise returns only those mutants.
+pub(crate) fn with_ids(
+    all: &[Mutant],
+    sample: Vec<Mutant>,
+    ids: &[String],
+) -> Result<Vec<Mutant>, Error> {
+    let find = |among: &[Mutant], id: &str| among.iter().find(|it| it.name() == id).cloned();
+    if ids.iter().all(|id| find(&sample, id).is_some()) {
+        return Ok(sample);
+    }
+    let mut named = Vec::<Mutant>::new();
+    for id in ids.iter().collect::<BTreeSet<_>>() {
+        let mutant = find(all, id).ok_or_else(|| Error::UnknownMutant(id.clone()))?;
+        if let Some(other) = named.iter().find(|other| other.overlaps(&mutant)) {
+            return Err(Error::Overlap(other.name(), mutant.name()));
+        }
+        named.push(mutant);
+    }
+    Ok(named)
+}
+
 /// Each mutant has its own random rank, so an edit of the source changes few mutants of a sample.
 fn draw_unseen(all: &[Mutant], sample: u64, count: usize, seen: &BTreeSet<u32>) -> Vec<Mutant> {
     let mut ranked: Vec<&Mutant> = all.iter().filter(|mutant| !seen.contains(&mutant.id)).collect();
@@ -94,6 +115,18 @@ fn draw_unseen(all: &[Mutant], sample: u64, count: usize, seen: &BTreeSet<u32>) 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn ids_outside_the_sample_replace_it() {
+        let all =
+            sites::list("log.rs", "fn run() { one(); two(); if a < b { three(); } }").unwrap();
+        let names: Vec<String> = all.iter().map(Mutant::name).collect();
+        let select = |ids: &[String]| with_ids(&all, all[..1].to_vec(), ids);
+        assert_eq!(select(&[]).unwrap(), all[..1]);
+        assert_eq!(select(&[names[1].clone(), names[1].clone()]).unwrap(), all[1..2]);
+        assert!(matches!(select(&["0".to_owned()]), Err(Error::UnknownMutant(_))));
+        assert!(matches!(select(&names), Err(Error::Overlap(..))));
+    }
 
     #[test]
     fn a_sample_leaves_out_the_mutants_of_earlier_samples() {
