@@ -2,6 +2,7 @@
 //!
 //! Two runs with the same seed print the same lines.
 
+mod transcript;
 mod warnings;
 
 use std::fmt;
@@ -14,6 +15,7 @@ use tracing_subscriber::fmt::time::FormatTime;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _};
 
+pub use self::transcript::{Line, Transcript};
 pub use self::warnings::{count_warnings, lines, warnings};
 use crate::context;
 use crate::trace::Trace;

@@ -47,6 +47,7 @@ struct Counter;
 impl<S: Subscriber> Layer<S> for Counter {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         LINES.set(LINES.get() + 1);
+        super::transcript::record(event);
         if *event.metadata().level() == Level::INFO {
             return;
         }

@@ -13,7 +13,7 @@ use tonic::metadata::MetadataValue;
 use tonic::{Request, Streaming};
 
 use super::leases::grant;
-use super::requests::{accepted, answer};
+use super::requests::{accepted, answer, versions};
 use super::{Instructor, PATIENCE, POLL, raw};
 use crate::run::checks::findings::seconds;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
@@ -107,6 +107,7 @@ pub(super) async fn answered_query(connection: &Connection, id: i64) -> Option<&
     let nested = TxnRequest { success: vec![txn(&[&current], &[]).into()], ..Default::default() };
     // Without a quorum, the member cannot know that this lease does not exist.
     let unknown = !id;
+    let validation = DowngradeRequest { version: versions().1, ..Default::default() };
     let queries = [
         ("Range", current.encode_to_vec()),
         ("RangeStream", current.encode_to_vec()),
@@ -118,6 +119,7 @@ pub(super) async fn answered_query(connection: &Connection, id: i64) -> Option<&
         ("LeaseTimeToLive", LeaseTimeToLiveRequest { id, keys: true }.encode_to_vec()),
         ("LeaseKeepAlive", LeaseKeepAliveRequest { id: unknown }.encode_to_vec()),
         ("LeaseTimeToLive", LeaseTimeToLiveRequest { id: unknown, keys: false }.encode_to_vec()),
+        ("Downgrade", validation.encode_to_vec()),
         ("Alarm", Vec::new()),
         ("AuthStatus", Vec::new()),
         ("UserList", Vec::new()),

@@ -11,6 +11,8 @@ use crate::dice::Dice;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
 const MESSAGES: usize = 60;
+/// The first term or index that a member refuses.
+const NUMBER_MAX: u64 = 1 << 62;
 /// This header claims that the sender belongs to another cluster with the same id.
 const OTHER_LINEAGE: raw::Header<'_> = ("detcd-member", "1/7.7");
 
@@ -27,19 +29,20 @@ struct Claim {
 
 type Flaw = fn(&mut Claim);
 
-const FLAWS_OF_SENDERS: [Flaw; 7] = [
+const FLAWS_OF_SENDERS: [Flaw; 8] = [
     |claim| claim.cluster_id ^= 1,
     |claim| claim.recipient ^= 1,
     |claim| claim.has_other_lineage = true,
     |claim| claim.vote = None,
     |claim| claim.vote = claim.vote.map(|vote| Vote { node_id: claim.recipient, ..vote }),
     |claim| claim.vote = claim.vote.map(|vote| Vote { term: u64::MAX, ..vote }),
+    |claim| claim.vote = claim.vote.map(|vote| Vote { term: NUMBER_MAX, ..vote }),
     |claim| claim.vote = claim.vote.map(|vote| Vote { committed: !vote.committed, ..vote }),
 ];
 /// Each is applied to the id of a committed entry.
 const FLAWS_OF_IDS: [Flaw; 4] = [
     |claim| claim.id.index = u64::MAX,
-    |claim| claim.id.index = 1 << 63,
+    |claim| claim.id.index = NUMBER_MAX,
     |claim| claim.id = LogId { term: claim.id.term + 1, index: claim.id.index + 1, ..claim.id },
     |claim| claim.id = LogId { term: claim.id.term - 1, index: 1 << 40, ..claim.id },
 ];

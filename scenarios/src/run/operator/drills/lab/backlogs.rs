@@ -3,17 +3,29 @@
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::*;
+use detcd_node::config::Sizes;
 use detcd_node::storage::STATE_FILE;
 use futures_util::FutureExt;
 use sim::ClusterConfig;
 
 use super::{Experiment, Lab, REACTION, in_background, put, settings, wait};
 use crate::run::operator::drills::login::{ROOT, enable_auth};
+use crate::run::operator::drills::monitoring::Metrics;
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::drills::watches::Conversation;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 3] = [
+pub(super) const EXPERIMENTS: [Experiment; 4] = [
+    Experiment {
+        name: "unremoved rows",
+        settings: |_| {
+            settings(1, |it| {
+                (it.sizes.chunk_rows, it.sizes.compaction_rows) = (8, 8);
+                it.sizes.pending_bytes = 1 << 10;
+            })
+        },
+        perform: |lab| unremoved_rows(lab).boxed(),
+    },
     Experiment {
         name: "unread notifications",
         settings: |_| small_queues(1),
@@ -113,4 +125,31 @@ async fn unwritten_entries(mut lab: Lab) -> Checked {
     });
     lab.expect_plateau(member, 40_000, async || Ok(())).await?;
     require(lab.members.status(3).revision > before + 2, || "the writer stops too early".to_owned())
+}
+
+/// A compaction lists the rows that it drops from the index, and removes them later. `pending_bytes` limits that list.
+async fn unremoved_rows(lab: Lab) -> Checked {
+    const KEYS: usize = 128;
+    const REVISION_BYTES: usize = 16;
+    let client = lab.ready().await?;
+    let success = (0..KEYS).map(|key| PutRequest::new(key.to_string(), "").into()).collect();
+    succeed("a transaction", client.kv().txn(TxnRequest { success, ..Default::default() })).await?;
+    succeed("a deletion", client.kv().delete_range(DeleteRangeRequest::all())).await?;
+    let compaction = CompactionRequest { revision: put(&client, "a", 0).await?, physical: false };
+    succeed("a compaction", client.kv().compact(compaction)).await?;
+    // Each deleted key has two rows.
+    let Sizes { pending_bytes, chunk_rows, .. } = lab.config.sizes;
+    let (listed_max, end) = (pending_bytes / REVISION_BYTES + 2 * chunk_rows, lab.now() + REACTION);
+    while lab.now() < end {
+        let known = lab.members.cluster.look(1, 0).map_or(0, |view| view.known_keys);
+        let metrics = Metrics::parse(&lab.get(1, "/metrics").await?);
+        let removed = metrics.sum("etcd_debugging_mvcc_db_compaction_keys_total") as usize;
+        if removed == 2 * KEYS {
+            return Ok(());
+        }
+        let listed = (2 * (KEYS + 1 - known)).saturating_sub(removed);
+        require(listed <= listed_max, || format!("a compaction lists {listed} rows at once"))?;
+        wait(60).await;
+    }
+    Err(Trouble::Violation("a compaction does not end".to_owned()))
 }

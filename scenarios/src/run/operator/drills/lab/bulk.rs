@@ -135,11 +135,17 @@ impl Store {
     async fn delete(&mut self) -> Checked {
         let range = match self.lab.dice.below(4) {
             0 => everything(),
+            1 => everything().start..self.draw_range(self.size).end,
             _ => self.draw_range(self.size),
         };
         self.model.delete(&range);
         let delete = DeleteRangeRequest::between(range.start, range.end);
-        succeed("a deletion", self.client.kv().delete_range(delete)).await.map(drop)
+        succeed("a deletion", self.client.kv().delete_range(delete)).await?;
+        // The compacted revision has the hash of its compaction, which `check_hashes` compares.
+        if self.model.revision > self.model.compacted {
+            self.check_hash(self.model.revision, self.model.hash(self.model.revision)).await?;
+        }
+        Ok(())
     }
 
     async fn compact(&mut self) -> Checked {
@@ -269,10 +275,15 @@ impl Store {
         let fresh =
             (revision > self.model.compacted).then(|| (revision, self.model.hash(revision)));
         for (revision, due) in self.hashes.iter().copied().chain(fresh) {
-            let given = succeed("a hash", maintenance.hash_kv(HashKvRequest { revision })).await?;
-            same(&format!("the hash at revision {revision}"), &[given.hash], &[due])?;
+            self.check_hash(revision, due).await?;
         }
-        Ok(())
+        self.check_hash(-1, self.model.hash(-1)).await
+    }
+
+    async fn check_hash(&self, revision: i64, due: u32) -> Checked {
+        let mut maintenance = self.client.maintenance();
+        let given = succeed("a hash", maintenance.hash_kv(HashKvRequest { revision })).await?;
+        same("a hash", &[(given.hash_revision, given.hash)], &[(revision, due)])
     }
 }
 

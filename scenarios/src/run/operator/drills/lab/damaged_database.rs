@@ -104,6 +104,9 @@ fn header<'a>(tables: &'a mut Tables, name: &str) -> &'a mut Vec<u8> {
 async fn perform(lab: Lab) -> Checked {
     let mut files = lab.prepare_files().await?;
     let summed = tables_of(&files)?;
+    require(summed.about.get("sum") == Some(&summed.sum()), || {
+        "the checksum of the whole state differs from that of earlier releases".to_owned()
+    })?;
     let plain = summed.clone().without_sum();
     lab.accepts("a copy", &with_tables(&files, &summed)).await?;
     lab.accepts("format 1", &with_tables(&files, &plain)).await?;
@@ -130,7 +133,9 @@ async fn perform(lab: Lab) -> Checked {
     }
     for (case, tables) in cases {
         lab.start_on(1, &with_tables(&files, &tables));
-        lab.await_refusal(1, &case, STATE_FILE).await?;
+        let error = lab.await_error(1, &case, STATE_FILE).await?;
+        let lacks_one = case.starts_with("short") && error.contains("bytes are missing");
+        require(!lacks_one || error.contains(" 1 bytes"), || format!("{case} gives {error:?}"))?;
     }
     files.insert(STATE_FILE.to_owned(), Vec::new());
     lab.start_on(1, &files);

@@ -123,7 +123,8 @@ async fn broken_services(mut lab: Lab) -> Checked {
     lab.await_voters(founder, 1, outage.min(BACKOFF_MAX) + FOUNDING).await?;
     cluster.kill(founder);
 
-    enable_auth(&lab.ready().await?, lab.channel(1).await?).await?;
+    let root = enable_auth(&lab.ready().await?, lab.channel(1).await?).await?;
+    root.change("UserAdd", AuthUserAddRequest::new("guest", "guest")).await?;
     let log_in = |user: &str, password: &str| {
         lab.discover("login", |config| {
             (config.discovery.user, config.discovery.password) = (user.into(), password.into());
@@ -131,5 +132,6 @@ async fn broken_services(mut lab: Lab) -> Checked {
     };
     lab.await_refusal(log_in("", ""), "no login", "--discovery-user").await?;
     lab.await_refusal(log_in(ROOT, "wrong"), "a wrong password", "--discovery-user").await?;
+    lab.await_refusal(log_in("guest", "guest"), "no permission", "--discovery-user").await?;
     lab.await_voters(log_in(ROOT, ROOT), 1, FOUNDING).await
 }

@@ -15,7 +15,7 @@ use prost::Message;
 use prost_reflect::{DynamicMessage, MessageDescriptor, MethodDescriptor, Value};
 use sim::cluster::PROXY;
 
-use super::{Experiment, Lab, pipelines, put, settings, wait};
+use super::{Experiment, Lab, peer_rules, pipelines, put, settings, wait};
 use crate::dice::Dice;
 use crate::plan::Proxy;
 use crate::run::cluster::proxy;
@@ -26,7 +26,13 @@ use crate::workload::methods::{self, METHODS, PEER_METHODS};
 use crate::workload::random_message::{self, Known};
 use crate::workload::{Connection, Protocol};
 
-pub(super) const EXPERIMENTS: [Experiment; 8] = [
+pub(super) const EXPERIMENTS: [Experiment; 14] = [
+    peer_rules::MEMBERSHIPS,
+    peer_rules::READ_INDEXES,
+    peer_rules::PRE_VOTES,
+    peer_rules::OUTDATED_SNAPSHOTS,
+    peer_rules::STRANGERS,
+    peer_rules::MUTE_VOTERS,
     pipelines::EXPERIMENT,
     Experiment {
         name: "impossible responses",

@@ -1,8 +1,9 @@
 //! Lets two clusters with one id meet, after one of them was forced or founded again.
 
 use detcd_api::etcdserverpb::*;
-use detcd_machine::MetaKey;
+use detcd_machine::{Command, MetaKey};
 use detcd_node::observer::Observation;
+use detcd_node::raft::codec::decode_command;
 use futures_util::FutureExt;
 
 use super::damaged_files::{tables_of, with_tables};
@@ -11,7 +12,17 @@ use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 6] = [
+pub(super) const EXPERIMENTS: [Experiment; 8] = [
+    Experiment {
+        name: "forced copies",
+        settings: |_| settings(1, |it| it.strict_reconfig_check = false),
+        perform: |lab| forced_copy(lab).boxed(),
+    },
+    Experiment {
+        name: "first entries",
+        settings: |_| settings(3, |_| {}),
+        perform: |lab| first_entries(lab).boxed(),
+    },
     Experiment {
         name: "mixed restores",
         settings: |_| settings(3, |_| {}),
@@ -213,4 +224,36 @@ async fn mixed_restore(mut lab: Lab) -> Checked {
     require(stored.get(4..6) == Some(b"7."), || {
         format!("the lineage {} lacks its source", stored.escape_ascii())
     })
+}
+
+/// A founder is forced from a copy that knows no other member. The calls of its later peers must not stop it.
+async fn forced_copy(lab: Lab) -> Checked {
+    let cluster = lab.members.cluster.clone();
+    put(&lab.ready().await?, "before", 0).await?;
+    lab.shut_down(1).await?;
+    let copy = lab.files(1);
+    cluster.restart(1);
+    lab.await_service(1).await?;
+    let (peer, _) = (lab.grow(false).await?, lab.grow(false).await?);
+    lab.make_leader(peer).await?;
+    put(&lab.connect(peer).await?, "old", 0).await?;
+    lab.start_on(1, &copy);
+    cluster.kill(1);
+    cluster.restart_founder_with(1, |config| config.force_new_cluster = true);
+    wait(2 * MEETING_MILLIS).await;
+    lab.expect_keys(1, &["before"]).await
+}
+
+/// The lineage precedes all names in the log, although a silent founder delays it.
+async fn first_entries(lab: Lab) -> Checked {
+    lab.members.cluster.isolate(3);
+    lab.await_service(1).await?;
+    let first = lab.members.records().into_iter().find_map(|record| {
+        let Observation::Applied { command, .. } = record.observation else { return None };
+        match decode_command(command) {
+            Ok((_, Command::SetMember(member))) => Some(member.id),
+            _ => None,
+        }
+    });
+    require(first == Some(0), || format!("member {first:x?} has a name before the lineage"))
 }

@@ -7,6 +7,7 @@ mod admission;
 mod backlogs;
 pub(crate) mod budgets;
 mod bulk;
+mod checkpoints;
 mod components;
 mod damaged_database;
 mod damaged_files;
@@ -31,6 +32,7 @@ mod minorities;
 mod orphans;
 mod partial_views;
 mod peer_port;
+mod peer_rules;
 mod pipelines;
 mod range_options;
 mod reconfiguration;
@@ -321,6 +323,11 @@ impl Lab {
 
     /// Requires that a member which has just been started exits with an error that contains `reason`.
     async fn await_refusal(&self, member: usize, case: &str, reason: &str) -> Checked {
+        self.await_error(member, case, reason).await.map(drop)
+    }
+
+    /// Like [`Self::await_refusal`], but returns the whole error.
+    async fn await_error(&self, member: usize, case: &str, reason: &str) -> Checked<String> {
         let (observed, host) = (self.members.cluster.observed(), self.members.host(member));
         let seen = observed.look_from(0, <[_]>::len);
         self.members.may_stop(member, None);
@@ -332,7 +339,8 @@ impl Lab {
         let error = records.iter().filter(|it| it.member == member).find_map(failure);
         require(error.is_some_and(|it| it.contains(reason) && !it.contains("panicked")), || {
             format!("with {case}, member {member} ends with {error:?} instead of {reason:?}")
-        })
+        })?;
+        Ok(error.unwrap_or_default().to_owned())
     }
 
     /// Requires that a member exits because the cluster has removed it.

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use detcd_api::etcdserverpb::*;
 use futures_util::FutureExt;
+use futures_util::future::try_join_all;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
+use sim::log::Transcript;
 
 use super::{Experiment, Lab, REACTION, orphans, put, settings, wait};
 use crate::run::cluster::links::Link;
@@ -15,7 +17,12 @@ use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::step::Degradation;
 
-pub(super) const EXPERIMENTS: [Experiment; 6] = [
+pub(super) const EXPERIMENTS: [Experiment; 7] = [
+    Experiment {
+        name: "distant followers",
+        settings: |_| settings(3, |it| it.election_timeout_ms = 1_000),
+        perform: |lab| distant_followers(lab).boxed(),
+    },
     orphans::EXPERIMENT,
     Experiment {
         name: "silent followers",
@@ -136,13 +143,33 @@ async fn survivors(lab: Lab) -> Checked {
     let warnings = || sim::log::warnings().get(SILENT).copied().unwrap_or(0);
     let failures = async || Ok(Metrics::parse(&lab.get(2, "/metrics").await?).sum(FAILED_MESSAGES));
     wait(500).await;
-    let before = warnings();
+    let (before, transcript) = (warnings(), Transcript::begin());
     [1, 4, 5].into_iter().for_each(|member| lab.members.cluster.kill(member));
     wait(2_000).await;
     let early: Checked<f64> = failures().await;
     wait(3_000).await;
     let (early, late, warnings) = (early?, failures().await?, warnings() - before);
+    let lines = transcript.lines(SILENT);
+    require(
+        lines.iter().all(|line| line.get("error").is_some_and(|it| it.contains("refused"))),
+        || format!("the warnings {lines:?} do not name the refused connections"),
+    )?;
     require(late > early && (3..=6).contains(&warnings), || {
         format!("the survivors warn {warnings} times, and count {early} and then {late} failures")
     })
+}
+
+/// The leader sends an entry without waiting for the answers to earlier ones, so each put takes one round trip.
+async fn distant_followers(lab: Lab) -> Checked {
+    const DELAY: Duration = Duration::from_millis(50);
+    let (client, lab) = (&lab.ready().await?, &lab);
+    lab.delay_links_of(1, DELAY);
+    let timed = async |turn: u64| {
+        wait(20 * turn).await;
+        let begin = lab.now();
+        put(client, "a", 0).await?;
+        let time = lab.now() - begin;
+        require(time < 3 * DELAY, || format!("a put takes {time:?} with a delay of {DELAY:?}"))
+    };
+    try_join_all((0..20).map(timed)).await.map(drop)
 }

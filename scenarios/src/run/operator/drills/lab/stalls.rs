@@ -16,7 +16,12 @@ use crate::run::operator::drills::requests::{accepted, succeed};
 use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 8] = [
+pub(super) const EXPERIMENTS: [Experiment; 9] = [
+    Experiment {
+        name: "lagging leaders that stop",
+        settings: |_| short_queues(3),
+        perform: |lab| lagging_stop(lab).boxed(),
+    },
     Experiment {
         name: "lagging leaders",
         settings: |_| short_queues(3),
@@ -126,6 +131,8 @@ async fn lagging_leader(mut lab: Lab) -> Checked {
     if !within(SECOND / 2, || knows(2)).await || knows(1) {
         return Err(Trouble::Unsuitable);
     }
+    let StatusResponse { raft_index, raft_applied_index, .. } = lab.status_of(1).await?;
+    require(raft_index > raft_applied_index, || "the status hides unapplied entries".to_owned())?;
     let (client, moves) =
         (lab.dice.pick(&[leader.clone(), follower]).clone(), lab.dice.percent(50));
     if moves {
@@ -143,6 +150,20 @@ async fn lagging_leader(mut lab: Lab) -> Checked {
             "a lagging leader renews: {renewed}, and leaves {new} s and {old} s of 60 s and 52 s"
         )
     })
+}
+
+/// A leader that stops gracefully first answers the commands that were forwarded to it.
+async fn lagging_stop(lab: Lab) -> Checked {
+    lab.ready().await?;
+    let follower = lab.connect(2).await?;
+    put(&follower, "a", 0).await?;
+    lab.clog(1, STATE_FILE).await?;
+    let stopping = async {
+        wait(30).await;
+        lab.shut_down(1).await
+    };
+    let (small, large) = (put(&follower, "a", 0), put(&follower, "a", 40_000));
+    tokio::try_join!(biased; small, large, stopping).map(drop)
 }
 
 /// A renewal clears a lease's checkpoint. The next leader is elected before it has applied that entry.

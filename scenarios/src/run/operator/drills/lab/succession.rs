@@ -1,5 +1,6 @@
 //! Changes the membership while the leader changes, or has just changed.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use detcd_api::Error;
@@ -19,7 +20,19 @@ use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::step::Degradation;
 
-pub(super) const EXPERIMENTS: [Experiment; 6] = [
+pub(super) const EXPERIMENTS: [Experiment; 8] = [
+    Experiment {
+        name: "brief returns",
+        settings: |_| {
+            settings(3, |it| (it.heartbeat_interval_ms, it.election_timeout_ms) = (400, 2_000))
+        },
+        perform: |lab| brief_return(lab).boxed(),
+    },
+    Experiment {
+        name: "newcomers under removed leaders",
+        settings: |_| settings(3, |it| it.strict_reconfig_check = false),
+        perform: |lab| newcomer_under_removed_leader(lab).boxed(),
+    },
     Experiment {
         name: "unfinished changes",
         settings: |_| settings(5, |it| it.strict_reconfig_check = false),
@@ -225,4 +238,36 @@ async fn recent_death(mut lab: Lab) -> Checked {
         return refused("a removal soon after a restart", removed, Error::Unhealthy);
     }
     succeed("removing the dead follower", cluster.member_remove(dead)).await.map(drop)
+}
+
+/// A lost follower answers once and dies again. Its removal costs no quorum.
+async fn brief_return(lab: Lab) -> Checked {
+    let (client, cluster) = (lab.ready().await?, lab.members.cluster.clone());
+    cluster.kill(3);
+    put(&client, "missed", 0).await?;
+    SimRuntime::sleep(HEALTH_INTERVAL + Duration::from_secs(1)).await;
+    cluster.restart(3);
+    lab.observe(3, |it| matches!(it, Observation::Appended { .. })).await?;
+    wait(20).await;
+    cluster.kill(3);
+    wait(5).await;
+    let remove = MemberRemoveRequest { id: lab.id(3) };
+    succeed("removing the dead follower", client.cluster().member_remove(remove)).await.map(drop)
+}
+
+/// A new voter catches up just after the leader has removed itself. It gets its vote, and no member panics.
+async fn newcomer_under_removed_leader(lab: Lab) -> Checked {
+    let (mut leader, id) = (lab.ready().await?.cluster(), lab.id(1));
+    let newcomer = lab.start_voter().await?;
+    lab.observe(newcomer, |it| matches!(it, Observation::Appended { .. })).await?;
+    lab.members.host(newcomer).pause();
+    in_background(async move { leader.member_remove(MemberRemoveRequest { id }).await });
+    let is_gone = |it: &Observation| matches!(it, Observation::Membership { voters, .. } if !voters.concat().contains(&id));
+    lab.observe(1, is_gone).await?;
+    lab.members.host(newcomer).resume();
+    lab.await_removal(1).await?;
+    let voters = || lab.members.cluster.look(newcomer, 0)?.raft.voters.pop();
+    let has_all = |it: BTreeSet<u64>| it == [2, 3, newcomer].map(|member| lab.id(member)).into();
+    let has_vote = within(REACTION, || voters().is_some_and(has_all)).await;
+    require(has_vote, || format!("the newcomer knows the voters {:x?}", voters()))
 }

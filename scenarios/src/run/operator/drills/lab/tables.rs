@@ -72,6 +72,20 @@ impl Tables {
         Ok(bytes)
     }
 
+    /// The checksum of the whole state in format 2: the sum of the checksums of all values, each mixed by splitmix64.
+    pub(super) fn sum(&self) -> Vec<u8> {
+        let rows = self.history.iter().map(|(key, value)| (&key[..], value));
+        let all = rows.chain(self.meta.iter().map(|(key, value)| (&key[..], value)));
+        let mixed = all.map(|(key, value)| {
+            let crc = u64::from(crc32c::crc32c(&[key, value].concat()));
+            let bits = crc.wrapping_add(0x9e37_79b9_7f4a_7c15);
+            let bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+            let bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+            bits ^ (bits >> 31)
+        });
+        mixed.fold(0, u64::wrapping_add).to_le_bytes().into()
+    }
+
     /// Marks the database as format 1, which has no checksum of the whole state.
     #[must_use]
     pub(super) fn without_sum(mut self) -> Self {

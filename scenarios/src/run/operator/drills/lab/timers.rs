@@ -11,7 +11,7 @@ use futures_util::future::try_join_all;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
-use super::{Experiment, Lab, put, settings};
+use super::{Experiment, Lab, checkpoints, put, settings};
 use crate::run::operator::drills::leases::{grant, time_left};
 use crate::run::operator::drills::requests::{
     VERSION_INTERVAL, accepted, answer, refused, succeed, versions,
@@ -19,7 +19,16 @@ use crate::run::operator::drills::requests::{
 use crate::run::operator::drills::watches::Conversation;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 5] = [
+pub(super) const EXPERIMENTS: [Experiment; 7] = [
+    checkpoints::EXPERIMENT,
+    Experiment {
+        name: "extreme timers",
+        settings: |dice| {
+            let timers = *dice.pick(&[(1, 5), (2, 10), (3, 16), (10, 50_000), (10_000, 50_000)]);
+            settings(1, |it| (it.heartbeat_interval_ms, it.election_timeout_ms) = timers)
+        },
+        perform: |lab| async move { put(&lab.ready().await?, "a", 0).await.map(drop) }.boxed(),
+    },
     Experiment {
         name: "retention by time",
         settings: |_| settings(1, |it| it.auto_compaction = Retention::Period(PERIOD)),

@@ -36,17 +36,21 @@ const P256_KEY: &[u8] = include_bytes!("../../../../../../sim/certificates/token
 const PASSWORD_BYTES_MAX: usize = 72;
 const OTHER_CERTIFICATE: &[u8] = include_bytes!("../../../../../../sim/certificates/authority.crt");
 
+/// Each private key with the methods that can use it.
+const PRIVATE_KEYS: [(&[u8], &[&str]); 4] = [
+    (RSA_KEY, &["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"]),
+    (P256_KEY, &["ES256"]),
+    (ED25519_KEY, &["EdDSA"]),
+    (SECRET, &[]),
+];
+const METHODS: [&str; 7] = ["RS256", "RS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"];
+
 /// Each method with its public and its private key, and a part of the error.
-const WRONG_KEYS: [(&str, &[u8], &[u8], &str); 10] = [
+const WRONG_KEYS: [(&str, &[u8], &[u8], &str); 5] = [
     ("none", b"", SECRET, "is not known"),
     ("HS256", b"", b"", "missing key data"),
     ("RS256", b"", b"", "missing key data"),
-    ("RS256", b"", SECRET, "private key cannot be used"),
-    ("RS256", b"", ED25519_KEY, "private key cannot be used"),
     ("RS256", ED25519_CERTIFICATE, b"", "public key cannot be used"),
-    ("ES256", b"", RSA_KEY, "private key cannot be used"),
-    ("ES384", b"", P256_KEY, "private key cannot be used"),
-    ("EdDSA", b"", RSA_KEY, "private key cannot be used"),
     ("EdDSA", OTHER_CERTIFICATE, ED25519_KEY, "don't match"),
 ];
 
@@ -76,6 +80,34 @@ impl Lab {
         self.members.cluster.kill(1);
         let keys = signed_with(method, public, private);
         self.members.cluster.restart_founder_with(1, |config| config.auth_token = keys);
+    }
+
+    async fn try_wrong_keys(&self) -> Checked {
+        let mut cases = WRONG_KEYS.to_vec();
+        for (key, fitting) in PRIVATE_KEYS {
+            let others = METHODS.into_iter().filter(|method| !fitting.contains(method));
+            cases.extend(others.map(|method| (method, &b""[..], key, "has no such key")));
+        }
+        for (method, public, private, reason) in cases {
+            self.restart_with_keys(method, public, private);
+            self.await_refusal(1, &format!("wrong keys for {method}"), reason).await?;
+        }
+        Ok(())
+    }
+
+    /// Each letter of a simple token varies between logins.
+    async fn check_simple_tokens(&self) -> Checked {
+        const LETTERS: usize = 16;
+        self.members.cluster.kill(1);
+        self.members.cluster.restart_founder_with(1, |it| it.auth_token = AuthToken::Simple);
+        let mut tokens = Vec::new();
+        for _ in 0..8 {
+            tokens.push(accepted("a login", self.log_in_as_root().await?)?);
+        }
+        let letter = |token: &String, place| token.chars().nth(place);
+        let varies = |place| tokens.iter().any(|it| letter(it, place) != letter(&tokens[0], place));
+        let has_length = tokens.iter().all(|token| token.find('.') == Some(LETTERS));
+        require(has_length && (0..LETTERS).all(varies), || format!("{tokens:?} are not random"))
     }
 
     async fn log_in_as_root(&self) -> Checked<Result<String, tonic::Status>> {
@@ -149,10 +181,7 @@ async fn perform(lab: Lab) -> Checked {
     SimRuntime::sleep(TTL).await;
     lab.expect_token(issued, false, "an expired lifetime").await?;
 
-    for (method, public, private, reason) in WRONG_KEYS {
-        lab.restart_with_keys(method, public, private);
-        lab.await_refusal(1, &format!("wrong keys for {method}"), reason).await?;
-    }
+    lab.try_wrong_keys().await?;
     // ECDSA signatures are random, so a login would make the run irreproducible.
     lab.restart_with_keys("ES256", b"", P256_KEY);
     lab.ready().await?;
@@ -169,5 +198,6 @@ async fn perform(lab: Lab) -> Checked {
     require(error.as_ref().is_some_and(|it| it.message().contains("verify-only")), || {
         format!("a login without a private key gives {error:?}")
     })?;
-    lab.expect_token(token, true, "another member's signature").await
+    lab.expect_token(token, true, "another member's signature").await?;
+    lab.check_simple_tokens().await
 }

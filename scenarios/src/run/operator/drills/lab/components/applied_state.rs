@@ -8,10 +8,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use detcd_api::mvccpb::KeyValue;
 use detcd_machine::{
-    Command, Compact, DeleteRange, Event, EventKind, Put, Range, Requester, Txn, TxnOp,
+    Command, Compact, DeleteRange, Event, EventKind, Outcome, Put, Range, Requester, Txn, TxnOp,
 };
 use detcd_node::config::Sizes;
-use detcd_node::state::{self, RangeAnswer, ReadError, StateHistory, Step};
+use detcd_node::state::{self, Answer, RangeAnswer, ReadError, StateHistory, Step};
 use detcd_node::storage::{Options, Position};
 use detcd_node::watch::{Batch, History, HistoryError};
 use futures_util::future::{Either, select, try_join_all};
@@ -86,7 +86,9 @@ fn draw_command(leader: &Member, dice: &mut Dice) -> Command {
     };
     let (first, last, percent) = (delete(dice), delete(dice), *dice.pick(&[15, 80]));
     let put = |number| TxnOp::Put(Put { key: key(number), value: "v".into(), ..Put::default() });
-    let puts = (0..KEYS).filter(|_| dice.percent(percent)).map(put);
+    // The client API refuses two puts of one key, but a peer can forward them.
+    let repeated = dice.percent(25).then(|| dice.below(KEYS));
+    let puts = (0..KEYS).filter(|_| dice.percent(percent)).chain(repeated).map(put);
     Command::Txn(Txn {
         success: first.into_iter().chain(puts).chain(last).collect(),
         ..Txn::default()
@@ -101,6 +103,7 @@ async fn run(mut lab: Lab) -> Checked {
         row_cache_bytes: *dice.pick(&[0, 2_000]),
         page_cache_bytes: 0,
         compaction_pause: Duration::from_millis(1),
+        txn_attempts: 100,
         ..Sizes::default()
     };
     let leader = Member::start(&transfers::spare_disk(), Sizes::default(), &truth).await?;
@@ -126,6 +129,7 @@ async fn run(mut lab: Lab) -> Checked {
         verify(within(Duration::from_secs(5), is_idle).await, || "a compaction hangs".to_owned())?;
         working("a commit", opened.storage.flush().await)?;
         contents.push(working("a replay", transfers::replay(&opened.storage).await)?.rows);
+        working("a restart", state::State::restore(opened.storage.clone()).await)?;
         opened.storage.stop().await;
     }
     verify(contents[0] == contents[1], || {
@@ -190,8 +194,9 @@ impl Member {
             let (compacted, current) = self.revisions();
             let oldest = (compacted - 1).max(1).unsigned_abs();
             let revision = dice.between(oldest..=current.unsigned_abs()).cast_signed();
-            match dice.below(5) {
+            match dice.below(6) {
                 0 => self.hash().await?,
+                3 => self.transaction().await?,
                 1 => self.range(0, dice.percent(30)).await?,
                 2 => self.range(revision, dice.percent(30)).await?,
                 _ => self.events(revision, current, 1 + dice.index(8)).await?,
@@ -227,6 +232,20 @@ impl Member {
         verify(found == self.truth.lock().keys_at(revision), || {
             format!("a read of revision {revision} gives {found:?}")
         })
+    }
+
+    /// The writes pause often enough for a transaction to finish within its attempts.
+    async fn transaction(&self) -> Checked {
+        let range = Range { key: "k".into(), range_end: "l".into(), ..Range::default() };
+        let txn = Txn { success: vec![TxnOp::Range(range)], ..Txn::default() };
+        let answer = working("a transaction", self.state.read_txn(&txn).await)?;
+        let is_right = answer.as_ref().is_some_and(|Answer { revision, outcome }| {
+            let Ok(Outcome::Txn(outcome)) = outcome else { return false };
+            let [Outcome::Range(range)] = &outcome.responses[..] else { return false };
+            let found = range.kvs.iter().map(|kv| (kv.key.clone(), kv.mod_revision));
+            found.eq(self.truth.lock().keys_at(*revision))
+        });
+        verify(is_right, || format!("a transaction gives {answer:?}"))
     }
 
     async fn events(&self, from: i64, to: i64, count: usize) -> Checked {

@@ -38,6 +38,8 @@ struct Examiner {
     states: Vec<Content>,
     /// The highest index that the log or a snapshot covers.
     covered: u64,
+    /// The last indexes of the snapshots that were installed, including one whose installation has not ended.
+    installed: Vec<u64>,
 }
 
 /// An open database with its unfinished work.
@@ -53,7 +55,8 @@ struct Life<'a> {
 
 async fn run(mut lab: Lab) -> Checked {
     let bench = Bench::new(&mut lab, Timing::default());
-    let mut examiner = Examiner { bench, states: vec![Content::default()], covered: 0 };
+    let mut examiner =
+        Examiner { bench, states: vec![Content::default()], covered: 0, installed: Vec::new() };
     for _ in 0..LIVES {
         in_time(examiner.live()).await?;
     }
@@ -106,6 +109,10 @@ impl Examiner {
             let (found, least, most) = (found.outline(), self.states[0].outline(), self.covered);
             format!("recovery finds {found}, after {least} and with a log up to {most}")
         })?;
+        self.installed.retain(|index| *index <= found.index());
+        verify(opened.received == self.installed.last().copied(), || {
+            format!("the database stems from {:?} of {:?}", opened.received, self.installed)
+        })?;
         (self.covered, self.states) = (found.index(), vec![found]);
         _ = opened.log_durable.send(Some(self.covered));
         self.check_files().map(|()| opened)
@@ -141,7 +148,7 @@ impl Examiner {
 
     /// Every way of reading the whole database notices a lost row.
     async fn lose_a_row(&mut self) -> Checked {
-        let Opened { storage, log_durable } = self.recover().await?;
+        let Opened { storage, log_durable, .. } = self.recover().await?;
         let mut model = self.model().clone();
         let row = put(model.next_revision(0), 0, &mut self.bench.dice);
         storage.stage(model.advance(), vec![row]);
@@ -152,6 +159,7 @@ impl Examiner {
         let mut tables = working("reading the file", Tables::read(&file))?;
         let rows: Vec<_> = tables.history.keys().copied().collect();
         verify(!rows.is_empty(), || "a stop loses a row".to_owned())?;
+        read_grown_row(tables.clone(), model.index().cast_signed(), dice).await?;
         tables.history.remove(dice.pick(&rows));
         let files = [(STATE_FILE.to_owned(), working("writing a file", tables.write())?)].into();
         for way in ["a replay", "a backup", "a snapshot", "a defragmentation"] {
@@ -181,6 +189,19 @@ impl Examiner {
         }
         Ok(())
     }
+}
+
+/// Format 1 has no checksum of the whole state, so only the stored size reveals a row that is larger than it was.
+async fn read_grown_row(tables: Tables, last: i64, dice: &mut Dice) -> Checked {
+    let (mut tables, disk) = (tables.without_sum(), transfers::spare_disk());
+    tables.edit(last, |kv| kv.value = vec![0; 1_000].into());
+    let files = [(STATE_FILE.to_owned(), working("writing a file", tables.write())?)].into();
+    working("writing a file", write_all(&disk.mount(), &files))?;
+    let opened = working("opening", transfers::open(&disk, draw_options(dice), 0).await)?;
+    let read = read_pinned(&mut working("a backup", opened.storage.pinned().await)?, dice).await;
+    opened.storage.stop().await;
+    let is_noticed = read.is_err_and(|error| error.to_string().contains("exceed the totals"));
+    verify(is_noticed, || "a backup overlooks a grown row".to_owned())
 }
 
 impl Life<'_> {
@@ -338,6 +359,7 @@ impl Life<'_> {
             return working("discarding a snapshot", writer.abort().await);
         }
         self.examiner.covered = ahead.index();
+        self.examiner.installed.push(ahead.index());
         self.examiner.states.push(ahead.clone());
         working("an installation", writer.finish().await)?;
         (self.examiner.states, self.held_bytes) = (vec![ahead], 0);

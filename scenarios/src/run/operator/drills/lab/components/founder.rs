@@ -25,6 +25,8 @@ const CASES: usize = 24;
 const PEERS: [usize; 2] = [2, 3];
 /// Longer than a founder listens for former peers.
 const DECISION: Duration = Duration::from_millis(500);
+/// Only a lookup shows that this URL differs from the address in `--initial-cluster`.
+const NAMED: &str = "http://elsewhere:2380";
 const LOST_DATA: Outcome = Outcome::Stops("has already been bootstrapped");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -163,6 +165,9 @@ async fn perform(mut lab: Lab) -> Checked {
             _ => Vec::new(),
         });
     }
+    cluster.lose_disk(1);
+    cluster.restart_founder_with(1, |it| it.initial_advertise_peer_urls = vec![NAMED.to_owned()]);
+    lab.expect_outcome(Outcome::Stops("--initial-advertise-peer-urls"), "another URL").await?;
     for _ in 0..CASES {
         cluster.lose_disk(1);
         let (replies, joins) = (lab.draw_replies(&flags), lab.dice.percent(50));

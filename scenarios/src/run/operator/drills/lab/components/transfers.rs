@@ -36,12 +36,15 @@ const IDENTITY: Identity = Identity { cluster_id: 1, member_id: 2 };
 pub(super) struct Opened {
     pub(super) storage: Storage,
     pub(super) log_durable: <Watched as Watch>::Sender<Option<u64>>,
+    /// The last index of the snapshot from which the database was installed.
+    pub(super) received: Option<u64>,
 }
 
 pub(super) async fn open(disk: &SimDisk, options: Options, log: u64) -> Result<Opened, Error> {
     let (log_durable, durable) = Watched::channel(Some(log));
-    let (storage, _) = Storage::open(Arc::new(disk.mount()), IDENTITY, options, durable).await?;
-    Ok(Opened { storage, log_durable })
+    let (storage, found) =
+        Storage::open(Arc::new(disk.mount()), IDENTITY, options, durable).await?;
+    Ok(Opened { storage, log_durable, received: found.received })
 }
 
 pub(super) fn spare_disk() -> SimDisk {
@@ -117,7 +120,7 @@ async fn slow_copy(mut lab: Lab) -> Checked {
         ..Sizes::default()
     };
     let opened = open(&disk, Options { sizes, ..Options::default() }, u64::MAX).await;
-    let (Opened { storage, log_durable: _sender }, mut content) =
+    let (Opened { storage, log_durable: _sender, .. }, mut content) =
         (working("opening", opened)?, Content::default());
     let mut commit = async |rows| {
         let changes: Vec<_> =
