@@ -66,8 +66,8 @@ struct Arguments {
     /// The folder for the mutated source, its build and the report.
     #[arg(long, default_value = "target/mutation")]
     folder: PathBuf,
-    /// Search only for the mutants with these ids. If the sample lacks one of them, they replace the sample, also in
-    /// the report.
+    /// Search only for the mutants with these ids. If the sample lacks one of them, the build and the report
+    /// contain only these mutants.
     ids: Vec<String>,
 }
 

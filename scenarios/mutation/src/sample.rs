@@ -77,7 +77,7 @@ pub(crate) fn draw(all: &[Mutant], sample: u64, count: usize, without: &[u64]) -
     draw_unseen(all, sample, count, &seen)
 }
 
-/// Keeps a sample that has all `ids`, so that its build and its survey are reused. Otherwise returns only those mutants.
+/// Returns `sample` if it contains all `ids`, so that its build can be reused. Otherwise returns the mutants of `ids`.
 pub(crate) fn with_ids(
     all: &[Mutant],
     sample: Vec<Mutant>,

@@ -141,7 +141,7 @@ impl Store {
         self.model.delete(&range);
         let delete = DeleteRangeRequest::between(range.start, range.end);
         succeed("a deletion", self.client.kv().delete_range(delete)).await?;
-        // The compacted revision has the hash of its compaction, which `check_hashes` compares.
+        // `HashKV` returns a stored hash for the compacted revision. `check_hashes` covers that case.
         if self.model.revision > self.model.compacted {
             self.check_hash(self.model.revision, self.model.hash(self.model.revision)).await?;
         }

@@ -22,7 +22,7 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
 };
 
 const TTL: i64 = 300;
-/// A new leader adds an election timeout of this many seconds.
+/// The election timeout in seconds. A new leader extends each lease by this time.
 const EXTENSION: i64 = 4;
 /// A checkpoint is at most one interval and one tick old, and rounds up. The answer of `LeaseTimeToLive` rounds down.
 const AGE_MAX: i64 = 3;
@@ -44,7 +44,7 @@ async fn perform(mut lab: Lab) -> Checked {
         leader = 1 - leader;
         lab.make_leader(1 + leader).await?;
         let after = time_left(&clients[leader], SHORTER).await?;
-        // Without a checkpoint of the last leader, the new leader's extension replaces that of the last one.
+        // Without a pause, the old leader writes no checkpoint. Its extension is then lost.
         let least = if pause == 0 { before } else { before.min(TTL) + EXTENSION };
         let due = least - 2..=(before + AGE_MAX).min(TTL) + EXTENSION;
         require(due.contains(&after), || {

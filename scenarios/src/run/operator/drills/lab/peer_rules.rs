@@ -191,7 +191,7 @@ async fn pre_votes(mut lab: Lab) -> Checked {
     // The leader's port accepts connections again.
     lab.impersonate(1, |_, _| Vec::new());
     wait(100).await;
-    // A leader's lease lasts for 600 ms.
+    // A follower refuses pre-votes for 600 ms after a heartbeat.
     for (silence, is_due) in lab.dice.shuffled(vec![(0, false), (200, false), (800, true)]) {
         line.expect_match(None).await?;
         wait(silence).await;
@@ -226,15 +226,15 @@ async fn outdated_snapshot(lab: Lab) -> Checked {
         tokio::join!(biased; answer(peer.snapshot(chunks).boxed()), committing);
     committed?;
     expect_code("a snapshot that contradicts a commit", installed, Code::InvalidArgument)?;
-    // The follower has admitted the first chunk. Start scripts wait for this line.
+    // The follower logs this line when it accepts the first chunk. Start scripts wait for the line.
     let lines = transcript.lines("established TCP streaming connection");
     require(lines.iter().any(|line| line["remote-peer-id"] == "7"), || {
         format!("the follower logs only {lines:?} for the sender of a snapshot")
     })
 }
 
-/// Nobody joins without the only voter, so an unknown sender belongs to another cluster. A founder that has never
-/// removed a member concludes that it has lost its data.
+/// The only voter knows every member, so it refuses an unknown sender. If the voter has never removed a member, it
+/// assumes that it has lost its data, and stops.
 async fn stranger(mut lab: Lab) -> Checked {
     let mut cluster = lab.ready().await?.cluster();
     wait(500).await;
@@ -257,7 +257,7 @@ async fn stranger(mut lab: Lab) -> Checked {
     }
 }
 
-/// The peers elect member 1, and then fail all its requests. It reports no leader after two election timeouts.
+/// The peers elect member 1, and then fail all its requests. Member 1 must report no leader after two election timeouts.
 async fn mute_voters(lab: Lab) -> Checked {
     lab.ready().await?;
     lab.impersonate(3, |_, _| Vec::new());

@@ -255,7 +255,7 @@ async fn brief_return(lab: Lab) -> Checked {
     succeed("removing the dead follower", client.cluster().member_remove(remove)).await.map(drop)
 }
 
-/// A new voter catches up just after the leader has removed itself. It gets its vote, and no member panics.
+/// A new voter catches up just after the leader has removed itself. The next leader must promote the newcomer.
 async fn newcomer_under_removed_leader(lab: Lab) -> Checked {
     let (mut leader, id) = (lab.ready().await?.cluster(), lab.id(1));
     let newcomer = lab.start_voter().await?;

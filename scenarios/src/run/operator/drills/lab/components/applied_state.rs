@@ -234,7 +234,7 @@ impl Member {
         })
     }
 
-    /// The writes pause often enough for a transaction to finish within its attempts.
+    /// A write makes a read-only transaction start over. This drill writes too seldom to use up `txn_attempts`.
     async fn transaction(&self) -> Checked {
         let range = Range { key: "k".into(), range_end: "l".into(), ..Range::default() };
         let txn = Txn { success: vec![TxnOp::Range(range)], ..Txn::default() };
