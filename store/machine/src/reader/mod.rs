@@ -276,6 +276,7 @@ impl RangeReader {
     }
 }
 
+/// A row's key and value share one buffer, so only a copy of the key lets the value be freed.
 fn bare(kv: &KeyValue) -> Arc<KeyValue> {
-    Arc::new(KeyValue { value: Bytes::new(), ..kv.clone() })
+    Arc::new(KeyValue { key: Bytes::copy_from_slice(&kv.key), value: Bytes::new(), ..*kv })
 }
