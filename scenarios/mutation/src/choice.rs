@@ -30,12 +30,15 @@ pub(crate) fn profiles(runs: &[Run]) -> BTreeMap<u64, Profile> {
 
 /// Returns seeds that fit into the budget, but at least one, and their time.
 ///
-/// Cheap runs with features that the earlier ones lack come first. The choice does not depend on the mutant's effect.
+/// Cheap runs with features that the earlier ones lack come first, and a rare feature is worth more than a common one.
+/// The choice does not depend on the mutant's effect.
 pub(crate) fn choose(mut left: Vec<(u64, &Profile)>, budget: Duration) -> (Vec<u64>, Duration) {
     let limit = left.iter().map(|(_, profile)| profile.time).min().unwrap_or_default().max(budget);
     left.retain(|(_, profile)| profile.time <= limit);
     let features = left.iter().flat_map(|(_, profile)| &profile.features);
-    let mut worth = vec![1.0; features.max().map_or(0, |last| last + 1)];
+    let mut counts = vec![0_u32; features.clone().max().map_or(0, |last| last + 1)];
+    features.for_each(|feature| counts[*feature] += 1);
+    let mut worth: Vec<f64> = counts.iter().map(|count| f64::from(*count).sqrt().recip()).collect();
     let (mut seeds, mut spent) = (Vec::new(), Duration::ZERO);
     loop {
         let gains = left.iter().map(|(_, Profile { features, time })| {
@@ -69,6 +72,11 @@ mod tests {
     #[test]
     fn a_new_feature_comes_before_a_cheaper_repetition() {
         assert_eq!(chosen(&[(&[0], 10), (&[0], 11), (&[1], 15)], 25), [0, 2]);
+    }
+
+    #[test]
+    fn a_rare_feature_comes_before_a_common_one() {
+        assert_eq!(chosen(&[(&[0], 10), (&[0], 10), (&[0], 10), (&[1], 12)], 12), [3]);
     }
 
     #[test]
