@@ -71,6 +71,8 @@ named! {
         Budgets = "budgets",
         /// A new member with thousands of keys and many watchers agrees with a model.
         Bulk = "bulk",
+        /// The oracle judges every combination of options in a new cluster.
+        Combinations = "combinations",
         /// A log, a database, a follower or a founder runs by itself, and agrees with a model.
         Components = "components",
         /// A new member refuses files with valid checksums and invalid content.
@@ -120,10 +122,11 @@ named! {
 
 impl Drill {
     /// The drills that start a cluster of their own.
-    pub(crate) const IN_LAB: [Self; 25] = [
+    pub(crate) const IN_LAB: [Self; 26] = [
         Self::Backlogs,
         Self::Budgets,
         Self::Bulk,
+        Self::Combinations,
         Self::Components,
         Self::DamagedFiles,
         Self::Deadlines,

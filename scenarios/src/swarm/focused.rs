@@ -49,7 +49,7 @@ const SUBJECTS: [(Subject, u64); 22] = [
     (Draft::requests, 6),
     (Draft::maintenance, 4),
     (Draft::audit, 2),
-    (Draft::lab, 28),
+    (Draft::lab, 75),
 ];
 
 pub(super) fn plan(streams: &Streams) -> Plan {

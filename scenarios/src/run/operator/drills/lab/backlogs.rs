@@ -2,20 +2,37 @@
 
 use std::time::Duration;
 
+use detcd_api::etcdserverpb::range_request::SortTarget;
 use detcd_api::etcdserverpb::*;
 use detcd_node::config::Sizes;
 use detcd_node::storage::STATE_FILE;
 use futures_util::FutureExt;
-use sim::ClusterConfig;
+use futures_util::future::join_all;
+use openraft_rt::AsyncRuntime;
+use sim::{ClusterConfig, SimRuntime};
 
 use super::{Experiment, Lab, REACTION, in_background, put, settings, wait};
-use crate::run::operator::drills::login::{ROOT, enable_auth};
+use crate::run::operator::drills::login::{Login, ROOT, enable_auth};
 use crate::run::operator::drills::monitoring::Metrics;
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::drills::watches::Conversation;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 4] = [
+pub(super) const EXPERIMENTS: [Experiment; 6] = [
+    Experiment {
+        name: "unwanted values",
+        settings: |_| {
+            let mut config = small_queues(1);
+            (config.member.sizes.chunk_rows, config.member.sizes.page_cache_bytes) = (2, 0);
+            config
+        },
+        perform: |lab| unwanted_values(lab).boxed(),
+    },
+    Experiment {
+        name: "abandoned requests",
+        settings: |_| small_queues(1),
+        perform: |lab| abandoned_requests(lab).boxed(),
+    },
     Experiment {
         name: "unremoved rows",
         settings: |_| {
@@ -109,6 +126,50 @@ async fn unused_tokens(lab: Lab) -> Checked {
         Ok(())
     };
     lab.expect_plateau(1, 6_000, log_in).await
+}
+
+/// The index lacks the leases of old rows, so even a read without values loads those rows. Such a read, a hash or a
+/// count must never hold all values at once.
+async fn unwanted_values(lab: Lab) -> Checked {
+    const KEYS: usize = 48;
+    const VALUE_BYTES: usize = 12_000;
+    let (client, mut revision) = (lab.ready().await?, 0);
+    for key in 0..KEYS {
+        revision = put(&client, &key.to_string(), VALUE_BYTES).await?;
+    }
+    succeed("a deletion", client.kv().delete_range(DeleteRangeRequest::all())).await?;
+    wait(300).await;
+    let peak = || lab.members.host(1).take_usage().ok_or(Trouble::Unsuitable);
+    let anyone = Login { channel: lab.channel(1).await?, token: String::new() };
+    let old = RangeRequest { revision, keys_only: true, ..RangeRequest::all() };
+    let mut requests = vec![
+        ("HashKV", RangeRequest::default()),
+        ("Range", RangeRequest { keys_only: false, count_only: true, ..old.clone() }),
+    ];
+    for target in [SortTarget::Key, SortTarget::Version, SortTarget::Create, SortTarget::Mod] {
+        requests.push(("Range", RangeRequest { sort_target: target.into(), ..old.clone() }));
+    }
+    for (method, request) in requests {
+        let before = peak()?.live_bytes;
+        anyone.change(method, request.clone()).await?;
+        let held = peak()?.peak_bytes.saturating_sub(before) as usize;
+        require(held < KEYS * VALUE_BYTES / 2, || {
+            format!("{method} {request:?} holds {held} bytes")
+        })?;
+    }
+    Ok(())
+}
+
+/// A token from a future log entry makes a request wait for that entry. The client gives up first.
+async fn abandoned_requests(lab: Lab) -> Checked {
+    enable_auth(&lab.ready().await?, lab.channel(1).await?).await?;
+    let login = Login { channel: lab.channel(1).await?, token: "future.1000000".to_owned() };
+    let give_up = async move || {
+        let calls = join_all((0..24).map(|_| login.call("Range", RangeRequest::key("a"))));
+        let answers = SimRuntime::timeout(Duration::from_millis(50), calls).await;
+        require(answers.is_err(), || format!("a token from the future gives {answers:?}"))
+    };
+    lab.expect_plateau(1, 4_000, give_up).await
 }
 
 /// The other two members have a quorum, so they never slow the writer down.

@@ -1,26 +1,39 @@
-//! Moves the leader at random moments, and compares the time that a lease has left with the checkpoint rules.
+//! Moves the leader at random or awkward moments, and compares the time that a lease has left with the checkpoint rules.
 
 use std::time::Duration;
 
 use detcd_api::etcdserverpb::*;
 use futures_util::FutureExt;
+use sim::ClusterConfig;
 
-use super::{Experiment, Lab, settings, wait};
+use super::{Experiment, Lab, put, settings, wait};
+use crate::dice::Dice;
 use crate::run::operator::drills::leases::{renew, time_left};
 use crate::run::operator::drills::requests::{accepted, succeed};
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENT: Experiment = Experiment {
-    name: "checkpoints",
-    settings: |_| {
-        settings(2, |it| {
-            (it.heartbeat_interval_ms, it.election_timeout_ms) = (500, 1_000 * EXTENSION as u64);
-            it.lease_checkpoint_interval = Duration::from_secs(1);
-        })
-    },
-    perform: |lab| perform(lab).boxed(),
+pub(super) const EXPERIMENT: Experiment =
+    Experiment { name: "checkpoints", settings: two_members, perform: |lab| perform(lab).boxed() };
+
+pub(super) const LATE: Experiment = Experiment {
+    name: "checkpoints after an expiry",
+    settings: two_members,
+    perform: |lab| delay_checkpoints(lab).boxed(),
 };
 
+pub(super) const SLOW: Experiment = Experiment {
+    name: "renewals during a checkpoint",
+    settings: |dice| {
+        let mut config = two_members(dice);
+        config.member.lease_checkpoint_interval = Duration::from_millis(INTERVAL_MILLIS);
+        config
+    },
+    perform: |lab| renew_during_checkpoint(lab).boxed(),
+};
+
+/// A checkpoint interval that is much longer than the extension.
+const INTERVAL_MILLIS: u64 = 10_000;
+const STALL: Duration = Duration::from_millis(2_300);
 const TTL: i64 = 300;
 /// The election timeout in seconds. A new leader extends each lease by this time.
 const EXTENSION: i64 = 4;
@@ -28,6 +41,53 @@ const EXTENSION: i64 = 4;
 const AGE_MAX: i64 = 3;
 /// This lease ends first, although it has the higher id.
 const SHORTER: i64 = 2;
+
+fn two_members(_: &mut Dice) -> ClusterConfig {
+    settings(2, |it| {
+        (it.heartbeat_interval_ms, it.election_timeout_ms) = (500, 1_000 * EXTENSION as u64);
+        it.lease_checkpoint_interval = Duration::from_secs(1);
+    })
+}
+
+/// A slow revocation delays the checkpoints of other leases until they have expired. The next leader must not give
+/// those leases their full TTL.
+async fn delay_checkpoints(lab: Lab) -> Checked {
+    const SHORT: i64 = 20;
+    let clients = [lab.ready().await?, lab.connect(2).await?];
+    for (id, ttl) in [(1, SHORT), (2, SHORT + 1), (3, SHORT + 2)] {
+        succeed("a grant", clients[0].lease().lease_grant(LeaseGrantRequest { id, ttl })).await?;
+    }
+    wait(1_000 * SHORT as u64 - 100).await;
+    lab.stall(2, "wal", STALL, STALL);
+    // The first revocation is among these two changes.
+    put(&clients[0], "a", 0).await?;
+    put(&clients[0], "a", 0).await?;
+    lab.make_leader(2).await?;
+    for id in 1..=3 {
+        let left = time_left(&clients[1], id).await?;
+        require(left <= AGE_MAX + 2 + EXTENSION, || {
+            format!("an expired lease gets {left} s more")
+        })?;
+    }
+    Ok(())
+}
+
+/// The first checkpoint of a lease is slow. It must not undo a renewal that arrives meanwhile.
+async fn renew_during_checkpoint(lab: Lab) -> Checked {
+    let clients = [lab.ready().await?, lab.connect(2).await?];
+    let grant = LeaseGrantRequest { id: 1, ttl: TTL };
+    succeed("a grant", clients[0].lease().lease_grant(grant)).await?;
+    wait(INTERVAL_MILLIS - 100).await;
+    lab.stall(2, "wal", STALL, STALL);
+    wait(1_000).await;
+    accepted("a renewal", renew(&clients[0], 1).await)?;
+    put(&clients[0], "a", 0).await?;
+    lab.make_leader(2).await?;
+    let left = time_left(&clients[1], 1).await?;
+    require(left >= TTL, || {
+        format!("a renewed lease has {left} of {TTL} s left under the next leader")
+    })
+}
 
 async fn perform(mut lab: Lab) -> Checked {
     let (clients, mut leader) = ([lab.ready().await?, lab.connect(2).await?], 0);

@@ -8,7 +8,9 @@ mod backlogs;
 pub(crate) mod budgets;
 mod bulk;
 mod checkpoints;
+mod combinations;
 mod components;
+mod counters;
 mod damaged_database;
 mod damaged_files;
 mod damaged_log;
@@ -34,7 +36,7 @@ mod partial_views;
 mod peer_port;
 mod peer_rules;
 mod pipelines;
-mod range_options;
+pub(super) mod range_options;
 mod reconfiguration;
 mod revocations;
 mod splits;
@@ -108,10 +110,13 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
         Drill::Backlogs => &backlogs::EXPERIMENTS,
         Drill::Bulk => &[
             bulk::EXPERIMENT,
+            components::LARGE_INDEX,
+            components::RELEASES,
             long_history::EXPERIMENT,
             long_work::EXPERIMENT,
             range_options::EXPERIMENT,
         ],
+        Drill::Combinations => &combinations::EXPERIMENTS,
         Drill::Components => &components::EXPERIMENTS,
         Drill::DamagedFiles => &[
             damaged_database::EXPERIMENT,
@@ -135,11 +140,19 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
         Drill::Splits => &[splits::EXPERIMENT],
         Drill::Stalls => &stalls::EXPERIMENTS,
         Drill::Succession => &succession::EXPERIMENTS,
-        Drill::Symptoms => {
-            &[symptoms::EXPERIMENT, first_moments::EXPERIMENT, peer_port::EXPERIMENT]
-        }
+        Drill::Symptoms => &[
+            symptoms::EXPERIMENT,
+            counters::EXPERIMENT,
+            first_moments::EXPERIMENT,
+            peer_port::EXPERIMENT,
+        ],
         Drill::Timers => &timers::EXPERIMENTS,
-        Drill::Tokens => &[tokens::EXPERIMENT, revocations::EXPERIMENT],
+        Drill::Tokens => &[
+            tokens::EXPERIMENT,
+            tokens::AFTER_SNAPSHOTS,
+            components::TOKEN_TABLE,
+            revocations::EXPERIMENT,
+        ],
         Drill::WatchEndings => &[
             watch_endings::EXPERIMENT,
             watch_rules::IDS,

@@ -19,9 +19,13 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
 
 const KEYS: u64 = 9;
 /// Three sort orders, five sort targets, and four options that are on or off.
-const COMBINATIONS: i32 = 3 * 5 * 16;
+pub(in crate::run::operator::drills) const COMBINATIONS: i32 = 3 * 5 * 16;
 
-fn combination(number: i32, revision: i64, dice: &mut Dice) -> RangeRequest {
+pub(in crate::run::operator::drills) fn combination(
+    number: i32,
+    revision: i64,
+    dice: &mut Dice,
+) -> RangeRequest {
     let is_on = |option: i32| (number / 15) & (1 << option) != 0;
     let mut range = RangeRequest {
         sort_order: number % 3,

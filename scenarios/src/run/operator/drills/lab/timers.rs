@@ -19,8 +19,15 @@ use crate::run::operator::drills::requests::{
 use crate::run::operator::drills::watches::Conversation;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 7] = [
+pub(super) const EXPERIMENTS: [Experiment; 10] = [
     checkpoints::EXPERIMENT,
+    checkpoints::LATE,
+    checkpoints::SLOW,
+    Experiment {
+        name: "reloaded retentions",
+        settings: |_| settings(1, |_| {}),
+        perform: |lab| reloaded_retention(lab).boxed(),
+    },
     Experiment {
         name: "extreme timers",
         settings: |dice| {
@@ -88,6 +95,21 @@ async fn retention_by_time(lab: Lab) -> Checked {
     }
     compactions.dedup();
     require(compactions.len() <= 6, || format!("five periods have the compactions {compactions:?}"))
+}
+
+/// A reload starts and stops automatic compaction.
+async fn reloaded_retention(lab: Lab) -> Checked {
+    let (client, none) = (lab.ready().await?, lab.config.auto_compaction);
+    for retention in [Retention::Period(PERIOD), none, Retention::Period(PERIOD / 2)] {
+        let reloaded = lab.members.cluster.reload(1, |it| it.auto_compaction = retention).await;
+        require(reloaded == Some(Ok(())), || format!("a reload gives {reloaded:?}"))?;
+        let revision = put(&client, "a", 0).await?;
+        SimRuntime::sleep(3 * PERIOD).await;
+        require((lab.compacted() == revision) == (retention != none), || {
+            format!("with {retention:?}, revision {} of {revision} is compacted", lab.compacted())
+        })?;
+    }
+    Ok(())
 }
 
 async fn retention_by_revisions(lab: Lab) -> Checked {

@@ -16,7 +16,7 @@ use openraft_rt::AsyncRuntime;
 use serde_json::{Value, json};
 use sim::SimRuntime;
 
-use super::{Experiment, Lab, settings};
+use super::{Experiment, Lab, settings, wait};
 use crate::run::cluster::config::{ED25519_CERTIFICATE, ED25519_KEY, RSA_KEY};
 use crate::run::operator::drills::login::{Login, ROOT, enable_auth};
 use crate::run::operator::drills::requests::{
@@ -30,9 +30,17 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
     perform: |lab| perform(lab).boxed(),
 };
 
+pub(super) const AFTER_SNAPSHOTS: Experiment = Experiment {
+    name: "tokens after snapshots",
+    settings: |_| settings(3, |it| (it.snapshot_count, it.snapshot_catchup_entries) = (4, 1)),
+    perform: |lab| miss_new_password(lab).boxed(),
+};
+
 const SECRET: &[u8] = b"a secret";
 const TTL: Duration = Duration::from_secs(3);
 const P256_KEY: &[u8] = include_bytes!("../../../../../../sim/certificates/token-p256.key");
+/// Too short for the padding of PS512.
+const SHORT_KEY: &[u8] = include_bytes!("../../../../../../sim/certificates/token-short.key");
 const PASSWORD_BYTES_MAX: usize = 72;
 const OTHER_CERTIFICATE: &[u8] = include_bytes!("../../../../../../sim/certificates/authority.crt");
 
@@ -46,7 +54,8 @@ const PRIVATE_KEYS: [(&[u8], &[&str]); 4] = [
 const METHODS: [&str; 7] = ["RS256", "RS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"];
 
 /// Each method with its public and its private key, and a part of the error.
-const WRONG_KEYS: [(&str, &[u8], &[u8], &str); 5] = [
+const WRONG_KEYS: [(&str, &[u8], &[u8], &str); 6] = [
+    ("PS512", b"", SHORT_KEY, "too short"),
     ("none", b"", SECRET, "is not known"),
     ("HS256", b"", b"", "missing key data"),
     ("RS256", b"", b"", "missing key data"),
@@ -200,4 +209,46 @@ async fn perform(lab: Lab) -> Checked {
     })?;
     lab.expect_token(token, true, "another member's signature").await?;
     lab.check_simple_tokens().await
+}
+
+/// A follower learns of a new password only from a snapshot. The follower must still refuse the earlier token.
+async fn miss_new_password(lab: Lab) -> Checked {
+    let client = lab.ready().await?;
+    let mut root = enable_auth(&client, lab.channel(1).await?).await?;
+    let old = Login { channel: lab.channel(3).await?, token: root.token.clone() };
+    old.change("Range", RangeRequest::key("a")).await?;
+    lab.members.cluster.isolate(3);
+    // The leader's stream to the follower times out on this put, so it cannot deliver later entries.
+    root.change("Put", PutRequest::new("a", "")).await?;
+    wait(2_000).await;
+    let change = AuthUserChangePasswordRequest {
+        name: ROOT.into(),
+        password: ROOT.into(),
+        ..Default::default()
+    };
+    root.change("UserChangePassword", change).await?;
+    root.token = accepted(
+        "a login",
+        answer(
+            client
+                .auth()
+                .authenticate(AuthenticateRequest { name: ROOT.into(), password: ROOT.into() }),
+        )
+        .await,
+    )?
+    .token;
+    // The leader purges its log in batches.
+    for _ in 0..80 {
+        root.change("Put", PutRequest::new("a", "")).await?;
+    }
+    wait(1_500).await;
+    lab.members.cluster.heal_all();
+    lab.await_service(3).await?;
+    lab.require_snapshot(3)?;
+    let old = Login { channel: lab.channel(3).await?, ..old };
+    refused(
+        "an earlier token",
+        old.call("Range", RangeRequest::key("a")).await,
+        Error::InvalidAuthToken,
+    )
 }

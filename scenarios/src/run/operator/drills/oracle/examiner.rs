@@ -172,8 +172,16 @@ impl Examiner {
     }
 
     pub(super) async fn send_as_root(&mut self, method: &str, request: &impl Message) -> Checked {
-        let request = dynamic(method, request);
-        self.send(methods::named(method), &request, Some(ROOT), Route::default()).await
+        self.send_as(Some(ROOT), method, request).await
+    }
+
+    pub(super) async fn send_as(
+        &mut self,
+        user: Option<&'static str>,
+        method: &str,
+        request: &impl Message,
+    ) -> Checked {
+        self.send(methods::named(method), &dynamic(method, request), user, Route::default()).await
     }
 
     /// Compares the whole state of the first member with the oracle's.

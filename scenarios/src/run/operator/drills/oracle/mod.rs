@@ -1,6 +1,7 @@
 //! The drill that compares the answers to random requests with those of the oracle. One member may lag. Between the
 //! requests, members restart and time passes.
 
+mod combinations;
 mod examiner;
 mod interruptions;
 mod tokens;

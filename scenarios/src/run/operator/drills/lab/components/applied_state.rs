@@ -24,7 +24,6 @@ use super::lives::{Bench, in_time, local, verify, working};
 use super::transfers::{self, Opened};
 use crate::dice::Dice;
 use crate::run::operator::drills::lab::{Experiment, Lab, in_background, settings, wait};
-use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::Checked;
 use crate::run::shared::Shared;
 
@@ -102,11 +101,15 @@ async fn run(mut lab: Lab) -> Checked {
         chunk_rows: *dice.pick(&[1, 3, 8]),
         row_cache_bytes: *dice.pick(&[0, 2_000]),
         page_cache_bytes: 0,
-        compaction_pause: Duration::from_millis(1),
+        compaction_pause: Duration::from_millis(*dice.pick(&[1, 6])),
+        compaction_rows: *dice.pick(&[0, 2]),
         txn_attempts: 100,
         ..Sizes::default()
     };
-    let leader = Member::start(&transfers::spare_disk(), Sizes::default(), &truth).await?;
+    // A slow leader sends snapshots with unfinished compactions.
+    let slow = Sizes { compaction_rows: 1, compaction_pause: Duration::from_millis(8), ..sizes };
+    let leader_sizes = *dice.pick(&[Sizes::default(), slow]);
+    let leader = Member::start(&transfers::spare_disk(), leader_sizes, &truth).await?;
     let follower = Member::start(&disk, sizes, &truth).await?;
     let readers: Vec<_> = (0..READERS)
         .map(|_| {
@@ -122,12 +125,10 @@ async fn run(mut lab: Lab) -> Checked {
     }?;
 
     // Without readers, both compactions end, and leave the same rows.
-    wait(1_000).await;
     let mut contents = Vec::new();
     for Member { state, opened, .. } in [&leader, &follower] {
-        let is_idle = || state.with_machine(|machine| !machine.compaction_pending());
-        verify(within(Duration::from_secs(5), is_idle).await, || "a compaction hangs".to_owned())?;
-        working("a commit", opened.storage.flush().await)?;
+        let compacted = state.with_machine(|machine| machine.compact_revision());
+        working("a compaction", state.compacted(compacted).await)?;
         contents.push(working("a replay", transfers::replay(&opened.storage).await)?.rows);
         working("a restart", state::State::restore(opened.storage.clone()).await)?;
         opened.storage.stop().await;

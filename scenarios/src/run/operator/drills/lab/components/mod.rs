@@ -3,13 +3,18 @@
 //! A whole cluster seldom brings its log or its database into an unusual state. Here a seed reaches many such states.
 
 mod applied_state;
+mod command_series;
 mod database;
 mod database_model;
 mod follower;
 mod founder;
+mod large_index;
 mod lives;
 mod log;
 mod log_model;
+mod releases;
+mod stored_machine;
+mod token_table;
 mod transfers;
 
 use super::Experiment;
@@ -22,3 +27,8 @@ pub(super) const EXPERIMENTS: [Experiment; 6] = [
     follower::EXPERIMENT,
     founder::EXPERIMENT,
 ];
+
+/// These forms vary little between seeds, so they belong to drills that the swarm draws less often.
+pub(super) const LARGE_INDEX: Experiment = large_index::EXPERIMENT;
+pub(super) const RELEASES: Experiment = releases::EXPERIMENT;
+pub(super) const TOKEN_TABLE: Experiment = token_table::EXPERIMENT;
