@@ -266,6 +266,9 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for Applier<R> {
         if Some(codec::log_id(advanced.position)) != meta.last_log_id {
             return Err(io::Error::other("the snapshot's last log id differs from its metadata"));
         }
+        if advanced.revision < self.hub.revision() {
+            return Err(io::Error::other("the snapshot's revision is older than the member's"));
+        }
         self.tokens.replaced();
         self.state.with_machine(|machine| {
             super::revoke_watchers::after_snapshot(&self.hub, &before, machine.auth());
