@@ -89,7 +89,9 @@ impl Instructor {
     }
 }
 
-async fn watch_with_leader(client: &Client<Channel>) -> Checked<Streaming<WatchResponse>> {
+pub(super) async fn watch_with_leader(
+    client: &Client<Channel>,
+) -> Checked<Streaming<WatchResponse>> {
     let mut request = Request::new(stream::pending::<WatchRequest>());
     request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
     accepted("a watch that requires a leader", answer(client.watch().watch(request)).await)

@@ -8,7 +8,7 @@ use detcd_machine::{MetaKey, Revision, Row};
 /// The kinds of frames.
 const HEADER: u8 = 0;
 const LAST_APPLIED: u8 = 1;
-const META: u8 = 2;
+pub(super) const META: u8 = 2;
 const ROW: u8 = 3;
 const END: u8 = 4;
 
@@ -17,10 +17,10 @@ type Frames = Vec<(u8, Vec<u8>, Vec<u8>)>;
 
 /// A snapshot of one chunk.
 pub(super) struct Snapshot {
-    header: SnapshotHeader,
-    frames: Frames,
+    pub(super) header: SnapshotHeader,
+    pub(super) frames: Frames,
     /// The key of the last frame, and its counts of rows and of metadata values.
-    end: (Vec<u8>, [u64; 2]),
+    pub(super) end: (Vec<u8>, [u64; 2]),
     /// Changes the chunk after the stream's checksum is computed.
     finish: fn(&mut SnapshotChunk),
 }

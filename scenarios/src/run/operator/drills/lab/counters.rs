@@ -75,7 +75,7 @@ struct Tally<'a> {
 
 impl Lab {
     /// Leaves out the many series of gRPC and of the buckets, which take long to parse.
-    async fn counts(&self) -> Checked<Metrics> {
+    async fn etcd_metrics(&self) -> Checked<Metrics> {
         let page = self.get(1, "/metrics").await?;
         let own =
             page.lines().filter(|line| line.starts_with("etcd_") && !line.contains("_bucket"));
@@ -86,7 +86,7 @@ impl Lab {
 impl Tally<'_> {
     /// Requires that only the counters in `growth` have grown since the last call.
     async fn expect(&mut self, case: &str, growth: &[(&str, u32)]) -> Checked {
-        let after = self.lab.counts().await?;
+        let after = self.lab.etcd_metrics().await?;
         let grown = COUNTERS.map(|name| (name, (after.sum(name) - self.metrics.sum(name)) as u32));
         let grown: BTreeMap<_, _> = grown.into_iter().filter(|(_, by)| *by > 0).collect();
         self.metrics = after;
@@ -174,7 +174,7 @@ async fn perform(lab: Lab) -> Checked {
     // The leader sets the first cluster version.
     wait(1_000).await;
     let anyone = Login { channel: lab.channel(1).await?, token: String::new() };
-    let mut tally = Tally { lab: &lab, anyone, metrics: lab.counts().await? };
+    let mut tally = Tally { lab: &lab, anyone, metrics: lab.etcd_metrics().await? };
     tally.keys().await?;
     tally.leases().await?;
     tally.upkeep().await?;

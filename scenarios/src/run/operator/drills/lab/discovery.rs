@@ -9,13 +9,18 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::cluster::{CLIENT_PORT, member_ip};
 
-use super::{Experiment, Lab, settings};
+use super::{Experiment, Lab, settings, wait};
 use crate::run::operator::drills::login::{ROOT, enable_auth};
 use crate::run::operator::drills::requests::{succeed, urls};
 use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 2] = [
+pub(super) const EXPERIMENTS: [Experiment; 3] = [
+    Experiment {
+        name: "repeated registrations",
+        settings: |_| settings(1, |_| {}),
+        perform: |lab| repeated_registration(lab).boxed(),
+    },
     Experiment {
         name: "surplus founders",
         settings: |_| settings(1, |_| {}),
@@ -42,13 +47,17 @@ impl Lab {
     /// Starts a founder on a new machine, and returns its number.
     pub(super) fn discover(&self, token: &str, edit: impl FnOnce(&mut Config)) -> usize {
         let member = self.members.cluster.newcomer().member;
+        self.discover_on(member, token, edit);
+        member
+    }
+
+    fn discover_on(&self, member: usize, token: &str, edit: impl FnOnce(&mut Config)) {
         self.members.cluster.restart_founder_with(member, |config| {
             let endpoints = vec![format!("http://{}:{CLIENT_PORT}", member_ip(1))];
             config.discovery = Discovery { endpoints, token: token.into(), ..Discovery::default() };
             config.initial_cluster.clear();
             edit(config);
         });
-        member
     }
 
     async fn await_voters(&self, member: usize, count: usize, limit: Duration) -> Checked {
@@ -134,4 +143,39 @@ async fn broken_services(mut lab: Lab) -> Checked {
     lab.await_refusal(log_in(ROOT, "wrong"), "a wrong password", "--discovery-user").await?;
     lab.await_refusal(log_in("guest", "guest"), "no permission", "--discovery-user").await?;
     lab.await_voters(log_in(ROOT, ROOT), 1, FOUNDING).await
+}
+
+/// A founder that returns with another name keeps its place and its key. It skips an endpoint that is down, and the
+/// token gives the cluster its id.
+async fn repeated_registration(lab: Lab) -> Checked {
+    const TOKEN: &str = "/t/";
+    let mut kv = lab.ready().await?.kv();
+    lab.register("t", "_config/size", "2".to_owned()).await?;
+    let first = lab.discover(TOKEN, |config| config.name = "old".to_owned());
+    wait(600).await;
+    lab.members.cluster.kill(first);
+    lab.discover_on(first, TOKEN, |config| {
+        config.discovery.endpoints.insert(0, format!("http://{}:1", member_ip(1)));
+    });
+    wait(1_000).await;
+    let second = lab.discover(TOKEN, |_| {});
+    lab.await_voters(first, 2, FOUNDING).await?;
+    lab.await_service(second).await?;
+
+    let flags = [first, second].map(|member| {
+        let config = lab.members.cluster.founder_config(member);
+        format!("{}={}", config.name, config.initial_advertise_peer_urls.concat())
+    });
+    let range = RangeRequest::between("/_etcd/registry/t/members/", "/_etcd/registry/t/members0");
+    let mut kvs = succeed("a read", kv.range(range)).await?.kvs;
+    kvs.sort_by_key(|kv| kv.create_revision);
+    let registered: Vec<_> = kvs.iter().map(|kv| (&kv.value[..], kv.version)).collect();
+    require(registered == [(flags[0].as_bytes(), 2), (flags[1].as_bytes(), 1)], || {
+        format!("the founders {flags:?} register as {kvs:?}")
+    })?;
+    let mut config = lab.members.cluster.founder_config(second);
+    (config.initial_cluster, config.initial_cluster_token) = (flags.join(","), TOKEN.to_owned());
+    let due = config.cluster().expect("founders have valid flags").id;
+    let given = lab.status_of(second).await?.header.unwrap_or_default().cluster_id;
+    require(given == due, || format!("the cluster has the id {given:x} instead of {due:x}"))
 }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use detcd_api::peer::append_response::{Matched, Result as Answer};
+use detcd_api::peer::append_response::Result as Answer;
 use detcd_api::peer::entry::Payload;
 use detcd_api::peer::{AppendRequest, AppendResponse, Entry, LogId, Vote};
 use detcd_node::raft::codec::decode_command;
@@ -15,7 +15,7 @@ use prost::Message;
 use prost_reflect::{DynamicMessage, MessageDescriptor, MethodDescriptor, Value};
 use sim::cluster::PROXY;
 
-use super::{Experiment, Lab, peer_rules, pipelines, put, settings, wait};
+use super::{Experiment, Lab, peer_rules, pipelines, put, responses, settings, wait};
 use crate::dice::Dice;
 use crate::plan::Proxy;
 use crate::run::cluster::proxy;
@@ -26,7 +26,7 @@ use crate::workload::methods::{self, METHODS, PEER_METHODS};
 use crate::workload::random_message::{self, Known};
 use crate::workload::{Connection, Protocol};
 
-pub(super) const EXPERIMENTS: [Experiment; 14] = [
+pub(super) const EXPERIMENTS: [Experiment; 16] = [
     peer_rules::MEMBERSHIPS,
     peer_rules::READ_INDEXES,
     peer_rules::PRE_VOTES,
@@ -34,11 +34,9 @@ pub(super) const EXPERIMENTS: [Experiment; 14] = [
     peer_rules::STRANGERS,
     peer_rules::MUTE_VOTERS,
     pipelines::EXPERIMENT,
-    Experiment {
-        name: "impossible responses",
-        settings: |_| settings(3, |_| {}),
-        perform: |lab| impossible_responses(lab).boxed(),
-    },
+    responses::IMPOSSIBLE,
+    responses::HIGHER_VOTES,
+    responses::BALLOTS,
     Experiment {
         name: "random responses",
         settings: |dice| {
@@ -86,57 +84,6 @@ const PROXY_FLAGS: [&str; 3] = [
 const STOPS_TIME: Duration = Duration::from_secs(60);
 pub(super) const APPEND: &str = "/detcd.peer.v1.Peer/Append";
 const LIMIT: Duration = Duration::from_millis(60);
-
-/// Each function forges one response from the leader's vote and the last log id in the request.
-const IMPOSSIBLE: [fn(Vote, LogId) -> Option<Answer>; 10] = [
-    |_, _| None,
-    |_, _| matched(LogId::default()),
-    |_, _| Some(Answer::Conflict(LogId::default())),
-    |_, id| matched(LogId { index: id.index + 1_000, ..id }),
-    |_, id| matched(LogId { term: id.term + 1, ..id }),
-    |_, id| Some(Answer::Conflict(LogId { index: id.index + 1_000, ..id })),
-    |_, id| Some(Answer::Conflict(LogId { term: id.term + 1, ..id })),
-    |vote, _| Some(Answer::HigherVote(Vote { term: vote.term + 1, ..vote })),
-    |_, _| Some(Answer::HigherVote(Vote { term: 1 << 62, node_id: 1, committed: true })),
-    |_, _| Some(Answer::HigherVote(Vote { term: u64::MAX, node_id: 1, committed: true })),
-];
-
-fn matched(id: LogId) -> Option<Answer> {
-    Some(Answer::Matched(Matched { log_id: Some(id) }))
-}
-
-/// The leader keeps its term, and does not count the impostor towards a quorum.
-async fn impossible_responses(mut lab: Lab) -> Checked {
-    let client = lab.ready().await?;
-    let (before, forge) = (lab.status_of(1).await?.raft_term, *lab.dice.pick(&IMPOSSIBLE));
-    lab.impersonate(IMPOSTOR, move |method, request| {
-        let append = (method.name() == "Append").then(|| request.transcode_to::<AppendRequest>());
-        let Some(Ok(append)) = append else { return vec![Vec::new()] };
-        let last = append.entries.last().and_then(|entry| entry.log_id).or(append.prev_log_id);
-        let result = forge(append.vote.unwrap_or_default(), last.unwrap_or_default());
-        vec![AppendResponse { result }.encode_to_vec()]
-    });
-    for _ in 0..4 {
-        put(&client, "a", 0).await?;
-        wait(150).await;
-    }
-    let term = lab.status_of(1).await?.raft_term;
-    require(term == before, || "an impossible response ends the term".to_owned())?;
-    lab.members.cluster.isolate(2);
-    let is_acknowledged = put(&client, "a", 0).await.is_ok();
-    require(!is_acknowledged, || "an impossible response commits an entry".to_owned())?;
-    // A match of the first log id could answer an earlier heartbeat, so the leader may accept it.
-    let is_possible =
-        forge(Vote::default(), LogId { index: 1, ..LogId::default() }) == matched(LogId::default());
-    let leader = lab.status_of(1).await?.leader;
-    require(leader == 0 || is_possible, || {
-        "an impossible response counts as contact with a quorum".to_owned()
-    })?;
-
-    lab.members.cluster.kill(IMPOSTOR);
-    lab.members.cluster.restart_founder_with(IMPOSTOR, |_| {});
-    lab.await_service(IMPOSTOR).await
-}
 
 /// Clients use the other members meanwhile. If the impostor replaces the leader, it also gets forwarded requests.
 async fn random_responses(mut lab: Lab) -> Checked {

@@ -8,12 +8,13 @@ use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
-use super::{Experiment, Lab, REACTION, lone_voter, put, settings};
+use super::{Experiment, Lab, REACTION, descriptions, lone_voter, put, settings};
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 4] = [
+pub(super) const EXPERIMENTS: [Experiment; 5] = [
+    descriptions::EXPERIMENT,
     Experiment {
         name: "late founders",
         settings: |dice| settings(2 + dice.index(4), |it| it.strict_reconfig_check = false),
@@ -34,7 +35,7 @@ pub(super) const EXPERIMENTS: [Experiment; 4] = [
 
 /// A founder with a majority creates its files within this time.
 pub(super) const HESITATION: Duration = Duration::from_secs(2);
-const LOST_DATA: &str = "has already been bootstrapped";
+pub(super) const LOST_DATA: &str = "has already been bootstrapped";
 
 impl Lab {
     pub(super) async fn expect_no_data(&self, members: &[usize]) -> Checked {
@@ -65,6 +66,7 @@ async fn late_founders(mut lab: Lab) -> Checked {
     let named = listed.iter().filter(|member| !member.name.is_empty()).count();
     require(2 * named > order.len(), || format!("a member serves with the list {listed:?}"))?;
     put(&client, "founded", 0).await?;
+    lab.expect_lineage_first(0)?;
 
     let mut is_whole = true;
     for member in late.iter().copied() {

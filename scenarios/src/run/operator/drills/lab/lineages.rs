@@ -1,18 +1,34 @@
 //! Lets two clusters with one id meet, after one of them was forced or founded again.
 
 use detcd_api::etcdserverpb::*;
-use detcd_machine::{Command, MetaKey};
+use detcd_machine::{Command, MemberAttributes, MetaKey};
 use detcd_node::observer::Observation;
 use detcd_node::raft::codec::decode_command;
 use futures_util::FutureExt;
+use openraft_rt::AsyncRuntime;
+use sim::SimRuntime;
 
 use super::damaged_files::{tables_of, with_tables};
-use super::{Experiment, Lab, REACTION, put, settings, wait};
+use super::peer_calls::STRANGER;
+use super::{Experiment, Lab, REACTION, callers, first_calls, put, settings, wait};
 use crate::run::operator::drills::requests::succeed;
 use crate::run::operator::drills::within;
-use crate::run::operator::mistakes::{Checked, require};
+use crate::run::operator::mistakes::{Checked, Trouble, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 8] = [
+pub(super) const EXPERIMENTS: [Experiment; 13] = [
+    Experiment {
+        name: "interrupted foundings",
+        settings: |_| settings(3, |_| {}),
+        perform: |lab| interrupted_founding(lab).boxed(),
+    },
+    Experiment {
+        name: "restored founders",
+        settings: |_| settings(1, |_| {}),
+        perform: |lab| restored_founder(lab).boxed(),
+    },
+    callers::EXPERIMENT,
+    callers::OLDER_REVISION,
+    first_calls::EXPERIMENT,
     Experiment {
         name: "forced copies",
         settings: |_| settings(1, |it| it.strict_reconfig_check = false),
@@ -58,8 +74,32 @@ pub(super) const EXPERIMENTS: [Experiment; 8] = [
 const SECOND_CLUSTER: &str = "founded a second cluster";
 /// In this time, a leader calls every member several times.
 const MEETING_MILLIS: u64 = 1_500;
+/// The lineage is stored as the name of member 0, after its length. The lineage "7" has only a source.
+const SOURCE: [u8; 5] = [1, 0, 0, 0, b'7'];
 
 impl Lab {
+    /// The names that members have applied after the first `seen` records. The lineage is the name of member 0.
+    fn applied_names(&self, seen: usize) -> impl Iterator<Item = MemberAttributes> {
+        self.members.records().into_iter().skip(seen).filter_map(|record| {
+            let Observation::Applied { command, .. } = record.observation else { return None };
+            match decode_command(command) {
+                Ok((_, Command::SetMember(member))) => Some(member),
+                _ => None,
+            }
+        })
+    }
+
+    /// The longest lineage that a member has applied.
+    pub(super) fn lineage(&self) -> String {
+        let lineages = self.applied_names(0).filter(|it| it.id == 0).map(|it| it.name);
+        lineages.max_by_key(String::len).unwrap_or_default()
+    }
+
+    pub(super) fn expect_lineage_first(&self, seen: usize) -> Checked {
+        let first = self.applied_names(seen).next().map(|member| member.id);
+        require(first == Some(0), || format!("member {first:x?} has a name before the lineage"))
+    }
+
     async fn expect_keys(&self, member: usize, expected: &[&str]) -> Checked {
         let mut kv = self.connect(member).await?.kv();
         let kvs = succeed("a read", kv.range(RangeRequest::between("a", "z"))).await?.kvs;
@@ -200,8 +240,6 @@ async fn strangers_at_old_address(lab: Lab) -> Checked {
 /// An earlier release has restored some members, so only the others know the source of the data. They form one cluster
 /// under any leader.
 async fn mixed_restore(mut lab: Lab) -> Checked {
-    /// The lineage is stored as the name of member 0, after its length. The lineage "7" has only a source.
-    const SOURCE: [u8; 5] = [1, 0, 0, 0, b'7'];
     put(&lab.ready().await?, "before", 0).await?;
     wait(500).await;
     lab.members.all().for_each(|member| lab.members.cluster.kill(member));
@@ -248,12 +286,42 @@ async fn forced_copy(lab: Lab) -> Checked {
 async fn first_entries(lab: Lab) -> Checked {
     lab.members.cluster.isolate(3);
     lab.await_service(1).await?;
-    let first = lab.members.records().into_iter().find_map(|record| {
-        let Observation::Applied { command, .. } = record.observation else { return None };
-        match decode_command(command) {
-            Ok((_, Command::SetMember(member))) => Some(member.id),
-            _ => None,
-        }
-    });
-    require(first == Some(0), || format!("member {first:x?} has a name before the lineage"))
+    lab.expect_lineage_first(0)
+}
+
+/// The first leader dies while it replicates the lineage. The next leader keeps that lineage, or proposes the only one.
+async fn interrupted_founding(lab: Lab) -> Checked {
+    let observed = lab.members.cluster.observed();
+    // The lineage follows the initial membership and the leader's blank entry.
+    let first =
+        observed.next(|it| matches!(it.observation, Observation::Committed { index: 2.., .. }));
+    let first = SimRuntime::timeout(REACTION, first).await;
+    let leader =
+        first.map_err(|_| Trouble::Violation("the founders commit nothing".into()))?.member;
+    lab.members.cluster.kill(leader);
+    for follower in lab.followers_of(leader) {
+        lab.await_service(follower).await?;
+    }
+    let mut lineages: Vec<_> = lab.applied_names(0).filter(|it| it.id == 0).collect();
+    lineages.dedup();
+    require(matches!(&lineages[..], [only] if only.name.split('.').count() == 2), || {
+        format!("the members apply the lineages {lineages:?}")
+    })?;
+    lab.expect_lineage_first(0)
+}
+
+/// An operator has restored a lone member on purpose, so the calls of its former cluster must not stop it.
+async fn restored_founder(lab: Lab) -> Checked {
+    put(&lab.ready().await?, "before", 0).await?;
+    let former = lab.lineage();
+    lab.shut_down(1).await?;
+    let files = lab.files(1);
+    let mut tables = tables_of(&files)?.without_sum();
+    tables.meta.insert(MetaKey::Member(0).encode(), SOURCE.into());
+    lab.start_on(1, &with_tables(&files, &tables));
+    lab.await_service(1).await?;
+    let given = lab.caller(1, STRANGER).await?.named(STRANGER, &former).knock("Append").await;
+    require(given.is_err(), || "a restored member admits its former cluster".to_owned())?;
+    wait(MEETING_MILLIS).await;
+    lab.expect_keys(1, &["before"]).await
 }

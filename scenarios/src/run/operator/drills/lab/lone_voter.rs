@@ -2,7 +2,8 @@
 //!
 //! The drill sends the messages of members 2 and 3. A model of Raft's rules gives the answers.
 
-use detcd_api::peer::{AppendRequest, LogId, Vote, VoteRequest, VoteResponse};
+use detcd_api::peer::*;
+use detcd_machine::{Command, MemberAttributes};
 use detcd_node::observer::Observation;
 use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
@@ -23,6 +24,9 @@ pub(super) const EXPERIMENT: Experiment = Experiment {
 
 /// Higher than any term that the founders reach by themselves.
 const FIRST_TERM: u64 = 5;
+const STEPS: usize = 20;
+/// The first messages are vote requests.
+const STEPS_WITHOUT_LEADER: usize = 6;
 
 impl Lab {
     fn has_known_leader(&self, member: usize) -> bool {
@@ -30,10 +34,26 @@ impl Lab {
         records.map(|it| it.observation).any(|it| matches!(it, Observation::Acknowledged { .. }))
     }
 
+    /// Member 1 has no lineage and does not lead. It must say so at once, so that its peers can ask another member.
+    async fn expect_no_leadership(&self) -> Checked {
+        let (caller, error) = (self.caller(1, self.id(2)).await?, PeerError::NotLeader.into());
+        let name = MemberAttributes { id: self.id(2), name: "n2".into(), client_urls: Vec::new() };
+        for request in [caller.request("Forward"), caller.forward(&Command::SetMember(name))] {
+            let given: ForwardReply = accepted("Forward", caller.call("Forward", request).await)?;
+            require(given.result == Some(forward_reply::Result::Error(error)), || {
+                format!("a member that does not lead answers a command with {given:?}")
+            })?;
+        }
+        let given = caller.call("Reconfigure", caller.request("Reconfigure")).await;
+        let given: ReconfigureReply = accepted("Reconfigure", given)?;
+        require(given == ReconfigureReply { error, ..Default::default() }, || {
+            format!("a member that does not lead answers a change with {given:?}")
+        })
+    }
+
     /// Sends a heartbeat for a committed vote, and a vote request otherwise. Returns whether member 1 grants a vote.
     async fn send_vote(&self, vote: Vote) -> Checked<bool> {
-        let flags = self.members.cluster.founder_config(1).cluster();
-        let (cluster_id, recipient) = (flags.expect("founders have valid flags").id, self.id(1));
+        let (cluster_id, recipient) = (self.cluster_id(), self.id(1));
         let (method, request) = if vote.committed {
             let vote = Some(vote);
             let heartbeat = AppendRequest { vote, cluster_id, recipient, ..Default::default() };
@@ -67,13 +87,14 @@ async fn perform(mut lab: Lab) -> Checked {
 
     let (mut is_leader_known, mut sent) = (lab.has_known_leader(1), Vec::new());
     let mut held = Vote { term: FIRST_TERM - 1, node_id: 0, committed: true };
-    for _ in 0..lab.dice.between(1..=6) {
-        let is_new_term = sent.is_empty() || lab.dice.percent(40);
+    let steps = *lab.dice.pick(&[STEPS_WITHOUT_LEADER, STEPS, STEPS]);
+    for step in 0..steps {
+        let is_new_term = sent.is_empty() || lab.dice.percent(50);
         let sender = 2 + lab.dice.index(2);
         let mut vote = Vote {
             term: held.term + u64::from(is_new_term),
             node_id: lab.id(sender),
-            committed: lab.dice.percent(if is_new_term { 10 } else { 60 }),
+            committed: step >= STEPS_WITHOUT_LEADER && lab.dice.percent(35),
         };
         if vote.committed && !is_new_term {
             vote.node_id = held.node_id;
@@ -86,19 +107,19 @@ async fn perform(mut lab: Lab) -> Checked {
         })?;
         held = if is_accepted { vote } else { held };
         is_leader_known |= vote.committed;
-        if lab.dice.percent(25) {
+        if lab.dice.percent(40) {
             // A heartbeat does not wait for the disk.
             SimRuntime::sleep(lab.plan.heartbeat).await;
             cluster.power_loss(1);
             cluster.restart(1);
-            SimRuntime::sleep(lab.plan.election_timeout / 2).await;
         }
+        let told = lab.started_caller(1, lab.id(2)).await?.describe(true).await?;
+        let due = (is_leader_known, false, held.term);
+        require((told.established, told.confirmed, told.term) == due, || {
+            format!("after {sent:?}, member 1 tells {told:?}")
+        })?;
     }
-    if lab.dice.percent(50) {
-        SimRuntime::sleep(lab.plan.heartbeat).await;
-        cluster.power_loss(1);
-        cluster.restart(1);
-    }
+    lab.expect_no_leadership().await?;
     cluster.restart(2);
     if is_leader_known { lab.expect_no_data(&[2]).await } else { lab.await_service(2).await }
 }

@@ -7,6 +7,7 @@ mod admission;
 mod backlogs;
 pub(crate) mod budgets;
 mod bulk;
+mod callers;
 mod checkpoints;
 mod combinations;
 mod components;
@@ -15,12 +16,16 @@ mod damaged_database;
 mod damaged_files;
 mod damaged_log;
 mod deadlines;
+mod descriptions;
 mod discovery;
 mod divergence;
 mod endings;
+mod first_calls;
 mod first_moments;
 mod forgeries;
+mod forwarding;
 mod founding;
+mod heartbeats;
 mod impostor;
 mod installation;
 mod interruptions;
@@ -33,12 +38,19 @@ mod long_work;
 mod minorities;
 mod orphans;
 mod partial_views;
+mod peer_calls;
+mod peer_hashes;
 mod peer_port;
 mod peer_rules;
+mod peer_versions;
 mod pipelines;
 pub(super) mod range_options;
 mod reconfiguration;
+mod responses;
+mod retention;
 mod revocations;
+mod scripted_leader;
+mod slow_transfers;
 mod splits;
 mod stalls;
 mod succession;
@@ -170,7 +182,7 @@ pub(crate) fn weight(drill: Drill) -> u64 {
         if drill == Drill::Budgets { budgets::WORKLOADS.len() } else { experiments(drill).len() };
     // Each seed gives these drills other requests and faults.
     let extra = match drill {
-        Drill::Components => 2 * forms,
+        Drill::Components => forms,
         Drill::Deadlines | Drill::Installation | Drill::Interruptions | Drill::Splits => 2,
         _ => 0,
     };

@@ -9,7 +9,9 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use sim::log::Transcript;
 
-use super::{Experiment, Lab, REACTION, orphans, put, settings, wait};
+use super::{
+    Experiment, Lab, REACTION, forwarding, orphans, peer_hashes, peer_versions, put, settings, wait,
+};
 use crate::run::cluster::links::Link;
 use crate::run::operator::drills::monitoring::Metrics;
 use crate::run::operator::drills::requests::succeed;
@@ -17,7 +19,10 @@ use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::step::Degradation;
 
-pub(super) const EXPERIMENTS: [Experiment; 7] = [
+pub(super) const EXPERIMENTS: [Experiment; 10] = [
+    forwarding::EXPERIMENT,
+    peer_hashes::EXPERIMENT,
+    peer_versions::EXPERIMENT,
     Experiment {
         name: "distant followers",
         settings: |_| settings(3, |it| it.election_timeout_ms = 1_000),

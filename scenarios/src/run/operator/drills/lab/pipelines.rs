@@ -1,5 +1,7 @@
 //! Sends a follower several append requests at once. It must answer as if they had come one after the other.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use detcd_api::peer::append_response::Result as Answer;
 use detcd_api::peer::entry::Payload;
@@ -14,6 +16,7 @@ use tonic::client::Grpc;
 use super::forgeries::APPEND;
 use super::{Experiment, Lab, settings, wait};
 use crate::run::operator::drills::requests::{accepted, next_message, succeed};
+use crate::run::operator::drills::{PATIENCE, within};
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
 pub(super) const EXPERIMENT: Experiment = Experiment {
@@ -47,9 +50,9 @@ async fn perform(mut lab: Lab) -> Checked {
                 vote: Some(vote),
                 prev_log_id: Some(previous),
                 entries: vec![Entry { log_id: Some(id), payload: Some(Payload::Blank(Empty {})) }],
+                leader_commit: Some(if has_gap { last } else { id }),
                 cluster_id,
                 recipient,
-                ..Default::default()
             });
             due.push((!has_gap).then_some(id));
             last = if has_gap { last } else { id };
@@ -61,8 +64,33 @@ async fn perform(mut lab: Lab) -> Checked {
                 vote.term
             )
         })?;
+        let has_applied = within(PATIENCE, || lab.members.status(2).applied == last.index).await;
+        require(has_applied, || format!("a follower does not apply the committed entry {last:?}"))?;
     }
-    Ok(())
+    let empty = AppendRequest { vote: Some(vote), cluster_id, recipient, ..Default::default() };
+    slow_disk(&lab, &empty, last).await
+}
+
+/// A follower with a slow disk keeps up with a leader that sends one entry per request.
+async fn slow_disk(lab: &Lab, empty: &AppendRequest, last: LogId) -> Checked {
+    const SYNC: Duration = Duration::from_millis(100);
+    const COUNT: u64 = 640;
+    let id = |distance| LogId { index: last.index + distance, ..last };
+    let request = |distance| AppendRequest {
+        prev_log_id: Some(id(distance - 1)),
+        entries: vec![Entry {
+            log_id: Some(id(distance)),
+            payload: Some(Payload::Blank(Empty {})),
+        }],
+        ..empty.clone()
+    };
+    lab.stall(2, "wal", SYNC, PATIENCE);
+    let (begin, requests) = (lab.now(), (1..=COUNT).map(request).collect());
+    let given = lab.append_all(requests).await?;
+    let time = lab.now() - begin;
+    require(given.iter().copied().eq((1..=COUNT).map(|it| Some(id(it)))) && time < 7 * SYNC, || {
+        format!("with syncs of {SYNC:?}, {COUNT} appends get {} answers in {time:?}", given.len())
+    })
 }
 
 impl Lab {

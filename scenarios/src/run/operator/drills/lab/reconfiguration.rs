@@ -15,7 +15,7 @@ use sim::{ClusterConfig, SimRuntime};
 use tonic::Status;
 
 use super::admission::{Admission, Refusal, Seat};
-use super::{Experiment, Lab, put, settings};
+use super::{Experiment, Lab, put, settings, wait};
 use crate::dice::Dice;
 use crate::run::cluster::roster;
 use crate::run::operator::drills::leases::{grant, time_left};
@@ -24,7 +24,19 @@ use crate::run::operator::drills::requests::{
 };
 use crate::run::operator::mistakes::{Checked, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 5] = [
+pub(super) const EXPERIMENTS: [Experiment; 7] = [
+    Experiment {
+        name: "growing clusters",
+        settings: |_| {
+            settings(1, |it| (it.heartbeat_interval_ms, it.election_timeout_ms) = (200, 1_000))
+        },
+        perform: |lab| growing_cluster(lab).boxed(),
+    },
+    Experiment {
+        name: "lagging learners",
+        settings: |_| settings(2, |it| (it.strict_reconfig_check, it.max_learners) = (false, 2)),
+        perform: |lab| lagging_learners(lab).boxed(),
+    },
     Experiment {
         name: "strict checks",
         settings: |dice| draw_settings(dice, true),
@@ -68,20 +80,12 @@ fn draw_settings(dice: &mut Dice, is_strict: bool) -> ClusterConfig {
 struct Operator {
     lab: Lab,
     model: Admission,
+    /// The count of addresses that members without machines have used.
+    absent: u8,
 }
 
 async fn random_changes(lab: Lab) -> Checked {
-    lab.ready().await?;
-    let seat = |member| {
-        let peer_url = lab.members.cluster.founder_config(member).initial_advertise_peer_urls;
-        let machine = Newcomer { member, peer_url: peer_url.concat() };
-        let up_since = Some(lab.now());
-        Seat { id: lab.id(member), machine, is_learner: false, has_started: true, up_since }
-    };
-    let (is_strict, learners_max) = (lab.config.strict_reconfig_check, lab.config.max_learners);
-    let model = Admission { seats: lab.members.all().map(seat).collect(), is_strict, learners_max };
-    let mut operator = Operator { lab, model };
-    operator.rest().await;
+    let mut operator = Operator::new(lab).await?;
     for _ in 0..STEPS {
         let seat = operator.lab.dice.pick(&operator.model.seats).clone();
         let id = if operator.lab.dice.percent(8) { NOBODY } else { seat.id };
@@ -97,7 +101,90 @@ async fn random_changes(lab: Lab) -> Checked {
     Ok(())
 }
 
+/// Tries the changes at the limits of the rules, for each size of the cluster and each count of absent voters.
+async fn growing_cluster(lab: Lab) -> Checked {
+    let mut operator = Operator::new(lab).await?;
+    for size in 1..=4 {
+        if size > 1 {
+            let machine = operator.lab.members.cluster.newcomer();
+            let seat = operator.add_machine(machine, false).await?;
+            let seat = seat.expect("the model lets a healthy cluster grow");
+            operator.start_or_stop(seat).await?;
+            operator.try_changes().await?;
+            operator.rest().await;
+        }
+        operator.try_changes().await?;
+        while operator.add_absent(false).await?.is_some() {
+            operator.try_changes().await?;
+        }
+        for seat in operator.model.seats.clone().split_off(size) {
+            operator.remove(seat.id).await?;
+        }
+        if size > 2 {
+            // A follower stops, and starts again.
+            for _ in 0..2 {
+                operator.start_or_stop(operator.model.seats[size - 1].clone()).await?;
+                operator.try_changes().await?;
+            }
+            operator.rest().await;
+        }
+    }
+    operator.check_list().await
+}
+
 impl Operator {
+    async fn new(lab: Lab) -> Checked<Self> {
+        lab.ready().await?;
+        let seat = |member| {
+            let peer_url = lab.members.cluster.founder_config(member).initial_advertise_peer_urls;
+            let machine = Newcomer { member, peer_url: peer_url.concat() };
+            let up_since = Some(lab.now());
+            Seat { id: lab.id(member), machine, is_learner: false, has_started: true, up_since }
+        };
+        let (is_strict, learners_max) = (lab.config.strict_reconfig_check, lab.config.max_learners);
+        let model =
+            Admission { seats: lab.members.all().map(seat).collect(), is_strict, learners_max };
+        let operator = Self { lab, model, absent: 0 };
+        operator.rest().await;
+        Ok(operator)
+    }
+
+    /// Tries both kinds of addition, and each removal that the leader must refuse. The members stay the same.
+    async fn try_changes(&mut self) -> Checked {
+        for is_learner in [true, false] {
+            if let Some(seat) = self.add_absent(is_learner).await? {
+                self.remove(seat.id).await?;
+            }
+        }
+        for seat in self.model.seats.clone() {
+            if self.model.remove(seat.id, self.lab.now()).is_some() {
+                self.remove(seat.id).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a member that has no machine.
+    async fn add_absent(&mut self, is_learner: bool) -> Checked<Option<Seat>> {
+        self.absent += 1;
+        self.add_machine(Newcomer { member: 0, peer_url: urls(self.absent).concat() }, is_learner)
+            .await
+    }
+
+    /// Returns the new seat if the leader accepts the addition.
+    async fn add_machine(&mut self, machine: Newcomer, is_learner: bool) -> Checked<Option<Seat>> {
+        let mut cluster = self.voter().await?.cluster();
+        let due = self.model.add(&machine.peer_url, is_learner, self.lab.now());
+        let add = MemberAddRequest { peer_ur_ls: vec![machine.peer_url.clone()], is_learner };
+        let case = format!("{add:?}");
+        let seat = self.judge(&case, answer(cluster.member_add(add)).await, due)?.map(|added| {
+            let id = added.member.unwrap_or_default().id;
+            Seat { id, machine, is_learner, has_started: false, up_since: None }
+        });
+        self.model.seats.extend(seat.clone());
+        Ok(seat)
+    }
+
     /// Waits until all running members are healthy.
     async fn rest(&self) {
         if self.model.is_strict {
@@ -137,17 +224,11 @@ impl Operator {
             SimRuntime::sleep(NOTICE).await;
             machine.peer_url.clone_from(&other.machine.peer_url);
         }
-        let (mut cluster, is_learner) = (self.voter().await?.cluster(), self.lab.dice.percent(45));
-        let due = self.model.add(&machine.peer_url, is_learner, self.lab.now());
-        let add = MemberAddRequest { peer_ur_ls: vec![machine.peer_url.clone()], is_learner };
-        let case = format!("{add:?}");
-        if let Some(added) = self.judge(&case, answer(cluster.member_add(add)).await, due)? {
-            let id = added.member.unwrap_or_default().id;
-            let seat = Seat { id, machine, is_learner, has_started: false, up_since: None };
-            self.model.seats.push(seat.clone());
-            if self.lab.dice.percent(50) {
-                self.start_or_stop(seat).await?;
-            }
+        let is_learner = self.lab.dice.percent(45);
+        if let Some(seat) = self.add_machine(machine, is_learner).await?
+            && self.lab.dice.percent(50)
+        {
+            self.start_or_stop(seat).await?;
         }
         Ok(())
     }
@@ -332,4 +413,29 @@ async fn late_strictness(lab: Lab) -> Checked {
     let (mut cluster, id) = (lab.connect(1).await?.cluster(), lab.id(learner));
     let promoted = answer(cluster.member_promote(MemberPromoteRequest { id })).await;
     refused("a promotion among absent voters", promoted, Error::MemberNotEnoughStarted)
+}
+
+/// A learner is ready for its promotion while it has exactly nine tenths of the leader's log, and no longer.
+async fn lagging_learners(mut lab: Lab) -> Checked {
+    let (client, tenth) = (lab.ready().await?, lab.dice.between(4..=8));
+    let learners = [lab.grow(true).await?, lab.grow(true).await?];
+    wait(500).await;
+    let fill_log = async |last| {
+        while lab.members.status(1).applied < last {
+            put(&client, "a", 0).await?;
+        }
+        wait(200).await;
+        Checked::Ok(())
+    };
+    // The first learner lacks one entry more.
+    for (learner, last) in learners.into_iter().zip([9 * tenth - 1, 9 * tenth]) {
+        fill_log(last).await?;
+        lab.members.cluster.kill(learner);
+    }
+    fill_log(10 * tenth).await?;
+    let promote = async |member| {
+        answer(client.cluster().member_promote(MemberPromoteRequest { id: lab.id(member) })).await
+    };
+    refused("a promotion below nine tenths", promote(learners[0]).await, Error::LearnerNotReady)?;
+    accepted("a promotion at nine tenths", promote(learners[1]).await).map(drop)
 }

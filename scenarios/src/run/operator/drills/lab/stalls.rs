@@ -9,14 +9,22 @@ use futures_util::future::try_join_all;
 use openraft_rt::AsyncRuntime;
 use sim::{ClusterConfig, SimRuntime};
 
-use super::{Experiment, Lab, REACTION, in_background, put, settings, wait};
+use super::{
+    Experiment, Lab, REACTION, heartbeats, in_background, put, settings, slow_transfers, wait,
+};
 use crate::dice::Dice;
 use crate::run::operator::drills::leases::{grant, renew, time_left};
 use crate::run::operator::drills::requests::{accepted, succeed};
 use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 
-pub(super) const EXPERIMENTS: [Experiment; 9] = [
+pub(super) const EXPERIMENTS: [Experiment; 15] = [
+    heartbeats::ROUND_TRIPS,
+    heartbeats::OUTAGES,
+    heartbeats::ADDRESSES,
+    slow_transfers::LONG,
+    slow_transfers::OVERTAKEN,
+    slow_transfers::METRICS,
     Experiment {
         name: "lagging leaders that stop",
         settings: |_| short_queues(3),
@@ -69,9 +77,9 @@ pub(super) const EXPERIMENTS: [Experiment; 9] = [
 ];
 
 const SECOND: Duration = Duration::from_secs(1);
-const NEW_FILES: &str = "state.redb.new";
+pub(super) const NEW_FILES: &str = "state.redb.new";
 /// After a snapshot transfer has stalled for this long, the leader purges its log again.
-const TRANSFER_PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const TRANSFER_PATIENCE: Duration = Duration::from_secs(60);
 
 fn short_log(_: &mut Dice) -> ClusterConfig {
     settings(3, |it| {
@@ -100,7 +108,7 @@ impl Lab {
     }
 
     /// Writes enough entries for a purge of the leader's log.
-    async fn outrun_log(&self) -> Checked {
+    pub(super) async fn outrun_log(&self) -> Checked {
         let client = self.connect(1).await?;
         for _ in 0..2 {
             try_join_all((0..70).map(|key| put(&client, &key.to_string(), 1_000))).await?;
@@ -109,12 +117,12 @@ impl Lab {
         Ok(())
     }
 
-    fn new_files(&self, member: usize) -> usize {
+    pub(super) fn new_files(&self, member: usize) -> usize {
         let names = self.members.host(member).disk().names();
         names.iter().filter(|name| name.starts_with(NEW_FILES)).count()
     }
 
-    fn purged(&self) -> Option<u64> {
+    pub(super) fn purged(&self) -> Option<u64> {
         self.members.cluster.look(1, 0)?.log_purged
     }
 }

@@ -12,15 +12,25 @@ use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 use tonic::Code;
 
-use super::{Experiment, Lab, REACTION, in_background, put, settings, wait};
+use super::{Experiment, Lab, REACTION, in_background, put, retention, settings, wait};
 use crate::run::cluster::links::Link;
 use crate::run::cluster::roster;
-use crate::run::operator::drills::requests::{HEALTH_INTERVAL, answer, refused, succeed, urls};
+use crate::run::operator::drills::requests::{
+    HEALTH_INTERVAL, accepted, answer, refused, succeed, urls,
+};
 use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, Trouble, require};
 use crate::step::Degradation;
 
-pub(super) const EXPERIMENTS: [Experiment; 8] = [
+pub(super) const EXPERIMENTS: [Experiment; 10] = [
+    retention::EXPERIMENT,
+    Experiment {
+        name: "health over several terms",
+        settings: |_| {
+            settings(3, |it| (it.heartbeat_interval_ms, it.election_timeout_ms) = (200, 1_000))
+        },
+        perform: |lab| health_over_terms(lab).boxed(),
+    },
     Experiment {
         name: "brief returns",
         settings: |_| {
@@ -95,6 +105,18 @@ impl Lab {
             .note_members(added.members.into_iter().map(|it| it.peer_ur_ls).collect());
         roster::join(&self.members, &newcomer, added.member.unwrap_or_default().id);
         Ok(newcomer.member)
+    }
+
+    /// The leader of three voters adds a fourth only if all are healthy. Each call needs another `host`.
+    async fn expect_health(&self, case: &str, leader: usize, host: u8, is_due: bool) -> Checked {
+        let mut cluster = self.connect(leader).await?.cluster();
+        let add = MemberAddRequest { peer_ur_ls: urls(host), is_learner: false };
+        let (case, given) = (format!("an addition {case}"), answer(cluster.member_add(add)).await);
+        if !is_due {
+            return refused(&case, given, Error::Unhealthy);
+        }
+        let id = accepted(&case, given)?.member.unwrap_or_default().id;
+        succeed("a removal", cluster.member_remove(MemberRemoveRequest { id })).await.map(drop)
     }
 
     async fn is_listed(&self, asked: usize, id: u64) -> Checked<bool> {
@@ -270,4 +292,48 @@ async fn newcomer_under_removed_leader(lab: Lab) -> Checked {
     let has_all = |it: BTreeSet<u64>| it == [2, 3, newcomer].map(|member| lab.id(member)).into();
     let has_vote = within(REACTION, || voters().is_some_and(has_all)).await;
     require(has_vote, || format!("the newcomer knows the voters {:x?}", voters()))
+}
+
+/// A follower is healthy after five seconds of contact. A new leader assumes that contact, unless the follower has
+/// failed in its term.
+async fn health_over_terms(lab: Lab) -> Checked {
+    let (client, cluster) = (lab.ready().await?, lab.members.cluster.clone());
+    let second = Duration::from_secs(1);
+    lab.expect_health("in a young cluster", 1, 1, false).await?;
+    SimRuntime::sleep(HEALTH_INTERVAL + second).await;
+
+    // The follower answers late, but its connection stays open.
+    lab.stall(3, "wal", 2 * second, second);
+    put(&client, "a", 0).await?;
+    SimRuntime::sleep(3 * second).await;
+    lab.expect_health("after a slow sync", 1, 2, true).await?;
+
+    lab.make_leader(2).await?;
+    cluster.kill(3);
+    lab.expect_health("with a dead follower", 2, 3, false).await?;
+    cluster.restart(3);
+    lab.started_caller(3, lab.id(2)).await?;
+    lab.expect_health("just after a return", 2, 4, false).await?;
+    SimRuntime::sleep(HEALTH_INTERVAL - second / 2).await;
+    lab.expect_health("4.5 s after a return", 2, 5, false).await?;
+    SimRuntime::sleep(second).await;
+    lab.expect_health("5.5 s after a return", 2, 6, true).await?;
+
+    for leader in [1, 2] {
+        lab.make_leader(leader).await?;
+    }
+    lab.expect_health("after a failure in an earlier term", 2, 7, true).await?;
+
+    // No request makes the leader probe the follower during this absence.
+    cluster.kill(3);
+    SimRuntime::sleep(2 * second).await;
+    cluster.restart(3);
+    SimRuntime::sleep(2 * second).await;
+    lab.expect_health("after an unprobed absence", 2, 8, false).await?;
+
+    // A transfer succeeds only when its target leads.
+    lab.members.host(3).pause();
+    let transfer = MoveLeaderRequest { target_id: lab.id(3) };
+    let moved = answer(lab.connect(2).await?.maintenance().move_leader(transfer)).await;
+    require(moved.is_err(), || "a transfer to a paused member succeeds".to_owned())
 }

@@ -21,8 +21,9 @@ use crate::run::shared::Shared;
 pub(super) const EXPERIMENT: Experiment =
     Experiment { name: "logs", settings: |_| settings(1, |_| {}), perform: |lab| local(run(lab)) };
 
-type Log = wal::Log<SimRuntime>;
+pub(super) type Log = wal::Log<SimRuntime>;
 
+pub(super) const IDENTITY: Identity = Identity { cluster_id: 1, member_id: 2 };
 const LIVES: usize = 40;
 const STEPS_MAX: u64 = 30;
 /// In this time, a log writes its whole queue and removes its unused files.
@@ -57,7 +58,7 @@ async fn run(mut lab: Lab) -> Checked {
 }
 
 /// Queues the request at once. The future ends when the request is durable, except for a commit.
-fn submit(log: &Log, request: Request) -> BoxFuture<'static, Result<(), String>> {
+pub(super) fn submit(log: &Log, request: Request) -> BoxFuture<'static, Result<(), String>> {
     let log = log.clone();
     let submitting = async move {
         let result = match request {
@@ -119,8 +120,7 @@ impl Examiner {
             batch_bytes_max: *dice.pick(&[0, 500, 1 << 20]),
             queue_bytes_max: *dice.pick(&[1, 2_000, 1 << 20]),
         };
-        let identity = Identity { cluster_id: 1, member_id: 2 };
-        let opened = Log::open(Arc::new(disk.mount()), identity, options).await;
+        let opened = Log::open(Arc::new(disk.mount()), IDENTITY, options).await;
         let (log, wal::Recovered { vote, committed, purged, last, .. }) =
             working("recovery", opened)?;
         let entries = working("a read", log.read(after(purged)..u64::MAX, usize::MAX).await)?;

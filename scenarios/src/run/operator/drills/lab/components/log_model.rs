@@ -27,7 +27,7 @@ pub(super) fn after(position: Option<Position>) -> u64 {
     position.map_or(0, |it| it.index + 1)
 }
 
-fn position(term: u64, index: u64) -> Position {
+pub(super) fn position(term: u64, index: u64) -> Position {
     Position { term, node: term % 3, index }
 }
 

@@ -5,27 +5,48 @@
 mod applied_state;
 mod command_series;
 mod database;
+mod database_commits;
+mod database_ends;
+mod database_faults;
 mod database_model;
+mod database_reads;
 mod follower;
 mod founder;
 mod large_index;
 mod lives;
 mod log;
+mod log_faults;
+mod log_limits;
 mod log_model;
+mod messages;
+mod raft_parts;
 mod releases;
+mod replacements;
+mod specimen;
 mod stored_machine;
+mod tap;
 mod token_table;
 mod transfers;
 
 use super::Experiment;
 
-pub(super) const EXPERIMENTS: [Experiment; 6] = [
+pub(super) const EXPERIMENTS: [Experiment; 16] = [
     applied_state::EXPERIMENT,
     log::EXPERIMENT,
     database::EXPERIMENT,
     transfers::SLOW_COPIES,
     follower::EXPERIMENT,
     founder::EXPERIMENT,
+    database_faults::STARTS,
+    database_faults::CHANGES,
+    database_faults::SNAPSHOTS,
+    database_ends::EXPERIMENT,
+    database_reads::EXPERIMENT,
+    database_commits::EXPERIMENT,
+    replacements::EXPERIMENT,
+    log_faults::EXPERIMENT,
+    log_limits::EXPERIMENT,
+    raft_parts::EXPERIMENT,
 ];
 
 /// These forms vary little between seeds, so they belong to drills that the swarm draws less often.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use detcd_machine::{Revision, Row};
 use detcd_node::config::Sizes;
+use detcd_node::runtime::Disk;
 use detcd_node::storage::{self, ChunkSize, Error, Identity, Options, Replay, StateBuilder};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -28,9 +29,9 @@ pub(super) type Storage = storage::Storage<SimRuntime>;
 pub(super) type Pinned = storage::Pinned<SimRuntime, Vec<(Revision, Row)>>;
 pub(super) type Reader = storage::SnapshotReader<SimRuntime>;
 pub(super) type Writer = storage::SnapshotWriter<SimRuntime>;
-type Watched = <SimRuntime as AsyncRuntime>::Watch;
+pub(super) type Watched = <SimRuntime as AsyncRuntime>::Watch;
 
-const IDENTITY: Identity = Identity { cluster_id: 1, member_id: 2 };
+pub(super) const IDENTITY: Identity = Identity { cluster_id: 1, member_id: 2 };
 
 /// An open database. The drill plays its log, and reports the durable index through `log_durable`.
 pub(super) struct Opened {
@@ -54,14 +55,17 @@ pub(super) fn spare_disk() -> SimDisk {
 /// Opens a database with this content on a disk of its own.
 pub(super) async fn build(content: &Content) -> Result<Opened, Error> {
     let disk = spare_disk();
-    if let Some(applied) = &content.applied {
-        let mount = disk.mount();
-        let mut builder = StateBuilder::new(&mount, IDENTITY)?;
-        builder.meta(content.meta.clone());
-        content.rows.iter().try_for_each(|(revision, row)| builder.row(*revision, row.into()))?;
-        builder.finish(applied)?;
-    }
+    write(&disk.mount(), content)?;
     open(&disk, Options::default(), 0).await
+}
+
+/// Writes a database with this content, unless no entry was ever applied.
+pub(super) fn write(disk: &dyn Disk, content: &Content) -> Result<(), Error> {
+    let Some(applied) = &content.applied else { return Ok(()) };
+    let mut builder = StateBuilder::new(disk, IDENTITY)?;
+    builder.meta(content.meta.clone());
+    content.rows.iter().try_for_each(|(revision, row)| builder.row(*revision, row.into()))?;
+    builder.finish(applied)
 }
 
 pub(super) async fn replay(storage: &Storage) -> Result<Content, Error> {

@@ -1,0 +1,226 @@
+//! Repeats one piece of work on a database, and fails another disk call each time.
+//!
+//! The database reports the error, unless the error is harmless. After a crash, it has the state before or after the
+//! work. If the work has succeeded, it has the state after it.
+
+use std::io::ErrorKind;
+
+use bytes::Bytes;
+use detcd_machine::Change;
+use detcd_node::storage::{Error, STATE_FILE};
+use sim::disk::{Call, Timing};
+
+use super::database_model::Content;
+use super::lives::{Bench, in_time, local, verify, working};
+use super::specimen::{Specimen, bare, snapshot_of};
+use super::tap::{Fault, Made, Tap};
+use super::transfers::{self, replay};
+use crate::run::operator::drills::lab::{Experiment, Lab, settings, wait};
+use crate::run::operator::mistakes::{Checked, Files, Trouble, files_of, write_all};
+
+pub(super) const STARTS: Experiment = Experiment {
+    name: "failing calls of new databases",
+    settings: |_| settings(1, |_| {}),
+    perform: |lab| local(run(lab, &[Work::Create, Work::Build, Work::Open])),
+};
+pub(super) const CHANGES: Experiment = Experiment {
+    name: "failing calls of commits and copies",
+    settings: |_| settings(1, |_| {}),
+    perform: |lab| local(run(lab, &[Work::Commit, Work::Stop, Work::Defragment])),
+};
+pub(super) const SNAPSHOTS: Experiment = Experiment {
+    name: "failing calls of snapshots",
+    settings: |_| settings(1, |_| {}),
+    perform: |lab| local(run(lab, &[Work::Install, Work::Discard])),
+};
+
+/// An attempt takes milliseconds, so only this share of the reads and writes fails in one run.
+const TRANSFERS_PERCENT: u64 = 10;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Work {
+    Create,
+    Build,
+    Open,
+    Commit,
+    Stop,
+    Defragment,
+    Install,
+    Discard,
+}
+
+struct Examiner {
+    bench: Bench,
+    /// A closed database with the state `before`, and an unfinished file.
+    files: Files,
+    before: Content,
+    changes: Vec<Change>,
+    after: Content,
+    /// A snapshot of the state `after`.
+    stream: Bytes,
+}
+
+async fn run(mut lab: Lab, works: &[Work]) -> Checked {
+    let mut examiner = Examiner::new(Bench::new(&mut lab, Timing::default())).await?;
+    for &work in works {
+        let calls = in_time(examiner.attempt(work, None)).await?;
+        verify(!calls.is_empty(), || format!("{work:?} does not use the disk"))?;
+        for (place, made) in calls.iter().enumerate() {
+            for kind in examiner.draw_errors(work, made) {
+                let attempt = in_time(examiner.attempt(work, Some((place, kind)))).await;
+                attempt.map_err(|trouble| {
+                    let case = format!("if call {place} of {work:?} gives {kind:?} in {made:?}");
+                    Trouble::WrongAnswer(format!("{case}, {trouble}"))
+                })?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn uses_new_file(made: &Made) -> bool {
+    made.file.starts_with(&format!("{STATE_FILE}.new-"))
+        && !matches!(made.call, Call::Rename | Call::Remove)
+}
+
+/// redb hides the errors of closing a file. It repairs the file when it opens it again.
+fn may_be_hidden(work: Work, made: &Made) -> bool {
+    work == Work::Stop || (uses_new_file(made) && made.call != Call::Create)
+}
+
+impl Examiner {
+    async fn new(bench: Bench) -> Checked<Self> {
+        let mut first = Specimen::new(bare(), &bench.dice).await?;
+        first.commit_rows(6, 100).await?;
+        first.storage.stop().await;
+        let mut files = files_of(&first.tap.disk);
+        files.insert(format!("{STATE_FILE}.new-7"), vec![1]);
+        let (before, mut after) = (first.model.clone(), first.model);
+        let changes =
+            [after.draw_entry(&mut first.dice), after.draw_removals(&mut first.dice)].concat();
+        after.apply(&changes);
+        after.advance();
+        let stream = snapshot_of(&after).await?;
+        Ok(Self { bench, files, before, changes, after, stream })
+    }
+
+    fn draw_errors(&mut self, work: Work, made: &Made) -> Vec<ErrorKind> {
+        let dice = &mut self.bench.dice;
+        let takes_space =
+            matches!(made.call, Call::Create | Call::Resize | Call::Write | Call::Sync);
+        let is_spare = matches!(work, Work::Defragment | Work::Install) && made.file != STATE_FILE;
+        let mut kinds = vec![ErrorKind::Other];
+        if takes_space && is_spare {
+            kinds.push(*dice.pick(&[ErrorKind::StorageFull, ErrorKind::QuotaExceeded]));
+        }
+        let is_frequent = matches!(made.call, Call::Read | Call::Write);
+        kinds.retain(|_| !is_frequent || dice.percent(TRANSFERS_PERCENT));
+        kinds
+    }
+
+    /// Returns the calls of the work.
+    async fn attempt(&mut self, work: Work, fault: Option<Fault>) -> Checked<Vec<Made>> {
+        let (disk, empty) = (self.bench.disk.clone(), Content::default());
+        disk.kill();
+        disk.lose_everything();
+        if !matches!(work, Work::Create | Work::Build) {
+            working("writing a file", write_all(&disk.mount(), &self.files))?;
+        }
+        let tap = Tap::new(&disk);
+        let (result, specimen) = self.perform(work, &tap, fault).await?;
+        let struck = tap.struck();
+        let calls = tap.rewind(None);
+        check_result(work, &result, struck.as_ref())?;
+        // The order of a copy's calls varies, so an error that was meant for the copy may hit the database itself.
+        let is_full = fault.is_some_and(|(_, kind)| kind != ErrorKind::Other)
+            && struck.as_ref().is_some_and(uses_new_file);
+        if let (Some(specimen), Err(error)) = (&specimen, &result) {
+            check_error(specimen, error, is_full).await?;
+        }
+        let is_durable = disk.names() == disk.durable_names() || work == Work::Discard;
+        verify(is_durable || result.is_err(), || format!("{work:?} does not sync the directory"))?;
+
+        self.bench.crash();
+        if let Some(specimen) = specimen {
+            specimen.storage.stop().await;
+        }
+        let found =
+            working("recovery", Specimen::open(Tap::new(&disk), bare(), &self.bench.dice).await)?;
+        let state = working("recovery", replay(&found.storage).await)?;
+        disk.kill();
+        found.storage.stop().await;
+        let (old, new) = match work {
+            Work::Create => (&empty, &empty),
+            Work::Build => (&empty, &self.after),
+            Work::Open | Work::Defragment | Work::Discard => (&self.before, &self.before),
+            Work::Commit | Work::Stop | Work::Install => (&self.before, &self.after),
+        };
+        verify(state == *new || (result.is_err() && state == *old), || {
+            format!("recovery finds {} after the result {result:?}", state.outline())
+        })?;
+        Ok(calls)
+    }
+
+    /// Returns the result of the work, and the database if it is open.
+    async fn perform(
+        &self,
+        work: Work,
+        tap: &Tap,
+        fault: Option<Fault>,
+    ) -> Checked<(Result<(), Error>, Option<Specimen>)> {
+        let opening = Specimen::open(tap.clone(), bare(), &self.bench.dice);
+        if matches!(work, Work::Create | Work::Open | Work::Build) {
+            tap.rewind(fault);
+            return Ok(match work {
+                Work::Build => (transfers::write(tap, &self.after), None),
+                _ => opening.await.map_or_else(|it| (Err(it), None), |it| (Ok(()), Some(it))),
+            });
+        }
+        let mut specimen =
+            Specimen { model: self.before.clone(), ..working("opening", opening.await)? };
+        let storage = specimen.storage.clone();
+        if matches!(work, Work::Commit | Work::Stop) {
+            specimen.stage(self.changes.clone());
+        }
+        tap.rewind(fault);
+        let result = async {
+            match work {
+                Work::Commit => storage.flush().await.map(drop),
+                Work::Stop => {
+                    storage.stop().await;
+                    if specimen.has_failed() { Err(storage.failed().await) } else { Ok(()) }
+                }
+                Work::Defragment => storage.defragment().await,
+                Work::Discard => storage.install().await?.abort().await,
+                _ => specimen.receive(&self.stream, usize::MAX).await?.finish().await.map(drop),
+            }
+        };
+        Ok((result.await, Some(specimen)))
+    }
+}
+
+fn check_result(work: Work, result: &Result<(), Error>, struck: Option<&Made>) -> Checked {
+    let is_right = match result {
+        Ok(()) => struck.is_none_or(|made| may_be_hidden(work, made)),
+        // An operator would replace a member whose files are called damaged.
+        Err(error) => {
+            let text = error.to_string();
+            struck.is_some() && text.contains(STATE_FILE) && !text.contains("damaged")
+        }
+    };
+    verify(is_right, || format!("{work:?} gives {result:?}"))
+}
+
+/// The database works on if a copy does not fit. After any other error, it leaves the disk alone.
+async fn check_error(specimen: &Specimen, error: &Error, is_full: bool) -> Checked {
+    if is_full {
+        verify(matches!(error, Error::Full { .. }), || format!("a full disk gives {error:?}"))?;
+        return specimen.check_settled("a full disk").await;
+    }
+    verify(specimen.has_failed(), || format!("the storage works on after {error:?}"))?;
+    wait(100).await;
+    specimen.tap.rewind(None);
+    specimen.storage.stop().await;
+    let calls = specimen.tap.rewind(None);
+    verify(calls.is_empty(), || format!("a failed database stops with the calls {calls:?}"))
+}
