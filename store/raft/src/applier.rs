@@ -266,8 +266,12 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for Applier<R> {
         if Some(codec::log_id(advanced.position)) != meta.last_log_id {
             return Err(io::Error::other("the snapshot's last log id differs from its metadata"));
         }
-        if advanced.revision < self.hub.revision() {
-            return Err(io::Error::other("the snapshot's revision is older than the member's"));
+        // Only the restored state shows the revision, so the old state is already lost.
+        let (received, own) = (advanced.revision, self.hub.revision());
+        if received < own {
+            let problem =
+                format!("the snapshot's revision {received} is older than the member's {own}");
+            return Err(io::Error::other(problem));
         }
         self.tokens.replaced();
         self.state.with_machine(|machine| {

@@ -163,8 +163,8 @@ impl<R: Runtime> Peers<R> {
         of_member.any(|(_, slot)| slot.try_lock().is_ok_and(|channel| living(&channel).is_some()))
     }
 
-    /// Updates the addresses, and gives up the connections to members that were removed or have new URLs. A running
-    /// stream of entries keeps its connection.
+    /// Updates the addresses, and gives up the connections to members that were removed or have new URLs. Open
+    /// streams keep their connections.
     pub fn set_members(&self, members: BTreeMap<u64, MemberNode>) {
         let mut addresses = self.inner.addresses.lock().expect("no panic happens under the lock");
         let mut slots = self.inner.slots.lock().expect("no panic happens under the lock");
