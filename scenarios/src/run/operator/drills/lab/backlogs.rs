@@ -139,7 +139,9 @@ async fn unwanted_values(lab: Lab) -> Checked {
     }
     succeed("a deletion", client.kv().delete_range(DeleteRangeRequest::all())).await?;
     wait(300).await;
-    let peak = || lab.members.host(1).take_usage().ok_or(Trouble::Unsuitable);
+    let peak = || {
+        lab.members.host(1).take_usage().filter(|it| it.live_bytes > 0).ok_or(Trouble::Unsuitable)
+    };
     let anyone = Login { channel: lab.channel(1).await?, token: String::new() };
     let old = RangeRequest { revision, keys_only: true, ..RangeRequest::all() };
     let mut requests = vec![

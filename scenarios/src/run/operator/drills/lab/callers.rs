@@ -14,7 +14,7 @@ use sim::log::Transcript;
 use tonic::{Code, Status};
 
 use super::peer_calls::{Caller, METHODS, STRANGER, StandIn};
-use super::{Experiment, Lab, put, settings, wait};
+use super::{Experiment, Lab, failure, put, settings, wait};
 use crate::run::operator::drills::requests::{accepted, succeed, urls};
 use crate::run::operator::drills::rogue_snapshots::{META, Snapshot};
 use crate::run::operator::drills::within;
@@ -244,7 +244,12 @@ async fn older_revision(lab: Lab) -> Checked {
     lab.members.may_stop(2, None);
     // The member may stop before it answers.
     _ = send_snapshot(&leader, 10, revision - 1, &voters, STRANGER).await;
-    lab.await_exit(2).await
+    lab.await_exit(2).await?;
+    let records = lab.members.records();
+    let error = records.iter().find_map(failure);
+    require(error.is_some_and(|it| it.contains("older than the member's")), || {
+        format!("the member ends with {error:?}")
+    })
 }
 
 /// A snapshot brings the removal of another member, and then that of its receiver, which is the last of `voters`.

@@ -1,4 +1,4 @@
-//! Moves the leader at random or awkward moments, and compares the time that a lease has left with the checkpoint rules.
+//! Moves the leader, and compares the time that a lease has left with the checkpoint rules.
 
 use std::time::Duration;
 
@@ -65,7 +65,9 @@ async fn delay_checkpoints(lab: Lab) -> Checked {
     lab.make_leader(2).await?;
     for id in 1..=3 {
         let left = time_left(&clients[1], id).await?;
-        require(left <= AGE_MAX + 2 + EXTENSION, || {
+        // The transfer comes before the leader's next search for expired leases, which would revoke the last one.
+        let least = if id == 3 { 0 } else { -1 };
+        require((least..=AGE_MAX + 2 + EXTENSION).contains(&left), || {
             format!("an expired lease gets {left} s more")
         })?;
     }

@@ -1,4 +1,4 @@
-//! Sends one request of each kind to an idle member. Each metric of requests must grow by exactly the documented amount.
+//! Sends one request of each kind to an idle member. Each metric of requests must grow by the exact amount.
 
 use std::collections::BTreeMap;
 

@@ -165,8 +165,12 @@ impl Follower {
             recipient: caller.recipient,
         };
         let given = caller.call::<peer::VoteResponse>("PreVote", request.encode_to_vec()).await;
-        require(!given.is_ok_and(|it| it.granted), || {
-            "a follower grants a pre-vote while it hears from its leader".to_owned()
+        let is_refused = given.as_ref().map_or_else(
+            |it| it.message().contains("still hears from its leader"),
+            |it| !it.granted,
+        );
+        require(is_refused, || {
+            format!("a follower with a leader answers a pre-vote with {given:?}")
         })
     }
 
@@ -266,7 +270,10 @@ impl Follower {
         for (millis, probes, has_leader) in
             [(150, 0..=0, true), (260, 1..=2, true), (900, 6..=9, true), (1_100, 8..=11, false)]
         {
-            SimRuntime::sleep((begin + Duration::from_millis(millis)) - self.lab.now()).await;
+            SimRuntime::sleep(
+                (begin + Duration::from_millis(millis)).saturating_sub(self.lab.now()),
+            )
+            .await;
             let (given, leader) = (self.script.lock().probes, self.lab.id(1));
             let shown = self.lab.status_of(2).await?.leader;
             require(probes.contains(&given) && (shown == leader) == has_leader, || {

@@ -289,7 +289,7 @@ async fn first_entries(lab: Lab) -> Checked {
     lab.expect_lineage_first(0)
 }
 
-/// The first leader dies while it replicates the lineage. The next leader keeps that lineage, or proposes the only one.
+/// The first leader dies as soon as it has committed the lineage. The next leader must not propose a second one.
 async fn interrupted_founding(lab: Lab) -> Checked {
     let observed = lab.members.cluster.observed();
     // The lineage follows the initial membership and the leader's blank entry.
@@ -321,7 +321,8 @@ async fn restored_founder(lab: Lab) -> Checked {
     lab.start_on(1, &with_tables(&files, &tables));
     lab.await_service(1).await?;
     let given = lab.caller(1, STRANGER).await?.named(STRANGER, &former).knock("Append").await;
-    require(given.is_err(), || "a restored member admits its former cluster".to_owned())?;
+    let is_refused = given.as_ref().is_err_and(|it| it.message().contains("another cluster"));
+    require(is_refused, || format!("a call of the former cluster gives {given:?}"))?;
     wait(MEETING_MILLIS).await;
     lab.expect_keys(1, &["before"]).await
 }

@@ -13,7 +13,7 @@ use sim::SimRuntime;
 use super::founding::HESITATION;
 use super::{Experiment, Lab, REACTION, settings};
 use crate::run::operator::drills::requests::accepted;
-use crate::run::operator::drills::{PATIENCE, raw, within};
+use crate::run::operator::drills::{PATIENCE, POLL, raw, within};
 use crate::run::operator::mistakes::{Checked, require};
 
 pub(super) const EXPERIMENT: Experiment = Experiment {
@@ -87,14 +87,15 @@ async fn perform(mut lab: Lab) -> Checked {
 
     let (mut is_leader_known, mut sent) = (lab.has_known_leader(1), Vec::new());
     let mut held = Vote { term: FIRST_TERM - 1, node_id: 0, committed: true };
-    let steps = *lab.dice.pick(&[STEPS_WITHOUT_LEADER, STEPS, STEPS]);
+    let few = STEPS_WITHOUT_LEADER;
+    let (leaderless, steps) = *lab.dice.pick(&[(few, few), (few, STEPS), (0, few)]);
     for step in 0..steps {
         let is_new_term = sent.is_empty() || lab.dice.percent(50);
         let sender = 2 + lab.dice.index(2);
         let mut vote = Vote {
             term: held.term + u64::from(is_new_term),
             node_id: lab.id(sender),
-            committed: step >= STEPS_WITHOUT_LEADER && lab.dice.percent(35),
+            committed: step >= leaderless && lab.dice.percent(35),
         };
         if vote.committed && !is_new_term {
             vote.node_id = held.node_id;
@@ -113,6 +114,8 @@ async fn perform(mut lab: Lab) -> Checked {
             cluster.power_loss(1);
             cluster.restart(1);
         }
+        // Raft publishes a new term a moment after its answer.
+        SimRuntime::sleep(2 * POLL).await;
         let told = lab.started_caller(1, lab.id(2)).await?.describe(true).await?;
         let due = (is_leader_known, false, held.term);
         require((told.established, told.confirmed, told.term) == due, || {

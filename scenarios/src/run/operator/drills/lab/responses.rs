@@ -124,6 +124,10 @@ async fn is_read_served(client: &Client<Channel>) -> bool {
 async fn impossible_responses(mut lab: Lab) -> Checked {
     let (client, transcript) = (lab.ready().await?, Transcript::begin());
     let (script, term) = (lab.follow_script(), lab.status_of(1).await?.raft_term);
+    // The honest follower still gives the leader a quorum.
+    *script.lock() = Some((lab.dice.pick(&FORGES).1, None));
+    put(&client, "a", 0).await?;
+    *script.lock() = None;
     lab.members.cluster.kill(2);
     for (case, forge) in lab.dice.shuffled(FORGES.to_vec()).into_iter().take(FORGES_PER_RUN) {
         wait(300).await;

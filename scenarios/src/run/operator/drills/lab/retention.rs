@@ -23,14 +23,15 @@ const PERIOD: Duration = Duration::from_secs(2);
 /// leads.
 async fn perform(lab: Lab) -> Checked {
     let client = lab.ready().await?;
+    // The cluster version and the names of the members come first.
+    SimRuntime::sleep(PERIOD / 2).await;
     let (applied, transcript) = (lab.members.status(1).applied, Transcript::begin());
     let compacted = || lab.members.cluster.look(2, 0).map(|view| view.compact_revision);
     let revision = put(&client, "a", 0).await?;
     SimRuntime::sleep(4 * PERIOD).await;
     let (entries, warnings) =
         (lab.members.status(1).applied - applied, transcript.lines("automatic compaction"));
-    // The put, the cluster version and the names of both members may add four entries.
-    require(compacted() == Some(revision) && entries <= 8 && warnings.is_empty(), || {
+    require(compacted() == Some(revision) && entries <= 1 + 4 && warnings.is_empty(), || {
         format!("four periods give {:?}, {entries} entries and {warnings:?}", compacted())
     })?;
 

@@ -132,7 +132,7 @@ async fn stop_during_copy(dice: Dice) -> Checked {
     let stall = Stall::new(Duration::from_millis(20), "state.redb.new");
     it.tap.disk.set_faults(|faults| faults.sync_stalls = stall);
     let copying = start_defragmentation(it.storage.clone());
-    wait(it.dice.between(1..=200)).await;
+    wait(it.dice.between(1..=150)).await;
     it.storage.stop().await;
     it.tap.rewind(None);
     let copied = copying.await.map_err(|trouble| trouble.to_string());

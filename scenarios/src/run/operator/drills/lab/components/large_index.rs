@@ -1,4 +1,4 @@
-//! Grows a key index to four levels, and shrinks it again. Counts and pages must match a model at every revision.
+//! Grows a key index to four levels, and shrinks it again. Counts and pages must match a model at recent revisions.
 
 use std::ops::Range as Numbers;
 

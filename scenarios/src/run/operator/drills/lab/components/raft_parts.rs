@@ -32,7 +32,8 @@ async fn run(mut lab: Lab) -> Checked {
     rounds()
 }
 
-/// A follower bears two late heartbeats. If the timeout has room for that, an election starts after 0.9 to 1.2 timeouts.
+/// A follower tolerates two late heartbeats. If the timeout is at least ten heartbeats, an election starts after 0.9
+/// to 1.2 timeouts.
 fn timers(member: &Config) -> Checked {
     let (heartbeat, timeout, raft) =
         (member.heartbeat_interval_ms, member.election_timeout_ms, raft::config(member));

@@ -1,4 +1,5 @@
-//! Lets snapshots and defragmentations overlap, repeat and break off. The database ends with one file and the right state.
+//! Lets snapshots and defragmentations overlap, repeat and break off.
+//! The database ends with one file and the right state.
 
 use std::time::Duration;
 
