@@ -12,7 +12,12 @@ pub(crate) const SEEDS: u64 = 100;
 const PLANS_MIN: usize = 3;
 
 /// These scripts reach the rare states that few random plans reach. No word of the language implies those states.
-const RARE_SCRIPTS: [&str; 2] = ["membership-is-overwritten", "fragments-then-progress"];
+const RARE_SCRIPTS: [&str; 4] = [
+    "membership-is-overwritten",
+    "fragments-then-progress",
+    "torn-tails-of-one-member",
+    "leases-expire-after-elections",
+];
 
 /// The settings, steps, drills and mistakes of a plan, by their names.
 fn features(plan: &Plan) -> BTreeSet<String> {
