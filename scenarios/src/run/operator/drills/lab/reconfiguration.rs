@@ -164,7 +164,7 @@ impl Operator {
         Ok(())
     }
 
-    /// Adds a member that has no machine.
+    /// Adds a member that never starts.
     async fn add_absent(&mut self, is_learner: bool) -> Checked<Option<Seat>> {
         self.absent += 1;
         self.add_machine(Newcomer { member: 0, peer_url: urls(self.absent).concat() }, is_learner)

@@ -107,7 +107,7 @@ impl Lab {
         Ok(newcomer.member)
     }
 
-    /// The leader of three voters adds a fourth only if all are healthy. Each call needs another `host`.
+    /// A leader of three voters must refuse a fourth unless all three are healthy. Use a new `host` for each call.
     async fn expect_health(&self, case: &str, leader: usize, host: u8, is_due: bool) -> Checked {
         let mut cluster = self.connect(leader).await?.cluster();
         let add = MemberAddRequest { peer_ur_ls: urls(host), is_learner: false };

@@ -1,7 +1,7 @@
 //! Repeats one piece of work on a database, and fails another disk call each time.
 //!
-//! The database reports the error, unless the error is harmless. After a crash, it has the state before or after the
-//! work. If the work has succeeded, it has the state after it.
+//! The database reports the error, unless the error is harmless. A crash then leaves the old or the new state. If the
+//! operation has succeeded, a crash leaves the new state.
 
 use std::io::ErrorKind;
 

@@ -33,7 +33,7 @@ fn snapshot(
     SnapshotHeader { vote, meta, ..Default::default() }
 }
 
-/// A sender is another member with a possible term. A candidate is not elected, and every other sender is.
+/// The sender must be another member with a possible term. Only a candidate's vote may be uncommitted.
 fn check_senders(receiver: &Receiver) -> Checked {
     let mut votes = vec![None];
     for term in [1, 3, NUMBER_MAX - 1, NUMBER_MAX] {

@@ -49,7 +49,7 @@ fn timers(member: &Config) -> Checked {
     })
 }
 
-/// Only the newest leader counts. A suspicion is refuted by a later message of the same leader.
+/// Only messages of the newest leader count as contact. Such a message also clears the suspicion that the leader died.
 async fn contact() -> Checked {
     let contact = LeaderContact::<SimRuntime>::default();
     let expect = |case: &str, due: [bool; 2]| {
