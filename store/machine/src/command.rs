@@ -25,6 +25,17 @@ pub enum Command {
     Cluster(ClusterCommand),
 }
 
+impl Command {
+    /// Whether a put has an empty key, in any branch of a transaction. A database with such a key counts as damaged.
+    pub fn puts_empty_key(&self) -> bool {
+        match self {
+            Self::Put(put) => put.key.is_empty(),
+            Self::Txn(txn) => txn.puts_empty_key(),
+            _ => false,
+        }
+    }
+}
+
 /// A read of one key or a range of keys. `range_end` is encoded as in etcd. Empty means one key, a single zero byte
 /// means all keys from `key` on, and any other value is an exclusive end.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -107,6 +118,14 @@ impl Txn {
             TxnOp::Range(_) => true,
             TxnOp::Put(_) | TxnOp::DeleteRange(_) => false,
             TxnOp::Txn(nested) => nested.is_read_only(),
+        })
+    }
+
+    fn puts_empty_key(&self) -> bool {
+        self.success.iter().chain(&self.failure).any(|op| match op {
+            TxnOp::Put(put) => put.key.is_empty(),
+            TxnOp::Range(_) | TxnOp::DeleteRange(_) => false,
+            TxnOp::Txn(nested) => nested.puts_empty_key(),
         })
     }
 }

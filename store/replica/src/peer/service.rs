@@ -160,6 +160,9 @@ impl<R: Runtime> PeerService<R> {
         let proposal = Proposal::from_bytes(&request.command);
         // An undecodable command must not enter the log, because it could not be applied.
         let (_, command) = proposal.decoded().map_err(malformed)?;
+        if command.puts_empty_key() {
+            return Err(missing("the key of a put"));
+        }
         let replica = &member.replica.inner;
         crate::lineage::wait_before_names(command, &replica.leadership, &replica.state).await;
         let reply = match member.local.propose(proposal).await {

@@ -3,12 +3,13 @@
 //! The drill sends the messages of members 2 and 3. A model of Raft's rules gives the answers.
 
 use detcd_api::peer::*;
-use detcd_machine::{Command, MemberAttributes};
+use detcd_machine::{Command, MemberAttributes, Put, Txn, TxnOp};
 use detcd_node::observer::Observation;
 use futures_util::FutureExt;
 use openraft_rt::AsyncRuntime;
 use prost::Message;
 use sim::SimRuntime;
+use tonic::Code;
 
 use super::founding::HESITATION;
 use super::{Experiment, Lab, REACTION, settings};
@@ -49,6 +50,20 @@ impl Lab {
         require(given == ReconfigureReply { error, ..Default::default() }, || {
             format!("a member that does not lead answers a change with {given:?}")
         })
+    }
+
+    /// A member checks a forwarded command before it checks whether it leads.
+    async fn expect_refusal_of_empty_keys(&self) -> Checked {
+        let caller = self.caller(1, self.id(2)).await?;
+        let inner = Txn { failure: vec![TxnOp::Put(Put::default())], ..Txn::default() };
+        let outer = Txn { success: vec![TxnOp::Txn(inner)], ..Txn::default() };
+        for command in [Command::Put(Put::default()), Command::Txn(outer)] {
+            let given = caller.call::<ForwardReply>("Forward", caller.forward(&command)).await;
+            require(given.as_ref().is_err_and(|it| it.code() == Code::InvalidArgument), || {
+                format!("a member answers a forwarded put without a key with {given:?}")
+            })?;
+        }
+        Ok(())
     }
 
     /// Sends a heartbeat for a committed vote, and a vote request otherwise. Returns whether member 1 grants a vote.
@@ -123,6 +138,7 @@ async fn perform(mut lab: Lab) -> Checked {
         })?;
     }
     lab.expect_no_leadership().await?;
+    lab.expect_refusal_of_empty_keys().await?;
     cluster.restart(2);
     if is_leader_known { lab.expect_no_data(&[2]).await } else { lab.await_service(2).await }
 }

@@ -196,8 +196,7 @@ async fn pre_votes(mut lab: Lab) -> Checked {
         line.expect_match(None).await?;
         wait(silence).await;
         let request = line.candidacy(lab.id(3));
-        let is_granted =
-            answer(line.peer.pre_vote(request).boxed()).await.is_ok_and(|it| it.granted);
+        let is_granted = succeed("a pre-vote", line.peer.pre_vote(request).boxed()).await?.granted;
         require(is_granted == is_due, || {
             format!("{silence} ms after a heartbeat, a follower grants a pre-vote: {is_granted}")
         })?;

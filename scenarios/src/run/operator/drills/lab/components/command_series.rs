@@ -75,7 +75,7 @@ impl Series {
 
     fn put(&mut self) -> Put {
         Put {
-            // A database with an empty key counts as damaged.
+            // A put with an empty key is refused before it enters the log.
             key: self.bytes(&KEYS[1..]),
             value: self.bytes(&KEYS),
             lease: self.pick(&[0, 0, 1, 2]),
