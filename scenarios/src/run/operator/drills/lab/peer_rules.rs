@@ -196,7 +196,10 @@ async fn pre_votes(mut lab: Lab) -> Checked {
         line.expect_match(None).await?;
         wait(silence).await;
         let request = line.candidacy(lab.id(3));
-        let is_granted = succeed("a pre-vote", line.peer.pre_vote(request).boxed()).await?.granted;
+        let is_granted = match answer(line.peer.pre_vote(request).boxed()).await {
+            Err(status) if status.message().contains("still hears from its leader") => false,
+            given => accepted("a pre-vote", given)?.granted,
+        };
         require(is_granted == is_due, || {
             format!("{silence} ms after a heartbeat, a follower grants a pre-vote: {is_granted}")
         })?;

@@ -1,9 +1,10 @@
 //! Writes a log in etcd's format, with the tail that a killed etcd member may leave.
 
 use detcd_api::etcdserverpb::{InternalRaftRequest, PutRequest};
-use detcd_api::raftpb::{ConfState, Entry, HardState};
+use detcd_api::raftpb::{ConfChange, ConfChangeType, ConfState, Entry, EntryType, HardState};
 use detcd_api::walpb::{Metadata, Record, Snapshot};
 use prost::Message;
+use serde_json::json;
 
 use crate::dice::Dice;
 
@@ -16,6 +17,9 @@ const SNAPSHOT: i64 = 5;
 
 /// The key of the entries that a later leader has replaced.
 const ABANDONED: &str = "takeover/abandoned";
+
+/// A founder that the cluster has removed long ago.
+const FORMER_MEMBER: u64 = 8;
 
 /// The last moments of an etcd cluster. A leader was elected after the entry `applied`, and has replicated `tail`.
 pub(super) struct Ending {
@@ -40,15 +44,14 @@ impl Ending {
         dice: &mut Dice,
     ) -> Vec<(String, Vec<u8>)> {
         let Self { applied, term, leader, .. } = *self;
-        let mut log = Log::new(Metadata { node_id, cluster_id: self.cluster_id }, applied);
+        let mut log = self.past(Metadata { node_id, cluster_id: self.cluster_id }, dice);
         let (blank, length) = (Entry::default(), self.tail.len() as u64);
         let put = Some(PutRequest::new(ABANDONED, ""));
         let data = InternalRaftRequest { put, ..Default::default() }.encode_to_vec().into();
         let abandoned = Entry { data, ..Default::default() };
         log.entry(term, applied, &blank);
         if dice.percent(50) {
-            let conf_state = Some(ConfState { voters: self.voters.clone(), ..Default::default() });
-            log.record(SNAPSHOT, &Snapshot { index: applied, term, conf_state });
+            log.record(SNAPSHOT, &self.snapshot(applied, dice));
         }
         log.record(STATE, &HardState { term, vote: 0, commit: applied });
         // The former leader had appended these entries alone.
@@ -80,25 +83,62 @@ impl Ending {
         }
         log.files
     }
+
+    /// The log before the entry `applied`. Either etcd has removed the first file, or that file ends with a snapshot
+    /// from the leader. The first file then lacks all membership changes after the founding.
+    fn past(&self, owner: Metadata, dice: &mut Dice) -> Log {
+        let mut founders = dice.shuffled([&self.voters[..], &[FORMER_MEMBER]].concat());
+        founders.truncate(1 + dice.index(founders.len()));
+        if dice.percent(50) || self.applied < founders.len() as u64 + 3 {
+            return Log::new(owner, 1, self.applied);
+        }
+        let mut log = Log::new(owner, 0, 0);
+        log.record(SNAPSHOT, &Snapshot::default());
+        for (index, id) in (1..).zip(founders) {
+            let member = json!({ "id": id, "peerURLs": [format!("http://10.0.8.{index}:2380")] });
+            log.entry(1, index, &change(ConfChangeType::ConfChangeAddNode, id, &member));
+        }
+        log.record(SNAPSHOT, &self.snapshot(self.applied - 1, dice));
+        log
+    }
+
+    fn snapshot(&self, index: u64, dice: &mut Dice) -> Snapshot {
+        let voting = || ConfState { voters: self.voters.clone(), ..Default::default() };
+        // etcd 3.4 does not record the members.
+        Snapshot { index, term: self.term, conf_state: dice.percent(50).then(voting) }
+    }
+}
+
+/// An entry that changes the membership.
+pub(super) fn change(kind: ConfChangeType, node_id: u64, member: &serde_json::Value) -> Entry {
+    let context = member.to_string().into();
+    let change = ConfChange { r#type: kind.into(), node_id, context, ..Default::default() };
+    Entry {
+        r#type: EntryType::EntryConfChange.into(),
+        data: change.encode_to_vec().into(),
+        ..Default::default()
+    }
 }
 
 struct Log {
     owner: Metadata,
+    /// The sequence number of the first file.
+    first: usize,
     crc: u32,
     files: Vec<(String, Vec<u8>)>,
 }
 
 impl Log {
-    fn new(owner: Metadata, index: u64) -> Self {
-        let mut log = Self { owner, crc: 0, files: Vec::new() };
+    fn new(owner: Metadata, first: usize, index: u64) -> Self {
+        let mut log = Self { owner, first, crc: 0, files: Vec::new() };
         log.cut(index);
         log
     }
 
     /// Begins a new file.
     fn cut(&mut self, index: u64) {
-        // etcd has removed the first file.
-        self.files.push((format!("{:016x}-{index:016x}.wal", self.files.len() + 1), Vec::new()));
+        let sequence = self.first + self.files.len();
+        self.files.push((format!("{sequence:016x}-{index:016x}.wal"), Vec::new()));
         self.record(CRC, &());
         self.record(METADATA, &self.owner.clone());
     }

@@ -66,7 +66,7 @@ impl Instructor {
         for (place, (member, id)) in order.into_iter().zip(&ending.voters).enumerate() {
             let mut files = ending.files(*id, place < quorum, &mut self.dice);
             files.push(("db".to_owned(), database.clone()));
-            self.convert(member, files).await?;
+            self.convert(member, files, &ending.voters).await?;
         }
         let mut allowed = states[acknowledged..].to_vec();
         for (place, member) in self.shuffled().into_iter().enumerate() {
@@ -96,7 +96,12 @@ impl Instructor {
     }
 
     /// Converts etcd's `files` onto the member's disk. The first attempts lose power.
-    async fn convert(&mut self, member: usize, files: Vec<(String, Vec<u8>)>) -> Checked {
+    async fn convert(
+        &mut self,
+        member: usize,
+        files: Vec<(String, Vec<u8>)>,
+        voters: &[u64],
+    ) -> Checked {
         let world = &self.members.world;
         let new_disk = |name| {
             SimDisk::new(&format!("{name}-{member}"), world.streams(), world.trace().clone())
@@ -105,7 +110,12 @@ impl Instructor {
         write_all(&*etcd, &files.into_iter().collect()).expect("the disk has no fault");
         let folders = Folders { snap: etcd.clone(), wal: etcd };
         let failed = |error| Trouble::Violation(format!("member {member}: {error}"));
-        takeover::check::<SimRuntime>(&folders, LEASE_TTL_MIN, true).map_err(failed)?;
+        let checked =
+            takeover::check::<SimRuntime>(&folders, LEASE_TTL_MIN, true).map_err(failed)?;
+        let found = checked.members.voters;
+        require(found == voters.iter().copied().collect(), || {
+            format!("member {member} finds the voters {found:x?} in etcd's files, not {voters:x?}")
+        })?;
         let mut losses = self.dice.below(3);
         loop {
             scratch.power_loss_at(if losses > 0 {

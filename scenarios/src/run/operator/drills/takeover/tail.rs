@@ -2,11 +2,12 @@
 
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::*;
-use detcd_api::raftpb::{ConfChange, ConfChangeType, Entry, EntryType};
+use detcd_api::raftpb::{ConfChangeType, Entry, EntryType};
 use prost::Message;
 use prost_reflect::{DynamicMessage, Value};
 use serde_json::json;
 
+use super::etcd_log::change;
 use crate::run::operator::drills::requests::{accepted, answer};
 use crate::run::operator::drills::{Instructor, PATIENCE, raw};
 use crate::run::operator::mistakes::{Checked, Trouble};
@@ -223,12 +224,5 @@ impl Instructor {
 
 fn change_learner(kind: ConfChangeType) -> Entry {
     let url = format!("http://10.0.9.{}:2380", kind as i32 + 1);
-    let context = json!({ "id": LEARNER, "peerURLs": [url], "isLearner": true }).to_string().into();
-    let change =
-        ConfChange { r#type: kind.into(), node_id: LEARNER, context, ..Default::default() };
-    Entry {
-        r#type: EntryType::EntryConfChange.into(),
-        data: change.encode_to_vec().into(),
-        ..Default::default()
-    }
+    change(kind, LEARNER, &json!({ "id": LEARNER, "peerURLs": [url], "isLearner": true }))
 }
