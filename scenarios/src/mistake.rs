@@ -9,7 +9,7 @@ named! {
         ForceNewCluster = "force-new-cluster",
         /// A snapshot is restored on one member after the other while the remaining members serve.
         RollingRestore = "rolling-restore",
-        /// A follower gets an earlier copy of its disk.
+        /// A follower or the leader gets an earlier copy of its disk.
         RollBackDisk = "roll-back-disk",
         /// The only founder of a grown cluster starts with an empty disk and its first flags.
         FoundAgain = "found-again",

@@ -1,4 +1,4 @@
-//! The mistakes that replace the files of a follower.
+//! The mistakes that replace the files of a member.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,9 +12,12 @@ use super::{ATTEMPT, CarelessOperator, Checked, Trouble, require};
 pub(crate) type Files = BTreeMap<String, Vec<u8>>;
 
 impl CarelessOperator {
-    /// The follower receives the lost entries again.
+    /// The member receives the lost entries again.
     pub(super) async fn roll_back_disk(&mut self) -> Checked {
         let (leader, follower) = self.leader_and_spare_follower()?;
+        if self.dice.percent(40) {
+            return self.roll_back_leader(leader).await;
+        }
         let (before, voters) = (self.keys(follower)?, self.voters());
         self.cluster().kill(follower);
         let files = self.files(follower);
@@ -24,6 +27,19 @@ impl CarelessOperator {
             self.write(member, "after the copy").await?;
         }
         self.restart_on(follower, &files).await;
+        self.converges(&voters, &before, "after the copy").await
+    }
+
+    /// The copy is taken while the leader runs, like a snapshot of its machine. The copy has the leader's current term.
+    async fn roll_back_leader(&mut self, leader: usize) -> Checked {
+        let (before, voters, files) = (self.keys(leader)?, self.voters(), self.files(leader));
+        self.write_some(&[leader], "after the copy").await;
+        self.write(leader, "after the copy").await?;
+        // A voter that lacks committed entries could elect the rolled-back member, as with a lost disk.
+        let (_, revision) = self.revisions(leader);
+        let has_all = |member: &usize| self.revisions(*member).1 >= revision;
+        self.wait_until(self.limit, || voters.iter().all(has_all)).await;
+        self.restart_on(leader, &files).await;
         self.converges(&voters, &before, "after the copy").await
     }
 

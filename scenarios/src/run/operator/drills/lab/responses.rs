@@ -127,6 +127,8 @@ async fn impossible_responses(mut lab: Lab) -> Checked {
     // The honest follower still gives the leader a quorum.
     *script.lock() = Some((lab.dice.pick(&FORGES).1, None));
     put(&client, "a", 0).await?;
+    // The impostor may get its request only after the quorum is complete.
+    wait(100).await;
     *script.lock() = None;
     lab.members.cluster.kill(2);
     for (case, forge) in lab.dice.shuffled(FORGES.to_vec()).into_iter().take(FORGES_PER_RUN) {

@@ -84,8 +84,8 @@ impl Ending {
         log.files
     }
 
-    /// The log before the entry `applied`. Either etcd has removed the first file, or that file ends with a snapshot
-    /// from the leader. The first file then lacks all membership changes after the founding.
+    /// The log before the entry `applied`. Either etcd has removed the first file, or a snapshot from the leader
+    /// follows the founding entries. In both cases, the log lacks the later membership changes.
     fn past(&self, owner: Metadata, dice: &mut Dice) -> Log {
         let mut founders = dice.shuffled([&self.voters[..], &[FORMER_MEMBER]].concat());
         founders.truncate(1 + dice.index(founders.len()));

@@ -75,7 +75,7 @@ impl Series {
 
     fn put(&mut self) -> Put {
         Put {
-            // A put with an empty key is refused before it enters the log.
+            // No correct leader proposes a put with an empty key.
             key: self.bytes(&KEYS[1..]),
             value: self.bytes(&KEYS),
             lease: self.pick(&[0, 0, 1, 2]),
