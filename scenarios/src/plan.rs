@@ -3,6 +3,7 @@
 //! A [`Plan`] is parsed from a script or drawn from a swarm seed, and can be printed as a script. It is only data; the
 //! `run` module executes it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use scenario_language::named;
@@ -24,6 +25,9 @@ named! {
         Grpc = "grpc",
     }
 }
+
+/// The number of an ordinary client, and the number of one of its requests. Both count from 1.
+pub type RequestNumber = (usize, u64);
 
 /// Everything about a run except its seed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,6 +77,8 @@ pub struct ClusterPlan {
     pub json: bool,
     /// The deadline that the clients of the workload send with each unary call; 0 for none.
     pub deadline: Duration,
+    /// If this is not empty, the ordinary clients omit all other requests.
+    pub only_requests: BTreeSet<RequestNumber>,
     /// Whether the members write audit logs.
     pub audit: bool,
     /// Whether `detcd backup` saves snapshots during the faults.
@@ -111,6 +117,7 @@ impl Default for ClusterPlan {
             proxy: None,
             json: false,
             deadline: Duration::ZERO,
+            only_requests: BTreeSet::new(),
             audit: false,
             backups: false,
             late_founder: false,

@@ -22,7 +22,12 @@ pub struct Client<W: World> {
 
 impl<W: World> Client<W> {
     /// Sends requests until `stop` is raised.
-    pub async fn run(mut self, stop: StopSign) {
+    pub async fn run(self, stop: StopSign) {
+        self.run_sending(stop, |_| true).await;
+    }
+
+    /// Omits the requests whose numbers `is_sent` rejects, but keeps their pauses. The numbers count from 1.
+    pub(super) async fn run_sending(mut self, stop: StopSign, is_sent: impl Fn(u64) -> bool) {
         let mut member = self.members.at(self.number);
         for count in 0_u64.. {
             let name = format!("client {} request {count}", self.number);
@@ -34,7 +39,7 @@ impl<W: World> Client<W> {
             if dice.percent(15) {
                 member = self.members.pick(&mut dice);
             }
-            if !self.request(member, dice).await {
+            if is_sent(count + 1) && !self.request(member, dice).await {
                 member = self.members.after(member);
             }
         }

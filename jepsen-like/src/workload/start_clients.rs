@@ -1,5 +1,7 @@
 //! Starts the clients of a workload, each on its own machine.
 
+use std::collections::BTreeSet;
+
 use futures_util::future::BoxFuture;
 
 use super::{
@@ -53,12 +55,20 @@ impl<W: World, M: Fn(&str) -> W> ClientSetup<M> {
     }
 
     pub fn clients(&self) -> Tasks {
+        self.clients_sending(&BTreeSet::new())
+    }
+
+    /// Unless `only` is empty, the clients omit all other requests. Each item is the number of a client and that of its
+    /// request, counted from 1.
+    pub fn clients_sending(&self, only: &BTreeSet<(usize, u64)>) -> Tasks {
         let mut tasks = Tasks::default();
         for number in 1..=self.workload.clients {
             let machine = (self.machine)(&format!("client-{number}"));
             let (session, members) = (self.session(&machine), self.members.clone());
             let client = Client { session, number, members, workload: self.workload.clone() };
-            let working = client.run(tasks.stop.clone());
+            let only = only.clone();
+            let is_sent = move |count| only.is_empty() || only.contains(&(number, count));
+            let working = client.run_sending(tasks.stop.clone(), is_sent);
             tasks.start(&machine, working);
         }
         tasks

@@ -11,10 +11,10 @@ use super::campaigns::RUNS;
 use super::screen::{Times, complain, say};
 use super::values::RunName;
 use super::{CommandError, campaigns, shrink_pages, signals};
-use crate::campaign::{Details, find, probe, run_and_locate};
+use crate::campaign::{Details, Subject, find, probe, run_and_locate};
 use crate::plan::Plan;
 use crate::script::with_seed;
-use crate::shrink::{Case, Search};
+use crate::shrink::{Case, Search, fault_count};
 
 /// Searches for the smallest plan that fails in the same way as `run`. Saves that plan as a script, and runs the script
 /// to write its report page. The pages of both runs link to the script.
@@ -42,11 +42,13 @@ pub(super) fn shrink(
         is_over: &|| is_past(budget - budget / 10),
         found: &|case| complain(&size(case)),
     };
-    let mut best = search.shrink(original.clone());
+    // The search for another run gets a third of the budget.
+    let simpler = Search { is_over: &|| is_past(budget / 3), ..search };
+    let mut best = search.shrink(starting_point(&simpler, &subject, &original));
     let is_cut_short = (search.is_over)();
     let necessary = Search { is_over: &|| is_past(budget), ..search }.necessary_faults(&mut best);
     let Case { mut plan, seed, .. } = best.clone();
-    let remaining = plan.steps.iter().filter(|step| step.action.hurts()).count();
+    let remaining = fault_count(&plan);
     let remark = if is_cut_short {
         "The search was cut short; shrink the script to continue it."
     } else if remaining == 0 {
@@ -93,6 +95,16 @@ pub(super) fn shrink(
     Ok(verdict)
 }
 
+/// The swarm may have a run with the same finding that is easier to shrink.
+fn starting_point(search: &Search<'_>, subject: &Subject, original: &Case) -> Case {
+    let Subject::Swarm = subject else { return original.clone() };
+    let seeds = (1..).map(|offset| original.seed.wrapping_add(offset));
+    let simpler = search.simpler_run(original, seeds.map(|seed| (subject.plan(seed), seed)));
+    let Some(simpler) = simpler else { return original.clone() };
+    complain(&format!("swarm:{} has the same finding with fewer faults", simpler.seed));
+    simpler
+}
+
 fn faults(plan: &Plan, necessary: &[usize]) -> Table {
     let faults = plan.steps.iter().enumerate().filter(|(_, step)| step.action.hurts());
     let rows = faults.map(|(place, step)| {
@@ -106,24 +118,40 @@ fn faults(plan: &Plan, necessary: &[usize]) -> Table {
 }
 
 /// Identifies a run's first violation by its checker and the broken rule. The run's own checks have broad rules,
-/// so their message is used. Only letters are kept, because numbers vary between runs.
+/// so their message is used. Words with digits are dropped, because numbers and member ids vary between runs.
 pub(super) fn symptom(run: &Run) -> Option<(String, String)> {
     let finding = run.findings.first().filter(|_| run.verdict == Verdict::Violation)?;
     let is_broad = finding.rule.is_empty() || crate::run::rule_of(&finding.checker).is_some();
     let text = if is_broad { &finding.message } else { &finding.rule };
     let text = text.split_once(crate::run::DETAILS).map_or(&text[..], |(general, _)| general);
-    Some((finding.checker.clone(), text.chars().filter(|letter| letter.is_alphabetic()).collect()))
+    Some((finding.checker.clone(), without_numbers(text)))
+}
+
+fn without_numbers(text: &str) -> String {
+    let words = text.split(|letter: char| !letter.is_alphanumeric());
+    words.filter(|word| word.chars().all(char::is_alphabetic)).collect()
 }
 
 fn size(case: &Case) -> String {
-    let Plan { cluster, workload, duration, steps, .. } = &case.plan;
+    let Plan { cluster, workload, duration, .. } = &case.plan;
     let others = workload.slow_watchers + workload.holders + workload.lockers + workload.electors;
     format!(
         "members {}, clients {}, faults {}, pace {:?}, duration {duration:?}, operations {}",
         cluster.members,
         workload.clients + workload.watchers + others,
-        steps.iter().filter(|step| step.action.hurts()).count(),
+        fault_count(&case.plan),
         workload.pace,
         case.failure.operations
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::without_numbers;
+
+    #[test]
+    fn hexadecimal_ids_do_not_distinguish_findings() {
+        assert_eq!(without_numbers("member ee274cac lags (2.5 s)"), "memberlagss");
+        assert_eq!(without_numbers("member 3ebc01ae lags (7 s)"), "memberlagss");
+    }
 }

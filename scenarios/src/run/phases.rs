@@ -260,7 +260,7 @@ impl Run {
             let crew = self.workload_crew(proxy.as_ref().map(|proxy| proxy.host.clone()));
             let checker = crew.session(&self.machine("checker"));
             let (progress, hurry) = (Progress::default(), StopSign::default());
-            let clients = crew.clients();
+            let clients = crew.clients_sending(&self.plan.cluster.only_requests);
             let mut users = crew.users();
             if self.plan.workload.users > 0 {
                 accounts::start(

@@ -32,6 +32,13 @@ impl Display for Plan {
         writeln!(out, "watchers {}", workload.watchers)?;
         writeln!(out, "keys {}", workload.keys)?;
         writeln!(out, "pace {}", Span(workload.pace))?;
+        if !cluster.only_requests.is_empty() {
+            write!(out, "only-requests")?;
+            for (client, count) in &cluster.only_requests {
+                write!(out, " {client}:{count}")?;
+            }
+            writeln!(out)?;
+        }
         if workload.users > 0 {
             writeln!(out, "users {}", workload.users)?;
         }

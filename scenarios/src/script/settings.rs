@@ -3,12 +3,13 @@
 //! The parser also refuses settings with which a real member would not start. The user thus gets an error about the
 //! script, instead of a run that reports failed members.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use scenario_language::{Cursor, MEMBERS_MAX, ParseError, Parsed, Span, suggestion};
 
 use super::parse::Parser;
-use crate::plan::{Drill, Mistake, Mix, Plan, Proxy};
+use crate::plan::{Drill, Mistake, Mix, Plan, Proxy, RequestNumber};
 use crate::step::StepKind;
 
 /// The shortest auto-compaction period. Members sample the revision ten times per period, and a sample takes at least a
@@ -62,6 +63,7 @@ const SETTINGS: &[&[&str]] = &[
     &["watchers"],
     &["keys"],
     &["pace"],
+    &["only-requests"],
     &["users"],
     &["backups"],
     &["slow-watchers"],
@@ -127,6 +129,7 @@ impl Parser {
             "watchers" => workload.watchers = line.count(0..=64)?,
             "keys" => workload.keys = line.count(1..=10_000)?,
             "pace" => workload.pace = line.span(PACE_MIN)?,
+            "only-requests" => cluster.only_requests = request_numbers(line)?,
             "users" => workload.users = line.count(0..=16)? as u64,
             "slow-watchers" => workload.slow_watchers = line.count(0..=64)?,
             "holders" => workload.holders = line.count(0..=64)?,
@@ -258,6 +261,20 @@ fn drills(line: &mut Cursor<'_>) -> Parsed<Vec<Drill>> {
             Some(_) => {}
         }
     }
+}
+
+fn request_numbers(line: &mut Cursor<'_>) -> Parsed<BTreeSet<RequestNumber>> {
+    let mut requests = BTreeSet::new();
+    while requests.is_empty() || line.peek().is_some() {
+        let word = line.word("a request")?;
+        let numbers = word.split_once(':').map(|(client, count)| (client.parse(), count.parse()));
+        let Some((Ok(client @ 1..), Ok(count @ 1..))) = numbers else {
+            return line
+                .error(format!("`{word}` is not a request such as 2:7, the seventh of client 2"));
+        };
+        requests.insert((client, count));
+    }
+    Ok(requests)
 }
 
 fn named_mix(line: &mut Cursor<'_>) -> Parsed<Mix> {

@@ -217,6 +217,11 @@ fn errors_name_the_line_and_the_word() {
             "workload none",
             "line 2: `none` is not a workload: mixed, writes, reads, transactions, compactions",
         ),
+        ("only-requests", "line 2: expected a request at the end of the line"),
+        (
+            "only-requests 1:0",
+            "line 2: `1:0` is not a request such as 2:7, the seventh of client 2",
+        ),
         ("mix put 0", "line 2: a mix has at least one kind of request"),
         ("at 1s", "line 2: expected a step at the end of the line"),
         ("at 1s explode all", "line 2: `explode` is not a step"),

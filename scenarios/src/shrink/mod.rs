@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use self::reductions::{COARSE, FINE, Reduction};
+use self::reductions::{COARSE, FINE, Reduction, chosen_requests};
 use crate::campaign;
 use crate::plan::{Action, Plan};
 use crate::script::parse;
@@ -21,8 +21,14 @@ use crate::script::parse;
 /// The reductions of each stage, with the number of seeds per candidate.
 const STAGES: [(&[&[Reduction]], u64); 5] =
     [(&[COARSE], 1), (&[COARSE], 2), (&[FINE], 3), (&[COARSE, FINE], 6), (&[COARSE, FINE], 16)];
+/// One more stage for a case that still has more than `OPERATIONS_GOAL` operations. It comes last, because the chosen
+/// requests suit only one seed.
+const LAST_STAGE: (&[&[Reduction]], u64) = (&[&[chosen_requests], COARSE, FINE], 1);
+const OPERATIONS_GOAL: usize = 20;
 /// A simpler plan may need more operations than the plan before it, up to this number.
 const FEW_OPERATIONS: usize = 12;
+/// With more faults, a failure often depends on the timing of all of them, and hardly any reduction reproduces it.
+const FEW_FAULTS: usize = 6;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Failure {
@@ -40,6 +46,10 @@ pub struct Case {
     pub failure: Failure,
 }
 
+pub(crate) fn fault_count(plan: &Plan) -> usize {
+    plan.steps.iter().filter(|step| step.action.hurts()).count()
+}
+
 pub struct Search<'a> {
     /// The number of parallel runs. It does not change the result.
     pub jobs: usize,
@@ -54,10 +64,40 @@ pub struct Search<'a> {
 type Tried = BTreeMap<(String, u64), Option<Failure>>;
 
 impl Search<'_> {
+    /// If `case` has many faults, returns the first of `others` that has the same finding with few faults.
+    pub(crate) fn simpler_run(
+        &self,
+        case: &Case,
+        others: impl Iterator<Item = (Plan, u64)> + Send,
+    ) -> Option<Case> {
+        if fault_count(&case.plan) <= FEW_FAULTS {
+            return None;
+        }
+        let is_found = AtomicBool::new(false);
+        // Drills and mistakes take much time, and their requests cannot be reduced.
+        let has_own_ending = |plan: &Plan| {
+            let (own, wanted) = (&plan.cluster, &case.plan.cluster);
+            own.drills.iter().any(|drill| !wanted.drills.contains(drill))
+                || own.mistake.is_some_and(|mistake| wanted.mistake != Some(mistake))
+        };
+        let runs = others
+            .take_while(|_| !is_found.load(Ordering::Relaxed) && !(self.is_over)())
+            .filter(|(plan, _)| fault_count(plan) <= FEW_FAULTS && !has_own_ending(plan));
+        let attempt = |(plan, seed): (Plan, u64)| {
+            let failure = (self.reproduce)(&plan, seed)?;
+            is_found.store(true, Ordering::Relaxed);
+            Some(Case { plan, seed, failure })
+        };
+        self.earliest(runs, attempt)
+    }
+
     /// Returns the smallest case found.
     pub fn shrink(&self, mut best: Case) -> Case {
         let mut tried = Tried::new();
-        for (reductions, seeds) in STAGES {
+        for (stage, (reductions, seeds)) in STAGES.into_iter().chain([LAST_STAGE]).enumerate() {
+            if stage == STAGES.len() && best.failure.operations <= OPERATIONS_GOAL {
+                break;
+            }
             let mut before = None;
             while before.as_ref() != Some(&best) && !(self.is_over)() {
                 before = Some(best.clone());
@@ -131,9 +171,18 @@ impl Search<'_> {
             is_found.fetch_or(case.is_some(), Ordering::Relaxed);
             case.map(|case| (number, case))
         };
+        self.earliest(runs, attempt)
+    }
+
+    /// Makes the attempts in parallel, and returns the result of the first successful one in the order of `runs`.
+    fn earliest<R: Send, T: Send>(
+        &self,
+        runs: impl Iterator<Item = R> + Send,
+        attempt: impl Fn(R) -> Option<T> + Sync,
+    ) -> Option<T> {
         let mut found = BTreeMap::new();
-        campaign::each(self.jobs, runs, attempt, |order, case| {
-            found.extend(case.map(|it| (order, it)));
+        campaign::each(self.jobs, runs, attempt, |order, result| {
+            found.extend(result.map(|it| (order, it)));
         });
         found.into_values().next()
     }

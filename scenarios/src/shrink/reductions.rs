@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::Case;
 use super::renumber::renumber;
-use crate::plan::{Action, ClusterPlan, Plan, Workload};
+use crate::plan::{Action, ClusterPlan, Plan, RequestNumber, Workload};
 
 pub(super) type Reduction = fn(&Case) -> Vec<Plan>;
 
@@ -28,6 +28,8 @@ pub(super) const FINE: &[Reduction] = &[
 const TICK: Duration = Duration::from_millis(100);
 /// How long a run continues after the time of the finding, because a changed plan may delay the finding.
 const FINDING_MARGIN: Duration = Duration::from_millis(500);
+/// Among more requests, a search for the necessary ones would not end in time.
+const CHOICES_MAX: usize = 500;
 /// The numbers of clients of each kind. Ordinary clients come last.
 const CLIENTS: [fn(&mut Plan) -> &mut usize; 6] = [
     |plan| &mut plan.workload.holders,
@@ -88,17 +90,41 @@ fn fewer_requests(Case { plan, .. }: &Case) -> Vec<Plan> {
     plans.filter(|plan| plan.workload.pace <= plan.duration).collect()
 }
 
-/// Returns plans with steps removed: first all steps, then each half of them, each quarter, and so on.
+/// Omits single requests of the ordinary clients. Each request has its own random choices, so the others remain.
+pub(super) fn chosen_requests(Case { plan, .. }: &Case) -> Vec<Plan> {
+    let mut requests: Vec<RequestNumber> = plan.cluster.only_requests.iter().copied().collect();
+    if requests.is_empty() {
+        // The pauses are random, so a client may send more requests than the pace suggests.
+        let count = (plan.duration * 2).as_micros() / plan.workload.pace.as_micros() + 2;
+        let of_round = |count| (1..=plan.workload.clients).map(move |client| (client, count));
+        requests.extend((1..).take(count as usize).flat_map(of_round).take(CHOICES_MAX + 1));
+    }
+    if requests.len() > CHOICES_MAX {
+        return Vec::new();
+    }
+    requests.sort_by_key(|(client, count)| (*count, *client));
+    let without = |omitted: &[RequestNumber]| {
+        let kept = requests.iter().filter(|request| !omitted.contains(request));
+        changed(plan, |plan| plan.cluster.only_requests = kept.copied().collect())
+    };
+    // An empty list would allow all requests.
+    parts(&requests).filter(|part| part.len() < requests.len()).map(without).collect()
+}
+
+/// All items, then each half of them, each quarter, and so on. Late items come first: their removal leaves the earlier
+/// events unchanged, so the failure is more likely to remain.
+fn parts<T>(items: &[T]) -> impl Iterator<Item = &[T]> {
+    let sizes = std::iter::successors(Some(items.len().max(1)), |size| {
+        (*size > 1).then(|| size.div_ceil(2))
+    });
+    sizes.flat_map(|size| items.chunks(size).rev())
+}
+
 fn fewer_steps(Case { plan, .. }: &Case) -> Vec<Plan> {
     let places: Vec<usize> = (0..plan.steps.len())
         .filter(|place| !matches!(plan.steps[*place].action, Action::Remember(..)))
         .collect();
-    let sizes = std::iter::successors(Some(places.len().max(1)), |size| {
-        (*size > 1).then(|| size.div_ceil(2))
-    });
-    // Removes late steps first. This leaves the earlier events unchanged, so the failure is more likely to remain.
-    let omitted = sizes.flat_map(|size| places.chunks(size).rev());
-    omitted.map(|omitted| without(plan, omitted)).chain([without(plan, &[])]).collect()
+    parts(&places).map(|omitted| without(plan, omitted)).chain([without(plan, &[])]).collect()
 }
 
 /// Removes the steps with these indexes, and each `remember` whose name no remaining step uses.
@@ -142,7 +168,8 @@ fn plainer_cluster(Case { plan, .. }: &Case) -> Vec<Plan> {
     let changes: [fn(&mut ClusterPlan); 16] = [
         |cluster| {
             let ClusterPlan { members, quick_end, .. } = *cluster;
-            *cluster = ClusterPlan { members, quick_end, ..ClusterPlan::default() };
+            let only_requests = std::mem::take(&mut cluster.only_requests);
+            *cluster = ClusterPlan { members, quick_end, only_requests, ..ClusterPlan::default() };
         },
         |cluster| cluster.auto_compaction = Duration::ZERO,
         |cluster| cluster.corruption_checks = Duration::ZERO,
@@ -175,14 +202,13 @@ fn plainer_requests(Case { plan, .. }: &Case) -> Vec<Plan> {
 }
 
 fn smaller_bursts(Case { plan, .. }: &Case) -> Vec<Plan> {
-    let divided = |place: usize, divisor: u64| {
-        changed(plan, |plan| {
-            if let Action::Burst { puts: count, .. }
+    let divided = |place: usize, divisor: u8| {
+        changed(plan, |plan| match &mut plan.steps[place].action {
+            Action::Burst { puts: count, .. }
             | Action::GrantLeases { leases: count, .. }
-            | Action::Fill(count) = &mut plan.steps[place].action
-            {
-                *count = count.div_ceil(divisor);
-            }
+            | Action::Fill(count) => *count = count.div_ceil(divisor.into()),
+            Action::Send { count, .. } => *count = count.div_ceil(divisor.into()),
+            _ => {}
         })
     };
     (0..plan.steps.len()).flat_map(|place| [divided(place, 16), divided(place, 2)]).collect()

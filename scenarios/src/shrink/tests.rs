@@ -118,3 +118,59 @@ fn a_fault_is_necessary_only_after_a_run_without_it() {
         ["at 3s..4s kill 5", "at 5s restart all", "at 6s burst 900", "at 15s heal"]
     );
 }
+
+#[test]
+fn a_run_with_many_faults_gives_way_to_the_first_one_with_few() {
+    let plan = |faults: usize, ending: &str| {
+        let steps = "at 1s pause any for 1s\n".repeat(faults);
+        parse("test", &format!("# A test.\nduration 9s\n{ending}\n{steps}")).unwrap()
+    };
+    let reproduce = |_: &Plan, seed: u64| (seed != 3).then_some(FAILURE);
+    let search = Search { jobs: 2, reproduce: &reproduce, is_over: &|| false, found: &|_| () };
+    let seed_instead_of = |faults| {
+        let others = [plan(7, ""), plan(1, "drill oracle"), plan(1, ""), plan(6, ""), plan(1, "")];
+        let case = Case { plan: plan(faults, ""), ..original() };
+        search.simpler_run(&case, others.into_iter().zip(1..)).map(|case| case.seed)
+    };
+    assert_eq!((seed_instead_of(7), seed_instead_of(6)), (Some(4), None));
+}
+
+#[test]
+fn a_step_sends_fewer_requests() {
+    let script = "# A test.\nduration 9s\nat 1s send 100 writes through 1";
+    let case = Case { plan: parse("test", script).unwrap(), ..original() };
+    let reproduce = |plan: &Plan, _: u64| has(plan, "send").then_some(FAILURE);
+    let search = Search { jobs: 1, reproduce: &reproduce, is_over: &|| false, found: &|_| () };
+    assert_eq!(steps(&search.shrink(case).plan), ["at 100ms send 1 writes through 1"]);
+}
+
+#[test]
+fn a_large_case_keeps_only_its_necessary_requests() {
+    let needed = BTreeSet::from([(1, 2), (2, 9)]);
+    let chosen = |operations| {
+        let plan = parse("test", "# A test.\nclients 2\npace 100ms\nduration 1s").unwrap();
+        let failure = Failure { operations, ..FAILURE };
+        let reproduce = |candidate: &Plan, _: u64| {
+            let only = &candidate.cluster.only_requests;
+            let is_same =
+                (&candidate.workload, candidate.duration) == (&plan.workload, plan.duration);
+            (is_same && (only.is_empty() || only.is_superset(&needed))).then_some(failure)
+        };
+        let search = Search { jobs: 1, reproduce: &reproduce, is_over: &|| false, found: &|_| () };
+        search.shrink(Case { plan: plan.clone(), seed: 0, failure }).plan.cluster.only_requests
+    };
+    assert_eq!([20, 21].map(chosen), [BTreeSet::new(), needed.clone()]);
+}
+
+#[test]
+fn a_run_sends_only_the_chosen_requests() {
+    let script =
+        "# A test.\nmembers 1\nclients 2\nwatchers 0\npace 10ms\nduration 1s\nquick-end yes";
+    let operations = |setting: &str| {
+        let plan = parse("test", &format!("{script}\n{setting}")).unwrap();
+        assert_eq!(parse("test", &plan.to_string()).unwrap(), plan);
+        campaign::probe(&plan, 0).1.operations
+    };
+    assert_eq!(operations("only-requests 1:1 1:7 2:3 3:1") - operations("only-requests 1:1"), 2);
+    assert!(operations("") > 50);
+}
