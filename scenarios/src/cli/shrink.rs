@@ -44,29 +44,24 @@ pub(super) fn shrink(
     };
     // The search for another run gets a third of the budget.
     let simpler = Search { is_over: &|| is_past(budget / 3), ..search };
-    let mut best = search.shrink(starting_point(&simpler, &subject, &original));
+    let first = starting_point(&simpler, &subject, &original);
+    let mut best = search.shrink(first.clone());
     let is_cut_short = (search.is_over)();
     let necessary = Search { is_over: &|| is_past(budget), ..search }.necessary_faults(&mut best);
     let Case { mut plan, seed, .. } = best.clone();
-    let remaining = fault_count(&plan);
-    let remark = if is_cut_short {
-        "The search was cut short; shrink the script to continue it."
-    } else if remaining == 0 {
-        "The finding needs no fault."
-    } else if necessary.len() < remaining {
-        "Some remaining faults were not tested; the page lists them."
-    } else {
-        "Each remaining fault is necessary."
-    };
+    let remark = remark(is_cut_short, fault_count(&plan), necessary.len());
     plan.floors.clear();
-    plan.about = format!("Reproduces the {} finding of {}:{}.", wanted.0, run.scenario, run.seed);
+    plan.about = format!("Reproduces the {} finding of {}:{}.", wanted.0, run.scenario, first.seed);
 
     let script = with_seed(&plan, seed);
     let name = failure_name(&run.scenario, run.seed);
     let shrunk = Shrunk {
         script: format!("{name}-shrunk.txt"),
         seed,
-        before: size(&original),
+        before: match first == original {
+            true => size(&first),
+            false => format!("{} (swarm:{}, which has the same finding)", size(&first), first.seed),
+        },
         after: size(&best),
         faults: faults(&plan, &necessary),
     };
@@ -93,6 +88,18 @@ pub(super) fn shrink(
     say(&format!("page: {}.html", folder.join(name).display()));
     say(&format!("{remark}\nscript: {}:{seed}", saved.scenario));
     Ok(verdict)
+}
+
+fn remark(is_cut_short: bool, faults: usize, necessary: usize) -> &'static str {
+    if is_cut_short {
+        "The search was cut short; shrink the script to continue it."
+    } else if faults == 0 {
+        "The finding needs no fault."
+    } else if necessary < faults {
+        "Some remaining faults were not tested; the page lists them."
+    } else {
+        "Each remaining fault is necessary."
+    }
 }
 
 /// The swarm may have a run with the same finding that is easier to shrink.

@@ -90,7 +90,7 @@ fn fewer_requests(Case { plan, .. }: &Case) -> Vec<Plan> {
     plans.filter(|plan| plan.workload.pace <= plan.duration).collect()
 }
 
-/// Omits single requests of the ordinary clients. Each request has its own random choices, so the others remain.
+/// Omits single requests of the ordinary clients. The other requests keep their random choices.
 pub(super) fn chosen_requests(Case { plan, .. }: &Case) -> Vec<Plan> {
     let mut requests: Vec<RequestNumber> = plan.cluster.only_requests.iter().copied().collect();
     if requests.is_empty() {

@@ -172,5 +172,6 @@ fn a_run_sends_only_the_chosen_requests() {
         campaign::probe(&plan, 0).1.operations
     };
     assert_eq!(operations("only-requests 1:1 1:7 2:3 3:1") - operations("only-requests 1:1"), 2);
+    assert_eq!(operations("only-requests 1:1") - operations("only-requests 3:1"), 1);
     assert!(operations("") > 50);
 }

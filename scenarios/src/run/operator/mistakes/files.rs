@@ -36,9 +36,14 @@ impl CarelessOperator {
         self.write_some(&[leader], "after the copy").await;
         self.write(leader, "after the copy").await?;
         // A voter that lacks committed entries could elect the rolled-back member, as with a lost disk.
-        let (_, revision) = self.revisions(leader);
-        let has_all = |member: &usize| self.revisions(*member).1 >= revision;
-        self.wait_until(self.limit, || voters.iter().all(has_all)).await;
+        let last = |member: usize| {
+            // A snapshot raises only the applied index.
+            let status = self.members.status(member);
+            status.durable.max(status.applied)
+        };
+        let have_all = || voters.iter().all(|member| last(*member) >= last(leader));
+        self.wait_until(self.limit, have_all).await;
+        require(have_all(), || "the voters do not catch up with their leader".to_owned())?;
         self.restart_on(leader, &files).await;
         self.converges(&voters, &before, "after the copy").await
     }
