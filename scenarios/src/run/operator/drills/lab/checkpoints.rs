@@ -106,8 +106,10 @@ async fn perform(mut lab: Lab) -> Checked {
         leader = 1 - leader;
         lab.make_leader(1 + leader).await?;
         let after = time_left(&clients[leader], SHORTER).await?;
-        // Without a pause, the old leader writes no checkpoint. Its extension is then lost.
-        let least = if pause == 0 { before } else { before.min(TTL) + EXTENSION };
+        // The old leader writes no checkpoint without a pause, or while the time left rounds up to the TTL. Its
+        // extension is then lost.
+        let has_checkpoint = pause > 0 && before < TTL - 1;
+        let least = if has_checkpoint { before + EXTENSION } else { before };
         let due = least - 2..=(before + AGE_MAX).min(TTL) + EXTENSION;
         require(due.contains(&after), || {
             format!("a new leader changes the time of a lease from {before} s to {after} s")
