@@ -40,6 +40,8 @@ pub type OnResponse = Box<dyn FnOnce(Response<Body>) -> Response<Body> + Send>;
 
 type Interceptor = dyn Fn(Request<Body>) -> (Request<Body>, OnResponse) + Send + Sync;
 
+type Relay = dyn Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync;
+
 /// A channel for any tonic client. It connects at the first call, and clones share the connection.
 ///
 /// The channel moves to the next member when the connection breaks, the member responds with `Unavailable` or
@@ -50,6 +52,7 @@ pub struct Channel {
     failover: Arc<Failover<TokioRuntime, Authority, Connection>>,
     connector: Arc<Connector>,
     interceptor: Option<Arc<Interceptor>>,
+    relay: Option<Arc<Relay>>,
 }
 
 #[derive(Clone)]
@@ -95,6 +98,7 @@ impl Channel {
             failover: Arc::new(Failover::new(endpoints, None)),
             connector,
             interceptor: None,
+            relay: None,
         })
     }
 
@@ -108,11 +112,24 @@ impl Channel {
         Self { interceptor: Some(Arc::new(intercept)), ..self }
     }
 
+    /// Returns a channel that passes its calls to `relay`. Unlike an interceptor, a relay can delay a call or answer
+    /// it. To send a call, `relay` passes it on to this channel.
+    #[must_use]
+    pub fn with_relay(
+        &self,
+        relay: impl Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync + 'static,
+    ) -> Self {
+        Self { relay: Some(Arc::new(relay)), ..self.clone() }
+    }
+
     pub fn client(&self) -> Client {
         Client::new(self.clone(), Uri::default())
     }
 
     async fn send(self, mut request: Request<Body>) -> Result<Response<Body>, StdError> {
+        if let Some(relay) = &self.relay {
+            return Ok(relay(request).await);
+        }
         let Connection { endpoint, mut sender, health } = self.connection().await?;
         let mut uri = request.uri().clone().into_parts();
         (uri.scheme, uri.authority) = (Some(Scheme::HTTP), Some(endpoint.clone()));

@@ -45,11 +45,17 @@ impl<'a> Draft<'a> {
         cluster: &InitialCluster,
         content: &SnapshotContent<'_>,
     ) -> Result<Self, RestoreError> {
-        let identity = storage::Identity { cluster_id: cluster.id, member_id: cluster.local };
-        let mut builder = StateBuilder::new(disk, identity)?;
+        let Self { mut builder, last_applied } = Self::empty(disk, cluster)?;
         content.rows(|revision, row| {
             builder.row(revision, row).map_err(|error| ImportError::Taken(error.to_string()))
         })?;
+        Ok(Self { builder, last_applied })
+    }
+
+    /// A database without rows. This blocks the thread.
+    pub fn empty(disk: &'a dyn Disk, cluster: &InitialCluster) -> Result<Self, RestoreError> {
+        let identity = storage::Identity { cluster_id: cluster.id, member_id: cluster.local };
+        let builder = StateBuilder::new(disk, identity)?;
         Ok(Self { builder, last_applied: last_applied(cluster)? })
     }
 

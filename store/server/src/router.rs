@@ -36,7 +36,10 @@ pub struct ApiRouter<R: Runtime> {
     http: Router,
     /// The CORS policy and the JSON gateway; `None` on `--listen-metrics-urls`.
     front: Option<Arc<Frontend>>,
+    relay: Option<Arc<Relay>>,
 }
+
+type Relay = dyn Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync;
 
 /// The CORS policy and the JSON gateway. They apply on the client URLs, but not on `--listen-metrics-urls`.
 pub(super) struct Frontend {
@@ -61,7 +64,7 @@ impl<R: Runtime> ApiRouter<R> {
     pub(super) fn new(replica: Replica<R>, monitor: Monitor, observer: Arc<dyn Observer>) -> Self {
         let calls = monitor.calls.clone();
         let http = http::router(replica.clone(), monitor);
-        Self { replica, services: Arc::default(), calls, observer, http, front: None }
+        Self { replica, services: Arc::default(), calls, observer, http, front: None, relay: None }
     }
 
     pub(super) fn with_page(self, path: &str, page: MethodRouter) -> Self {
@@ -80,6 +83,16 @@ impl<R: Runtime> ApiRouter<R> {
         }
     }
 
+    /// Returns a router that passes gRPC calls to `relay`, including the calls of the JSON gateway. A program that
+    /// embeds a member can thus wrap the calls: `relay` passes them on to this router.
+    #[must_use]
+    pub fn with_relay(
+        &self,
+        relay: impl Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync + 'static,
+    ) -> Self {
+        Self { relay: Some(Arc::new(relay)), ..self.clone() }
+    }
+
     pub fn handler(&self) -> Handler {
         let shared = Arc::new(self.clone());
         Handler::from_fn(move |request| {
@@ -91,7 +104,10 @@ impl<R: Runtime> ApiRouter<R> {
     pub(super) async fn answer(&self, request: Request<Body>) -> Response<Body> {
         let path = request.uri().path();
         match (self.services.of(path), transport::is_call(&request)) {
-            (Some(service), true) => self.serve(request, service).await,
+            (Some(service), true) => match &self.relay {
+                Some(relay) => relay(request).await,
+                None => self.serve(request, service).await,
+            },
             (Some(_), false) => transport::refuse(&request),
             (None, true) => error_texts::unknown_service(path).into_http(),
             // These futures are large. Boxing them keeps the future of every gRPC call small.

@@ -156,6 +156,11 @@ impl<R: Runtime> Node<R> {
         self.clients.answers.clone()
     }
 
+    /// Starts a pre-vote without waiting for the election timeout. A member that has stopped does nothing.
+    pub async fn campaign(&self) {
+        _ = self.raft.trigger().elect(true).await;
+    }
+
     /// Waits until the member fails or is removed, and returns the reason. The caller must then stop the member. The
     /// caller must not restart it in this process, because after a disk error it is unknown which writes reached the
     /// disk.
