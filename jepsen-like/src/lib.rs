@@ -13,12 +13,13 @@
 //! randomness, so that a history always gets the same verdict.
 
 pub mod checker;
-pub mod dice;
 mod finding;
 pub mod history;
 pub mod http2;
 pub mod model;
 pub mod observation;
 pub mod workload;
+
+pub use sim_random::dice;
 
 pub use finding::finding;

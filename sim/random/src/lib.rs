@@ -7,6 +7,8 @@
 //!
 //! The seed must remain this crate's only source of randomness, or runs would not be reproducible.
 
+pub mod dice;
+
 use std::convert::Infallible;
 use std::ops::Range;
 use std::time::Duration;

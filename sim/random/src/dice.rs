@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use sim_random::Source;
+use crate::Source;
 
 #[derive(Debug, Clone)]
 pub struct Dice {
