@@ -23,6 +23,8 @@ pub enum FailureKind {
     RealTimeLimit,
     /// The simulator panicked, or a check panicked while it was evaluated outside a program.
     Harness,
+    /// A program failed one of the `client_checks`, or a condition of the script.
+    Client,
 }
 
 impl Display for FailureKind {
@@ -33,6 +35,7 @@ impl Display for FailureKind {
             Self::Sometimes => "sometimes",
             Self::Eventually => "eventually",
             Self::Program => "program",
+            Self::Client => "client",
             Self::Cluster => "cluster",
             Self::Inconclusive => "inconclusive",
             Self::Nondeterministic => "nondeterministic",

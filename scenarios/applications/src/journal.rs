@@ -34,6 +34,8 @@ pub(crate) struct Problem {
 pub(crate) struct Entries {
     pub(crate) events: VecDeque<Event>,
     pub(crate) problem: Option<Problem>,
+    /// Makes the run inconclusive, unless it fails.
+    pub(crate) doubt: Option<Finding>,
     pub(crate) faults_are_over: bool,
 }
 
@@ -70,6 +72,11 @@ impl Journal {
             };
             Problem { kind, finding, violation: None }
         });
+    }
+
+    /// Like [`Self::fail`], for a complete finding.
+    pub(crate) fn report(&self, kind: FailureKind, finding: Finding) {
+        self.entries().problem.get_or_insert(Problem { kind, finding, violation: None });
     }
 
     pub(crate) fn entries(&self) -> MutexGuard<'_, Entries> {

@@ -5,6 +5,7 @@
 //! `examples/lock_worker.rs` is a complete test.
 
 mod checks;
+mod client_layer;
 mod failure;
 mod history;
 mod journal;
@@ -19,6 +20,7 @@ mod seeds;
 mod simulation;
 mod tokio_driver;
 
+pub use client_faults::Check as ClientCheck;
 pub use detcd_client as client;
 
 pub use self::failure::{Failure, FailureKind};

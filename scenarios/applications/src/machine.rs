@@ -11,6 +11,7 @@ use jepsen_like::history::ClientId;
 use sim::SimRuntime;
 
 use crate::checks::CheckedState;
+use crate::client_layer::Tap;
 use crate::history::Calls;
 use crate::journal::Journal;
 use crate::network::{Interface, Listener};
@@ -24,6 +25,7 @@ pub struct Machine<S> {
     pub(crate) interface: Interface,
     pub(crate) state: Arc<CheckedState<S>>,
     pub(crate) journal: Journal,
+    pub(crate) tap: Option<Tap>,
 }
 
 impl<S: Debug> Machine<S> {
@@ -47,9 +49,11 @@ impl<S: Debug> Machine<S> {
         let mut endpoints = self.endpoints().to_vec();
         endpoints.rotate_left(self.random(0..self.endpoints().len() as u64) as usize);
         let (interface, calls, client) = (self.interface.clone(), self.calls.clone(), self.client);
-        Channel::with_connector(endpoints, move |address| interface.clone().connect(address))
-            .expect("simulated members have valid addresses")
-            .with_interceptor(move |request| calls.intercept(client, request))
+        let channel =
+            Channel::with_connector(endpoints, move |address| interface.clone().connect(address))
+                .expect("simulated members have valid addresses")
+                .with_interceptor(move |request| calls.intercept(client, request));
+        self.tap.as_ref().map(|tap| tap.wrap(&channel)).unwrap_or(channel)
     }
 
     /// The simulated equivalent of `TcpStream::connect`. `address` is a member's endpoint or `program:port`.
@@ -102,6 +106,7 @@ impl<S> Clone for Machine<S> {
             interface: self.interface.clone(),
             state: Arc::clone(&self.state),
             journal: self.journal.clone(),
+            tap: self.tap.clone(),
         }
     }
 }

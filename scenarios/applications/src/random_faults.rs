@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use client_faults::{ClientFaultKind, random};
 use scenarios::dice::Dice;
 use scenarios::swarm::Schedule;
 use sim::{Stream, Streams};
@@ -31,7 +32,15 @@ pub(crate) fn draw(seed: u64, settings: &Settings) -> String {
     steps.retain(|(at, _)| *at <= settings.duration);
     steps.sort_by_key(|(at, _)| *at);
     let lines = steps.iter().map(|(at, action)| format!("at {}ms {action}", at.as_millis()));
-    lines.collect::<Vec<_>>().join("\n")
+    let kinds = if settings.has_client_faults { ClientFaultKind::ALL } else { &[] };
+    let of_clients = random::steps(
+        &mut dice("client faults"),
+        kinds,
+        random::OBSTACLES,
+        settings.duration,
+        random::client_fault,
+    );
+    lines.chain(of_clients).collect::<Vec<_>>().join("\n")
 }
 
 /// Draws the fault steps for one program. Each fault lasts up to a third of `duration`, so that faults in a longer run

@@ -14,6 +14,7 @@ use scenarios::run::{self, Options, Ran};
 use sim::{SimRuntime, World};
 
 use crate::checks::CheckedState;
+use crate::client_layer::{self, Alive, ClientLayer};
 use crate::failure::FailureKind;
 use crate::history::{self, Calls};
 use crate::journal::{Entries, Event, Journal, Problem};
@@ -46,6 +47,7 @@ struct Run<S> {
     store: run::Run,
     journal: Journal,
     calls: Calls,
+    layer: Option<ClientLayer>,
     state: Arc<CheckedState<S>>,
 }
 
@@ -63,7 +65,9 @@ pub(crate) fn simulate<S: Default + Debug + Send + 'static>(
         let journal = Journal::new(&world);
         let state = CheckedState::new(S::default(), simulation.checks.clone(), journal.clone());
         let calls = Calls::new(store.recorder.clone(), store.cluster());
-        let run = Run { simulation, script, world, store, journal, calls, state: Arc::new(state) };
+        let layer = ClientLayer::new(&simulation.settings, &script, &journal);
+        let run =
+            Run { simulation, script, world, store, journal, calls, layer, state: Arc::new(state) };
         let mut processes = Vec::new();
         tokio::select! {
             biased;
@@ -84,12 +88,23 @@ impl<S: Debug + Send + 'static> Run<S> {
             return;
         }
         self.members_serve().await;
+        if let Some(layer) = self.layer.clone() {
+            let armed = layer.armed.clone();
+            let main: Main<S> = Arc::new(move |it| Box::pin(layer.clone().run(it.channel())));
+            self.start(client_layer::MACHINE, main, None);
+            armed.stopped().await;
+        }
         let programs = self.simulation.settings.programs.iter().zip(&self.simulation.mains);
-        processes.extend(programs.map(|(name, main)| self.start(name, Arc::clone(main))));
+        processes.extend(
+            programs.map(|(name, main)| self.start(name, Arc::clone(main), self.layer.clone())),
+        );
         self.inject(processes).await;
         self.store.heal();
         self.journal.entries().faults_are_over = true;
         self.recover().await;
+        if let Some(layer) = &self.layer {
+            layer.judged.stopped().await;
+        }
     }
 
     /// Waits until all members accept clients. A new member first publishes its name, which needs a leader.
@@ -105,7 +120,7 @@ impl<S: Debug + Send + 'static> Run<S> {
         }
     }
 
-    fn start(&self, name: &str, main: Main<S>) -> Process {
+    fn start(&self, name: &str, main: Main<S>, layer: Option<ClientLayer>) -> Process {
         let (calls, client) = (self.calls.clone(), self.store.recorder.new_client());
         let host = self.store.members.client(name).host().clone();
         let (name, state, journal) = (name.to_owned(), self.state.clone(), self.journal.clone());
@@ -117,11 +132,15 @@ impl<S: Debug + Send + 'static> Run<S> {
                 interface,
                 state: Arc::clone(&state),
                 journal: journal.clone(),
+                tap: layer.as_ref().map(ClientLayer::tap),
             };
             let main = Arc::clone(&main);
             // Calls `main` inside the async block, and thus inside the tokio runtime, because `main` may use tokio
             // before it returns its future.
-            Box::pin(async move { main(machine).await })
+            Box::pin(async move {
+                let _alive = machine.tap.clone().map(Alive);
+                main(machine).await
+            })
         })
     }
 
@@ -164,7 +183,7 @@ impl<S: Debug + Send + 'static> Run<S> {
 
     fn finish(self, mut processes: Vec<Process>) -> Record {
         let Self { simulation, script, store, journal, calls, state, .. } = self;
-        let Entries { events, problem, .. } = mem::take(&mut *journal.entries());
+        let Entries { events, problem, doubt, .. } = mem::take(&mut *journal.entries());
         let faults: Vec<_> = processes.iter_mut().flat_map(|it| it.faults.drain(..)).collect();
         let is_complete = calls.finish(store.cluster());
         let mut cluster = store.finish(None);
@@ -175,7 +194,10 @@ impl<S: Debug + Send + 'static> Run<S> {
             doubt => problem.or(doubt),
         };
         if problem.is_none() && simulation.settings.script.is_some() {
-            problem = script_problem(&script, &cluster, &processes);
+            problem =
+                doubt.or_else(|| script_doubt(&script, &cluster, &processes)).map(|finding| {
+                    Problem { kind: FailureKind::Inconclusive, finding, violation: None }
+                });
         }
         Record {
             script,
@@ -207,13 +229,14 @@ fn cluster_problem(script: &Script, cluster: &Ran, is_complete: bool) -> Option<
 
 /// Returns why a scripted run is inconclusive, if it is: for example, a step had no effect or a minimum count was
 /// missed.
-fn script_problem(script: &Script, cluster: &Ran, processes: &[Process]) -> Option<Problem> {
-    let finding = match processes.iter().find_map(|process| process.idle_steps.first()) {
-        Some(step) => Finding::new("run validity", format!("the step {step:?} had no effect")),
+fn script_doubt(script: &Script, cluster: &Ran, processes: &[Process]) -> Option<Finding> {
+    match processes.iter().find_map(|process| process.idle_steps.first()) {
+        Some(step) => {
+            Some(Finding::new("run validity", format!("the step {step:?} had no effect")))
+        }
         None => {
             let report = Report { verdicts: Vec::new(), statistics: Statistics::default() };
-            run::doubts(&script.cluster, cluster, &report).into_iter().next()?
+            run::doubts(&script.cluster, cluster, &report).into_iter().next()
         }
-    };
-    Some(Problem { kind: FailureKind::Inconclusive, finding, violation: None })
+    }
 }

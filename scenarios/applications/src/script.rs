@@ -1,11 +1,14 @@
-//! Splits a script into steps for programs and a plan for the cluster.
+//! Splits a script into steps for programs, steps for their calls, and a plan for the cluster.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use client_faults::{ClientFault, ClientFaultKind, Promise, Trigger};
+use scenarios::dice::Dice;
 use scenarios::plan::Plan;
 use scenarios::script::{self, Cursor, ParseError, ParseErrors};
 use scenarios::step::{OtherKind, StepKind};
+use sim::{Stream, Streams};
 
 use crate::simulation::Settings;
 
@@ -47,6 +50,22 @@ pub(crate) struct Script {
     pub(crate) text: String,
     pub(crate) cluster: Plan,
     pub(crate) programs: Vec<ProgramStep>,
+    pub(crate) clients: Vec<ClientStep>,
+    pub(crate) promises: Vec<Promise>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct ClientStep {
+    pub(crate) text: String,
+    pub(crate) trigger: Trigger,
+    pub(crate) fault: ClientFault,
+}
+
+enum Line {
+    Program(ProgramStep),
+    Client(ClientStep),
+    Promise(Promise),
+    Cluster,
 }
 
 /// Whether `name` is a script keyword or a reserved host name, and so cannot name a program.
@@ -68,15 +87,18 @@ pub(crate) fn is_supported(kind: StepKind) -> bool {
     }
 }
 
-pub(crate) fn parse(text: &str, settings: &Settings) -> Result<Script, ParseErrors> {
+pub(crate) fn parse(text: &str, settings: &Settings, seed: u64) -> Result<Script, ParseErrors> {
     let Settings { name, members, duration, .. } = settings;
     let mut cluster = format!("# {name}\nmembers {members}\nduration {}ms\n", duration.as_millis());
     let header_lines = cluster.lines().count();
     let (mut programs, mut lines, mut errors) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut clients, mut promises) = (Vec::new(), Vec::new());
     for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
-        match program_step(number, line, settings, &lines) {
-            Ok(Some(step)) => programs.push(step),
-            Ok(None) => cluster.push_str(line),
+        match parse_line(number, line, settings, &lines, seed) {
+            Ok(Line::Program(step)) => programs.push(step),
+            Ok(Line::Client(step)) => clients.push(step),
+            Ok(Line::Promise(promise)) => promises.push(promise),
+            Ok(Line::Cluster) => cluster.push_str(line),
             Err(error) => errors.push(error),
         }
         cluster.push('\n');
@@ -90,13 +112,56 @@ pub(crate) fn parse(text: &str, settings: &Settings) -> Result<Script, ParseErro
     };
     match script::parse(name, &cluster) {
         Ok(cluster) if errors.is_empty() => {
-            return Ok(Script { text: lines.join("\n") + "\n", cluster, programs });
+            return Ok(Script {
+                text: lines.join("\n") + "\n",
+                cluster,
+                programs,
+                clients,
+                promises,
+            });
         }
         Ok(_) => {}
         Err(ParseErrors(more)) => errors.extend(more.into_iter().map(in_own_terms)),
     }
     errors.sort_by_key(|error| error.line);
     Err(ParseErrors(errors))
+}
+
+fn parse_line(
+    number: usize,
+    text: &str,
+    settings: &Settings,
+    earlier: &[&str],
+    seed: u64,
+) -> Result<Line, ParseError> {
+    let line = &mut Cursor::new(number, text);
+    if let Some(promise) = Promise::parse(line)? {
+        return line.end().map(|()| Line::Promise(promise));
+    }
+    let trigger =
+        Trigger::parse(line, &mut Dice::new(Streams::new(seed).source(Stream::Fault, text)))?;
+    match (trigger, line.peek().and_then(ClientFaultKind::of)) {
+        (None, _) | (Some(Trigger::At(_)), None) => {
+            Ok(program_step(number, text, settings, earlier)?.map_or(Line::Cluster, Line::Program))
+        }
+        (Some(trigger), _) => {
+            let mut start = Cursor::new(number, text);
+            if start.take("at") {
+                check_time(*start.moment()?.end(), settings, line)?;
+            }
+            let kind = line.one_of("a fault", ClientFaultKind::ALL, ClientFaultKind::name)?;
+            let fault = ClientFault::parse(kind, &trigger, line)?;
+            line.end().map(|()| Line::Client(ClientStep { text: text.to_owned(), trigger, fault }))
+        }
+    }
+}
+
+fn check_time(at: Duration, settings: &Settings, line: &Cursor<'_>) -> Result<(), ParseError> {
+    if at > settings.duration {
+        return line
+            .error(format!("this step is later than the duration of {:?}", settings.duration));
+    }
+    Ok(())
 }
 
 /// Parses a script line as a step for a program. Returns `None` for all other lines, which the cluster's parser
@@ -133,10 +198,7 @@ fn program_step(
         _ => return line.error("a program accepts kill, power-loss, restart, pause and isolate"),
     };
     line.end()?;
-    if *at.end() > settings.duration {
-        return line
-            .error(format!("this step is later than the duration of {:?}", settings.duration));
-    }
+    check_time(*at.end(), settings, &line)?;
     Ok(Some(ProgramStep { text: text.to_owned(), at, program, action }))
 }
 

@@ -94,7 +94,7 @@ fn run_one<S: Default + Debug + Send + 'static>(
 ) -> Result<Record, Failure> {
     let settings = &simulation.settings;
     let text = settings.script.clone().unwrap_or_else(|| random_faults::draw(seed, settings));
-    let script = script::parse(&text, settings)
+    let script = script::parse(&text, settings, seed)
         .map_err(|error| Failure::invalid(format!("script, {error}")))?;
     let (limit, panics) = (settings.real_time_limit, Slot::default());
     let (sender, receiver) = mpsc::sync_channel(1);
@@ -122,12 +122,7 @@ fn run_one<S: Default + Debug + Send + 'static>(
 }
 
 fn parse(text: &str) -> Result<Range<u64>, Failure> {
-    let number = |text: &str| text.trim().parse::<u64>().ok();
-    let bounds = match text.split_once("..") {
-        Some((start, end)) => number(start).zip(number(end)),
-        None => number(text).and_then(|seed| Some((seed, seed.checked_add(1)?))),
-    };
-    bounds.map(|(start, end)| start..end).ok_or_else(|| {
+    client_faults::random::seeds(text).ok_or_else(|| {
         Failure::invalid(format!("DETCD_SEEDS is {text:?}: write a seed (7) or a range (0..200)"))
     })
 }

@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use crate::checks::{Check, Rule};
 use crate::failure::Failure;
 use crate::machine::Machine;
-use crate::{script, seeds};
+use crate::{ClientCheck, script, seeds};
 
 const MEMBERS_MAX: usize = 9;
 /// The number of programs is limited because their addresses must fit into one /24 network.
@@ -34,13 +34,15 @@ pub struct Simulation<S> {
     pub(crate) checks: Vec<Check<S>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Settings {
     pub(crate) name: String,
     pub(crate) members: usize,
     pub(crate) programs: Vec<String>,
     /// The fault script. `None` means that each seed draws random faults.
     pub(crate) script: Option<String>,
+    pub(crate) has_client_faults: bool,
+    pub(crate) client_checks: Vec<ClientCheck>,
     pub(crate) seeds: Range<u64>,
     pub(crate) duration: Duration,
     pub(crate) recovery_limit: Duration,
@@ -55,6 +57,8 @@ impl<S: Default + Debug + Send + 'static> Simulation<S> {
             members: 3,
             programs: Vec::new(),
             script: None,
+            has_client_faults: false,
+            client_checks: Vec::new(),
             seeds: 0..20,
             duration: Duration::from_secs(20),
             recovery_limit: Duration::from_secs(60),
@@ -97,6 +101,18 @@ impl<S: Default + Debug + Send + 'static> Simulation<S> {
     /// Replaces the random faults with steps in the scenario language. An empty script injects no fault.
     pub fn script(mut self, script: &str) -> Self {
         self.settings.script = Some(script.to_owned());
+        self
+    }
+
+    /// Adds faults of calls, leases and watches to the random faults, such as a lost reply.
+    pub fn client_faults(mut self) -> Self {
+        self.settings.has_client_faults = true;
+        self
+    }
+
+    /// Applies these checks to the calls of each program. [`ClientCheck::ALL`] has all of them.
+    pub fn client_checks(mut self, checks: &[ClientCheck]) -> Self {
+        self.settings.client_checks = checks.to_vec();
         self
     }
 

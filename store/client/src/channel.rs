@@ -119,7 +119,7 @@ impl Channel {
         &self,
         relay: impl Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync + 'static,
     ) -> Self {
-        Self { relay: Some(Arc::new(relay)), ..self.clone() }
+        Self { relay: Some(Arc::new(relay)), interceptor: None, ..self.clone() }
     }
 
     pub fn client(&self) -> Client {
@@ -128,16 +128,14 @@ impl Channel {
 
     async fn send(self, mut request: Request<Body>) -> Result<Response<Body>, StdError> {
         if let Some(relay) = &self.relay {
-            return Ok(relay(request).await);
+            let (request, on_response) = self.intercept(request);
+            return Ok(on_response(relay(request).await));
         }
         let Connection { endpoint, mut sender, health } = self.connection().await?;
         let mut uri = request.uri().clone().into_parts();
         (uri.scheme, uri.authority) = (Some(Scheme::HTTP), Some(endpoint.clone()));
         *request.uri_mut() = Uri::from_parts(uri)?;
-        let (request, on_response): (_, OnResponse) = match &self.interceptor {
-            Some(intercept) => intercept(request),
-            None => (request, Box::new(identity)),
-        };
+        let (request, on_response) = self.intercept(request);
 
         let mut call = health.begin_call();
         let broken = move |error: RequestError| {
@@ -155,6 +153,13 @@ impl Channel {
             frame
         });
         Ok(on_response(Response::from_parts(head, Body::new(body))))
+    }
+
+    fn intercept(&self, request: Request<Body>) -> (Request<Body>, OnResponse) {
+        match &self.interceptor {
+            Some(intercept) => intercept(request),
+            None => (request, Box::new(identity)),
+        }
     }
 
     async fn connection(&self) -> Result<Connection, Status> {

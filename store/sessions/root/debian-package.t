@@ -37,6 +37,8 @@ Manual pages and completion.
   --learner
   $ manual detcdutl | grep -x -e --skip-hash-check
   --skip-hash-check
+  $ manual detcd-faults | grep -x 'detcd-faults serve'
+  detcd-faults serve
   $ completed() (
   >   . root/usr/share/bash-completion/completions/$1
   >   COMP_WORDS=("$@") COMP_CWORD=2

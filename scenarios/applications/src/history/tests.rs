@@ -48,7 +48,7 @@ fn workers(name: &str, takes_a_lock: bool) -> Simulation<()> {
 
 fn run(simulation: Simulation<()>, options: Options) -> Record {
     let simulation = simulation.duration(Duration::from_secs(1));
-    let script = script::parse("", &simulation.settings).unwrap();
+    let script = script::parse("", &simulation.settings, 0).unwrap();
     simulate(Arc::new(simulation), script, 7, options)
 }
 

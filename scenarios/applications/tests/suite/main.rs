@@ -4,6 +4,7 @@
 
 mod build_flags;
 mod checks;
+mod client_faults;
 mod faults;
 mod invalid;
 mod programs;

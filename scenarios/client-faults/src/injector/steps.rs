@@ -1,0 +1,155 @@
+//! Runs a step: waits for its trigger, begins its fault, and ends the fault.
+
+use std::future::ready;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+
+use super::Injector;
+use crate::call::Call;
+use crate::{Filter, Trigger};
+
+/// The error says why a fault had no effect.
+pub type Outcome<T = ()> = Result<T, String>;
+
+/// A fault that has begun.
+pub struct Ongoing {
+    /// The fault lies in wait until this future completes.
+    pub(super) onset: Option<BoxFuture<'static, ()>>,
+    due: BoxFuture<'static, ()>,
+    end: BoxFuture<'static, Outcome>,
+}
+
+impl Ongoing {
+    /// `end` runs when `due` completes, or when the time for faults is over.
+    pub fn new(
+        due: impl Future<Output = ()> + Send + 'static,
+        end: impl Future<Output = Outcome> + Send + 'static,
+    ) -> Self {
+        Self { onset: None, due: due.boxed(), end: end.boxed() }
+    }
+
+    /// A fault without a duration.
+    pub fn done() -> Self {
+        Self::new(ready(()), ready(Ok(())))
+    }
+}
+
+/// The call that triggered a step waits until this value is dropped.
+type Hold = oneshot::Sender<()>;
+
+pub(super) struct Armed {
+    phase: Phase,
+    filter: Filter,
+    remaining: u32,
+    fire: oneshot::Sender<Hold>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Phase {
+    Request,
+    Reply,
+}
+
+impl Injector {
+    /// Arms the trigger at once. The returned future polls `begin` when the trigger fires, and completes when the
+    /// fault has ended. The fault ends at the time `limit` at the latest.
+    pub fn step(
+        &self,
+        trigger: &Trigger,
+        text: &str,
+        limit: Option<Duration>,
+        begin: BoxFuture<'static, Outcome<Ongoing>>,
+    ) -> BoxFuture<'static, Outcome> {
+        let (this, text, fired) = (self.clone(), text.to_owned(), self.arm(trigger));
+        Box::pin(async move {
+            let hold = tokio::select! {
+                biased;
+                hold = fired => hold,
+                () = this.deadline(limit) => return Err("its trigger did not fire".to_owned()),
+            };
+            let record = || this.monitor(|it| it.journal.begin_fault(text.clone()));
+            let mut id = record();
+            let begun = begin.await;
+            drop(hold);
+            let outcome = match begun {
+                Ok(Ongoing { onset, due, end }) => {
+                    let due = async {
+                        if let Some(onset) = onset {
+                            this.monitor(|it| it.journal.end_fault(id, false));
+                            onset.await;
+                            id = record();
+                        }
+                        due.await;
+                    };
+                    tokio::select! {
+                        biased;
+                        () = due => {}
+                        () = this.deadline(limit) => {}
+                    }
+                    end.await
+                }
+                Err(reason) => Err(reason),
+            };
+            this.monitor(|it| it.journal.end_fault(id, outcome.is_ok()));
+            outcome
+        })
+    }
+
+    /// Waits until the clock runs and shows `time`.
+    pub async fn sleep_until(&self, time: Duration) {
+        self.until(|state| state.monitor.journal.has_started()).await;
+        let remaining = time.saturating_sub(self.monitor(|it| it.journal.now()));
+        if !remaining.is_zero() {
+            sleep(remaining).await;
+        }
+    }
+
+    /// Ends all steps before their limits.
+    pub fn end_faults(&self) {
+        self.change(|state| state.faults_are_over = true);
+    }
+
+    async fn deadline(&self, limit: Option<Duration>) {
+        tokio::select! {
+            biased;
+            () = self.until(|state| state.faults_are_over) => {}
+            () = self.sleep_until(limit.unwrap_or_default()), if limit.is_some() => {}
+        }
+    }
+
+    fn arm(&self, trigger: &Trigger) -> BoxFuture<'static, Option<Hold>> {
+        let (phase, remaining, filter) = match trigger.clone() {
+            Trigger::At(time) => {
+                let this = self.clone();
+                return async move { this.sleep_until(time).await }.map(|()| None).boxed();
+            }
+            Trigger::On(number, filter) => (Phase::Request, number, filter),
+            Trigger::After(number, filter) => (Phase::Reply, number, filter),
+        };
+        let (fire, fired) = oneshot::channel();
+        self.state().triggers.push(Armed { phase, filter, remaining, fire });
+        fired.map(Result::ok).boxed()
+    }
+
+    /// Fires the triggers of this call, and waits until their faults have begun.
+    pub(super) async fn fire(&self, phase: Phase, call: &Call) {
+        let is_due = |it: &mut Armed| {
+            let counts = it.phase == phase && it.filter.matches(call);
+            it.remaining = it.remaining.saturating_sub(counts.into());
+            it.remaining == 0
+        };
+        let due: Vec<Armed> = self.state().triggers.extract_if(.., is_due).collect();
+        let fire = |armed: Armed| {
+            let (hold, released) = oneshot::channel();
+            _ = armed.fire.send(hold);
+            released
+        };
+        for released in due.into_iter().map(fire).collect::<Vec<_>>() {
+            _ = released.await;
+        }
+    }
+}

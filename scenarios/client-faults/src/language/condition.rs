@@ -1,0 +1,106 @@
+//! Conditions on the keys of a cluster.
+
+use std::fmt::{self, Display, Formatter};
+
+use scenario_language::{Cursor, Parsed, named};
+
+use crate::key_range::shown;
+use crate::monitor::Keys;
+
+named! {
+    pub enum Comparison {
+        Equal = "=",
+        AtLeast = ">=",
+        AtMost = "<=",
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Condition {
+    Exists(String),
+    IsMissing(String),
+    HasValue(String, String),
+    /// The number of keys below a prefix.
+    Count(String, Comparison, u64),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Promise {
+    /// The condition becomes true, and then holds at every revision.
+    Always(Condition),
+    /// The condition holds after the faults.
+    Eventually(Condition),
+}
+
+impl Promise {
+    /// Returns `None` if the line is no promise.
+    pub fn parse(line: &mut Cursor<'_>) -> Parsed<Option<Self>> {
+        if line.take("always") {
+            return Ok(Some(Self::Always(Condition::parse(line)?)));
+        }
+        line.take("eventually").then(|| Condition::parse(line).map(Self::Eventually)).transpose()
+    }
+}
+
+impl Condition {
+    pub fn parse(line: &mut Cursor<'_>) -> Parsed<Self> {
+        let subject = line.one_of("`key` or `count`", &["key", "count"], |word| word)?;
+        let key = line.word("a key")?.to_owned();
+        if subject == "count" {
+            let comparison = line.one_of("a comparison", Comparison::ALL, Comparison::name)?;
+            return Ok(Self::Count(key, comparison, line.number()?));
+        }
+        let tests = ["exists", "is-missing", "="];
+        Ok(match line.one_of("`exists`, `is-missing` or `=`", &tests, |word| word)? {
+            "exists" => Self::Exists(key),
+            "is-missing" => Self::IsMissing(key),
+            _ => Self::HasValue(key, line.word("a value")?.to_owned()),
+        })
+    }
+
+    /// No key outside this prefix affects the condition.
+    pub(crate) fn prefix(&self) -> &[u8] {
+        let (Self::Exists(key)
+        | Self::IsMissing(key)
+        | Self::HasValue(key, _)
+        | Self::Count(key, ..)) = self;
+        key.as_bytes()
+    }
+
+    /// The error describes the actual state.
+    pub(crate) fn check(&self, keys: &Keys) -> Result<(), String> {
+        let value = |key: &String| keys.get(key.as_bytes()).map(|it| &it.value);
+        let (holds, key) = match self {
+            Self::Exists(key) => (value(key).is_some(), key),
+            Self::IsMissing(key) => (value(key).is_none(), key),
+            Self::HasValue(key, wanted) => (value(key).is_some_and(|it| it == wanted), key),
+            Self::Count(prefix, comparison, wanted) => {
+                let below = || keys.below(prefix.as_bytes());
+                let count = below().zip(0..=*wanted).count() as u64;
+                let holds = match comparison {
+                    Comparison::Equal => count == *wanted,
+                    Comparison::AtLeast => count >= *wanted,
+                    Comparison::AtMost => count <= *wanted,
+                };
+                return holds
+                    .then_some(())
+                    .ok_or_else(|| format!("the count is {}", below().count()));
+            }
+        };
+        holds.then_some(()).ok_or_else(|| match value(key) {
+            Some(value) => format!("the value is \"{}\"", shown(value)),
+            None => "the key is missing".to_owned(),
+        })
+    }
+}
+
+impl Display for Condition {
+    fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Exists(key) => write!(out, "key {key} exists"),
+            Self::IsMissing(key) => write!(out, "key {key} is-missing"),
+            Self::HasValue(key, value) => write!(out, "key {key} = {value}"),
+            Self::Count(prefix, how, count) => write!(out, "count {prefix} {} {count}", how.name()),
+        }
+    }
+}

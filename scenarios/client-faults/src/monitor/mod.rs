@@ -1,0 +1,318 @@
+//! Follows the calls of clients and the keys of the cluster, and passes both to the checks.
+
+mod check;
+mod journal;
+mod keys;
+mod leases;
+mod locks;
+mod promises;
+mod repeats;
+mod retries;
+mod watches;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use detcd_api::etcdserverpb::WatchResponse;
+use detcd_api::etcdserverpb::request_op::Request as Operation;
+use detcd_api::etcdserverpb::watch_request::RequestUnion;
+use detcd_api::mvccpb::KeyValue;
+use reports::{Finding, Tone};
+use tonic::{Code, Status};
+
+pub use self::check::Check;
+pub use self::journal::{CallRecord, FaultRecord, Journal};
+pub(crate) use self::keys::Keys;
+use self::watches::{Moment, News};
+use crate::call::{Call, Reply};
+use crate::key_range::{KeyRange, shown};
+use crate::{Condition, Ends, Promise};
+
+/// The watch id of a progress notification for a whole stream.
+pub(crate) const ALL_WATCHERS: i64 = -1;
+/// A check remembers at most this many leases, keys or values of a client.
+const TRACKED_MAX: usize = 100_000;
+
+/// A call with one request.
+pub(crate) struct Exchange {
+    ends: Ends,
+    began: Duration,
+    pub(crate) call: Call,
+    /// The answer of the cluster, which a fault may keep from the client.
+    pub(crate) reply: Option<Reply>,
+    /// The status that the client was sent. `None` if the client or the member left first.
+    pub(crate) result: Option<Result<(), Status>>,
+}
+
+#[derive(Default)]
+struct Client {
+    has_exited: bool,
+    leases: leases::Leases,
+    locks: locks::Locks,
+    repeats: repeats::Repeats,
+    retries: retries::Retries,
+    watches: watches::Watches,
+}
+
+#[derive(Default)]
+pub struct Monitor {
+    pub journal: Journal,
+    keys: Keys,
+    clients: BTreeMap<usize, Client>,
+    promises: promises::Promises,
+    ignored: Vec<Check>,
+}
+
+impl Monitor {
+    pub fn new(promises: &[Promise], ignored: &[Check]) -> Self {
+        Self {
+            promises: promises::Promises::new(promises),
+            ignored: ignored.to_vec(),
+            ..Self::default()
+        }
+    }
+
+    /// Takes all changes of one revision. A deleted key has version 0. Known revisions are ignored, so every member can
+    /// report.
+    pub fn applied(&mut self, revision: i64, changes: impl IntoIterator<Item = KeyValue>) {
+        if revision <= self.keys.revision {
+            return;
+        }
+        let now = self.journal.now();
+        let mut is_promised = false;
+        for change in changes {
+            is_promised |= self.promises.concern(&change.key);
+            let Some(deleted) = self.keys.apply(change) else { continue };
+            for client in self.clients.values_mut() {
+                client.leases.deleted(&deleted.key, now);
+                client.locks.deleted(&deleted, &self.keys);
+            }
+        }
+        if is_promised {
+            self.promises.changed(&self.keys, now);
+        }
+    }
+
+    /// Replaces all keys, for example after a restore.
+    pub fn replace_keys(&mut self, revision: i64, kvs: Vec<KeyValue>) {
+        if revision < self.keys.revision {
+            self.clients.values_mut().for_each(|client| client.watches.rewind(revision));
+        }
+        self.keys.replace(revision, kvs);
+        self.promises.changed(&self.keys, self.journal.now());
+    }
+
+    pub fn revision(&self) -> i64 {
+        self.keys.revision
+    }
+
+    /// A client that has exited need not recover.
+    pub fn exited(&mut self, client: usize) {
+        self.clients.entry(client).or_default().has_exited = true;
+    }
+
+    /// The error describes the actual state.
+    pub fn check(&self, condition: &Condition) -> Result<(), String> {
+        condition.check(&self.keys)
+    }
+
+    /// The findings about calls that the clients have made.
+    pub fn violations(&self) -> Vec<Finding> {
+        let of_clients = self
+            .clients
+            .values()
+            .flat_map(|it| [it.locks.finding(), it.repeats.finding(), it.retries.finding.clone()]);
+        self.enabled(of_clients.chain([self.promises.broken.clone()]).flatten())
+    }
+
+    /// The findings about the current state, which the clients may still repair.
+    pub fn defects(&self) -> Vec<Finding> {
+        let (keys, journal, now) = (&self.keys, &self.journal, self.journal.now());
+        let of_clients = self.running().flat_map(|Client { leases, watches, locks, .. }| {
+            [
+                leases.lost_key(keys, journal),
+                watches.lost(locks),
+                watches.gap(keys, locks),
+                leases.leak(keys, journal),
+                watches.leak(locks, journal),
+            ]
+        });
+        self.enabled(of_clients.flatten().chain(self.promises.unmet(keys, now)))
+    }
+
+    pub(crate) fn is_settled(&self) -> bool {
+        self.running().all(|client| client.leases.is_settled(&self.keys, &self.journal))
+    }
+
+    fn running(&self) -> impl Iterator<Item = &Client> {
+        self.clients.values().filter(|client| !client.has_exited)
+    }
+
+    fn enabled(&self, findings: impl Iterator<Item = Finding>) -> Vec<Finding> {
+        findings.filter(|it| !self.ignored.iter().any(|check| check.name() == it.checker)).collect()
+    }
+
+    fn moment(&self) -> Moment {
+        let has_fault = self.journal.faults().any(|fault| fault.to.is_none());
+        Moment { at: self.journal.now(), revision: self.keys.revision, has_fault }
+    }
+
+    fn client(&mut self, ends: Ends) -> &mut Client {
+        self.clients.entry(ends.client).or_default()
+    }
+
+    pub(crate) fn leases_below(&self, prefix: &str) -> BTreeSet<i64> {
+        self.keys.below(prefix.as_bytes()).map(|kv| kv.lease).filter(|id| *id != 0).collect()
+    }
+
+    pub(crate) fn began(&mut self, ends: Ends, call: Call) -> Exchange {
+        let began = self.journal.now();
+        self.client(ends).leases.requested(&call, began);
+        self.clients.entry(ends.client).or_default().locks.requested(&call, &self.keys);
+        self.clients.values_mut().for_each(|client| client.leases.withdraw(&call, &self.keys));
+        if call.is_serializable() {
+            self.journal.serializable_reader = Some(ends.member);
+        }
+        Exchange { ends, began, call, reply: None, result: None }
+    }
+
+    pub(crate) fn executed(&mut self, exchange: &Exchange) {
+        let Some(reply) = &exchange.reply else { return };
+        let (now, client) =
+            (self.journal.now(), self.clients.entry(exchange.ends.client).or_default());
+        client.locks.executed(exchange, &self.keys, now);
+        if let Some(lease) = &reply.granted {
+            client.leases.granted(lease.id, lease.ttl, now);
+        }
+        for operation in &reply.executed {
+            match operation {
+                Operation::RequestPut(put) if !client.locks.is_queued(&put.key) => {
+                    client.leases.put(put, now)
+                }
+                Operation::RequestRange(read) if !read.count_only => {
+                    let revision = if read.revision > 0 { read.revision } else { reply.revision };
+                    client.watches.read(KeyRange::new(&read.key, &read.range_end), revision);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    pub(crate) fn ended(&mut self, exchange: &Exchange) {
+        let &Exchange { ends, began, .. } = exchange;
+        let (now, request) = (self.journal.now(), exchange.call.to_string());
+        let (result, tone) = exchange.describe_result();
+        let client = self.clients.entry(ends.client).or_default();
+        client.repeats.ended(exchange, &self.keys, now);
+        match &exchange.result {
+            Some(Ok(())) => {
+                client.retries.succeeded(&request);
+                self.journal.acknowledged_writes += u64::from(exchange.call.is_write());
+            }
+            Some(Err(_)) => client.retries.failed(&request, &result, began, now),
+            None => {}
+        }
+        self.journal.add(CallRecord { ends, from: began, to: now, request, result, tone });
+    }
+
+    pub(crate) fn renewed(&mut self, ends: Ends, lease: i64, ttl: i64) {
+        let (now, request) = (self.journal.now(), Call::KeepAlive(lease).to_string());
+        self.client(ends).leases.renewed(lease, ttl, now);
+        if ttl <= 0 {
+            return self.stream_failed(ends, &request, "the lease is gone");
+        }
+        self.journal.note(ends, request, format!("TTL {ttl} s"), Tone::Good);
+    }
+
+    pub(crate) fn stream_failed(&mut self, ends: Ends, request: &str, error: &str) {
+        let (now, error) = (self.journal.now(), shown(error.as_bytes()));
+        self.client(ends).retries.failed(request, &error, now, now);
+        self.journal.note(ends, request.to_owned(), error, Tone::Refused);
+    }
+
+    pub(crate) fn watch_requested(&mut self, ends: Ends, stream: u64, request: &RequestUnion) {
+        let now = self.moment();
+        self.client(ends).watches.requested(stream, request, now);
+    }
+
+    /// Returns the range of the watcher that `response` creates, if any.
+    pub(crate) fn watch_answered(
+        &mut self,
+        ends: Ends,
+        stream: u64,
+        response: &WatchResponse,
+    ) -> Option<KeyRange> {
+        let now = self.journal.now();
+        let (range, news) = self.client(ends).watches.answered(stream, response, now)?;
+        let request = format!("watch {range}");
+        match news {
+            News::Created { start } => {
+                self.journal.note(ends, request, format!("from revision {start}"), Tone::Good);
+                return Some(range);
+            }
+            News::Events { count, revision } => {
+                self.journal.note(
+                    ends,
+                    request,
+                    format!("revision {revision}, events: {count}"),
+                    Tone::Event,
+                );
+            }
+            News::Cancelled { cause, requested } => {
+                self.client(ends).retries.failed(&request, &cause, requested, now);
+                self.journal.note(ends, request, cause, Tone::Refused);
+            }
+        }
+        None
+    }
+
+    /// Without an error, the client has closed the stream.
+    pub(crate) fn watch_stream_ended(&mut self, ends: Ends, stream: u64, error: Option<&str>) {
+        let now = self.moment();
+        if self.client(ends).watches.ended(stream, error, now)
+            && let Some(error) = error
+        {
+            self.journal.note(
+                ends,
+                "watch stream".to_owned(),
+                shown(error.as_bytes()),
+                Tone::Refused,
+            );
+        }
+    }
+
+    pub(crate) fn watchers_behind(&mut self, ends: Ends, stream: u64, revision: i64) -> Vec<i64> {
+        self.client(ends).watches.behind(stream, revision)
+    }
+}
+
+impl Exchange {
+    fn describe_result(&self) -> (String, Tone) {
+        let effect = self.reply.as_ref().map(|reply| match &reply.granted {
+            Some(lease) => format!("lease {:x}, TTL {} s", lease.id, lease.ttl),
+            None => format!("revision {}", reply.revision),
+        });
+        let (error, tone) = match &self.result {
+            Some(Ok(())) => return (effect.unwrap_or_else(|| "ok".to_owned()), Tone::Good),
+            Some(Err(status)) if status.code() == Code::Unavailable => {
+                (status.message(), Tone::Unknown)
+            }
+            Some(Err(status)) => (status.message(), Tone::Refused),
+            None => ("no reply", Tone::Unknown),
+        };
+        let hidden = effect.map(|effect| format!(", but applied: {effect}")).unwrap_or_default();
+        (shown(error.as_bytes()) + &hidden, tone)
+    }
+}
+
+/// Whether resources were created again and again since the first fault. A pool of workers creates its resources
+/// together.
+fn accumulates(created: impl Iterator<Item = Duration>, journal: &Journal) -> bool {
+    const DISTANCE: Duration = Duration::from_secs(1);
+    const OCCASIONS_MIN: usize = 4;
+    let Some(first_fault) = journal.next_fault(Duration::ZERO) else { return false };
+    let mut occasions: Vec<Duration> = created.filter(|at| *at >= first_fault).collect();
+    occasions.sort();
+    occasions.dedup_by(|later, earlier| *later < *earlier + DISTANCE);
+    occasions.len() >= OCCASIONS_MIN
+}

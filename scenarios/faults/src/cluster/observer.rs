@@ -1,0 +1,67 @@
+//! Passes a member's changes of keys to the checks, and records its roles.
+
+use std::collections::VecDeque;
+use std::sync::{Mutex, OnceLock};
+use std::time::Duration;
+
+use client_faults::Injector;
+use detcd_api::mvccpb::KeyValue;
+use detcd_machine::{Applied, Command, Event, Requester};
+use detcd_node::observer::{Observation, Observer};
+use reports::Tone;
+
+use crate::lock;
+
+const ROLES_MAX: usize = 1_000;
+
+pub(super) struct Reporter {
+    pub(super) member: usize,
+    pub(super) injector: Injector,
+    /// Each role with the time at which it began.
+    pub(super) roles: Mutex<VecDeque<(Duration, Tone)>>,
+    pub(super) failure: OnceLock<String>,
+}
+
+impl Reporter {
+    pub(super) fn new(member: usize, injector: Injector) -> Self {
+        Self { member, injector, roles: Mutex::default(), failure: OnceLock::new() }
+    }
+
+    pub(super) fn became(&self, role: Tone) {
+        let now = self.injector.monitor(|it| it.journal.now());
+        let mut roles = lock(&self.roles);
+        if roles.back().is_none_or(|(_, last)| *last != role) {
+            roles.push_back((now, role));
+        }
+        if roles.len() > ROLES_MAX {
+            roles.pop_front();
+        }
+    }
+
+    pub(super) fn failed(&self, reason: &str) {
+        self.failure.get_or_init(|| format!("member {} failed: {reason}", self.member));
+    }
+}
+
+impl Observer for Reporter {
+    fn observe(&self, observation: Observation) {
+        match observation {
+            Observation::Role { is_leader: true, .. } => self.became(Tone::Leader),
+            Observation::Role { is_candidate: true, .. } => self.became(Tone::Candidate),
+            Observation::Role { .. } => self.became(Tone::Follower),
+            _ => {}
+        }
+    }
+
+    fn command_applied(&self, _: &Requester, _: &Command, applied: &Applied) {
+        let changes = applied.events.iter().map(|Event { kv, .. }| KeyValue {
+            key: kv.key.clone(),
+            value: kv.value.clone(),
+            create_revision: kv.create_revision,
+            mod_revision: kv.mod_revision,
+            version: kv.version,
+            lease: kv.lease,
+        });
+        self.injector.monitor(|it| it.applied(applied.revision, changes));
+    }
+}

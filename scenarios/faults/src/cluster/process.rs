@@ -1,0 +1,136 @@
+//! Runs a member on a thread of its own, so that a fault can pause or kill all its tasks at once.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, mpsc};
+use std::thread;
+use std::time::Duration;
+
+use client_faults::{Ends, Upstream};
+use detcd_api::Error;
+use detcd_node::config::Config;
+use detcd_node::grpc::{CertificateUser, Server, ServerOptions};
+use detcd_node::node::{Ending, Environment};
+use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_node::stop::Stop;
+use detcd_node::tasks::Tasks;
+use detcd_node::tls::{Acceptor, MemberCredentials};
+use http::{Request, Response};
+use tokio::runtime::{Builder, Handle};
+use tokio::sync::oneshot;
+use tonic::Status;
+use tonic::body::Body;
+
+use super::network::ClientNetwork;
+use super::observer::Reporter;
+use crate::{PROGRAM, Result, lock};
+
+/// A child of a parallel run holds a closed listener between `fork` and `exec`.
+const BIND_ATTEMPTS: u32 = 100;
+const BIND_PAUSE: Duration = Duration::from_millis(10);
+
+pub(super) struct Launch {
+    pub(super) config: Config,
+    pub(super) environment: Environment,
+    pub(super) clients: ClientNetwork,
+    pub(super) address: SocketAddr,
+    pub(super) reporter: Arc<Reporter>,
+}
+
+/// Dropping the process kills it.
+pub(super) struct Process {
+    pub(super) node: Arc<detcd_embed::Member>,
+    pub(super) exited: Stop,
+    runtime: Handle,
+    kill: Mutex<Option<oneshot::Sender<()>>>,
+    /// The thread is blocked while one of these senders exists.
+    pauses: Mutex<Vec<mpsc::Sender<()>>>,
+}
+
+impl Process {
+    pub(super) async fn start(launch: Launch) -> Result<Self> {
+        let ((kill, killed), (report, started)) = (oneshot::channel(), oneshot::channel());
+        let exited = Stop::default();
+        let exit = exited.clone();
+        thread::Builder::new().name(launch.config.name.clone()).spawn(move || {
+            match Builder::new_current_thread().enable_all().build() {
+                Ok(runtime) => runtime.block_on(async {
+                    tokio::select! {
+                        biased;
+                        _ = killed => {}
+                        () = launch.run(report) => {}
+                    }
+                }),
+                Err(error) => _ = report.send(Err(error.into())),
+            }
+            exit.stop();
+        })?;
+        let (node, runtime) = started.await??;
+        Ok(Self { node, exited, runtime, kill: Some(kill).into(), pauses: Mutex::default() })
+    }
+
+    pub(super) async fn kill(&self) {
+        lock(&self.kill).take();
+        lock(&self.pauses).clear();
+        self.exited.stopped().await;
+    }
+
+    /// Each pause needs its own [`Self::resume`].
+    pub(super) fn pause(&self) {
+        let (pause, resumed) = mpsc::channel();
+        lock(&self.pauses).push(pause);
+        self.runtime.spawn(async move { resumed.recv() });
+    }
+
+    pub(super) fn resume(&self) {
+        lock(&self.pauses).pop();
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        !lock(&self.pauses).is_empty()
+    }
+
+    /// No fault hits this call, and no check sees it.
+    pub(super) async fn call_as_root(&self, mut request: Request<Body>) -> Response<Body> {
+        request.extensions_mut().insert(CertificateUser("root".into()));
+        let answered = self.runtime.spawn(Upstream::new(self.node.answers()).send(request)).await;
+        answered.unwrap_or_else(|_| Status::from(Error::Stopped).into_http())
+    }
+}
+
+impl Launch {
+    async fn run(self, report: oneshot::Sender<Result<(Arc<detcd_embed::Member>, Handle)>>) {
+        let node = match self.serve().await {
+            Ok(node) => Arc::new(node),
+            Err(error) => return drop(report.send(Err(error))),
+        };
+        _ = report.send(Ok((node.clone(), Handle::current())));
+        if let Ending::Failed(reason) = node.ended().await {
+            self.reporter.failed(&reason);
+        }
+    }
+
+    async fn serve(&self) -> Result<detcd_embed::Member> {
+        let node = detcd_embed::start(self.config.clone(), self.environment.clone()).await?;
+        let (injector, member) = (self.reporter.injector.clone(), self.reporter.member);
+        let (ends, upstream) = (Ends { client: PROGRAM, member }, Upstream::new(node.answers()));
+        let router = node.answers().with_relay(move |call| injector.relay(ends, call, &upstream));
+        let ping_distance = Some(self.config.grpc_keepalive_min_time);
+        let mut server =
+            Server::new(router.handler(), ServerOptions { ping_distance, ..Default::default() });
+        if self.config.serves_clients_over_tls() {
+            let loading =
+                MemberCredentials::load::<TokioRuntime>(&self.config, &self.environment.disk);
+            server = server.secured(Acceptor::for_clients(loading.await?.clients)).allowing_pings();
+        }
+        let (address, tasks) = (self.address.to_string(), Tasks::<TokioRuntime>::default());
+        let mut attempts = 1;
+        while let Err(error) = server.listen(&self.clients, &address, &tasks).await {
+            if attempts == BIND_ATTEMPTS {
+                return Err(format!("cannot listen on {address}: {error}").into());
+            }
+            attempts += 1;
+            tokio::time::sleep(BIND_PAUSE).await;
+        }
+        Ok(node)
+    }
+}

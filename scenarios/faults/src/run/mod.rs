@@ -1,0 +1,179 @@
+//! The command `run`: tries the seeds, and investigates the first failure.
+
+mod page;
+mod report;
+mod shrink;
+mod trial;
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use client_faults::Check;
+use detcd_node::stop::Stop;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use reports::{Run, Verdict};
+use scenario_language::Span;
+use tokio::time::timeout;
+
+use self::trial::Trial;
+use crate::cli::{self, Setup};
+use crate::script::{self, Kind};
+use crate::{Invalid, Result};
+
+const DEFAULT_DURATION: Duration = Duration::from_secs(10);
+/// The limit on pages for each verdict.
+const PAGES_MAX: usize = 50;
+const OUTPUT_LINES: usize = 15;
+
+struct Runner {
+    options: cli::Run,
+    setup: Setup,
+    duration: Duration,
+    kinds: Vec<Kind>,
+}
+
+pub(crate) async fn run(options: cli::Run, interrupt: Stop) -> Result<Verdict> {
+    let (runner, start, mut runs) = (Runner::new(options)?, Instant::now(), Vec::new());
+    let ended = tokio::select! {
+        ended = runner.campaign(&mut runs) => ended,
+        () = interrupt.stopped() => Ok(()),
+    };
+    if runs.is_empty() {
+        // This fails if the folder has an earlier report.
+        _ = fs::remove_dir(&runner.options.report_dir);
+        return ended.map(|()| Verdict::Inconclusive);
+    }
+    let count = |verdict| runs.iter().filter(|run| run.verdict == verdict).count();
+    let (passed, inconclusive) = (count(Verdict::Pass), count(Verdict::Inconclusive));
+    let verdict = match runs.iter().map(|run| run.verdict).max() {
+        Some(worst @ (Verdict::Violation | Verdict::HarnessError)) => worst,
+        _ if ended.is_err() => Verdict::HarnessError,
+        _ if !is_conclusive(&runs) || interrupt.is_stopped() => Verdict::Inconclusive,
+        _ => Verdict::Pass,
+    };
+    let failed = runs.len() - passed - inconclusive;
+    let index = runner.write_pages(runs, verdict, start.elapsed())?;
+    say!(
+        "{verdict}: {passed} passed, {failed} failed, {inconclusive} inconclusive; report: {}",
+        index.display()
+    );
+    ended.map(|()| verdict)
+}
+
+/// Every run must reach the cluster, and most runs with faults must pass.
+fn is_conclusive(runs: &[Run]) -> bool {
+    let passed = runs.iter().filter(|run| run.verdict == Verdict::Pass).count();
+    let open =
+        runs.iter().filter(|run| run.verdict != Verdict::Pass && run.counts.faults > 0).count();
+    passed > open && runs.iter().all(|run| run.counts.operations > 0)
+}
+
+impl Runner {
+    fn new(options: cli::Run) -> Result<Self> {
+        let setup = options.common.setup(Some(DEFAULT_DURATION))?;
+        let is_named = |name| options.faults.contains(&name);
+        if let Some(kind) = Kind::all().find(|it| is_named(it.name()) && !it.is_possible(&setup)) {
+            let needs = if kind.name() == "expire-tokens" { "--auth" } else { "3 or 5 members" };
+            return Err(Invalid(format!("the fault {} needs {needs}", kind.name())).into());
+        }
+        let is_wanted = |it: &Kind| {
+            is_named("all") || is_named(it.name()) || (options.faults.is_empty() && it.is_default())
+        };
+        let kinds = Kind::all().filter(|it| is_wanted(it) && it.is_possible(&setup)).collect();
+        let folder = &options.report_dir;
+        fs::create_dir_all(folder)
+            .map_err(|error| Invalid(format!("cannot create {}: {error}", folder.display())))?;
+        Ok(Self { duration: setup.duration.unwrap_or(DEFAULT_DURATION), options, setup, kinds })
+    }
+
+    fn jobs(&self) -> usize {
+        self.options.jobs.into()
+    }
+
+    async fn try_seed(&self, seed: u64) -> Result<Trial> {
+        let Setup { script, members, duration, .. } = &self.setup;
+        let steps = match self.options.common.script {
+            Some(_) => script.steps(*members, *duration, seed)?,
+            None => script::draw(&self.kinds, *members, self.duration, seed)?,
+        };
+        self.trial(seed, steps).await
+    }
+
+    async fn campaign(&self, runs: &mut Vec<Run>) -> Result {
+        let seeds = self.options.seeds.clone();
+        let (total, mut first_failure) = (seeds.end - seeds.start, None);
+        say!(
+            "seeds {seeds:?}: faults for {}, then up to {} to recover",
+            Span(self.duration),
+            Span(self.options.recovery)
+        );
+        let mut trials =
+            stream::iter(seeds).map(|it| self.try_seed(it)).buffer_unordered(self.jobs());
+        while let Some(trial) = trials.try_next().await? {
+            let mut run = Run {
+                replay: report::replay_command(trial.seed, None, &self.options.report_dir),
+                ..trial.record()
+            };
+            let Run { seed, verdict, counts, .. } = run;
+            say!(
+                "[{}/{total}] seed {seed}: {verdict} (calls: {}, faults: {})",
+                runs.len() + 1,
+                counts.operations,
+                counts.faults
+            );
+            run.findings.iter().for_each(|it| say!("  {}: {}", it.checker, it.message));
+            if verdict != Verdict::Pass
+                && runs.iter().filter(|it| it.verdict == verdict).count() < PAGES_MAX
+            {
+                run.story = Some(trial.story(self.script(&trial)));
+            }
+            runs.push(run);
+            if verdict == Verdict::Violation {
+                first_failure.get_or_insert((runs.len() - 1, trial));
+            }
+            if verdict > Verdict::Inconclusive && !self.options.keep_going {
+                break;
+            }
+        }
+        drop(trials);
+        match first_failure {
+            Some((index, trial)) => self.investigate(&trial, &mut runs[index]).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn investigate(&self, failed: &Trial, run: &mut Run) -> Result {
+        let finding = &failed.findings[0];
+        if self.options.keep_going {
+            say!("first failure: seed {}, {}", failed.seed, finding.checker);
+        }
+        finding.details.iter().for_each(|line| say!("  {line}"));
+        if finding.checker == Check::ExitStatus.name() && !self.options.verbose {
+            failed.last_output(OUTPUT_LINES).iter().for_each(|line| say!("  | {line}"));
+        }
+        let mut shrunk = None;
+        if !self.options.shrink.is_zero() && !failed.steps.is_empty() {
+            say!("shrinking the faults for up to {}", Span(self.options.shrink));
+            timeout(self.options.shrink, self.shrink(failed, &mut shrunk))
+                .await
+                .unwrap_or(Ok(()))?;
+        }
+        if let Some(shrunk) = &shrunk {
+            self.attach_shrunk(run, failed, shrunk)?;
+            shrunk.steps.iter().for_each(|(step, _)| say!("  {}", step.text));
+            if shrunk.steps.is_empty() {
+                say!("  the command also fails without these steps");
+            }
+        }
+        say!("replay: {}", run.replay);
+        if self.options.replays > 0 {
+            let count = self.replay(shrunk.as_ref().unwrap_or(failed), failed).await?;
+            let sentence =
+                format!("{count} of {} replays reproduced the failure", self.options.replays);
+            say!("{sentence}");
+            run.findings[0].details.push(sentence + ".");
+        }
+        say!("page: {}", self.path(failed.seed, ".html").display());
+        Ok(())
+    }
+}

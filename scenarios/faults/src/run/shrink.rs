@@ -1,0 +1,69 @@
+//! Replays a failure, and searches for fewer steps with the same finding.
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use super::Runner;
+use super::trial::Trial;
+use crate::Result;
+use crate::script::Step;
+
+impl Runner {
+    /// Keeps the smallest failing run in `best`, so the caller can stop the search at any time.
+    pub(super) async fn shrink(&self, failed: &Trial, best: &mut Option<Trial>) -> Result {
+        let mut tried = Vec::new();
+        loop {
+            let mut candidates = candidates(best.as_ref().unwrap_or(failed));
+            candidates.retain(|it| !tried.contains(&texts(it)));
+            let mut trials = stream::iter(candidates)
+                .map(|it| self.trial(failed.seed, it))
+                .buffered(self.jobs());
+            let smaller = loop {
+                let Some(trial) = trials.try_next().await? else { return Ok(()) };
+                if trial.fails_like(failed) {
+                    break trial;
+                }
+                tried.push(texts(&trial.planned_steps()));
+            };
+            say!("  steps left: {}", smaller.steps.len());
+            *best = Some(smaller);
+        }
+    }
+
+    /// Returns how many replays of `trial` have the finding of `failed`.
+    pub(super) async fn replay(&self, trial: &Trial, failed: &Trial) -> Result<u8> {
+        let replays = stream::iter(0..self.options.replays)
+            .map(|_| self.trial(trial.seed, trial.planned_steps()));
+        let count = |count, it: Trial| async move { Ok(count + u8::from(it.fails_like(failed))) };
+        replays.buffer_unordered(self.jobs()).try_fold(0, count).await
+    }
+}
+
+impl Trial {
+    fn fails_like(&self, failed: &Self) -> bool {
+        self.verdict == failed.verdict
+            && self.findings.iter().any(|it| it.checker == failed.findings[0].checker)
+    }
+
+    fn planned_steps(&self) -> Vec<Step> {
+        self.steps.iter().map(|(step, _)| step.clone()).collect()
+    }
+}
+
+fn texts(steps: &[Step]) -> Vec<String> {
+    steps.iter().map(|step| step.text.clone()).collect()
+}
+
+/// The smallest scripts come first, because a run takes seconds and most failures need one or two faults.
+fn candidates(trial: &Trial) -> Vec<Vec<Step>> {
+    let effective = trial.steps.iter().filter(|(_, outcome)| outcome.is_ok());
+    let effective: Vec<Step> = effective.map(|(step, _)| step.clone()).collect();
+    let mut candidates = vec![Vec::new()];
+    candidates.extend(effective.windows(1).chain(effective.windows(2)).map(<[Step]>::to_vec));
+    if effective.len() > 2 {
+        candidates.push(effective.clone());
+        let without = |index| [&effective[..index], &effective[index + 1..]].concat();
+        candidates.extend((0..effective.len()).rev().map(without));
+    }
+    candidates.retain(|it| it.len() < trial.steps.len());
+    candidates
+}

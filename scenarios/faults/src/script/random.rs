@@ -1,0 +1,97 @@
+//! Draws the faults of a seed.
+
+use std::time::Duration;
+
+use client_faults::{ClientFaultKind, random};
+use scenario_language::Span;
+use sim_random::dice::Dice;
+use sim_random::{Stream, Streams};
+
+use super::Step;
+use crate::Result;
+use crate::cli::Setup;
+
+/// A name that `--faults` accepts.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Kind(&'static str);
+
+/// The forms of the faults that `client-faults` does not draw. `_` stands for a duration.
+const FORMS: [(&str, &[&str]); 10] = [
+    ("kill", &["kill leader for _", "kill any for _", "kill all for _"]),
+    ("pause", &["pause leader for _", "pause any for _", "pause all for _"]),
+    ("pause-program", &["pause program for _"]),
+    ("move-leader", &["move-leader follower"]),
+    ("partition", &["partition minority leader for _", "cut all from all for _"]),
+    ("cut", &["cut any from clients for _", "cut all from clients for _"]),
+    ("reset", &["reset clients - all"]),
+    ("stale-reads", &["stale-reads for _"]),
+    ("expire-tokens", &["expire-tokens"]),
+    (RESTORE, &["restore-snapshot bumped"]),
+];
+const RESTORE: &str = "restore-snapshot";
+
+impl Kind {
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
+        let of_clients = ClientFaultKind::ALL.iter().map(|kind| kind.name());
+        of_clients.chain(FORMS.map(|(name, _)| name)).map(Self)
+    }
+
+    pub(crate) fn name(self) -> &'static str {
+        self.0
+    }
+
+    /// A restore loses acknowledged writes, which few programs are meant to survive.
+    pub(crate) fn is_default(self) -> bool {
+        self.0 != RESTORE
+    }
+
+    pub(crate) fn is_possible(self, setup: &Setup) -> bool {
+        match self.0 {
+            "move-leader" | "partition" | "stale-reads" => setup.members > 1,
+            "expire-tokens" => setup.auth,
+            _ => true,
+        }
+    }
+
+    fn draw(self, dice: &mut Dice, lasting: Span) -> String {
+        if let Some(kind) = ClientFaultKind::of(self.0) {
+            return random::client_fault(kind, dice, lasting);
+        }
+        let forms = FORMS.iter().filter(|(name, _)| *name == self.0).flat_map(|(_, forms)| *forms);
+        dice.pick(&forms.collect::<Vec<_>>()).replace('_', &lasting.to_string())
+    }
+}
+
+pub(crate) fn draw(
+    kinds: &[Kind],
+    members: usize,
+    duration: Duration,
+    seed: u64,
+) -> Result<Vec<Step>> {
+    let mut dice = Dice::new(Streams::new(seed).source(Stream::Fault, "steps"));
+    let mut obstacles = kinds.to_vec();
+    obstacles.retain(|kind| random::OBSTACLES.iter().any(|it| it.name() == kind.0));
+    let mut lines = random::steps(&mut dice, kinds, &obstacles, duration, Kind::draw);
+    if lines.iter().any(|line| line.contains(RESTORE)) {
+        lines.insert(0, format!("after {} call save-snapshot", dice.pick(&["first", "third"])));
+    }
+    lines.iter().map(|line| Ok(Step::parse(1, line, members, seed)?)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn every_kind_is_drawn_and_parses() {
+        let kinds: Vec<Kind> = Kind::all().collect();
+        let steps =
+            (0..200).flat_map(|seed| draw(&kinds, 3, Duration::from_secs(10), seed).unwrap());
+        let verbs: BTreeSet<&str> = steps
+            .map(|it| if it.text.contains("program") { "pause-program" } else { it.verb })
+            .collect();
+        assert_eq!(verbs, kinds.iter().map(|kind| kind.0).chain(["save-snapshot"]).collect());
+    }
+}

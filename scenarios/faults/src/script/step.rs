@@ -1,0 +1,132 @@
+//! Parses one step.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use client_faults::{ClientFault, ClientFaultKind, Trigger};
+use scenario_language::{Cursor, LinkEnd, LinkFault, LinkFaultKind, Parsed, Scope, Split, Who};
+use sim_random::dice::Dice;
+use sim_random::{Stream, Streams};
+
+const CLUSTER_VERBS: [&str; 13] = [
+    "kill",
+    "restart",
+    "pause",
+    "move-leader",
+    "partition",
+    "cut",
+    "one-way",
+    "reset",
+    "heal",
+    "stale-reads",
+    "expire-tokens",
+    "save-snapshot",
+    "restore-snapshot",
+];
+
+#[derive(Debug, Clone)]
+pub(crate) struct Step {
+    pub(crate) text: String,
+    /// `None` means at once.
+    pub(crate) trigger: Option<Trigger>,
+    /// The name of the fault.
+    pub(crate) verb: &'static str,
+    pub(crate) fault: Fault,
+    /// Depends only on the seed and the text, so that shrinking keeps the choices of the remaining steps.
+    pub(crate) dice: Dice,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) enum Fault {
+    Client(ClientFault),
+    Cluster(ClusterFault),
+    PauseProgram(Duration),
+}
+
+/// Without a duration, a fault lasts until `restart` or `heal`.
+#[derive(Debug, Clone)]
+pub(crate) enum ClusterFault {
+    Kill(Who, Option<Duration>),
+    Restart(Who),
+    Pause(Who, Duration),
+    MoveLeader(Who),
+    Partition(Split, Option<Duration>),
+    Cut(LinkEnd, LinkEnd, Option<Duration>),
+    OneWay(LinkEnd, LinkEnd, Option<Duration>),
+    Reset(LinkEnd, LinkEnd),
+    Heal,
+    StaleReads(Duration),
+    ExpireTokens,
+    SaveSnapshot,
+    RestoreSnapshot { is_bumped: bool },
+}
+
+impl Step {
+    pub(crate) fn parse(number: usize, text: &str, members: usize, seed: u64) -> Parsed<Self> {
+        let line = &mut super::cursor(number, text)?;
+        let words: Vec<_> = text.split('#').next().unwrap_or_default().split_whitespace().collect();
+        let text = words.join(" ");
+        let mut dice = Dice::new(Streams::new(seed).source(Stream::Fault, &text));
+        let trigger = Trigger::parse(line, &mut dice)?;
+        let verbs = ClientFaultKind::ALL.iter().map(|kind| kind.name()).chain(CLUSTER_VERBS);
+        let verb = line.one_of("a fault", &verbs.collect::<Vec<_>>(), |verb| verb)?;
+        let fault = if let Some(kind) = ClientFaultKind::of(verb) {
+            Fault::Client(ClientFault::parse(
+                kind,
+                trigger.as_ref().unwrap_or(&Trigger::NOW),
+                line,
+            )?)
+        } else if verb == "pause" && line.take("program") {
+            Fault::PauseProgram(line.lasting()?)
+        } else {
+            let mut arguments = words.iter().skip_while(|word| **word != verb);
+            if let Some(word) = arguments.find(|it| matches!(**it, "learner" | "another")) {
+                return line.error(format!(
+                    "only the simulator supports `{word}`; name the member by its number"
+                ));
+            }
+            let scope = Scope { names: &BTreeSet::new(), founders: members, numbers: members };
+            Fault::Cluster(cluster_fault(verb, &scope, line)?)
+        };
+        line.end()?;
+        Ok(Self { text, trigger, verb, fault, dice })
+    }
+}
+
+fn cluster_fault(verb: &str, scope: &Scope<'_>, line: &mut Cursor<'_>) -> Parsed<ClusterFault> {
+    use LinkEnd::Members;
+    let link = LinkFaultKind::ALL.iter().find(|kind| kind.name() == verb);
+    let link = link.map(|kind| LinkFault::parse(*kind, scope, line)).transpose()?;
+    Ok(match (verb, link) {
+        (_, Some(LinkFault::Partition(split, lasting))) => ClusterFault::Partition(split, lasting),
+        (_, Some(LinkFault::Cut(one, other, lasting))) => {
+            ClusterFault::Cut(Members(one), other, lasting)
+        }
+        (_, Some(LinkFault::OneWay(from, to, lasting))) => {
+            ClusterFault::OneWay(Members(from), Members(to), lasting)
+        }
+        (_, Some(LinkFault::Reset(one, other))) => ClusterFault::Reset(one, other),
+        ("kill", _) => ClusterFault::Kill(
+            scope.who(line)?,
+            line.take("for").then(|| line.duration()).transpose()?,
+        ),
+        ("restart", _) => match scope.who(line)? {
+            who @ (Who::Leader | Who::Follower | Who::Any | Who::Several(..)) => {
+                return line
+                    .error(format!("`{who}` selects running members; use `all` or a number"));
+            }
+            who => ClusterFault::Restart(who),
+        },
+        ("pause", _) => ClusterFault::Pause(scope.who(line)?, line.lasting()?),
+        ("move-leader", _) => ClusterFault::MoveLeader(scope.one(line)?),
+        ("heal", _) => ClusterFault::Heal,
+        ("stale-reads", _) => ClusterFault::StaleReads(line.lasting()?),
+        ("expire-tokens", _) => ClusterFault::ExpireTokens,
+        ("save-snapshot", _) => {
+            line.take("leader");
+            ClusterFault::SaveSnapshot
+        }
+        ("restore-snapshot", _) => ClusterFault::RestoreSnapshot { is_bumped: line.take("bumped") },
+        _ => return line.error(format!("only the simulator supports `{verb}`")),
+    })
+}

@@ -1,0 +1,78 @@
+//! One cluster with its faults, its checks and its control API.
+
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use client_faults::{Injector, Monitor, Ongoing, Outcome, Trigger};
+use detcd_node::runtime::tokio::TokioRuntime;
+use detcd_node::tasks::Tasks;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use tempfile::TempDir;
+
+use crate::cli::Setup;
+use crate::cluster::Cluster;
+use crate::program::Processes;
+use crate::script::{Fault, Step};
+use crate::{Result, Variables, control};
+
+/// Dropping the testbed stops the cluster and removes the folder.
+pub(crate) struct Testbed {
+    pub(crate) targets: Targets,
+    pub(crate) variables: Variables,
+    pub(crate) folder: TempDir,
+    tasks: Tasks<TokioRuntime>,
+}
+
+/// The things that faults hit.
+#[derive(Clone)]
+pub(crate) struct Targets {
+    pub(crate) injector: Injector,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) program: Arc<OnceLock<Arc<Processes>>>,
+}
+
+impl Testbed {
+    pub(crate) async fn start(setup: &Setup, seed: u64) -> Result<Self> {
+        let private = Permissions::from_mode(0o700);
+        let folder =
+            tempfile::Builder::new().prefix("detcd-faults-").permissions(private).tempdir()?;
+        let injector = Injector::new(Monitor::new(&setup.promises, &setup.ignored));
+        let (cluster, mut variables) =
+            Cluster::start(setup, injector.clone(), folder.path()).await?;
+        let (targets, tasks) =
+            (Targets { injector, cluster, program: Arc::default() }, Tasks::default());
+        let address = control::listen(targets.clone(), seed, setup.control_port, &tasks).await?;
+        variables.insert("DETCD_FAULTS_URL", format!("http://{address}"));
+        variables.insert("DETCD_FAULTS_SEED", seed.to_string());
+        Ok(Self { targets, variables, folder, tasks })
+    }
+}
+
+impl Drop for Testbed {
+    fn drop(&mut self) {
+        self.tasks.stop().stop();
+    }
+}
+
+impl Targets {
+    /// Arms `step` at once. The future completes when the fault has ended, at the time `limit` at the latest.
+    pub(crate) fn run(&self, step: &Step, limit: Option<Duration>) -> BoxFuture<'static, Outcome> {
+        let trigger = step.trigger.as_ref().unwrap_or(&Trigger::NOW);
+        self.injector.step(trigger, &step.text, limit, self.begin(step))
+    }
+
+    /// The fault begins when the future is polled.
+    pub(crate) fn begin(&self, step: &Step) -> BoxFuture<'static, Outcome<Ongoing>> {
+        let Self { injector, cluster, program } = self.clone();
+        match step.fault.clone() {
+            Fault::Client(fault) => injector.begin(fault, cluster.admin()).boxed(),
+            Fault::Cluster(fault) => cluster.begin(fault, step.dice.clone()).boxed(),
+            Fault::PauseProgram(lasting) => Box::pin(async move {
+                Ok(program.get().ok_or("only `run` has a program")?.clone().pause(lasting))
+            }),
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! The command `run`, with programs in Bash.
+
+use std::fs;
+use std::process::Command;
+use std::thread::sleep;
+use std::time::Duration;
+
+use tempfile::TempDir;
+
+/// Defines `put`, which writes the key `a` through the JSON gateway.
+const PRELUDE: &str = r#"put() { exec 3<>"/dev/tcp/127.0.0.1/${ETCD_ENDPOINTS##*:}"; printf 'POST /v3/kv/put HTTP/1.0\r\nContent-Length: 14\r\n\r\n{"key":"YQ=="}' >&3; grep -q '200 OK' <&3; }; "#;
+
+struct Folder(TempDir);
+
+impl Folder {
+    fn with_script(script: impl AsRef<[u8]>) -> Self {
+        let folder = TempDir::new().unwrap();
+        fs::create_dir(folder.path().join("tmp")).unwrap();
+        fs::write(folder.path().join("script"), script).unwrap();
+        Self(folder)
+    }
+
+    #[track_caller]
+    fn run(&self, flags: &str, program: &str, code: i32, wanted: &str) -> String {
+        let mut command = Command::new(crate::PROGRAM);
+        command.args(["run", "--members=1", "--report-dir=out"]).args(flags.split_whitespace());
+        self.expect(
+            command.args(["--", "bash", "-c", &format!("{PRELUDE}{program}")]),
+            code,
+            wanted,
+        )
+    }
+
+    #[track_caller]
+    fn expect(&self, command: &mut Command, code: i32, wanted: &str) -> String {
+        let temporary = self.0.path().join("tmp");
+        let output = command.current_dir(&self.0).env("TMPDIR", &temporary).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(
+            output.status.code() == Some(code) && text.contains(wanted),
+            "{}: {text}",
+            output.status
+        );
+        assert_eq!(fs::read_dir(temporary).unwrap().count(), 0, "temporary files remain");
+        text
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.0.path().join(name)).unwrap()
+    }
+}
+
+#[test]
+fn a_failure_is_shrunk_replayed_and_reported() {
+    let folder = Folder::with_script(
+        "\u{feff}duration 60m\r\n\r\non first put pause program for 10ms\r\non second put lose-reply\r\nat 50m kill 1\r\n",
+    );
+    let text =
+        folder.run("--script script --seeds 3..9", "echo '<b>'; put && put", 1, "3 of 3 replays");
+    assert_eq!(
+        folder.read("out/faults-3-shrunk.txt"),
+        "members 1\nduration 3600s\non second put lose-reply\n"
+    );
+    let page = folder.read("out/faults-3.html");
+    assert!(
+        page.contains("timed out, but applied: revision 3") && page.contains("<code>&lt;b&gt;")
+    );
+    assert!(folder.read("out/junit.xml").contains("<failure message=\"the command failed"));
+    let replay = text.lines().find_map(|line| line.strip_prefix("replay: ")).unwrap();
+    folder.expect(Command::new("sh").args(["-c", replay]), 1, "seed 3: VIOLATION");
+}
+
+#[test]
+fn verdicts_have_their_exit_codes() {
+    let folder =
+        Folder::with_script("duration 60m\non second put lose-reply\neventually key a exists");
+    let once = "--seeds 0 --shrink 0s --replays 0 --script script";
+    folder.run(once, "put; put || put", 0, "1 passed");
+    folder.run(&format!("{once} --ignore exit-status"), "put; put", 0, "1 passed");
+    folder.run(once, "true", 1, "`key a exists` does not hold at the end");
+    folder.run(once, "put", 2, "its trigger did not fire");
+    folder.run("--seeds 0", "true", 2, "the command made no call");
+    folder.run(
+        "--seeds 0 --faults none --service --duration 100ms",
+        "put; sleep 600",
+        0,
+        "1 passed",
+    );
+    folder.run("--seeds 0..3 --faults none", "[ $DETCD_FAULTS_SEED = 1 ] || put", 2, "2 passed");
+}
+
+#[test]
+fn a_paused_program_gets_a_signal_to_continue() {
+    let program = "trap 'exit 0' CONT; put; for _ in {1..600}; do sleep 0.1; done; exit 1";
+    Folder::with_script("on first put pause program for 10ms").run(
+        "--script script --seeds 0",
+        program,
+        0,
+        "1 passed",
+    );
+}
+
+#[test]
+fn the_certificates_work_with_openssl() {
+    let program = r#"printf 'POST /v3/kv/put HTTP/1.0\r\nContent-Length: 14\r\n\r\n{"key":"YQ=="}' |
+        openssl s_client -quiet -connect ${ETCD_ENDPOINTS#https://} -CAfile $ETCD_CACERT -x509_strict \
+        -verify_return_error -verify_ip 127.0.0.1 ${ETCD_CERT:+-cert $ETCD_CERT -key $ETCD_KEY} | grep '200 OK'"#;
+    let (folder, once) = (Folder::with_script(""), "--script script --seeds 0 --replays 0");
+    folder.run(&format!("{once} --tls"), program, 0, "1 passed");
+    folder.run(&format!("{once} --client-cert-auth"), program, 0, "1 passed");
+    folder.run(
+        &format!("{once} --client-cert-auth"),
+        &format!("unset ETCD_CERT; {program}"),
+        1,
+        "exit-status",
+    );
+}
+
+#[test]
+fn invalid_input_runs_nothing() {
+    for (script, flags, error) in [
+        (
+            &b"at 1s..11s heal\nmembers 2"[..],
+            "",
+            "line 1: this step is later than the duration of 10s; raise `duration`\nline 2",
+        ),
+        (b"on first watch lose-reply", "", "a watch is a stream"),
+        (b"at 1s kill learner", "", "only the simulator"),
+        (b"\xff\xfea\0t\0", "", "save the file as UTF-8"),
+        (b"", "--seeds 5..5", "write a seed"),
+        (b"", "--ignore lost-keys", "did you mean `lost-key`?"),
+    ] {
+        let folder = Folder::with_script(script);
+        folder.run(&format!("--script script {flags}"), "touch out", 4, error);
+        assert!(!folder.0.path().join("out").exists());
+    }
+}
+
+#[test]
+fn no_process_or_file_outlives_a_run() {
+    let spawn = "trap '' TERM; touch $TMPDIR/file; setsid sleep 600 & a=$!; env -i sleep 600 & echo $$ $a $! >pids;";
+    for (flags, end, code, wanted) in [
+        ("", "exit 7", 1, "exit status: 7"),
+        ("", "kill -INT $PPID; wait", 2, ""),
+        ("--duration 100ms --recovery 100ms --timeout 5s", "wait", 1, "did not end within"),
+    ] {
+        let folder = Folder::with_script("");
+        folder.run(
+            &format!("--script script --replays 0 {flags}"),
+            &format!("{spawn} {end}"),
+            code,
+            wanted,
+        );
+        for pid in folder.read("pids").split_whitespace() {
+            // A zombie has no command line.
+            let is_gone = |_| {
+                sleep(Duration::from_millis(20));
+                fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default().is_empty()
+            };
+            assert!((0..3_000).any(is_gone), "process {pid} survived `{end}`");
+        }
+    }
+}
