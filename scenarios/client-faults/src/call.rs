@@ -114,7 +114,7 @@ impl Call {
 
     pub(crate) fn has_comparison(&self) -> bool {
         let compares =
-            |it| matches!(it, &Operation::RequestTxn(ref txn) if !txn.compare.is_empty());
+            |it: &Operation| matches!(it, Operation::RequestTxn(txn) if !txn.compare.is_empty());
         matches!(self, Self::Txn(txn) if !txn.compare.is_empty())
             || self.operations().into_iter().any(compares)
     }

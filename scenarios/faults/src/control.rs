@@ -1,6 +1,6 @@
 //! The control API: HTTP requests inject faults and wait for conditions.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use client_faults::{Condition, Trigger};
@@ -25,7 +25,7 @@ use crate::{POLL, Result};
 
 const BODY_BYTES_MAX: usize = 64 << 10;
 /// The limit on steps that wait for their trigger or have not ended.
-const STEPS_MAX: usize = 1_000;
+const STEPS_MAX: u32 = 1_000;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 const ROUTES: &str = "use POST /v1/faults, POST /v1/wait or GET /v1/status";
 
@@ -45,30 +45,42 @@ struct WaitRequest {
 }
 
 #[derive(Clone)]
-struct Control {
+pub(crate) struct Control {
     targets: Targets,
     seed: u64,
     tasks: Tasks<TokioRuntime>,
     steps: Arc<Semaphore>,
-}
-
-/// Returns the bound address.
-pub(crate) async fn listen(
-    targets: Targets,
-    seed: u64,
-    port: u16,
-    tasks: &Tasks<TokioRuntime>,
-) -> Result<String> {
-    let control =
-        Control { targets, seed, tasks: tasks.clone(), steps: Semaphore::new(STEPS_MAX).into() };
-    let handler =
-        Handler::from_fn(move |it| control.clone().answer(it).map(respond).map(Ok).boxed());
-    let server = Server::new(handler, ServerOptions { connections_max: 256, ..Default::default() });
-    let bound = server.listen(&TcpNetwork, &format!("127.0.0.1:{port}"), tasks).await;
-    bound.map_err(|error| format!("cannot bind port {port}: {error}").into())
+    /// The first step that had no effect, although its request had succeeded.
+    idle_step: Arc<OnceLock<String>>,
 }
 
 impl Control {
+    pub(crate) fn new(targets: Targets, seed: u64) -> Self {
+        let steps = Arc::new(Semaphore::new(STEPS_MAX as usize));
+        Self { targets, seed, tasks: Tasks::default(), steps, idle_step: Arc::default() }
+    }
+
+    /// Returns the bound address.
+    pub(crate) async fn listen(&self, port: u16) -> Result<String> {
+        let control = self.clone();
+        let handler =
+            Handler::from_fn(move |it| control.clone().answer(it).map(respond).map(Ok).boxed());
+        let server =
+            Server::new(handler, ServerOptions { connections_max: 256, ..Default::default() });
+        let bound = server.listen(&TcpNetwork, &format!("127.0.0.1:{port}"), &self.tasks).await;
+        bound.map_err(|error| format!("cannot bind port {port}: {error}").into())
+    }
+
+    pub(crate) fn stop(&self) {
+        self.tasks.stop().stop();
+    }
+
+    /// Waits for all steps to end, and describes one that had no effect.
+    pub(crate) async fn idle_step(&self) -> Option<String> {
+        drop(self.steps.acquire_many(STEPS_MAX).await);
+        self.idle_step.get().cloned()
+    }
+
     async fn answer(self, request: Request<Body>) -> Answer {
         refuse_web_pages(&request)?;
         match (request.method().as_str(), request.uri().path()) {
@@ -90,6 +102,7 @@ impl Control {
             (StatusCode::TOO_MANY_REQUESTS, format!("{STEPS_MAX} steps are still pending"))
         })?;
         let (report, begun) = oneshot::channel();
+        let begun = begun.shared();
         let begin =
             self.targets.begin(&step).inspect(|it| _ = report.send(it.as_ref().err().cloned()));
         injector.start_clock();
@@ -99,8 +112,17 @@ impl Control {
             None,
             begin.boxed(),
         );
-        self.tasks.until_stop(running.map(|_| drop(permit)));
-        if step.trigger.is_some() {
+        let (is_armed, idle_step, answer) =
+            (step.trigger.is_some(), self.idle_step.clone(), begun.clone());
+        self.tasks.until_stop(async move {
+            if let Err(reason) = running.await
+                && (is_armed || answer.await == Ok(None))
+            {
+                idle_step.get_or_init(|| step.without_effect(&reason));
+            }
+            drop(permit);
+        });
+        if is_armed {
             return Ok(json!({ "state": "armed" }));
         }
         match begun.await.unwrap_or_else(|_| Some("the run has ended".to_owned())) {

@@ -66,7 +66,7 @@ async fn main() -> ExitCode {
 }
 
 async fn execute(cli: Cli) -> Result<Verdict> {
-    _ = raise_descriptor_limit();
+    raise_descriptor_limit();
     let interrupt = Stop::default();
     for kind in
         [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup(), SignalKind::quit()]

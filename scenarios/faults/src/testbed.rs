@@ -1,29 +1,29 @@
 //! One cluster with its faults, its checks and its control API.
 
-use std::fs::Permissions;
+use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use client_faults::{Injector, Monitor, Ongoing, Outcome, Trigger};
-use detcd_node::runtime::tokio::TokioRuntime;
-use detcd_node::tasks::Tasks;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tempfile::TempDir;
 
 use crate::cli::Setup;
 use crate::cluster::Cluster;
+use crate::control::Control;
 use crate::program::Processes;
 use crate::script::{Fault, Step};
-use crate::{Result, Variables, control};
+use crate::{Result, Variables};
 
 /// Dropping the testbed stops the cluster and removes the folder.
 pub(crate) struct Testbed {
     pub(crate) targets: Targets,
     pub(crate) variables: Variables,
     pub(crate) folder: TempDir,
-    tasks: Tasks<TokioRuntime>,
+    pub(crate) control: Control,
 }
 
 /// The things that faults hit.
@@ -42,18 +42,29 @@ impl Testbed {
         let injector = Injector::new(Monitor::new(&setup.promises, &setup.ignored));
         let (cluster, mut variables) =
             Cluster::start(setup, injector.clone(), folder.path()).await?;
-        let (targets, tasks) =
-            (Targets { injector, cluster, program: Arc::default() }, Tasks::default());
-        let address = control::listen(targets.clone(), seed, setup.control_port, &tasks).await?;
+        let targets = Targets { injector, cluster, program: Arc::default() };
+        let control = Control::new(targets.clone(), seed);
+        let address = control.listen(setup.control_port).await?;
         variables.insert("DETCD_FAULTS_URL", format!("http://{address}"));
         variables.insert("DETCD_FAULTS_SEED", seed.to_string());
-        Ok(Self { targets, variables, folder, tasks })
+        Ok(Self { targets, variables, folder, control })
     }
 }
 
 impl Drop for Testbed {
     fn drop(&mut self) {
-        self.tasks.stop().stop();
+        self.control.stop();
+        make_removable(self.folder.path());
+    }
+}
+
+/// A program may leave read-only folders, such as Go's module cache.
+fn make_removable(folder: &Path) {
+    _ = fs::set_permissions(folder, Permissions::from_mode(0o700));
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            make_removable(&entry.path());
+        }
     }
 }
 

@@ -48,6 +48,11 @@ Manual pages and completion.
   promote
   restore
 
+The test tool needs no service.
+
+  $ inside detcd-faults run --seeds 0 --faults none --tls --auth -- etcdctl put a b | tail -n 1 | cut -d, -f1
+  pass: 1 passed
+
 The service runs as its own user, with the settings in the environment file.
 
   $ start_service() {

@@ -234,6 +234,21 @@ fn retries_need_pauses() {
 }
 
 #[test]
+fn workers_that_pause_are_not_one_loop() {
+    let program = |machine: Machine<()>| async move {
+        let client = &machine.client();
+        let worker = |millis| async move {
+            while grant(client).await.is_err() {
+                sleep(Duration::from_millis(millis)).await;
+            }
+        };
+        futures_util::future::join_all((20..50).map(worker)).await;
+        Ok(())
+    };
+    checked("workers", "on first grant fail-call with timeout for 3s").program("p", program).run();
+}
+
+#[test]
 fn conditions_and_idle_steps_are_reported() {
     let with = |script| {
         let program = |it: Machine<()>| service(it.client(), fixed_key, true);

@@ -17,6 +17,10 @@ use crate::frames::{self, Item};
 use crate::monitor::Exchange;
 use crate::{Effect, Filter, Upstream};
 
+/// A failed call takes at least this long. The calls of concurrent workers then overlap, which `no-backoff` relies on.
+/// It also lets simulated time advance while a client retries without a pause.
+const FAILURE_TIME: Duration = Duration::from_millis(1);
+
 pub(super) struct Rule {
     effect: Effect,
     filter: Filter,
@@ -91,8 +95,7 @@ impl Injector {
         let hit = self.find_rule(&exchange.call, &head.headers);
         match hit {
             Some((_, Effect::Fail(error))) => {
-                // Without this pause, a simulated client that retries at once would keep time from advancing.
-                sleep(Duration::from_millis(1)).await;
+                sleep(FAILURE_TIME).await;
                 return fail(exchange, error.status());
             }
             Some((id, Effect::Delay(delay))) => {
@@ -103,6 +106,7 @@ impl Injector {
         let request = Request::from_parts(head, frames::body(stream::iter(first).chain(rest)));
         let response = upstream.send(request).await;
         if let Some(status) = frames::error_in_headers(response.headers()) {
+            sleep(FAILURE_TIME).await;
             exchange.result = Some(Err(status));
             return response;
         }
@@ -115,6 +119,7 @@ impl Injector {
             self.fire(Phase::Reply, &exchange.call).await;
         }
         if let Some((_, Effect::LoseReply)) = hit {
+            sleep(FAILURE_TIME).await;
             return fail(exchange, Error::Timeout.into());
         }
         exchange.result = Some(error.map_or(Ok(()), Err));

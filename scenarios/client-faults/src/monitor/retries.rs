@@ -12,7 +12,11 @@ const ATTEMPTS: u32 = 150;
 /// The least sum of the pauses between these attempts.
 const PAUSES_MIN: Duration = Duration::from_millis(300);
 
+/// Calls that overlap come from different workers. Several workers can fill each other's pauses.
+const OVERLAPS_MAX: u32 = 10;
+
 struct Streak {
+    overlaps: u32,
     attempts: u32,
     pauses: Duration,
     last_failure: Duration,
@@ -33,12 +37,14 @@ impl Retries {
         if self.streaks.len() == TRACKED_MAX {
             self.streaks.clear();
         }
-        let new = || Streak { attempts: 0, pauses: Duration::ZERO, last_failure: began };
+        let new =
+            || Streak { attempts: 0, overlaps: 0, pauses: Duration::ZERO, last_failure: began };
         let streak = self.streaks.entry(request.to_owned()).or_insert_with(new);
-        // Calls that overlap come from different workers.
-        let Some(pause) = began.checked_sub(streak.last_failure) else { return };
-        streak.pauses += pause;
-        if streak.pauses >= PAUSES_MIN {
+        match began.checked_sub(streak.last_failure) {
+            Some(pause) => streak.pauses += pause,
+            None => streak.overlaps += 1,
+        }
+        if streak.pauses >= PAUSES_MIN || streak.overlaps > OVERLAPS_MAX {
             *streak = new();
         }
         (streak.attempts, streak.last_failure) = (streak.attempts.saturating_add(1), now);

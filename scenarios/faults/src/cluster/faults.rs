@@ -40,6 +40,7 @@ impl Cluster {
                 false => Err("no selected member is down".to_owned()),
             },
             ClusterFault::Pause(who, lasting) => {
+                let _turn = self.lifecycle.lock().await;
                 let processes = self.running(&who, dice)?;
                 processes.iter().for_each(|process| process.pause());
                 Ok(Ongoing::new(sleep(lasting), async move {
@@ -119,6 +120,9 @@ impl Cluster {
 
     async fn move_leader(self: &Arc<Self>, target: &Process) -> Result {
         let request = MoveLeaderRequest { target_id: target.node.replica().member_id() };
+        if target.node.replica().leader() == Some(request.target_id) {
+            return Err("the member already leads".into());
+        }
         let moved =
             timeout(PATIENCE, self.admin().client().maintenance().move_leader(request)).await?;
         moved.map(drop).map_err(|status| status.message().into())

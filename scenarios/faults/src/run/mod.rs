@@ -39,7 +39,7 @@ pub(crate) async fn run(options: cli::Run, interrupt: Stop) -> Result<Verdict> {
         () = interrupt.stopped() => Ok(()),
     };
     if runs.is_empty() {
-        // This fails if the folder has an earlier report.
+        // This fails if the folder has other files.
         _ = fs::remove_dir(&runner.options.report_dir);
         return ended.map(|()| Verdict::Inconclusive);
     }
@@ -83,6 +83,10 @@ impl Runner {
         let folder = &options.report_dir;
         fs::create_dir_all(folder)
             .map_err(|error| Invalid(format!("cannot create {}: {error}", folder.display())))?;
+        // An interrupted campaign must not leave the verdict of an earlier one.
+        for name in ["junit.xml", "index.html", "index.txt", "campaign.json"] {
+            _ = fs::remove_file(folder.join(name));
+        }
         Ok(Self { duration: setup.duration.unwrap_or(DEFAULT_DURATION), options, setup, kinds })
     }
 
@@ -131,7 +135,9 @@ impl Runner {
             if verdict == Verdict::Violation {
                 first_failure.get_or_insert((runs.len() - 1, trial));
             }
-            if verdict > Verdict::Inconclusive && !self.options.keep_going {
+            if (verdict > Verdict::Inconclusive || counts.operations == 0)
+                && !self.options.keep_going
+            {
                 break;
             }
         }

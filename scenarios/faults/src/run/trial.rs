@@ -1,12 +1,12 @@
 //! Runs the command once against a new cluster, and judges the run.
 
-use std::future::pending;
+use std::cell::Cell;
 use std::process::ExitStatus;
 use std::time::Duration;
 
 use client_faults::{Check, Injector, Journal, Outcome};
 use futures_util::FutureExt;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use reports::{Finding, Tone, Verdict, When, micros};
 use scenario_language::Span;
 use tokio::time::{sleep, timeout};
@@ -15,10 +15,11 @@ use super::Runner;
 use crate::program::Program;
 use crate::script::Step;
 use crate::testbed::Testbed;
-use crate::{Invalid, PROGRAM, Result};
+use crate::{Invalid, POLL, PROGRAM, Result};
 
 /// The time that the faults have to end, if the command exits during them.
 const WIND_DOWN: Duration = Duration::from_secs(15);
+const SILENCE_WARNING: Duration = Duration::from_secs(20);
 const NO_CALL: &str =
     "the command made no call; it must connect to ETCD_ENDPOINTS, and `go test` needs -count=1";
 /// A program may create its watch first, and read the keys afterwards.
@@ -52,20 +53,25 @@ impl Runner {
         targets.program.get_or_init(|| program.processes.clone());
 
         let limit = self.duration + self.options.recovery + self.options.timeout;
+        let has_recovered = Cell::new(false);
         let end = tokio::select! {
             status = program.exited() => End::Exited(status?),
-            defects = faults.clone().then(|_| self.judge_recovery(injector)) => End::Judged(defects),
-            () = sleep(limit) => End::TimedOut(limit),
+            defects = faults.clone().then(|_| self.judge_recovery(injector, &has_recovered)) => End::Judged(defects),
+            () = time_out(limit, injector) => End::TimedOut(limit),
         };
         let unrepaired = injector
             .monitor(|it| it.defects())
             .into_iter()
             .next()
-            .filter(|_| matches!(end, End::Exited(_)));
-        let (findings, lasted) =
-            (self.findings(injector, end), injector.monitor(|it| it.journal.now()));
+            .filter(|_| matches!(end, End::Exited(_)) && !has_recovered.get());
+        let (findings, lasted) = (
+            self.findings(injector, end, has_recovered.get()),
+            injector.monitor(|it| it.journal.now()),
+        );
         injector.end_faults();
-        let outcomes = timeout(WIND_DOWN, faults).await.map_err(|_| "the faults did not end")?;
+        let (outcomes, idle_step) = timeout(WIND_DOWN, join(faults, testbed.control.idle_step()))
+            .await
+            .map_err(|_| "the faults did not end")?;
         let (journal, roles) = (injector.monitor(|it| it.journal.clone()), targets.cluster.roles());
         let output = program.stop().await;
         targets.cluster.stop().await;
@@ -92,7 +98,8 @@ impl Runner {
                         it.checker, it.message
                     )
                 })
-                .or_else(|| self.doubt(&trial));
+                .or_else(|| self.doubt(&trial))
+                .or(idle_step);
             trial.verdict = if doubt.is_some() { Verdict::Inconclusive } else { Verdict::Pass };
             trial.findings.extend(doubt.map(|doubt| Finding::new("run validity", doubt)));
         }
@@ -100,13 +107,31 @@ impl Runner {
     }
 
     /// Never returns if the command has recovered and will exit by itself.
-    async fn judge_recovery(&self, injector: &Injector) -> Vec<Finding> {
+    async fn judge_recovery(
+        &self,
+        injector: &Injector,
+        has_recovered: &Cell<bool>,
+    ) -> Vec<Finding> {
         injector.sleep_until(self.duration).await;
-        let defects = injector.recovery(self.options.recovery).await;
-        if defects.is_empty() && !self.options.service { pending().await } else { defects }
+        if self.options.service {
+            injector.end_faults();
+        }
+        loop {
+            let defects = injector.recovery(self.options.recovery).await;
+            if self.options.service || !defects.is_empty() {
+                return defects;
+            }
+            // The control API may inject further faults.
+            let judged = injector.monitor(|it| it.journal.now());
+            has_recovered.set(true);
+            while injector.monitor(|it| it.journal.last_fault()) < judged {
+                sleep(POLL).await;
+            }
+            has_recovered.set(false);
+        }
     }
 
-    fn findings(&self, injector: &Injector, end: End) -> Vec<Finding> {
+    fn findings(&self, injector: &Injector, end: End, has_recovered: bool) -> Vec<Finding> {
         injector.monitor(|monitor| {
             let (mut findings, now) = (monitor.violations(), monitor.journal.now());
             match end {
@@ -120,6 +145,9 @@ impl Runner {
                             Check::ExitStatus.finding(now, format!("the {what} with {status}")),
                         );
                     }
+                    if has_recovered {
+                        return findings;
+                    }
                     let is_old = |when: When| when.noticed_us + micros(GAP_GRACE) < micros(now);
                     let is_final = |it: &Finding| {
                         it.checker == Check::WatchGap.name() && it.when.is_some_and(is_old)
@@ -128,14 +156,9 @@ impl Runner {
                     monitor.exited(PROGRAM);
                     findings.extend(monitor.defects());
                 }
+                End::TimedOut(_) if !monitor.journal.has_started() => {}
                 End::TimedOut(limit) => {
-                    let advice = match (monitor.journal.has_started(), self.options.service) {
-                        (false, _) => NO_CALL,
-                        (true, false) => {
-                            "use --service if the command never exits, or raise --timeout"
-                        }
-                        (true, true) => "a fault of the control API may still be active",
-                    };
+                    let advice = "raise --timeout, or use --service if the command never exits";
                     findings.push(Finding::new(
                         "timeout",
                         format!("the run did not end within {}: {advice}", Span(limit)),
@@ -154,11 +177,19 @@ impl Runner {
         let (step, reason) =
             steps.iter().find_map(|(step, it)| Some((step, it.as_ref().err()?)))?;
         if self.options.common.script.is_some() {
-            return Some(format!("the step `{}` had no effect: {reason}", step.text));
+            return Some(step.without_effect(reason));
         }
         steps
             .iter()
             .all(|(_, it)| it.is_err())
             .then(|| "no fault of this seed had an effect".to_owned())
     }
+}
+
+async fn time_out(limit: Duration, injector: &Injector) {
+    sleep(limit.min(SILENCE_WARNING)).await;
+    if !injector.monitor(|it| it.journal.has_started()) {
+        say!("still waiting for the first call to ETCD_ENDPOINTS");
+    }
+    sleep(limit.saturating_sub(SILENCE_WARNING)).await;
 }

@@ -91,6 +91,10 @@ impl Step {
         line.end()?;
         Ok(Self { text, trigger, verb, fault, dice })
     }
+
+    pub(crate) fn without_effect(&self, reason: &str) -> String {
+        format!("the step `{}` had no effect: {reason}", self.text)
+    }
 }
 
 fn cluster_fault(verb: &str, scope: &Scope<'_>, line: &mut Cursor<'_>) -> Parsed<ClusterFault> {

@@ -86,7 +86,22 @@ fn verdicts_have_their_exit_codes() {
         0,
         "1 passed",
     );
-    folder.run("--seeds 0..3 --faults none", "[ $DETCD_FAULTS_SEED = 1 ] || put", 2, "2 passed");
+    folder.run(
+        "--seeds 0..3 --faults none --keep-going",
+        "[ $DETCD_FAULTS_SEED = 1 ] || put",
+        2,
+        "2 passed",
+    );
+}
+
+#[test]
+fn a_step_of_the_control_api_must_have_an_effect() {
+    let arm = r#"exec 4<>"/dev/tcp/127.0.0.1/${DETCD_FAULTS_URL##*:}"
+        printf 'POST /v1/faults HTTP/1.0\r\nHost: localhost\r\nContent-Length: 35\r\n\r\n' >&4
+        printf '{"step":"on second put lose-reply"}' >&4; cat <&4;"#;
+    let (folder, once) = (Folder::with_script(""), "--faults none --seeds 0");
+    folder.run(once, &format!("{arm} put"), 2, "`on second put lose-reply` had no effect");
+    folder.run(once, &format!("{arm} put && ! put"), 0, "1 passed");
 }
 
 #[test]
@@ -142,7 +157,7 @@ fn no_process_or_file_outlives_a_run() {
     for (flags, end, code, wanted) in [
         ("", "exit 7", 1, "exit status: 7"),
         ("", "kill -INT $PPID; wait", 2, ""),
-        ("--duration 100ms --recovery 100ms --timeout 5s", "wait", 1, "did not end within"),
+        ("--duration 100ms --recovery 100ms --timeout 5s", "put; wait", 1, "did not end within"),
     ] {
         let folder = Folder::with_script("");
         folder.run(
