@@ -122,6 +122,10 @@ impl<R: Runtime> State<R> {
         let position = last_applied.position;
         let (revision, digest) = (machine.revision(), machine.digest());
         self.copy_cluster_history(&machine);
+        if machine.compaction_pending() {
+            // The snapshot may bring back rows that this member had already removed.
+            self.compacted.lower(-1);
+        }
         core.machine = machine;
         core.last_applied = last_applied;
         drop(core);

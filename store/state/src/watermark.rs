@@ -37,6 +37,11 @@ impl<T: Copy + Ord> Watermark<T> {
         }
     }
 
+    pub(super) fn lower(&self, value: T) {
+        let mut inner = self.lock();
+        inner.value = inner.value.min(value);
+    }
+
     pub(super) async fn reached(&self, value: T) {
         let mut waiter = Waiter { watermark: self, key: None };
         poll_fn(|task| {
