@@ -47,8 +47,9 @@ impl Property for CommittedKept {
             Fact::Membership { voters, .. } => self.ever_voters.extend(voters.iter().flatten()),
             Fact::Started { last_log, .. } => {
                 let is_erased = self.damaged.remove(&seen.member) && *last_log == LogId::default();
-                // Entry 1 is the first leader's empty entry. Any later entry may have published the member's name.
-                let has_just_begun = known.of(seen.member).applied <= Some(1);
+                // Entry 1 is the first leader's empty entry, and the lineage precedes all names. So entry 3 is the first
+                // that may have published the member's name.
+                let has_just_begun = known.of(seen.member).applied <= Some(2);
                 let is_dispensable = has_just_begun && self.is_dispensable(seen.member, known);
                 if is_erased && (is_dispensable || self.was_never_voter(seen.member)) {
                     self.held.remove(&seen.member);

@@ -89,7 +89,11 @@ impl Lab {
     ) -> Checked {
         let mut usage = Vec::new();
         // Each period is as long as all earlier ones together, so a growing table doubles in each.
-        for rounds in [ROUNDS, ROUNDS, 2 * ROUNDS] {
+        // A gap separates the periods, because one burst of growth may span two rounds.
+        const GAP: usize = 2;
+        for (rounds, is_period) in
+            [(ROUNDS, false), (ROUNDS, true), (GAP, false), (2 * ROUNDS + GAP, true)]
+        {
             for _ in 0..rounds {
                 round().await?;
                 wait(ROUND_MILLIS).await;
@@ -97,7 +101,7 @@ impl Lab {
             // A program without the simulator's allocator counts no bytes.
             let used = self.members.host(member).live_bytes().filter(|used| *used > 0);
             usage.push(used.ok_or(Trouble::Unsuitable)?);
-            if matches!(usage[..], [.., before, after] if after < before + bytes) {
+            if is_period && matches!(usage[..], [.., before, after] if after < before + bytes) {
                 return Ok(());
             }
         }
