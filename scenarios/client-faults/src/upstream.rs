@@ -1,4 +1,4 @@
-//! The way to a cluster, with its type erased.
+//! A type-erased gRPC service that sends calls to a cluster.
 
 use std::convert::Infallible;
 use std::sync::Arc;

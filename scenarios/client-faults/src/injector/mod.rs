@@ -84,7 +84,7 @@ impl Injector {
         }
     }
 
-    /// Makes this moment time 0, unless the clock already runs. The first call does that too.
+    /// Starts the clock of the run, unless it already runs. A client's first gRPC call also starts it.
     pub fn start_clock(&self) {
         if self.monitor(|it| it.journal.start_clock()) {
             self.0.changed.notify_waiters();

@@ -40,7 +40,7 @@ pub(crate) struct Exchange {
     pub(crate) call: Call,
     /// The answer of the cluster, which a fault may keep from the client.
     pub(crate) reply: Option<Reply>,
-    /// The status that the client was sent. `None` if the client or the member left first.
+    /// The status that the client was sent. `None` if the call was cancelled or the member was killed.
     pub(crate) result: Option<Result<(), Status>>,
 }
 
