@@ -38,10 +38,7 @@ impl<R: Runtime> State<R> {
             let epoch = self.settled().await;
             let garbage = self.collect(epoch).await;
             self.remove(garbage, epoch).await;
-            let finished = |machine: &Machine| {
-                (!machine.compaction_pending()).then(|| machine.compact_revision())
-            };
-            match self.with_machine(finished).filter(|_| self.is_still(epoch)) {
+            match self.complete(epoch) {
                 Some(revision) => {
                     if let Some(begin) = begin.take() {
                         let took = begin.elapsed();
@@ -52,12 +49,24 @@ impl<R: Runtime> State<R> {
                             "finished scheduled compaction"
                         );
                     }
-                    self.compacted.raise(revision);
                     self.compaction.notified().await;
                 }
                 None => R::sleep(self.sizes().compaction_pause).await,
             }
         }
+    }
+
+    /// Wakes the callers of [`Self::compacted`], and returns the compacted revision.
+    /// `None` if work is left, or if a snapshot has replaced the state of `epoch`.
+    fn complete(&self, epoch: u64) -> Option<i64> {
+        // The lock keeps a snapshot from lowering the watermark between the check and the raise.
+        let core = self.read_core();
+        if core.epoch != epoch || core.machine.compaction_pending() {
+            return None;
+        }
+        let revision = core.machine.compact_revision();
+        self.compacted.raise(revision);
+        Some(revision)
     }
 
     async fn collect(&self, epoch: u64) -> Garbage {
@@ -138,8 +147,14 @@ impl<R: Runtime> State<R> {
 
     /// Waits until the removal of the rows before `revision` is durable.
     pub async fn compacted(&self, revision: i64) -> std::io::Result<()> {
-        self.compacted.reached(revision).await;
-        self.storage.flush().await.map_err(std::io::Error::other)?;
-        Ok(())
+        loop {
+            let epoch = self.settled().await;
+            self.compacted.reached(revision).await;
+            self.storage.flush().await.map_err(std::io::Error::other)?;
+            // The flush also returns when a snapshot replaces the database. That snapshot may still have the rows.
+            if self.is_still(epoch) {
+                return Ok(());
+            }
+        }
     }
 }

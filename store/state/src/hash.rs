@@ -25,7 +25,7 @@ impl<R: Runtime> State<R> {
     /// The hash at `revision`. 0 means the current revision. A negative revision gives the hash of no rows.
     pub async fn hash_at(&self, revision: i64) -> Result<HashAnswer, ReadError> {
         let begin = R::Instant::now();
-        let answer = self.try_hash_at(revision).await;
+        let answer = self.try_hash_at(revision, |_| {}).await;
         self.meter.hashed(begin.elapsed());
         answer
     }
@@ -33,18 +33,24 @@ impl<R: Runtime> State<R> {
     /// Returns the current revision, and a hash of the key space, users, roles, leases and alarms.
     pub async fn hash_whole(&self) -> Result<(i64, u32), ReadError> {
         let begin = R::Instant::now();
-        self.settled().await;
-        let metadata = self.with_machine(Machine::metadata_digest);
-        let HashAnswer { revision, hash } = self.try_hash_at(0).await?;
+        let mut metadata = 0;
+        let HashAnswer { revision, hash } =
+            self.try_hash_at(0, |machine| metadata = machine.metadata_digest()).await?;
         self.meter.hashed_whole(begin.elapsed());
         Ok((revision, crc32c::crc32c_append(hash.hash, &metadata.to_be_bytes())))
     }
 
-    async fn try_hash_at(&self, revision: i64) -> Result<HashAnswer, ReadError> {
+    /// Each attempt calls `observe` with the state that the attempt hashes.
+    async fn try_hash_at(
+        &self,
+        revision: i64,
+        mut observe: impl FnMut(&Machine),
+    ) -> Result<HashAnswer, ReadError> {
         for _ in 0..ATTEMPTS_MAX {
             let epoch = self.settled().await;
             let (span, current, _pin) = {
                 let core = self.read_core();
+                observe(&core.machine);
                 let current = core.machine.revision();
                 match core.machine.hash_source(revision)? {
                     HashSource::Known(hash) => return Ok(HashAnswer { revision: current, hash }),
