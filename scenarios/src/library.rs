@@ -169,6 +169,8 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("drills-of-newcomers"),
     script!("drills-of-scaling-and-streams"),
     script!("drills-of-users"),
+    script!("drill-endings"),
+    script!("leader-dies-in-joint-consensus"),
     script!("drills-in-the-lab"),
     script!("drills-of-work-in-the-lab"),
     script!("mistake-force-new-cluster"),
