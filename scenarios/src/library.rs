@@ -43,6 +43,7 @@ const SCRIPTS: &[(&str, &str)] = &[
     script!("auth-changes-under-load"),
     script!("replace-all-members"),
     script!("replace-refused"),
+    script!("stop-after-adding"),
     script!("learner-lags"),
     script!("remove-leader"),
     script!("remove-leader-after-adding"),

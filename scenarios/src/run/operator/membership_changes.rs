@@ -385,7 +385,7 @@ impl ChangeExecutor {
                     if let Some(since) = open_since {
                         // Waits until the earlier attempt can no longer take effect.
                         self.changes.wait_until(since + OPEN_FOR).await;
-                        let members = self.list().await?;
+                        let members = self.await_list().await?;
                         if is_done(&members) {
                             self.note(&members);
                             return Some(Ok(members));
@@ -400,7 +400,9 @@ impl ChangeExecutor {
                 Asked::Refused(error) if passes(error) => {}
                 Asked::Refused(error) => return Some(Err(error)),
             }
-            let Some(members) = self.list().await else { continue };
+            // An acknowledged change is not repeated. The cluster may refuse a second addition until the member runs.
+            let listed = if is_acknowledged { self.await_list().await } else { self.list().await };
+            let Some(members) = listed else { continue };
             if is_done(&members) {
                 self.note(&members);
                 return Some(Ok(members));
@@ -416,6 +418,16 @@ impl ChangeExecutor {
             }
         }
         None
+    }
+
+    /// `None` if the operator was stopped.
+    async fn await_list(&mut self) -> Option<Vec<Member>> {
+        loop {
+            let listed = self.list().await;
+            if listed.is_some() || self.stop.is_raised() {
+                return listed;
+            }
+        }
     }
 
     async fn list(&mut self) -> Option<Vec<Member>> {
