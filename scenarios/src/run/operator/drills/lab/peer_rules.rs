@@ -251,7 +251,11 @@ async fn stranger(mut lab: Lab) -> Checked {
     let mut line = lab.line_to(1).await?;
     let request = line.candidacy(7);
     let given = answer(line.peer.pre_vote(request).boxed()).await;
-    expect_code("a stranger's pre-vote", given, Code::FailedPrecondition)?;
+    // A member that stops may close the connection before it answers. Only a transport error has a source.
+    let is_cut = given.as_ref().is_err_and(|status| std::error::Error::source(status).is_some());
+    if has_removed || !is_cut {
+        expect_code("a stranger's pre-vote", given, Code::FailedPrecondition)?;
+    }
     if has_removed {
         wait(500).then(|()| lab.await_service(1)).await
     } else {
