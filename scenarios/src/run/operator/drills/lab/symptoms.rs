@@ -130,6 +130,8 @@ async fn perform(lab: Lab) -> Checked {
     // Member 3 was leader, so it may still have had a stream to member 1.
     let steady: Vec<_> = TROUBLES.into_iter().filter(|it| *it != BROKEN_STREAMS).collect();
     lab.expect_metrics(1, (&growing, &steady), ("a dead peer", wait(500).map(Ok).boxed())).await?;
+    lab.expect_metrics(1, (&[], &[BROKEN_STREAMS]), ("an absent peer", wait(500).map(Ok).boxed()))
+        .await?;
     let outage = async {
         lab.members.cluster.kill(1);
         _ = join(read(), put(follower, "a", 0)).await;
