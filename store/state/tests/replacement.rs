@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use detcd_machine::{Command, Compact, LeaseCommand, LeaseGrant, Put, Requester, Revision};
-use detcd_runtime::Runtime;
 use detcd_runtime::tokio::TokioRuntime;
 use detcd_state::{State, Step};
 use detcd_storage::{Identity, Options, SnapshotWriter, Storage};
