@@ -59,7 +59,7 @@ impl<R: Runtime> State<R> {
     /// Wakes the callers of [`Self::compacted`], and returns the compacted revision.
     /// `None` if work is left, or if a snapshot has replaced the state of `epoch`.
     fn complete(&self, epoch: u64) -> Option<i64> {
-        // The lock keeps a snapshot from lowering the watermark between the check and the raise.
+        // Installing a snapshot may reset `compacted`. Without this lock, `raise` could undo that reset.
         let core = self.read_core();
         if core.epoch != epoch || core.machine.compaction_pending() {
             return None;

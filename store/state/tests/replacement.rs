@@ -62,7 +62,7 @@ impl Member {
         self.state.storage().scan(from, end, 100, 1 << 20).await.unwrap().len()
     }
 
-    /// Receives a snapshot of a leader that has granted a lease, and has not removed its compacted rows.
+    /// The snapshot has a new lease, and still has the compacted rows.
     async fn receive_snapshot(&self) -> SnapshotWriter<TokioRuntime> {
         let leader = Self::with_pending_compaction().await;
         leader.put("b").await;

@@ -127,7 +127,7 @@ async fn perform(lab: Lab) -> Checked {
 
     lab.members.cluster.kill(3);
     let growing = [FAILED_MESSAGES];
-    // Member 3 was leader, so it may still have had a stream to member 1.
+    // The kill may break a stream that member 3 opened while it was leader.
     let steady: Vec<_> = TROUBLES.into_iter().filter(|it| *it != BROKEN_STREAMS).collect();
     lab.expect_metrics(1, (&growing, &steady), ("a dead peer", wait(500).map(Ok).boxed())).await?;
     lab.expect_metrics(1, (&[], &[BROKEN_STREAMS]), ("an absent peer", wait(500).map(Ok).boxed()))
