@@ -136,6 +136,7 @@ fn tampered_or_wrongly_signed_tokens_are_refused() {
     let signer = |method: &str, key: &str| tokens(method, "", key).unwrap();
     let ours = signer("RS256", "rsa.key");
     let token = ours.issued("", 7, "alice", 3).unwrap();
+    assert_eq!(owner(&ours, &token), alice(3), "the original token is now cached");
     let [header, claims, signature] =
         <[&str; 3]>::try_from(token.split('.').collect::<Vec<_>>()).unwrap();
     let encode = |text: &str| BASE64.encode(text);
