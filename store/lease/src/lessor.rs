@@ -101,8 +101,13 @@ impl<R: Runtime> Lessor<R> {
                 self.deadlines.grant().await;
             }
             R::sleep(TICK).await;
-            self.expire(term).await;
-            self.checkpoint(term).await;
+            loop {
+                let has_more = self.expire(term).await;
+                self.checkpoint(term).await;
+                if !has_more {
+                    break;
+                }
+            }
         }
     }
 
@@ -126,16 +131,21 @@ impl<R: Runtime> Lessor<R> {
         Ok(())
     }
 
-    /// Proposes to revoke expired leases. Limits their number per call, and the number of revocations in flight.
-    async fn expire(&self, term: u64) {
+    /// Revokes one batch of expired leases, and returns whether the next should follow at once. After a failure it
+    /// should not: refused revocations would flood the log during an alarm.
+    async fn expire(&self, term: u64) -> bool {
         let now = InstantOf::<R>::now();
-        let expired = self.deadlines.expiry().expire(now, pacing::REVOKES_PER_TICK_MAX);
-        stream::iter(expired)
-            .for_each_concurrent(pacing::REVOKES_IN_FLIGHT_MAX, |id| self.revoke(term, id))
+        let expired = self.deadlines.expiry().expire(now, pacing::REVOKES_PER_BATCH_MAX);
+        let revoked: Vec<bool> = stream::iter(expired)
+            .map(|id| self.revoke(term, id))
+            .buffer_unordered(pacing::REVOKES_IN_FLIGHT_MAX)
+            .collect()
             .await;
+        revoked.len() >= pacing::REVOKES_PER_BATCH_MAX && !revoked.contains(&false)
     }
 
-    async fn revoke(&self, term: u64, id: i64) {
+    /// Returns whether the lease is gone.
+    async fn revoke(&self, term: u64, id: i64) -> bool {
         let revoke = Command::Lease(LeaseCommand::Revoke { id });
         match self.local.propose_in_term(Proposal::new(&Requester::Member, &revoke), term).await {
             // The revocation was refused, for example because of an alarm.
@@ -144,15 +154,18 @@ impl<R: Runtime> Lessor<R> {
             {
                 tracing::warn!(lease = format!("{id:016x}"), %rejection, "revoking a lease was refused");
                 self.retry(term, id);
+                false
             }
             // The applier has already removed the lease from the expiry queue.
             Ok(_) => {
                 self.state.meter().lease_expired();
                 tracing::debug!(lease = format!("{id:016x}"), "lease expired");
+                true
             }
             Err(error) => {
                 tracing::warn!(lease = format!("{id:016x}"), %error, "revoking a lease failed");
                 self.retry(term, id);
+                false
             }
         }
     }

@@ -1,15 +1,16 @@
-//! Limits the rate at which expired leases are revoked.
+//! Limits the load that expiring leases put on the cluster.
 
 use std::time::Duration;
 
 /// Interval between checks for expired leases.
 pub(super) const TICK: Duration = Duration::from_millis(500);
 
-/// Maximum number of revocations per tick: a thousand per second.
-pub(super) const REVOKES_PER_TICK_MAX: usize = 500;
+/// Maximum number of revocations in one batch. Checkpoints get their turn between batches.
+pub(super) const REVOKES_PER_BATCH_MAX: usize = 500;
 
-/// Maximum number of concurrent revocations, so that they do not block client requests.
-pub(super) const REVOKES_IN_FLIGHT_MAX: usize = 16;
+/// Maximum number of concurrent revocations. A client's write waits behind at most this many, which fill half of
+/// one message to a follower. With commits of 15 ms, 20,000 revocations take 1.2 seconds.
+pub(super) const REVOKES_IN_FLIGHT_MAX: usize = 250;
 
 /// Delay before a failed revocation is proposed again.
 pub(super) const REVOKE_RETRY: Duration = Duration::from_secs(3);
@@ -20,8 +21,8 @@ pub(super) const CHECKPOINT_LEASES_MAX: usize = 1000;
 /// With at least this many leases, a new leader spreads their deadlines over time.
 const CROWD: usize = 1000;
 
-/// When a new leader spreads out the deadlines, at most this many leases expire per second. This is 75 percent of the
-/// maximum revocation rate.
+/// When a new leader spreads out the deadlines, at most this many leases expire per second. This is etcd's rate.
+/// The leader could revoke them faster, but their clients all have to reconnect before they can renew.
 const CROWD_PER_SECOND: u32 = 750;
 
 /// Returns the deadlines of a new leader's leases, relative to now: the remaining time of each lease plus `extension`.
@@ -60,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn many_deadlines_are_spread_to_stay_below_the_revocation_rate() {
+    fn many_deadlines_are_spread_so_that_clients_have_time_to_renew() {
         let crowd = (0..2_000).map(|id| (id, 2 * SECOND)).chain([(9_999, 60 * SECOND)]);
         let given = deadlines(crowd, SECOND);
         assert_eq!(given.len(), 2_001);

@@ -17,7 +17,7 @@ const NOTICE: Micros = 5 * SECOND;
 /// How many leases the leader must revoke per second when many expire together. etcd's limit is
 /// twice as high.
 const ENDED_PER_SECOND: u64 = 500;
-/// How many leases the leader revokes concurrently. Further expired leases wait until one of the revocations is done.
+/// How many leases the leader must revoke concurrently. This is etcd's limit; detcd's is higher.
 const ENDED_TOGETHER: u64 = 16;
 
 pub(super) fn check(

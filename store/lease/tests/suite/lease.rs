@@ -210,10 +210,39 @@ fn two_thousand_leases_that_expire_together_all_end_while_others_are_served() {
                 })
                 .await;
             slowest = slowest.max(SimInstant::now() - asked);
-            let bound = LIFE + Duration::from_secs(2) + 2 * LATE;
+            let bound = LIFE + 2 * LATE;
             assert!(SimInstant::now() - last <= bound, "leases are left after {bound:?}");
             SimRuntime::sleep(PAUSE).await;
         }
         assert!(slowest < Duration::from_secs(1), "a put took {slowest:?} meanwhile");
+    });
+}
+
+#[test]
+fn twenty_thousand_leases_end_within_two_seconds_and_delay_no_put() {
+    const LEASES: i64 = 20_000;
+    run(1, |asker, _cluster| async move {
+        assert_eq!(asker.keys().await, 0);
+        let client = asker.host.api(1, LIMIT).await.expect("the member runs");
+        let client = &client;
+        stream::iter(1..=LEASES)
+            .for_each_concurrent(500, |id| async move {
+                let grant = LeaseGrantRequest { id, ttl: TTL };
+                client.lease().lease_grant(grant).await.expect("the id is new");
+                let key = format!("k{id:05}").into();
+                let put = PutRequest { key, lease: id, ..PutRequest::default() };
+                client.kv().put(put).await.expect("the lease exists");
+            })
+            .await;
+        let granted = SimInstant::now();
+        assert_eq!(asker.keys().await, LEASES, "granting the leases took longer than their TTL");
+        while asker.keys().await > 0 {
+            let asked = SimInstant::now();
+            assert!(asked - granted <= LIFE + 2 * LATE, "leases are more than two seconds late");
+            client.kv().put(PutRequest::new("other", "")).await.expect("the cluster serves");
+            let took = SimInstant::now() - asked;
+            assert!(took < Duration::from_millis(100), "a put took {took:?} meanwhile");
+            SimRuntime::sleep(PAUSE).await;
+        }
     });
 }

@@ -22,7 +22,7 @@ const TTL: Duration = Duration::from_secs(4);
 const MARGIN: Duration = Duration::from_millis(50);
 /// The leader looks for expired leases twice a second.
 const TICK: Duration = Duration::from_millis(500);
-/// More leases than the leader revokes in one tick.
+/// More leases than the leader revokes in one batch.
 const CROWD: usize = 520;
 
 /// Returns the id and the granted TTL.
