@@ -6,7 +6,9 @@ use crate::failure::{Result, ensure};
 use crate::flags::CompareFlags;
 use crate::metric::Metric;
 use crate::workloads::large_store::Step;
+use crate::workloads::production::Production;
 use crate::workloads::requests::{Request, Requests};
+use crate::workloads::sweep::{Admin, Leased, Read, Rpc, Watch, Write};
 
 #[derive(Debug)]
 pub(crate) struct Case {
@@ -32,6 +34,8 @@ pub(crate) enum Small {
     IdleOnOneStream,
     IdleOnOwnStreams,
     Failover,
+    Production(Production),
+    Sweep(Rpc),
 }
 
 /// `AtMost` and `AtLeast` limit the ratio detcd / etcd. `DetcdAtMost` limits detcd's own value.
@@ -66,6 +70,18 @@ const fn closed_loop(request: Request, clients: usize, operations: u64) -> Workl
     Workload::Small(Small::Requests(Requests { request, clients, operations, rate: None }))
 }
 
+const fn production(workload: Production) -> Workload {
+    Workload::Small(Small::Production(workload))
+}
+
+const fn sweep(name: &'static str, title: &'static str, rpc: Rpc) -> Case {
+    let targets =
+        &[(Metric::CpuPerThousand, Target::AtMost(1.0)), (Metric::PeakMb, Target::AtMost(1.0))];
+    case(name, title, 1, Workload::Small(Small::Sweep(rpc)), targets)
+}
+
+const NO_SLOW_PUT: (Metric, Target) = (Metric::LongestPutMs, Target::DetcdAtMost(250.0));
+
 const OPEN_LOOP_PUTS: Requests =
     Requests { request: Request::Put, clients: 100, operations: 2_000, rate: Some(2_000) };
 
@@ -77,9 +93,9 @@ pub(crate) const CASES: &[Case] = {
     use Workload::Large;
     &[
         case("put", "put, 1,000 clients", 1,
-            closed_loop(Request::Put, 1_000, 20_000), &[(Cpu, AtMost(0.4)), (Throughput, AtLeast(1.7))]),
+            closed_loop(Request::Put, 1_000, 20_000), &[(Cpu, AtMost(0.3)), (Throughput, AtLeast(1.7))]),
         case("put-single", "put, 1 client", 1,
-            closed_loop(Request::Put, 1, 700), &[(P50Ms, AtMost(0.7))]),
+            closed_loop(Request::Put, 1, 700), &[(P50Ms, AtMost(0.6))]),
         case("put-open", "put, open loop", 1,
             Workload::Small(Small::Requests(OPEN_LOOP_PUTS)), &[]),
         case("range", "linearizable range of one key, 100 clients", 1,
@@ -105,7 +121,7 @@ pub(crate) const CASES: &[Case] = {
         case("kubernetes", "model of a Kubernetes API server, 8,000 operations", 1,
             Workload::Small(Small::Kubernetes), &[(Cpu, AtMost(0.4))]),
         case("put-3", "put, 1,000 clients, 3 members", 3,
-            closed_loop(Request::Put, 1_000, 12_000), &[(Cpu, AtMost(0.4)), (Throughput, AtLeast(2.0))]),
+            closed_loop(Request::Put, 1_000, 12_000), &[(Cpu, AtMost(0.3)), (Throughput, AtLeast(2.0))]),
         case("range-3", "linearizable range of one key, 100 clients, 3 members", 3,
             closed_loop(Request::Range, 100, 15_000), &[(Cpu, AtMost(0.4))]),
         case("txn-3", "txn of 8 puts, 100 clients, 3 members", 3,
@@ -114,25 +130,69 @@ pub(crate) const CASES: &[Case] = {
             closed_loop(Request::CompareAndSwap, 100, 3_000), &[(Cpu, AtMost(0.4))]),
         case("failover", "leader killed, 3 members", 3,
             Workload::Small(Small::Failover), &[(OutageMs, AtMost(0.2))]),
+        case("range-token", "range of one key with an RS256 token, 100 clients", 1,
+            production(Production::TokenReads), &[(Cpu, AtMost(0.3))]),
+        case("range-random", "random reads of 4 KB in 400 MB, 100 clients", 1,
+            production(Production::RandomReads), &[(Cpu, AtMost(0.4))]),
+        case("connect-tls", "new mutual TLS connections", 1,
+            production(Production::Connections), &[(Cpu, AtMost(0.5))]),
+        case("put-memory", "puts to a store of 1,000 keys, 100 clients", 1,
+            production(Production::SmallStore), &[(PeakMb, AtMost(0.6))]),
+        case("lease-expiry", "20,000 leases expire together", 1,
+            production(Production::LeaseExpiry), &[(Metric::LateSeconds, DetcdAtMost(2.0)), NO_SLOW_PUT]),
+        case("put-large-3", "put of 1 MB, 6 clients, 3 members", 3,
+            production(Production::LargePuts), &[(Cpu, AtMost(0.5))]),
+        case("new-member-3", "a fourth member catches up with 300 MB", 3,
+            production(Production::NewMember), &[(Cpu, AtMost(0.3)), (Seconds, AtMost(0.3)), NO_SLOW_PUT]),
+        case("idle-3", "3 idle members", 3,
+            production(Production::Idle), &[(Cpu, AtMost(0.3))]),
+        sweep("rpc-get", "secured range of one key", Rpc::Read(Read::One)),
+        sweep("rpc-list", "secured range of 100 keys", Rpc::Read(Read::List)),
+        sweep("rpc-count", "secured count of 100 keys", Rpc::Read(Read::Count)),
+        sweep("rpc-keys", "secured range of 100 keys, keys only", Rpc::Read(Read::Keys)),
+        sweep("rpc-limit", "secured first 10 of 100 keys", Rpc::Read(Read::Limit)),
+        sweep("rpc-sort-key", "secured last 10 of 100 keys", Rpc::Read(Read::Descending)),
+        sweep("rpc-sort-value", "secured first 10 of 100 keys by value", Rpc::Read(Read::ByValue)),
+        sweep("rpc-old-revision", "secured 100 keys at an old revision", Rpc::Read(Read::OldRevision)),
+        sweep("rpc-put", "secured put", Rpc::Write(Write::Put)),
+        sweep("rpc-put-prev", "secured put with prev_kv", Rpc::Write(Write::PutPrevious)),
+        sweep("rpc-txn", "secured txn of a comparison and a put", Rpc::Write(Write::Txn)),
+        sweep("rpc-delete", "secured delete of one key", Rpc::Write(Write::Delete)),
+        sweep("rpc-delete-prev", "secured delete of 10 keys with prev_kv", Rpc::Write(Write::DeletePrevious)),
+        sweep("rpc-lease-grant", "secured lease grant", Rpc::Leased(Leased::Grant)),
+        sweep("rpc-lease-revoke", "secured lease revoke", Rpc::Leased(Leased::Revoke)),
+        sweep("rpc-keep-alive", "secured lease keep-alive", Rpc::Leased(Leased::KeepAlive)),
+        sweep("rpc-lease-ttl", "secured lease time to live, with keys", Rpc::Leased(Leased::TimeToLive)),
+        sweep("rpc-lease-list", "secured list of 500 leases", Rpc::Leased(Leased::List)),
+        sweep("rpc-lock", "secured lock, read and unlock", Rpc::Leased(Leased::Lock)),
+        sweep("rpc-election", "secured campaign, proclaim, leader and resign", Rpc::Leased(Leased::Election)),
+        sweep("rpc-watch-create", "secured watch create and cancel", Rpc::Watch(Watch::Create)),
+        sweep("rpc-watch-catch-up", "secured watch of 1,000 past events with prev_kv", Rpc::Watch(Watch::CatchUp)),
+        sweep("rpc-member-list", "secured member list", Rpc::Admin(Admin::MemberList)),
+        sweep("rpc-status", "secured status", Rpc::Admin(Admin::Status)),
+        sweep("rpc-hash", "secured hash of the database", Rpc::Admin(Admin::Hash)),
+        sweep("rpc-hash-kv", "secured hash of 5,000 keys", Rpc::Admin(Admin::HashKv)),
         case("load", "load", 1, Large(Step::Load), &[
             (Seconds, AtMost(0.5)), (PeakMb, AtMost(0.6)), (DiskMb, AtMost(1.0)), (Metric::WriteCallsMb, AtMost(1.0)),
         ]),
+        case("rest", "no operation", 1, Large(Step::Rest), &[]),
         case("restart", "restart after kill -9", 1,
-            Large(Step::Restart), &[(Seconds, AtMost(0.4))]),
+            Large(Step::Restart), &[(Seconds, AtMost(0.1))]),
         case("scan-stream", "RangeStream of all keys", 1,
-            Large(Step::RangeStream), &[(Seconds, AtMost(0.6)), (PeakMb, AtMost(0.3))]),
+            Large(Step::RangeStream), &[(Seconds, AtMost(0.3)), (PeakMb, AtMost(0.3))]),
         case("scan-keys", "scan in pages of 10,000, keys only", 1,
             Large(Step::KeyPages), &[(Seconds, AtMost(0.05))]),
         case("scan-pages", "scan in pages of 10,000", 1,
-            Large(Step::Pages), &[(Seconds, AtMost(0.1))]),
+            Large(Step::Pages), &[(Seconds, AtMost(0.06))]),
         case("snapshot", "snapshot save", 1,
-            Large(Step::Save), &[(Seconds, AtMost(0.7))]),
+            Large(Step::Save), &[(Seconds, AtMost(0.6)), NO_SLOW_PUT]),
         case("restore", "snapshot restore", 1,
             Large(Step::Restore), &[(Seconds, AtMost(0.7))]),
         case("scan-whole", "scan in one request", 1,
             Large(Step::WholeScan), &[(Seconds, AtMost(0.6)), (PeakMb, AtMost(0.4))]),
-        case("compact", "physical compaction", 1,
-            Large(Step::Compact), &[(Seconds, AtMost(0.3)), (Cpu, AtMost(0.5))]),
+        case("compact", "physical compaction", 1, Large(Step::Compact), &[
+            (Seconds, AtMost(0.3)), (Cpu, AtMost(0.5)), (Metric::DatabaseGrowth, DetcdAtMost(1.3)), NO_SLOW_PUT,
+        ]),
         case("defragment", "defragment", 1,
             Large(Step::Defragment), &[(Seconds, AtMost(0.5)), (BlockedShare, DetcdAtMost(0.5))]),
     ]
@@ -141,6 +201,9 @@ pub(crate) const CASES: &[Case] = {
 impl Case {
     fn group(&self) -> &'static str {
         match self.workload {
+            // The groups "small" and "large" train the optimizer of the release package. These two must not.
+            Workload::Small(Small::Production(_)) => "production",
+            Workload::Small(Small::Sweep(_)) => "sweep",
             Workload::Small(_) => "small",
             Workload::Large(_) => "large",
         }
@@ -167,6 +230,6 @@ pub(crate) fn select(flags: &CompareFlags) -> Result<Vec<&'static Case>> {
 
 /// One line for each case, with its name, group and title.
 pub(crate) fn list() -> String {
-    let line = |case: &Case| format!("{:20}{:7}{}\n", case.name, case.group(), case.title);
+    let line = |case: &Case| format!("{:20}{:12}{}\n", case.name, case.group(), case.title);
     CASES.iter().map(line).collect()
 }

@@ -10,61 +10,106 @@ use detcd_api::etcdserverpb::{
 use h2::client::{ResponseFuture, SendRequest};
 use h2::{RecvStream, SendStream};
 use http::header::{CONTENT_TYPE, TE};
+use http::uri::Scheme;
 use http::{HeaderMap, HeaderValue, Request, Uri};
 use prost::Message;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 use tonic::{Code, Status};
 
+use crate::certificates::{ClientTls, HOST};
 use crate::failure::{Result, ensure};
+use crate::process::Servers;
 
 /// Every gRPC message begins with a compression flag of one byte and a length of four bytes.
 const PREFIX_BYTES: usize = 5;
 /// The HTTP/2 flow-control window. The Go client of etcd grows its window up to the same size.
 const WINDOW_BYTES: u32 = 16 << 20;
+pub(crate) const CLIENTS_PER_CONNECTION: usize = 10;
 
 /// The URI of a gRPC method of etcd, such as `"KV/Put"`.
 macro_rules! method {
     ($name:literal) => {
-        http::Uri::from_static(concat!("http://etcd/etcdserverpb.", $name))
+        method!("etcdserverpb", $name)
+    };
+    ($package:literal, $name:literal) => {
+        http::Uri::from_static(concat!("http://etcd/", $package, ".", $name))
     };
 }
 pub(crate) use method;
 
 /// Clones share one HTTP/2 connection.
 #[derive(Debug, Clone)]
-pub(crate) struct Connection(SendRequest<Bytes>);
+pub(crate) struct Connection {
+    sender: SendRequest<Bytes>,
+    has_tls: bool,
+    token: Option<HeaderValue>,
+}
 
 impl Connection {
     pub(crate) async fn open(endpoint: &str) -> Result<Self> {
+        Self::open_with(endpoint, None).await
+    }
+
+    /// Connects to the first member, with TLS if the cluster needs it.
+    pub(crate) async fn to_first(servers: &Servers) -> Result<Self> {
+        Self::open_with(&servers.endpoints()[0], servers.tls()).await
+    }
+
+    pub(crate) async fn open_with(endpoint: &str, tls: Option<&ClientTls>) -> Result<Self> {
         let socket =
             TcpStream::connect(endpoint).await.map_err(|error| format!("{endpoint}: {error}"))?;
         socket.set_nodelay(true)?;
+        let Some(tls) = tls else { return Self::handshake(socket, false).await };
+        // The state of TLS would add kilobytes to every future that opens a connection.
+        let connecting =
+            Box::pin(TlsConnector::from(tls.clone()).connect(HOST.try_into()?, socket));
+        Self::handshake(Box::new(connecting.await?), true).await
+    }
+
+    async fn handshake(
+        socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        has_tls: bool,
+    ) -> Result<Self> {
         let (sender, connection) = h2::client::Builder::new()
             .initial_window_size(WINDOW_BYTES)
             .initial_connection_window_size(WINDOW_BYTES)
             .handshake(socket)
             .await?;
         tokio::spawn(connection);
-        Ok(Self(sender))
+        Ok(Self { sender, has_tls, token: None })
+    }
+
+    pub(crate) fn with_token(self, token: &str) -> Result<Self> {
+        Ok(Self { token: Some(token.parse()?), ..self })
     }
 
     /// Returns a connection for each client. Ten clients share a connection, and the connections are spread over the
     /// endpoints.
     pub(crate) async fn for_clients(endpoints: &[String], clients: usize) -> Result<Vec<Self>> {
         let mut connections = Vec::new();
-        for endpoint in endpoints.iter().cycle().take(clients.div_ceil(10)) {
+        for endpoint in endpoints.iter().cycle().take(clients.div_ceil(CLIENTS_PER_CONNECTION)) {
             connections.push(Self::open(endpoint).await?);
         }
         Ok(connections.into_iter().cycle().take(clients).collect())
     }
 
     /// Starts a call with streams in both directions.
-    pub(crate) async fn stream(&self, method: Uri) -> Result<Call> {
-        let request = Request::post(method)
+    pub(crate) async fn stream(&self, mut method: Uri) -> Result<Call> {
+        if self.has_tls {
+            let mut parts = method.into_parts();
+            parts.scheme = Some(Scheme::HTTPS);
+            method = Uri::from_parts(parts)?;
+        }
+        let mut request = Request::post(method)
             .header(CONTENT_TYPE, HeaderValue::from_static("application/grpc"))
             .header(TE, HeaderValue::from_static("trailers"))
             .body(())?;
-        let (head, requests) = self.0.clone().ready().await?.send_request(request, false)?;
+        if let Some(token) = &self.token {
+            request.headers_mut().insert("token", token.clone());
+        }
+        let (head, requests) = self.sender.clone().ready().await?.send_request(request, false)?;
         Ok(Call { requests, head, body: None, unread: Bytes::new() })
     }
 

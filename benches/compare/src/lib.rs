@@ -5,9 +5,12 @@
 //! `docs/internals/benchmark-method.md` describes the method.
 
 mod cases;
+mod certificates;
 mod command;
 mod connection;
+mod cpu_clock;
 mod dataset;
+mod disk_use;
 pub mod endpoint;
 pub mod failure;
 mod fields;
@@ -16,6 +19,7 @@ mod generator;
 pub mod latency;
 mod meter;
 mod metric;
+mod pods;
 mod probe;
 pub mod process;
 mod report;
@@ -25,6 +29,7 @@ mod setup;
 mod startup;
 #[cfg(test)]
 mod tests;
+mod users;
 mod watch_stream;
 mod workloads;
 

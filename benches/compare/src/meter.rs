@@ -2,7 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use crate::cpu_clock::CpuClock;
 use crate::failure::Result;
+use crate::flags::CompareFlags;
 use crate::metric::{Metric, Sample};
 use crate::process::{bytes_written, cpu_time, peak_memory, reaped_cpu_time, reset_peak_memory};
 
@@ -16,7 +18,7 @@ const IDLE_CHECKS_MAX: usize = 3_000;
 pub(crate) struct Meter {
     pids: Vec<u32>,
     start: Instant,
-    cpu: Duration,
+    cpu: CpuClock,
     generator_cpu: Duration,
     written: [u64; 2],
 }
@@ -25,7 +27,7 @@ impl Meter {
     pub(crate) fn start(pids: Vec<u32>) -> Result<Self> {
         pids.iter().try_for_each(|pid| reset_peak_memory(*pid))?;
         Ok(Self {
-            cpu: cpu_time(&pids)?,
+            cpu: CpuClock::read(&pids)?,
             generator_cpu: cpu_time(&[std::process::id()])?,
             written: bytes_written(&pids)?,
             start: Instant::now(),
@@ -49,6 +51,23 @@ impl Meter {
         Ok(sample)
     }
 
+    /// Like `finish_after_commit`, but waits with [`settle`].
+    pub(crate) async fn finish_settled(
+        self,
+        operations: u64,
+        flags: &CompareFlags,
+    ) -> Result<Sample> {
+        let mut sample = self.speed(operations)?;
+        settle(&self.pids, flags).await?;
+        sample.extend(self.cost(operations)?);
+        Ok(sample)
+    }
+
+    /// Adds a process that has started during the measurement.
+    pub(crate) fn include_new(&mut self, pid: u32) {
+        self.pids.push(pid);
+    }
+
     fn speed(&self, operations: u64) -> Result<Sample> {
         let seconds = self.start.elapsed().as_secs_f64();
         let mut sample = Sample::from([
@@ -63,7 +82,7 @@ impl Meter {
     }
 
     fn cost(&self, operations: u64) -> Result<Sample> {
-        let cpu = cpu_time(&self.pids)?.saturating_sub(self.cpu);
+        let cpu = Some(self.cpu.elapsed(&self.pids)?).filter(|cpu| !cpu.is_zero());
         let mut sample = usage(cpu, self.written, bytes_written(&self.pids)?, operations);
         sample.insert(Metric::PeakMb, peak_mb(&self.pids)?);
         Ok(sample)
@@ -89,7 +108,7 @@ impl ChildMeter {
 
     pub(crate) fn finish(self, operations: u64) -> Result<Sample> {
         let seconds = self.start.elapsed().as_secs_f64();
-        let cpu = reaped_cpu_time()?.saturating_sub(self.cpu);
+        let cpu = Some(reaped_cpu_time()?.saturating_sub(self.cpu)).filter(|cpu| *cpu >= CPU_MIN);
         let written = bytes_written(&[std::process::id()])?;
         let mut sample = usage(cpu, self.written, written, operations);
         sample.insert(Metric::Seconds, seconds);
@@ -97,11 +116,16 @@ impl ChildMeter {
     }
 }
 
-fn usage(cpu: Duration, written_before: [u64; 2], written: [u64; 2], operations: u64) -> Sample {
+fn usage(
+    cpu: Option<Duration>,
+    written_before: [u64; 2],
+    written: [u64; 2],
+    operations: u64,
+) -> Sample {
     let [disk, calls] =
         [0, 1].map(|at: usize| written[at].saturating_sub(written_before[at]) as f64 / 1e6);
     let mut sample = Sample::from([(Metric::DiskMb, disk), (Metric::WriteCallsMb, calls)]);
-    if cpu >= CPU_MIN {
+    if let Some(cpu) = cpu {
         sample.insert(Metric::CpuPerThousand, cpu.as_secs_f64() * 1e3 / operations as f64);
     }
     sample
@@ -110,6 +134,11 @@ fn usage(cpu: Duration, written_before: [u64; 2], written: [u64; 2], operations:
 pub(crate) fn peak_mb(pids: &[u32]) -> Result<f64> {
     let bytes: Option<u64> = pids.iter().map(|pid| peak_memory(*pid)).sum();
     Ok(bytes.ok_or("a member has exited")? as f64 / 1e6)
+}
+
+/// Waits for the commit, except at the smallest size, which only tests the cases and would spend most of its time here.
+pub(crate) async fn settle(pids: &[u32], flags: &CompareFlags) -> Result<()> {
+    if flags.percent == 1 { Ok(()) } else { wait_for_commit(pids).await }
 }
 
 /// Waits until the servers have committed all writes to their databases and are idle.

@@ -12,6 +12,7 @@ pub(crate) type Sample = BTreeMap<Metric, f64>;
 pub(crate) enum Metric {
     Seconds,
     OutageMs,
+    LateSeconds,
     CpuPerThousand,
     Throughput,
     P50Ms,
@@ -20,6 +21,9 @@ pub(crate) enum Metric {
     PeakMb,
     DiskMb,
     WriteCallsMb,
+    DatabaseMb,
+    /// The size of the database after a compaction, divided by its size when it held only one version of each key.
+    DatabaseGrowth,
     PutP50Ms,
     PutP99Ms,
     LongestPutMs,
@@ -43,6 +47,9 @@ impl Metric {
             Self::PeakMb => "peak memory, MB",
             Self::DiskMb => "written (kernel), MB",
             Self::WriteCallsMb => "written (calls), MB",
+            Self::LateSeconds => "last key late, s",
+            Self::DatabaseMb => "database on disk, MB",
+            Self::DatabaseGrowth => "database / after load",
             Self::PutP50Ms => "concurrent put p50, ms",
             Self::PutP99Ms => "concurrent put p99, ms",
             Self::LongestPutMs => "longest put, ms",

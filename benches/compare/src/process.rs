@@ -8,6 +8,9 @@ use std::time::Duration;
 
 use launcher::{Folder, MemberFlags, Process, initial_cluster};
 
+use crate::certificates::{ClientTls, HOST, mutual_tls};
+use crate::failure::Result;
+
 /// The unit of the CPU times in `/proc/<pid>/stat`: `USER_HZ`, which is 100 on all common Linux architectures.
 const TICKS_PER_SECOND: u64 = 100;
 /// The numbers of the fields `utime` and `cutime` in `/proc/<pid>/stat`. `stime` and `cstime` follow them.
@@ -99,7 +102,8 @@ pub struct Servers {
     program: Program,
     children: Vec<Process>,
     members: Vec<MemberFlags>,
-    extra_flags: Vec<&'static str>,
+    extra_flags: Vec<String>,
+    tls: Option<ClientTls>,
     /// Dropped last, after the processes have ended.
     folder: Folder,
 }
@@ -124,27 +128,64 @@ impl Servers {
             children: Vec::new(),
             members,
             extra_flags: Vec::new(),
+            tls: None,
             folder,
         })
     }
 
-    pub fn with_flag(mut self, flag: &'static str) -> Self {
-        self.extra_flags.push(flag);
+    pub fn with_flag(mut self, flag: &str) -> Self {
+        self.extra_flags.push(flag.into());
         self
+    }
+
+    pub(crate) fn with_mutual_tls(mut self) -> Result<Self> {
+        let (flags, tls) = mutual_tls(self.folder())?;
+        self.extra_flags.extend(flags);
+        self.tls = Some(tls);
+        self.members.iter_mut().for_each(|member| member.scheme = "https");
+        Ok(self)
+    }
+
+    pub(crate) fn tls(&self) -> Option<&ClientTls> {
+        self.tls.as_ref()
+    }
+
+    pub(crate) fn data_dir(&self, member: usize) -> &Path {
+        &self.members[member].data_dir
     }
 
     /// Starts all members on their data directories. Kills the processes of an earlier start first.
     pub fn spawn(&mut self) -> io::Result<()> {
         self.children.clear();
         for member in 0..self.members.len() {
-            let mut command = Command::new(&self.program.path);
-            command
-                .args(&self.extra_flags)
-                .args(self.members[member].server())
-                .arg("--log-level=warn");
-            self.spawn_for(member, &mut command)?;
+            self.spawn_for(member, &mut self.server_command(member))?;
         }
         Ok(())
+    }
+
+    fn server_command(&self, member: usize) -> Command {
+        let mut command = Command::new(&self.program.path);
+        command.args(&self.extra_flags).args(self.members[member].server()).arg("--log-level=warn");
+        command
+    }
+
+    /// Chooses the ports of one more member, and returns its peer URL.
+    pub(crate) fn plan_member(&mut self) -> io::Result<String> {
+        let name = format!("m{}", self.members.len());
+        let member = MemberFlags::on_free_ports(&name, self.folder().join(&name))?;
+        let url = format!("{}://{HOST}:{}", member.scheme, member.peer_port);
+        self.members.push(member);
+        Ok(url)
+    }
+
+    /// Starts the member of `plan_member`, and returns its process id.
+    pub(crate) fn spawn_planned(&mut self) -> io::Result<u32> {
+        let member = self.children.len();
+        self.spawn_for(
+            member,
+            self.server_command(member).arg("--initial-cluster-state=existing"),
+        )?;
+        Ok(self.children[member].id())
     }
 
     /// Starts the process that creates the first member's data directory from a snapshot file.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cases::{Case, Workload};
 use crate::failure::Result;
-use crate::flags::{CompareFlags, USUAL_KEYS, USUAL_VALUE_BYTES};
+use crate::flags::{CompareFlags, USUAL_KEYS, USUAL_VALUE_BYTES, Variant};
 use crate::metric::{Metric, Sample};
 use crate::setup::Setup;
 
@@ -36,23 +36,32 @@ pub(crate) struct Measured {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Size {
-    Small { percent: u64, value_bytes: u32, rate: Option<u32> },
-    Large { value_bytes: u32, keys: u64 },
+    Small {
+        percent: u64,
+        value_bytes: u32,
+        rate: Option<u32>,
+    },
+    Large {
+        value_bytes: u32,
+        keys: u64,
+        #[serde(default)]
+        variant: Variant,
+    },
 }
 
 impl Size {
     pub(crate) const USUAL_SMALL: Self =
         Self::Small { percent: 100, value_bytes: USUAL_VALUE_BYTES, rate: None };
     pub(crate) const USUAL_LARGE: Self =
-        Self::Large { keys: USUAL_KEYS, value_bytes: USUAL_VALUE_BYTES };
+        Self::Large { keys: USUAL_KEYS, value_bytes: USUAL_VALUE_BYTES, variant: Variant::USUAL };
 }
 
 impl Measured {
     pub(crate) fn new(case: &Case, flags: &CompareFlags) -> Self {
-        let CompareFlags { percent, value_bytes, rate, keys, .. } = *flags;
+        let CompareFlags { percent, value_bytes, rate, keys, variant, .. } = *flags;
         let size = match case.workload {
             Workload::Small(_) => Size::Small { percent, value_bytes, rate },
-            Workload::Large(_) => Size::Large { keys, value_bytes },
+            Workload::Large(_) => Size::Large { keys, value_bytes, variant },
         };
         Self {
             case: case.name.into(),

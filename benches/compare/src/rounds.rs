@@ -11,13 +11,13 @@ use crate::failure::{Result, ensure, in_file};
 use crate::flags::CompareFlags;
 use crate::metric::Sample;
 use crate::process::{Program, Servers};
+use crate::report;
 use crate::results::{Measured, Run};
 use crate::setup::Setup;
 use crate::workloads::large_store::{LargeStore, Step};
-use crate::{report, startup};
 
 /// An upper bound for the bytes that a key-value needs in a range response in addition to its value.
-const KEY_VALUE_OVERHEAD: u64 = 40;
+const KEY_VALUE_OVERHEAD: u64 = 90;
 
 /// Passes progress and results to `print`. Fails if a case is rejected, but not if a target is missed.
 pub(crate) fn run(flags: &CompareFlags, print: &dyn Fn(&str)) -> Result<()> {
@@ -53,6 +53,7 @@ fn check_requirements(case: &Case, flags: &CompareFlags, programs: &[Program]) -
             "the keys do not fit into one gRPC response of 2 GiB; add --skip scan-whole"
         ),
         Workload::Large(Step::Restore) => {
+            ensure!(!flags.variant.discard_snapshot, "--discard-snapshot needs --skip restore");
             for path in programs.iter().map(Program::utility) {
                 ensure!(path.is_file(), "{} is missing; add it or --skip restore", path.display());
             }
@@ -150,7 +151,7 @@ impl Rounds<'_> {
                     let is_new = cluster.is_none();
                     let servers = match cluster.take() {
                         Some(servers) => servers,
-                        None => startup::start(program, members, &flags.folder).await?,
+                        None => workload.start(program, members, flags).await?,
                     };
                     let servers = cluster.insert(servers);
                     if is_new {

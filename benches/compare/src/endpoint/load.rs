@@ -141,7 +141,7 @@ impl fmt::Display for Measured {
 
 /// Waits until every endpoint serves linearizable reads.
 pub async fn ready(endpoints: &[String], limit: Duration) -> Result<(), Error> {
-    Ok(timeout(limit, wait_until_serving(endpoints, || Ok(())))
+    Ok(timeout(limit, wait_until_serving(endpoints, None, || Ok(())))
         .await
         .map_err(|_| Error::NotReady(limit))??)
 }

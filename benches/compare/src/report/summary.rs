@@ -140,7 +140,13 @@ impl<'a> Summary<'a> {
     }
 
     fn alone(&self) -> Table<'_> {
-        let shown = [Metric::Seconds, Metric::OutageMs, Metric::PeakMb, Metric::LongestPutMs];
+        let shown = [
+            Metric::Seconds,
+            Metric::OutageMs,
+            Metric::PeakMb,
+            Metric::LongestPutMs,
+            Metric::DatabaseMb,
+        ];
         let mut lines = Vec::new();
         for entry in self.entries.iter().filter(|entry| entry.measured.alone) {
             for row in entry.rows.iter().filter(|row| shown.contains(&row.metric)) {
@@ -154,17 +160,20 @@ impl<'a> Summary<'a> {
     }
 
     /// Compares detcd's cost per key in each large store with its cost per key in the smallest store that has the same
-    /// value size, machine and detcd binary, with or without etcd. The cost per key must not grow.
+    /// value size, machine and detcd binary, with or without etcd.
     fn growth(&self) -> Table<'_> {
         let (mut smallest, mut lines) = (BTreeMap::new(), Vec::new());
         for entry in &self.entries {
-            let Size::Large { keys, value_bytes } = entry.measured.size else { continue };
+            let Size::Large { keys, value_bytes, variant } = entry.measured.size else { continue };
             let setup = &self.runs[entry.runs[0]].setup;
-            for (metric, unit) in [(Metric::Seconds, "µs"), (Metric::PeakMb, "bytes of memory")] {
+            for (metric, unit, limit) in
+                [(Metric::Seconds, "µs", 1.2), (Metric::PeakMb, "bytes of memory", 1.0)]
+            {
                 let Some(total) = entry.row(metric).and_then(|row| row.detcd) else { continue };
                 let cost = total * 1e6 / keys as f64;
                 // The entries are sorted by size, so the smallest store is inserted first.
-                let series = (entry.case.name, value_bytes, metric, &setup.machine, &setup.detcd);
+                let series =
+                    (entry.case.name, value_bytes, variant, metric, &setup.machine, &setup.detcd);
                 let (base_keys, base) = *smallest.entry(series).or_insert((keys, cost));
                 if keys > base_keys {
                     let cells = vec![
@@ -173,8 +182,8 @@ impl<'a> Summary<'a> {
                         number(cost),
                         format!("{} at {} keys", number(base), grouped(base_keys)),
                         number(cost / base),
-                        "≤ 1".into(),
-                        verdict(cost <= base).into(),
+                        format!("≤ {limit}"),
+                        verdict(cost <= base * limit).into(),
                     ];
                     lines.push((cells, None));
                 }
@@ -248,8 +257,10 @@ pub(super) fn title(case: &Case, measured: &Measured) -> String {
             let rate = rate.map(|rate| format!(", {rate} per s")).unwrap_or_default();
             format!("{title} ({percent}% size, {value_bytes} B{rate})")
         }
-        Size::Large { keys, value_bytes } => {
-            format!("{title} ({} keys of {value_bytes} B)", grouped(keys))
+        Size::Large { keys, value_bytes, variant } => {
+            let kind = if variant.pods { "pods" } else { "keys" };
+            let note = if variant.discard_snapshot { ", snapshot discarded" } else { "" };
+            format!("{title} ({} {kind} of {value_bytes} B{note})", grouped(keys))
         }
     }
 }

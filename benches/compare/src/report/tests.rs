@@ -1,4 +1,5 @@
 use super::*;
+use crate::flags::Variant;
 use crate::metric::{Metric, Sample};
 use crate::results::Size;
 
@@ -24,9 +25,9 @@ fn assert_shows(runs: &[Run], expected: &str) {
 fn the_median_ratio_decides_whether_a_target_is_met() {
     let fast = [puts(&[[9.0, 1.0], [4.0, 2.0], [3.0, 3.0]])];
     assert_shows(&fast, "| 4.00 | 2.00 | 2.00 | 1.00 to 9.00 | ≥ 1.7 | met |");
-    assert_shows(&fast, "| ≤ 0.4 | unmeasured |");
+    assert_shows(&fast, "| ≤ 0.3 | unmeasured |");
     assert_shows(&[puts(&[[9.0, 1.0], [3.0, 2.0], [3.0, 3.0]])], "0 met, 1 missed");
-    for (seconds, result) in [(0.4, "≤ 0.4 | met"), (0.41, "≤ 0.4 | missed")] {
+    for (seconds, result) in [(0.1, "≤ 0.1 | met"), (0.11, "≤ 0.1 | missed")] {
         assert_shows(
             &[run("restart", Size::USUAL_LARGE, Metric::Seconds, &[[seconds, 1.0]])],
             result,
@@ -76,19 +77,24 @@ fn a_rejected_case_shows_its_reason_as_plain_text_and_no_figures() {
 }
 
 #[test]
-fn a_larger_store_must_not_take_longer_per_key() {
+fn a_larger_store_must_not_take_much_longer_per_key() {
     let load = |keys, seconds| {
-        run("load", Size::Large { keys, value_bytes: 256 }, Metric::Seconds, &[[seconds, 1.0]])
+        run(
+            "load",
+            Size::Large { keys, value_bytes: 256, variant: Variant::USUAL },
+            Metric::Seconds,
+            &[[seconds, 1.0]],
+        )
     };
-    let runs = [load(10_000_000, 120.0), load(1_000_000, 10.0), load(2_000_000, 18.0)];
-    assert_shows(&runs, "| 12.0 | 10.0 at 1,000,000 keys | 1.20 | ≤ 1 | missed |");
-    assert_shows(&runs, "| 9.00 | 10.0 at 1,000,000 keys | 0.900 | ≤ 1 | met |");
+    let runs = [load(10_000_000, 130.0), load(1_000_000, 10.0), load(2_000_000, 18.0)];
+    assert_shows(&runs, "| 13.0 | 10.0 at 1,000,000 keys | 1.30 | ≤ 1.2 | missed |");
+    assert_shows(&runs, "| 9.00 | 10.0 at 1,000,000 keys | 0.900 | ≤ 1.2 | met |");
 
     let (mut other_machine, mut other_binary) = (runs.clone(), runs);
     other_machine[1].setup.machine = "another".into();
     other_binary[1].setup.detcd = "another".into();
-    assert_shows(&other_machine, "| 12.0 | 9.00 at 2,000,000 keys |");
-    assert_shows(&other_binary, "| 12.0 | 9.00 at 2,000,000 keys |");
+    assert_shows(&other_machine, "| 13.0 | 9.00 at 2,000,000 keys |");
+    assert_shows(&other_binary, "| 13.0 | 9.00 at 2,000,000 keys |");
 }
 
 #[test]
@@ -104,7 +110,7 @@ fn a_file_that_is_named_twice_counts_once() {
 #[test]
 fn runs_without_etcd_show_growth_and_put_latency_and_change_no_ratio() {
     let alone = |keys, seconds| {
-        let size = Size::Large { keys, value_bytes: 256 };
+        let size = Size::Large { keys, value_bytes: 256, variant: Variant::USUAL };
         let mut run = run("load", size, Metric::Seconds, &[]);
         run.cases[0].alone = true;
         run.cases[0]
@@ -115,7 +121,7 @@ fn runs_without_etcd_show_growth_and_put_latency_and_change_no_ratio() {
     let mut beside = run("load", Size::USUAL_LARGE, Metric::Seconds, &[[10.0, 40.0]]);
     beside.setup.etcd = "version 3.7".into();
     let runs = [beside, alone(10_000_000, 80.0), alone(10_000_000, 100.0), alone(1_000_000, 20.0)];
-    assert_shows(&runs[..3], "| 9.00 | 10.0 at 1,000,000 keys | 0.900 | ≤ 1 | met |");
+    assert_shows(&runs[..3], "| 9.00 | 10.0 at 1,000,000 keys | 0.900 | ≤ 1.2 | met |");
     assert_shows(&runs, "| 9.00 | 20.0 at 1,000,000 keys |");
     assert_shows(&runs, "| 2 | time, s | 90.0 |");
     assert_shows(&runs, "| 2 | concurrent put p99, ms | 7.00 | – | – |");

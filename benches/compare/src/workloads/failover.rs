@@ -46,7 +46,7 @@ pub(super) async fn run(servers: &mut Servers, flags: &CompareFlags) -> Result<S
 }
 
 /// The index of the leader's endpoint.
-async fn leader(endpoints: &[String]) -> Result<usize> {
+pub(super) async fn leader(endpoints: &[String]) -> Result<usize> {
     for (index, endpoint) in endpoints.iter().enumerate() {
         let connection = Connection::open(endpoint).await?;
         let status: StatusResponse =

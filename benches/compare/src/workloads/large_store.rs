@@ -12,6 +12,7 @@ use prost::Message;
 
 use crate::connection::{Connection, method};
 use crate::dataset::{Dataset, PAGE_KEYS};
+use crate::disk_use::{database_mb, settled_database_mb};
 use crate::failure::{Result, ensure};
 use crate::fields::{self, tag};
 use crate::flags::CompareFlags;
@@ -22,10 +23,14 @@ use crate::process::{Program, Servers};
 use crate::startup::{QUOTA_FLAG, start, wait_until_ready};
 
 const PREFIX: &str = "key/";
+const REST_TIME: Duration = Duration::from_secs(10);
+/// A database has settled if it keeps its size for this long.
+const QUIET_TIME: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Step {
     Load,
+    Rest,
     Restart,
     RangeStream,
     KeyPages,
@@ -55,6 +60,14 @@ impl Step {
     }
 }
 
+fn dataset(flags: &CompareFlags, seed: u64) -> Dataset {
+    if flags.variant.pods {
+        Dataset::of_pods(flags.keys, flags.value_bytes, seed)
+    } else {
+        Dataset::new(PREFIX, flags.keys, flags.value_bytes, seed)
+    }
+}
+
 pub(crate) struct LargeStore<'a> {
     program: &'a Program,
     flags: &'a CompareFlags,
@@ -62,13 +75,15 @@ pub(crate) struct LargeStore<'a> {
     data: Dataset,
     /// Whether the process has served no scan or write since its restart.
     is_fresh: bool,
+    /// The size of the database after the load.
+    loaded_mb: f64,
 }
 
 impl<'a> LargeStore<'a> {
     pub(crate) async fn start(program: &'a Program, flags: &'a CompareFlags) -> Result<Self> {
-        let server = start(program, 1, &flags.folder).await?;
-        let data = Dataset::new(PREFIX, flags.keys, flags.value_bytes, 0);
-        Ok(Self { program, flags, server, data, is_fresh: false })
+        let server = start(Servers::new(program, 1, &flags.folder)?).await?;
+        let data = dataset(flags, 0);
+        Ok(Self { program, flags, server, data, is_fresh: false, loaded_mb: 0.0 })
     }
 
     pub(crate) fn log_tails(&self) -> String {
@@ -81,7 +96,8 @@ impl<'a> LargeStore<'a> {
             // The server keeps memory from earlier scans and verifications, which would count towards this step's peak.
             self.restart().await?;
         }
-        let sample = self.measure(step).await?;
+        let mut sample = self.measure(step).await?;
+        self.add_disk_use(step, &mut sample).await?;
         let changes_store =
             matches!(step, Step::Load | Step::Restart | Step::Compact | Step::Defragment);
         let must_verify = changes_store && !step.is_verified_by(next);
@@ -95,11 +111,32 @@ impl<'a> LargeStore<'a> {
         Ok(sample)
     }
 
+    async fn add_disk_use(&mut self, step: Step, sample: &mut Sample) -> Result<()> {
+        let (data_dir, quiet) = (self.server.data_dir(0), self.flags.scaled_time(QUIET_TIME));
+        let size = match step {
+            Step::Load | Step::Compact => settled_database_mb(data_dir, quiet).await?,
+            Step::Defragment => database_mb(data_dir)?,
+            _ => return Ok(()),
+        };
+        sample.insert(Metric::DatabaseMb, size);
+        if step == Step::Load {
+            self.loaded_mb = size;
+        } else {
+            sample.insert(Metric::DatabaseGrowth, size / self.loaded_mb);
+        }
+        Ok(())
+    }
+
     async fn measure(&mut self, step: Step) -> Result<Sample> {
         let endpoints = self.server.endpoints();
         let client = &Connection::open(&endpoints[0]).await?;
         match step {
             Step::Load => self.measure_write(self.data.write(&endpoints)).await,
+            Step::Rest => {
+                let probe = Probe::start(endpoints[0].clone());
+                tokio::time::sleep(self.flags.scaled_time(REST_TIME)).await;
+                probe.finish().await
+            }
             Step::Restart => self.restart().await,
             Step::RangeStream => self.measure_read(self.stream(client)).await,
             Step::KeyPages => self.measure_read(self.scan(client, PAGE_KEYS, true)).await,
@@ -177,7 +214,9 @@ impl<'a> LargeStore<'a> {
         while let Some(response) = call.next_encoded().await? {
             let SnapshotResponse { blob, remaining_bytes, .. } =
                 SnapshotResponse::decode(response)?;
-            file.write_all(&blob)?;
+            if !self.flags.variant.discard_snapshot {
+                file.write_all(&blob)?;
+            }
             remaining = Some(remaining_bytes);
         }
         ensure!(remaining == Some(0), "the snapshot is incomplete");
@@ -216,7 +255,7 @@ impl<'a> LargeStore<'a> {
 
     /// First overwrites every key, so that the compaction has one old version of each key to remove.
     async fn compact(&mut self, client: &Connection) -> Result<Sample> {
-        self.data = Dataset::new(PREFIX, self.flags.keys, self.flags.value_bytes, 1);
+        self.data = dataset(self.flags, 1);
         self.data.write(&self.server.endpoints()).await?;
         wait_for_commit(&self.server.pids()).await?;
         let request = CompactionRequest { revision: client.revision().await?, physical: true };

@@ -1,16 +1,13 @@
 //! Workloads in which all clients repeat one kind of request.
 
-use std::hash::{DefaultHasher, Hasher};
 use std::time::Duration;
 
-use detcd_api::etcdserverpb::{
-    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
-    RangeRequest,
-};
+use detcd_api::etcdserverpb::{LeaseGrantRequest, LeaseGrantResponse, RangeRequest};
 use futures_util::future::try_join_all;
 
+use super::leases;
 use crate::connection::{Call, Connection, method};
-use crate::dataset::{Dataset, if_unchanged, put};
+use crate::dataset::{Dataset, hash, if_unchanged, put};
 use crate::failure::{Result, ensure};
 use crate::flags::CompareFlags;
 use crate::generator::{generate, generate_for};
@@ -190,24 +187,12 @@ impl Requests {
         let leases = &mut try_join_all(clients.iter().map(grant_lease)).await?;
         let meter = Meter::start(servers.pids())?;
         let mut sample = generate(leases, self.operations, self.rate, async |(id, call), _| {
-            call.send(&LeaseKeepAliveRequest { id: *id })?;
-            let renewed: LeaseKeepAliveResponse = call.receive().await?;
-            ensure!(
-                (renewed.id, renewed.ttl) == (*id, LEASE_TTL_SECONDS),
-                "a lease was not renewed"
-            );
-            Ok(())
+            leases::renew(call, *id, LEASE_TTL_SECONDS).await
         })
         .await?;
         sample.extend(meter.finish(self.operations)?);
         Ok(sample)
     }
-}
-
-fn hash(number: u64) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    hasher.write_u64(number);
-    hasher.finish()
 }
 
 /// The counter in the first four bytes of a value; 0 for the empty value of a missing key.
