@@ -4,21 +4,22 @@
 
 use sim::disk::Call;
 
-/// The name pattern of a database file that is still being written: the initial database, a defragmented copy, or a
-/// received snapshot.
+/// The name pattern of a manifest that is still being written: the first one, a shorter one, or that of a snapshot.
 pub(crate) const IN_THE_MAKING: &str = "state.redb.new-*";
 
 /// The disk calls that members make, by file name pattern. The empty pattern stands for the directory. A test in
 /// `run/faults/fault_sites` compares the list with the real calls.
-const CALLED: [(&str, &[Call]); 5] = [
+const CALLED: [(&str, &[Call]); 6] = [
     ("", &[Call::List, Call::SyncDirectory]),
     ("wal-*-*.log.tmp", &[Call::Create, Call::Rename, Call::Remove, Call::Write, Call::Sync]),
     ("wal-*-*.log", &[Call::Open, Call::Remove, Call::Length, Call::Read, Call::Write, Call::Sync]),
+    (IN_THE_MAKING, &[Call::Create, Call::Rename, Call::Remove, Call::Write, Call::Sync]),
+    ("state.redb", &[Call::Open, Call::Length, Call::Read, Call::Write, Call::Sync]),
     (
-        IN_THE_MAKING,
+        "state-*.seg",
         &[
             Call::Create,
-            Call::Rename,
+            Call::Open,
             Call::Remove,
             Call::Length,
             Call::Resize,
@@ -27,7 +28,6 @@ const CALLED: [(&str, &[Call]); 5] = [
             Call::Sync,
         ],
     ),
-    ("state.redb", &[Call::Open, Call::Length, Call::Resize, Call::Read, Call::Write, Call::Sync]),
 ];
 
 /// Returns every pair of a disk call and a file name pattern.

@@ -229,6 +229,20 @@ impl File for Handle {
         })
     }
 
+    /// Half of the reads find their data in memory, unless the file has an unreadable sector.
+    fn read_cached_at(&self, offset: u64, buffer: &mut [u8]) -> bool {
+        let Ok(mut state) = self.mount.state_of_living() else { return false };
+        let is_cached = state.draw("cached", state.bytes_read).below(2) == 0;
+        let stored = state.stored(self.file);
+        let is_read = is_cached
+            && stored.unreadable.is_empty()
+            && stored.image.read(position(offset), buffer).is_ok();
+        if is_read {
+            state.bytes_read += buffer.len() as u64;
+        }
+        is_read
+    }
+
     fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let landed = self.operate(Call::Write, |state, place| {
             state.charge(state.timing.transfer(data.len()));

@@ -90,6 +90,8 @@ pub struct Config {
     pub quota_backend_bytes: i64,
     /// `--auto-disarm-no-space`: whether the member clears its NOSPACE alarm when a tenth of the quota is free again.
     pub auto_disarm_no_space: bool,
+    /// `--snapshot-send-rate`: maximum bytes per second of a snapshot for another member. 0 means no limit.
+    pub snapshot_send_rate: u64,
     /// How much history automatic compaction keeps (`--auto-compaction-retention` and `--auto-compaction-mode`).
     pub auto_compaction: Retention,
     /// `--watch-progress-notify-interval`: interval of progress notifications to idle watchers.
@@ -182,6 +184,7 @@ impl Default for Config {
             host_whitelist: vec!["*".to_owned()],
             quota_backend_bytes: 0,
             auto_disarm_no_space: true,
+            snapshot_send_rate: 512 << 20,
             auto_compaction: Retention::Everything,
             watch_progress_notify_interval: Duration::from_secs(10 * 60),
             client_tls: TlsOptions::default(),

@@ -30,12 +30,11 @@ pub struct Sizes {
     /// Maximum number of attempts to run a read-only transaction locally. Another attempt is needed if concurrent
     /// writes change its keys while their rows are loaded. After the last attempt, it goes through the Raft log.
     pub txn_attempts: usize,
-    /// Number of bytes that a defragmentation or a received snapshot writes between two fsyncs.
+    /// Number of bytes that the database writes between two fsyncs. A segment holds eight times as many, up to 64 MiB.
     pub unsynced_bytes: usize,
-    /// Size of the row cache in bytes. 0 means no cache, so every read goes to the disk.
+    /// `--cache-bytes`: size of the row cache in bytes. 0 means no cache, so every read goes to the disk.
     pub row_cache_bytes: usize,
-    /// Size of the database's page cache in bytes. 0 means no cache. The default is small, because the kernel caches
-    /// the same pages.
+    /// Size of redb's page cache in bytes, while the directory has data format 1. 0 means no cache.
     pub page_cache_bytes: usize,
     /// Size of the cache for durable log entries in bytes. 0 means no cache, so lagging followers are served from the
     /// disk. The decoded entries have a second cache of this size, and one read of the log returns a sixteenth of it.

@@ -3,7 +3,7 @@
 //! The file size must be known before the first byte is sent. To avoid reading the rows twice, an upper bound is
 //! computed from the database's row and byte counts; the surplus becomes free pages in the file. No temporary file is
 //! needed, only memory for two chunks of rows and one page per B+tree level. Concurrent streams are limited, because
-//! each holds a read transaction, which prevents the database from reusing pages.
+//! each keeps replaced segments on the disk.
 
 use std::collections::VecDeque;
 

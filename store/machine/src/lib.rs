@@ -52,5 +52,5 @@ pub use outcome::{
     RangeOutcome, Rejection, TxnOutcome,
 };
 pub use reader::{Chunk, RangeReader};
-pub use restore::{RestoreError, Restorer, RowHeaders};
+pub use restore::{RestoreError, Restorer, RowHeaders, SortedRestorer};
 pub use row::{KeyValue, Revision, Row, Rows};

@@ -13,7 +13,7 @@ use crate::digest::Digest;
 use crate::encoding::{
     DecodeError, RowHeader, RowRef, ValueHeader, decode_digest, decode_member, decode_revision,
 };
-use crate::index::{Direction, History, Index, Keys};
+use crate::index::{BulkLoad, Direction, History, Index, Keys};
 use crate::lease::{LeaseTable, decode_lease};
 use crate::machine::{Machine, REVISION_FIRST};
 use crate::outcome::MetaKey;
@@ -165,22 +165,9 @@ impl Restorer {
 
     pub fn row(&mut self, revision: Revision, row: RowRef<'_>) -> Result<(), RestoreError> {
         let (key, value) = (row.key, row.value.map(|(header, _)| header));
-        if revision <= self.last || revision.sub < 0 {
-            return Err(RestoreError::Order { previous: self.last, row: revision });
-        }
-        if revision.main > self.revision {
-            return Err(RestoreError::Ahead { row: revision, revision: self.revision });
-        }
+        check_place(self.last, revision, self.revision)?;
         self.last = revision;
-        let continues = self.index.restore(key, |history| match value {
-            Some(value) => take_value(history, revision, value),
-            None => take_tombstone(history, revision),
-        });
-        if key.is_empty() || !continues {
-            let header = RowHeader { key: Bytes::copy_from_slice(key), value };
-            return Err(RestoreError::History { row: revision, header });
-        }
-        Ok(())
+        self.index.restore(key, |history| take_row(history, revision, key, value))
     }
 
     pub fn finish(mut self) -> Result<Machine, RestoreError> {
@@ -205,6 +192,67 @@ impl Restorer {
         });
         unknown.map_or(Ok(()), Err)
     }
+}
+
+/// Like [`Restorer`], but for rows that are sorted by key and then by revision. This is several times faster.
+#[derive(Debug)]
+pub struct SortedRestorer {
+    restorer: Restorer,
+    keys: BulkLoad<History>,
+    previous: Revision,
+}
+
+impl SortedRestorer {
+    pub fn new(meta: impl IntoIterator<Item = (MetaKey, Bytes)>) -> Result<Self, RestoreError> {
+        let restorer = Restorer::new(meta)?;
+        Ok(Self { previous: restorer.last, restorer, keys: BulkLoad::default() })
+    }
+
+    pub fn rows(&mut self, headers: &RowHeaders) -> Result<(), RestoreError> {
+        for (row, key, value) in headers.rows.iter().cloned() {
+            let (key, previous) = (&headers.keys[key], std::mem::replace(&mut self.previous, row));
+            let Some(history) = self.keys.entry(key) else {
+                return Err(RestoreError::Order { previous, row });
+            };
+            let previous = history.newest().unwrap_or(self.restorer.last);
+            check_place(previous, row, self.restorer.revision)?;
+            take_row(history, row, key, value)?;
+        }
+        Ok(())
+    }
+
+    pub fn finish(mut self) -> Result<Machine, RestoreError> {
+        self.restorer.index = Index::loaded(self.restorer.revision, self.keys);
+        self.restorer.finish()
+    }
+}
+
+/// Requires that `row` lies after `previous`, and not after the store's `revision`.
+fn check_place(previous: Revision, row: Revision, revision: i64) -> Result<(), RestoreError> {
+    if row <= previous || row.sub < 0 {
+        return Err(RestoreError::Order { previous, row });
+    }
+    if row.main > revision {
+        return Err(RestoreError::Ahead { row, revision });
+    }
+    Ok(())
+}
+
+fn take_row(
+    history: &mut History,
+    revision: Revision,
+    key: &[u8],
+    value: Option<ValueHeader>,
+) -> Result<(), RestoreError> {
+    let continues = match value {
+        Some(value) => take_value(history, revision, value),
+        None => take_tombstone(history, revision),
+    };
+    if key.is_empty() || !continues {
+        let header = RowHeader { key: Bytes::copy_from_slice(key), value };
+        return Err(RestoreError::History { row: revision, header });
+    }
+    Ok(())
 }
 
 fn take_value(history: &mut History, revision: Revision, value: ValueHeader) -> bool {

@@ -29,6 +29,15 @@ pub struct KeyValue {
 }
 
 impl KeyValue {
+    /// Like [`Self::copy_of`], but shares a large value, because it takes most of its request.
+    pub(crate) fn of_request(key: &[u8], value: &Bytes) -> Self {
+        const SHARED_BYTES_MIN: usize = 512 << 10;
+        if value.len() < SHARED_BYTES_MIN {
+            return Self::copy_of(key, value);
+        }
+        Self { key: Bytes::copy_from_slice(key), value: value.clone(), ..Self::default() }
+    }
+
     /// Copies key and value into one allocation.
     ///
     /// A `Bytes` slice keeps its whole source buffer in memory. Rows live much longer than the requests, log entries

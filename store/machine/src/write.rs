@@ -67,7 +67,7 @@ impl<'a> Write<'a> {
             mod_revision: revision.main,
             version,
             lease,
-            ..KeyValue::copy_of(&put.key, value)
+            ..KeyValue::of_request(&put.key, value)
         });
         self.record(EventKind::Put, Row::Value(kv.clone()), kv, prev);
         PutOutcome { prev_kv: previous.filter(|_| put.prev_kv) }

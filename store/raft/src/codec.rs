@@ -189,7 +189,7 @@ fn entry<R: Runtime>(
 ) -> Result<Entry<R>, DecodeError> {
     let payload = match payload.ok_or(DecodeError::Missing("an entry's payload"))? {
         peer::entry::Payload::Blank(_) => EntryPayload::Blank,
-        peer::entry::Payload::Command(bytes) => EntryPayload::Normal(Proposal::from_bytes(&bytes)),
+        peer::entry::Payload::Command(bytes) => EntryPayload::Normal(Proposal::received(&bytes)),
         peer::entry::Payload::Membership(membership) => {
             EntryPayload::Membership(membership_from_peer(membership)?)
         }

@@ -55,21 +55,23 @@ pub struct Links<R: Runtime> {
     limits: Limits,
 }
 
-/// Time limits for requests to other members.
+/// Limits for requests to other members.
 #[derive(Debug, Clone, Copy)]
-struct Limits {
+pub(super) struct Limits {
     /// Timeout for opening a connection. Responses to heartbeats may take twice as long.
     election_timeout: Duration,
     /// Timeout for responses, except those to heartbeats. It is long, because a healthy member may have to wait for its
     /// disk. A dead member is detected sooner by keep-alive pings (see [`peers`](super::peers)).
     answer: Duration,
+    /// Bytes per second for a snapshot; 0 means no limit.
+    pub(super) snapshot_rate: u64,
 }
 
 impl<R: Runtime> Links<R> {
     /// `log` is this member's WAL. Links use it to detect that the entries a follower needs were purged.
     pub fn new(peers: Peers<R>, log: wal::Log<R>, config: &Config) -> Self {
         let (election_timeout, answer) = (config.election_timeout(), config.request_timeout());
-        let limits = Limits { election_timeout, answer };
+        let limits = Limits { election_timeout, answer, snapshot_rate: config.snapshot_send_rate };
         let outages = OutageLog::new(election_timeout);
         let (acknowledged, pending_votes) = Default::default();
         Self { peers, log, log_store: None, acknowledged, pending_votes, outages, limits }
@@ -138,7 +140,7 @@ pub struct Link<R: Runtime> {
     pub(super) target: u64,
     node: MemberNode,
     purpose: Purpose,
-    limits: Limits,
+    pub(super) limits: Limits,
     /// The heartbeat stream; `None` unless openraft uses this link for heartbeats.
     heartbeats: Option<Heartbeats<R>>,
     /// The term whose entries this link replicates.

@@ -9,6 +9,8 @@ use detcd_state::Answer;
 
 use super::codec;
 
+const SHARED_BYTES_MIN: usize = 512 << 10;
+
 /// A command and its requester in their encoded form, decoded at most once on each member.
 ///
 /// The log and peers get the bytes unchanged; only applying needs the decoded command. A proposal owns a copy of its
@@ -31,6 +33,15 @@ impl Proposal {
     /// Copies an encoded command, from the log or from a peer.
     pub fn from_bytes(bytes: &[u8]) -> Self {
         Self::owning(Bytes::copy_from_slice(bytes))
+    }
+
+    /// Like [`Self::from_bytes`], but shares a large command, because it takes most of its message.
+    pub fn received(bytes: &Bytes) -> Self {
+        if bytes.len() < SHARED_BYTES_MIN {
+            Self::from_bytes(bytes)
+        } else {
+            Self::owning(bytes.clone())
+        }
     }
 
     fn owning(bytes: Bytes) -> Self {

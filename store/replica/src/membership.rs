@@ -6,6 +6,7 @@ use detcd_machine::{Command, MemberAttributes, Requester};
 use detcd_membership::reconfigure::{Change, ChangeError, Refusal};
 use detcd_raft::is_voter;
 use detcd_runtime::Runtime;
+use detcd_storage::Format;
 use futures_util::FutureExt;
 use openraft_rt::WatchReceiver;
 
@@ -151,6 +152,7 @@ impl<R: Runtime> Replica<R> {
             client_urls: member.client_urls,
             is_learner: member.is_learner,
         };
+        let base = self.inner.state.storage().snapshot_base();
         peer::DescribeReply {
             cluster_id: self.inner.peers.cluster_id(),
             member_id: self.member_id(),
@@ -160,6 +162,8 @@ impl<R: Runtime> Replica<R> {
             sender_removed,
             version: version::ETCD_COMPATIBLE_VERSION.to_owned(),
             term,
+            data_format: Format::Segments as u32,
+            snapshot_base: base.into_iter().flat_map(|base| base.to_bytes()).collect(),
         }
     }
 

@@ -13,7 +13,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 impl<R: Runtime> Replica<R> {
     /// Whether the database has room for `bytes` more bytes. If not, this raises an alarm before it returns.
     ///
-    /// The check uses the size of the stored data, not the file size, because the database reuses free pages.
+    /// The check uses the size of the stored data, not the size of the files, which differs between members.
     pub async fn has_room(&self, bytes: u64) -> bool {
         let Ok(quota) = u64::try_from(self.config().quota()) else { return true };
         if bytes == 0 || self.inner.state.storage().used_bytes().saturating_add(bytes) < quota {

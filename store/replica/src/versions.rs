@@ -1,4 +1,4 @@
-//! Updates the cluster version and handles downgrades.
+//! Updates the cluster version and the data format, and handles downgrades.
 
 use std::time::Duration;
 
@@ -7,6 +7,7 @@ use detcd_config::version;
 use detcd_machine::{ClusterCommand, Command, Rejection, Requester, Version};
 use detcd_membership::bootstrap;
 use detcd_runtime::Runtime;
+use detcd_storage::Format;
 use detcd_tls::Dialer;
 
 use crate::{RangeError, Replica};
@@ -42,7 +43,7 @@ impl<R: Runtime> Replica<R> {
         Ok(self.cluster_version().ok_or(Rejection::ClusterVersionUnavailable)?)
     }
 
-    /// Updates the cluster version while this member is leader.
+    /// Updates the cluster version while this member is leader, and this member's data format in any role.
     pub async fn keep_version(&self, dialer: &Dialer) {
         loop {
             let known = self.cluster_version();
@@ -56,6 +57,7 @@ impl<R: Runtime> Replica<R> {
                     tracing::debug!(%error, "failed to set the cluster version");
                 }
             }
+            self.raise_format(dialer).await;
             // A new cluster needs its first version quickly, so the leader checks more often until there is one.
             let pause = if self.cluster_version().is_none() { INTERVAL / 80 } else { INTERVAL };
             R::sleep(pause).await;
@@ -70,14 +72,8 @@ impl<R: Runtime> Replica<R> {
         }
         let mut lowest: Version = version::ETCD_COMPATIBLE_VERSION.parse().ok()?;
         let is_known = self.cluster_version().is_some();
-        let sender = self.member_id();
-        let request = peer::DescribeRequest { sender, linearizable: false };
-        let patience = self.config().election_timeout();
-        for member in self.members().into_iter().filter(|member| member.id != sender) {
-            let urls = &member.peer_urls;
-            let reply = bootstrap::describe::<R>(dialer, urls, &request, patience).await;
-            let reply =
-                reply.ok().filter(|reply| reply.cluster_id == self.inner.peers.cluster_id());
+        for urls in self.other_peer_urls() {
+            let reply = self.ask(dialer, &urls).await;
             match reply.and_then(|reply| reply.version.parse().ok()) {
                 Some(version) => lowest = lowest.min(version),
                 None if is_known => return None,
@@ -85,5 +81,37 @@ impl<R: Runtime> Replica<R> {
             }
         }
         Some(lowest)
+    }
+
+    /// Ends data format 1 when all members know format 2. Until then, an earlier release can open the directory.
+    async fn raise_format(&self, dialer: &Dialer) {
+        let storage = self.inner.state.storage();
+        // The barrier brings the list of members up to date.
+        if storage.format() != Format::Redb || self.read_barrier().await.is_err() {
+            return;
+        }
+        for urls in self.other_peer_urls() {
+            let reply = self.ask(dialer, &urls).await;
+            if reply.is_none_or(|reply| reply.data_format < Format::Segments as u32) {
+                return;
+            }
+        }
+        match storage.set_format(Format::Segments).await {
+            Ok(()) => tracing::info!("raised the data format to 2"),
+            Err(error) => tracing::warn!(%error, "failed to raise the data format"),
+        }
+    }
+
+    fn other_peer_urls(&self) -> Vec<Vec<String>> {
+        let others = self.members().into_iter().filter(|member| member.id != self.member_id());
+        others.map(|member| member.peer_urls).collect()
+    }
+
+    /// `None` if no member of this cluster answers at `urls`.
+    async fn ask(&self, dialer: &Dialer, urls: &[String]) -> Option<peer::DescribeReply> {
+        let request = peer::DescribeRequest { sender: self.member_id(), linearizable: false };
+        let patience = self.config().election_timeout();
+        let reply = bootstrap::describe::<R>(dialer, urls, &request, patience).await;
+        reply.ok().filter(|reply| reply.cluster_id == self.inner.peers.cluster_id())
     }
 }

@@ -46,6 +46,12 @@ pub trait File: Send + Sync + Debug + 'static {
     fn set_len(&self, len: u64) -> io::Result<()>;
     /// Fills `buffer` from `offset`; `UnexpectedEof` if the file is too short.
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
+    /// Like [`Self::read_at`], but never waits for the device, so any task may call it. Returns false if the data is
+    /// not in memory, or after any error. The content of `buffer` is then unspecified.
+    fn read_cached_at(&self, offset: u64, buffer: &mut [u8]) -> bool {
+        let _ = (offset, buffer);
+        false
+    }
     /// Writes all of `data` at `offset` and extends the file if necessary.
     fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()>;
     /// Makes all writes and the length durable.

@@ -1,7 +1,7 @@
 //! Removes compacted rows in bounded steps between applied entries. Rows that readers still need stay.
 //!
 //! The index is ordered by key, but the database is ordered by revision. Removing rows in the order of the index would
-//! rewrite a page for each row. So the revisions are first collected from the index, and then removed in sorted order.
+//! read a block for each row. So the revisions are first collected from the index, and then removed in sorted order.
 
 use detcd_config::Sizes;
 use detcd_machine::{Change, Machine, Revision};

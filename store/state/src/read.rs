@@ -109,7 +109,7 @@ impl<R: Runtime> State<R> {
                 let kvs = rows.filter(|_| self.is_still(epoch)).map(KeyValues::Packed);
                 return Ok(kvs.map(|kvs| RangeAnswer { revision, kvs, more, count }));
             }
-            // Normally, fetch all rows together at the end, so that each database page is read only once. A keys-only
+            // Normally, fetch all rows together at the end, so that each database block is read only once. A keys-only
             // read fetches after every chunk instead, so that it never holds all values in memory.
             if is_done || range.keys_only {
                 let rows = self.storage.values(std::mem::take(&mut wanted)).await?;

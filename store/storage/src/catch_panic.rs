@@ -1,13 +1,12 @@
-//! Catches the panics that redb raises on a corrupt database, and turns them into errors.
+//! Turns panics in work on the database into errors.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use detcd_runtime::Runtime;
 
-use super::database::damaged;
-use super::error::Error;
-use super::open::STATE_FILE;
+use super::error::{Error, damaged};
+use super::files::STATE_FILE;
 
 /// Runs `work` on a blocking thread, and converts panics to errors like [`guarded`].
 pub(super) async fn blocking<R: Runtime, T: Send + 'static>(
@@ -19,8 +18,8 @@ pub(super) async fn blocking<R: Runtime, T: Send + 'static>(
 /// Runs `work`, and converts a panic to [`Error::Damaged`].
 ///
 /// redb does not verify the pages that it reads, and some damage makes it panic. The member must then end with a clear
-/// message instead of silently losing one task. The storage holds no lock on its data during calls to redb, and does
-/// not use the database after the error, so no partial change becomes visible.
+/// message instead of silently losing one task. The storage does not use the database after the error, so no
+/// partial change becomes visible.
 pub(super) fn guarded<T>(work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         Err(damaged(STATE_FILE, &format!("the database engine panicked: {}", message(&*panic))))

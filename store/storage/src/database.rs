@@ -1,314 +1,274 @@
-//! Stores a state in the tables of one redb file.
+//! The open files of a state, and the steps that change them atomically.
 //!
-//! - `history`: revision → row.
-//! - `meta`: the machine's metadata.
-//! - `about`: the header, with format, owner, last applied entry, size and checksum.
-//!
-//! Each commit contains rows, metadata, removals and the last applied entry together. A commit has two phases: redb
-//! syncs the pages before it writes the header that refers to them. Commits do not store the list of used pages,
-//! because this would make small commits several times as expensive, especially in large files. redb stores the list
-//! only when it closes the file. After a crash, it therefore reads the whole file and verifies all checksums, as bbolt
-//! does without a synced freelist. If a page does not match the last commit, the file cannot be used, because two-phase
-//! commits leave no older state to return to.
+//! Each step first makes new segments durable, then the root, and only then shows the new state to readers. The files
+//! of the old state therefore stay claimed for as long as a restart could need them.
 
-use std::io::ErrorKind;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::ops::Range;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use detcd_runtime::{Disk, File};
-use redb::{ReadableDatabase, ReadableTableMetadata, TableDefinition, WriteTransaction};
+use detcd_config::Sizes;
+use detcd_runtime::Disk;
 
 use super::catch_panic::guarded;
-use super::checksum::Checksum;
-use super::delta::{Content, Delta};
-use super::error::Error;
-use super::file::RedbFile;
+use super::delta::Delta;
+use super::error::{Error, damaged};
+use super::files::{self, Claim, Registry, STATE_FILE, draft_name, segment_name};
+use super::history::{Appender, History, Layout, Limits};
 use super::last_applied::{Identity, LastApplied};
-use super::page_checksums::PageChecksums;
-use super::value_checksum;
+use super::manifest::{Manifest, record};
+use super::root::{Format, Root};
 use super::view::View;
 
-pub(super) const HISTORY: TableDefinition<'_, &[u8; 16], &[u8]> = TableDefinition::new("history");
-pub(super) const META: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("meta");
-pub(super) const ABOUT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("about");
-
-pub(super) const FORMAT: &str = "format";
-pub(super) const IDENTITY: &str = "identity";
-pub(super) const LAST_APPLIED: &str = "mark";
-/// Header key for the last log index of the snapshot from which this database was installed.
-pub(super) const RECEIVED: &str = "received";
-pub(super) const STORED: &str = "stored";
-/// Header key for the highest value that [`STORED`] has had in this file. Older files lack it.
-pub(super) const PEAK: &str = "peak";
-/// Header key for the checksum of the whole state.
-pub(super) const SUM: &str = "sum";
-
-/// The format of new files, and the newest format that this version can read. Files of format 1 have no checksum of the
-/// whole state.
-pub(super) const FORMAT_VERSION: u32 = 2;
-
+/// Methods that return a `Result` block the thread.
 #[derive(Debug)]
 pub(super) struct Database {
-    /// The open database; `None` only while it is being closed.
-    redb: Option<redb::Database>,
-    /// Whether an error has occurred. If so, nothing more may be written.
-    doomed: AtomicBool,
-    /// Whether the file is useless after a drop: it was replaced, or it is new and still needs [`Self::close`].
-    is_disposable: AtomicBool,
-    /// Set when a disposable database is dropped, to keep redb from using the file.
-    is_abandoned: Arc<AtomicBool>,
-    file: Arc<dyn File>,
-    pages: PageChecksums,
-    name: String,
+    pub(super) registry: Arc<Registry>,
+    pub(super) limits: Limits,
+    owner: Identity,
+    cache_bytes: usize,
+    /// The state of the last commit. This lock is never held during a disk call.
+    view: Mutex<View>,
+    /// After a fatal error or a stop, the reason why nothing may be written or removed.
+    writer: Mutex<Result<Writer, Option<Arc<str>>>>,
+    removing: Mutex<()>,
+    pub(super) disk: Arc<dyn Disk>,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Size {
-    /// File size in bytes.
-    pub(super) total: u64,
-    /// Total size of keys and values in bytes.
+#[derive(Debug)]
+struct Writer {
+    appender: Appender,
+    root: Root,
+    /// Counts the installed snapshots.
+    generation: u64,
+}
+
+/// The format and the sizes after a change.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Status {
+    pub(super) format: Format,
+    pub(super) file_bytes: u64,
+    /// The size that counts towards the quota.
     pub(super) stored: u64,
-    /// The highest value of `stored` since the file was created.
-    pub(super) peak: u64,
+    /// The same measure for the removed rows that are still in the files.
+    pub(super) removed: u64,
+}
+
+/// Neighbouring segments that take no more rows.
+#[derive(Debug)]
+pub(super) struct Run {
+    pub(super) history: History,
+    generation: u64,
 }
 
 impl Database {
-    /// Opens an existing file. `pages` has the known CRCs of its pages.
-    pub(super) fn open(
-        disk: &dyn Disk,
-        name: &str,
-        cache_bytes: usize,
-        pages: PageChecksums,
-    ) -> Result<Self, Error> {
-        let file = disk.open(name, false).map_err(io_error(name, "open the file"))?;
-        if file.len().map_err(io_error(name, "read the length"))? == 0 {
-            // redb would treat an empty file as a new database and initialize it.
-            return Err(damaged(name, "the file is empty"));
+    pub(super) fn new(
+        (disk, registry): (Arc<dyn Disk>, Arc<Registry>),
+        owner: Identity,
+        sizes: &Sizes,
+        root: Root,
+        view: View,
+    ) -> Self {
+        let limits = Limits::new(sizes);
+        let mut appender = Appender::new((*view.history).clone(), Arc::clone(&registry), limits);
+        appender.reopen();
+        Self {
+            registry,
+            limits,
+            owner,
+            cache_bytes: sizes.page_cache_bytes,
+            view: Mutex::new(view),
+            writer: Mutex::new(Ok(Writer { appender, root, generation: 0 })),
+            removing: Mutex::default(),
+            disk,
         }
-        Self::with_file(file, name, cache_bytes, pages)
     }
 
-    /// Creates an empty database. Overwrites an existing file. Dropping the database without [`Self::close`] writes
-    /// nothing, so it does not block a task that is cancelled.
-    pub(super) fn create(disk: &dyn Disk, name: &str, cache_bytes: usize) -> Result<Self, Error> {
-        let file = disk.open(name, true).map_err(io_error(name, "create the file"))?;
-        file.set_len(0).map_err(io_error(name, "empty the file"))?;
-        let database = Self::with_file(file, name, cache_bytes, PageChecksums::default())?;
-        database.dispose();
-        Ok(database)
+    pub(super) fn view(&self) -> View {
+        lock(&self.view).clone()
     }
 
-    fn with_file(
-        file: Arc<dyn File>,
-        name: &str,
-        cache_bytes: usize,
-        pages: PageChecksums,
-    ) -> Result<Self, Error> {
-        let is_abandoned = Arc::default();
-        let redb = redb::Builder::new()
-            .set_cache_size(cache_bytes)
-            .create_with_backend(RedbFile::new(
-                Arc::clone(&file),
-                pages.clone(),
-                Arc::clone(&is_abandoned),
-            ))
-            .map_err(|error| open_error(name, error))?;
-        Ok(Self {
-            redb: Some(redb),
-            doomed: AtomicBool::new(false),
-            is_disposable: AtomicBool::new(false),
-            is_abandoned,
-            file,
-            pages,
-            name: name.to_owned(),
+    pub(super) fn history(&self) -> Arc<History> {
+        Arc::clone(&lock(&self.view).history)
+    }
+
+    /// An appender for segments that are not part of the state yet.
+    pub(super) fn appender(&self, history: History) -> Appender {
+        Appender::new(history, Arc::clone(&self.registry), self.limits)
+    }
+
+    pub(super) fn status(&self) -> Result<Status, Error> {
+        self.write(|Writer { root, .. }| {
+            let view = self.view();
+            Ok(Status {
+                format: root.format(),
+                file_bytes: root.file_bytes()? + view.history.sum(Layout::file_bytes),
+                stored: view.stored(),
+                removed: view.history.sum(|layout| layout.totals.removed),
+            })
         })
     }
 
-    pub(super) fn pages(&self) -> PageChecksums {
-        self.pages.clone()
+    pub(super) fn commit(&self, delta: &Delta, last_applied: &LastApplied) -> Result<(), Error> {
+        self.write(|Writer { appender, root, .. }| {
+            let removals = delta.removals();
+            appender.history.remove(&removals)?;
+            for (revision, row) in delta.puts() {
+                appender.row(&*self.disk, revision, row.into())?;
+            }
+            appender.sync(&*self.disk)?;
+            match root {
+                Root::Manifest(manifest) => {
+                    let histories = (&*self.history(), &appender.history);
+                    let record = record::of_commit(histories, &delta.meta, last_applied);
+                    manifest.write(&record)?;
+                    manifest.commit(&record)?;
+                }
+                Root::Redb(redb) => redb.commit(delta, Some(last_applied))?,
+            }
+            let mut view = lock(&self.view);
+            if !removals.is_empty() || view.history.segments.len() < appender.history.segments.len()
+            {
+                self.registry.wake.notify_one();
+            }
+            view.history = Arc::new(appender.history.clone());
+            view.last_applied = Some(last_applied.clone());
+            delta.meta.iter().for_each(|(key, value)| view.meta.set(key.clone(), value.as_deref()));
+            drop(view);
+            self.shorten(root)
+        })
     }
 
-    pub(super) fn name(&self) -> &str {
-        &self.name
+    /// Writes a root for `view` under a temporary name.
+    pub(super) fn draft(&self, format: Format, view: &View) -> Result<Claim, Error> {
+        let claim = self.registry.claim(draft_name(self.registry.new_id()));
+        Root::draft(&*self.disk, &claim, format, self.owner, view)
+            .map_err(Error::in_unused_file)?;
+        Ok(claim)
     }
 
-    /// Creates the tables and stores the cluster id and member id. They become durable with the next commit.
-    pub(super) fn initialize(&self, identity: Identity) -> Result<(), Error> {
-        let write = self.begin_write(redb::Durability::None)?;
-        self.fill_about(&write, identity).map_err(self.error("initialize"))?;
-        write.commit().map_err(self.error("initialize"))
+    /// Replaces the state with `view`, whose root is `draft`.
+    pub(super) fn install(
+        &self,
+        draft: Claim,
+        view: View,
+        appender: Appender,
+    ) -> Result<(), Error> {
+        self.write(|writer| {
+            self.publish(draft, &mut writer.root)?;
+            writer.appender = appender;
+            writer.generation += 1;
+            *lock(&self.view) = view;
+            self.registry.wake.notify_one();
+            Ok(())
+        })
     }
 
-    fn fill_about(&self, write: &WriteTransaction, identity: Identity) -> Result<(), redb::Error> {
-        write.open_table(HISTORY)?;
-        write.open_table(META)?;
-        let mut about = write.open_table(ABOUT)?;
-        let format = FORMAT_VERSION.to_le_bytes();
-        about.insert(FORMAT, &*value_checksum::seal(FORMAT.as_bytes(), &format))?;
-        about.insert(IDENTITY, &*value_checksum::seal(IDENTITY.as_bytes(), &identity.encode()))?;
-        Content::default().write(&mut about, true)?;
+    /// Replaces the root with one that has only the current state.
+    pub(super) fn rewrite_root(&self, format: Format) -> Result<(), Error> {
+        self.write(|writer| self.publish(self.draft(format, &self.view())?, &mut writer.root))
+    }
+
+    /// Closes the segments that `choose` selects.
+    pub(super) fn begin_run(
+        &self,
+        choose: impl FnOnce(&History) -> Option<Range<usize>>,
+    ) -> Result<Option<Run>, Error> {
+        self.write(|Writer { appender, generation, .. }| {
+            let Some(range) = choose(&appender.history) else { return Ok(None) };
+            if range.end == appender.history.segments.len() {
+                appender.close();
+            }
+            let history = History { segments: appender.history.segments[range].to_vec() };
+            Ok(Some(Run { history, generation: *generation }))
+        })
+    }
+
+    /// Replaces the segments of `run` with the durable `copy` of their rows. Only one run may exist at a time.
+    pub(super) fn replace_run(&self, run: &Run, mut copy: History) -> Result<(), Error> {
+        self.write(|Writer { appender, root, generation }| {
+            if *generation != run.generation {
+                return Err(Error::Replaced);
+            }
+            let (old, mut history) = (&run.history.segments, appender.history.clone());
+            let start = history.segments.iter().position(|it| it.id == old[0].id);
+            let start = start.expect("only a snapshot or this run removes the segments");
+            for (before, now) in old.iter().zip(&history.segments[start..]) {
+                copy.remove(&before.removed_in(now)?)?;
+            }
+            history.segments.splice(start..start + old.len(), copy.segments);
+            let stored = |history: &History| history.sum(|layout| layout.totals.stored);
+            assert_eq!(stored(&history), stored(&appender.history), "a copy has the same rows");
+            if let Root::Manifest(manifest) = root {
+                let record = record::of_segments(&appender.history, &history);
+                manifest.write(&record).map_err(Error::in_unused_file)?;
+                manifest.commit(&record)?;
+            }
+            appender.history = history.clone();
+            lock(&self.view).history = Arc::new(history);
+            self.shorten(root)
+        })
+    }
+
+    /// Checks that a restart could read the manifest.
+    pub(super) fn verify_root(&self) -> Result<(), Error> {
+        let stored = self.write(|writer| match &writer.root {
+            Root::Manifest(manifest) => Manifest::open(&*self.disk)?
+                .filter(|stored| stored.len == manifest.len)
+                .map(Some)
+                .ok_or_else(|| damaged(STATE_FILE, "the header differs from its last write")),
+            Root::Redb(_) => Ok(None),
+        })?;
+        stored.map_or(Ok(()), |manifest| manifest.records().map(drop))
+    }
+
+    pub(super) fn remove_unused(&self) -> Result<(), Error> {
+        let _removing = lock(&self.removing);
+        // After a failed step, the root on the disk may need files that no view claims.
+        let names = self.write(|_| Ok(std::mem::take(&mut *self.registry.unused())))?;
+        files::remove(&*self.disk, &names)
+    }
+
+    /// Ends all writing. In format 1, the segments are removed, because an earlier release would leave them behind.
+    pub(super) fn close(&self) -> Result<(), Error> {
+        self.remove_unused()?;
+        let writer = std::mem::replace(&mut *lock(&self.writer), Err(None));
+        let Ok(Writer { root: Root::Redb(redb), appender, .. }) = writer else { return Ok(()) };
+        redb.close()?;
+        let names = appender.history.segments.iter().map(|it| segment_name(it.id));
+        files::remove(&*self.disk, &names.collect::<Vec<_>>())
+    }
+
+    /// Rewrites the manifest if most of its records are outdated.
+    fn shorten(&self, root: &mut Root) -> Result<(), Error> {
+        let view = self.view();
+        let len_max = 2 * record::estimate(&view) + self.limits.slack();
+        if !matches!(root, Root::Manifest(manifest) if manifest.len > len_max) {
+            return Ok(());
+        }
+        match self.draft(Format::Segments, &view) {
+            Err(Error::Full { .. }) => Ok(()),
+            draft => self.publish(draft?, root),
+        }
+    }
+
+    fn publish(&self, draft: Claim, root: &mut Root) -> Result<(), Error> {
+        draft.publish(&*self.disk)?;
+        *root = Root::open(&*self.disk, self.cache_bytes)?;
         Ok(())
     }
 
-    /// A consistent view of the last commit.
-    pub(super) fn view(self: &Arc<Self>) -> Result<View, Error> {
-        View::open(self)
-    }
-
-    pub(super) fn begin_read(&self) -> Result<redb::ReadTransaction, Error> {
-        self.redb().begin_read().map_err(self.error("begin a read"))
-    }
-
-    /// Writes `delta`, which becomes durable with the next [`Self::commit`].
-    pub(super) fn write(&self, delta: &Delta) -> Result<(), Error> {
-        let write = self.begin_write(redb::Durability::None)?;
-        delta.apply(&write, None).map_err(self.error("write"))?;
-        write.commit().map_err(self.error("write"))
-    }
-
-    /// Writes the changes in `delta` and the last applied entry `last_applied` in one durable transaction.
-    pub(super) fn commit(&self, delta: &Delta, last_applied: &LastApplied) -> Result<Size, Error> {
-        let mut write = self.begin_write(redb::Durability::Immediate)?;
-        write.set_two_phase_commit(true);
-        let Content { stored, peak, .. } =
-            delta.apply(&write, Some(last_applied)).map_err(self.error("commit"))?;
-        // This reader makes redb free the replaced pages in the next commit. Otherwise redb would free them in an extra
-        // commit in memory, after which each cache miss locks all 131 write buffers and large reads slow down.
-        let _reader = self.begin_read()?;
-        write.commit().map_err(self.error("commit"))?;
-        Ok(Size { total: self.len()?, stored, peak })
-    }
-
-    /// Records that the state was installed from a snapshot that ends at log index `index`. The record becomes durable
-    /// with the next [`Self::commit`].
-    pub(super) fn note_received(&self, index: u64) -> Result<(), Error> {
-        let write = self.begin_write(redb::Durability::None)?;
-        let sealed = value_checksum::seal(RECEIVED.as_bytes(), &index.to_le_bytes());
-        write
-            .open_table(ABOUT)
-            .map_err(redb::Error::from)
-            .and_then(|mut about| Ok(about.insert(RECEIVED, &*sealed).map(drop)?))
-            .map_err(self.error("write"))?;
-        write.commit().map_err(self.error("write"))
-    }
-
-    pub(super) fn sync(&self) -> Result<(), Error> {
-        let mut write = self.begin_write(redb::Durability::Immediate)?;
-        write.set_two_phase_commit(true);
-        write.commit().map_err(self.error("commit"))
-    }
-
-    /// Returns a closure that fsyncs the file. The closure uses no redb transaction, so it can run concurrently with
-    /// further writes.
-    pub(super) fn write_back(&self) -> impl FnOnce() -> Result<(), Error> + use<> {
-        let (file, name) = (Arc::clone(&self.file), self.name.clone());
-        move || file.sync().map_err(io_error(&name, "sync"))
-    }
-
-    pub(super) fn count_rows(&self) -> Result<u64, Error> {
-        let read = self.begin_read()?;
-        let history = read.open_table(HISTORY).map_err(self.error("count rows"))?;
-        history.len().map_err(self.error("count rows"))
-    }
-
-    pub(super) fn sum(&self) -> Result<Checksum, Error> {
-        let read = self.begin_read()?;
-        let about = read.open_table(ABOUT).map_err(self.error("read the checksum"))?;
-        let sum = about.get(SUM).map_err(self.error("read the checksum"))?;
-        let bytes = sum
-            .and_then(|sum| value_checksum::unseal(SUM.as_bytes(), sum.value())?.try_into().ok());
-        bytes
-            .map(Checksum::from_bytes)
-            .ok_or_else(|| damaged(&self.name, "the checksum is missing"))
-    }
-
-    pub(super) fn len(&self) -> Result<u64, Error> {
-        self.file.len().map_err(io_error(&self.name, "read the length"))
-    }
-
-    /// Closes the database durably.
-    pub(super) fn close(mut self) -> Result<(), Error> {
-        drop(self.redb.take());
-        self.file.sync().map_err(io_error(&self.name, "sync"))
-    }
-
-    /// Marks the file as no longer needed, so that redb does not commit when the database is dropped. The last reader
-    /// may drop the database on a runtime thread, where a commit would stall other tasks. Closing a large deleted file
-    /// can still block that thread.
-    pub(super) fn dispose(&self) {
-        self.is_disposable.store(true, Ordering::Relaxed);
-    }
-
-    /// Prevents all further writes, including those that dropping the database would cause.
-    pub(super) fn doom(&self) {
-        self.doomed.store(true, Ordering::Relaxed);
-    }
-
-    fn redb(&self) -> &redb::Database {
-        self.redb.as_ref().expect("the database is open until it is dropped")
-    }
-
-    fn begin_write(&self, durability: redb::Durability) -> Result<WriteTransaction, Error> {
-        let mut write = self.redb().begin_write().map_err(self.error("begin a commit"))?;
-        write.set_durability(durability).map_err(self.error("begin a commit"))?;
-        Ok(write)
-    }
-
-    /// Converts any of redb's error types to an error that names the file and the operation.
-    pub(super) fn error<E: Into<redb::Error>>(
-        &self,
-        operation: &'static str,
-    ) -> impl Fn(E) -> Error + '_ {
-        move |error| match error.into() {
-            redb::Error::Io(error) if error.kind() == ErrorKind::InvalidData => {
-                damaged(&self.name, &error.to_string())
-            }
-            error => {
-                Error::Database { file: self.name.clone(), operation, source: Box::new(error) }
-            }
+    fn write<T>(&self, step: impl FnOnce(&mut Writer) -> Result<T, Error>) -> Result<T, Error> {
+        let mut guard = lock(&self.writer);
+        let writer =
+            guard.as_mut().map_err(|it| it.clone().map_or(Error::Stopped, Error::Failed))?;
+        let result = guarded(|| step(writer));
+        if let Some(error) = result.as_ref().err().filter(|error| error.is_fatal()) {
+            *guard = Err(Some(error.to_string().into()));
         }
+        result
     }
 }
 
-impl Drop for Database {
-    fn drop(&mut self) {
-        let Some(redb) = self.redb.take() else { return };
-        self.is_abandoned.store(*self.is_disposable.get_mut(), Ordering::Relaxed);
-        if self.doomed.load(Ordering::Relaxed) {
-            // Closing would write to a damaged file or a failed disk. Leaking the database does no harm, because the
-            // member is about to stop.
-            std::mem::forget(redb);
-        } else if let Err(error) = guarded(move || {
-            drop(redb);
-            Ok(())
-        }) {
-            tracing::error!(%error, "closing the database failed");
-        }
-    }
-}
-
-pub(super) fn io_error<'a>(
-    name: &'a str,
-    operation: &'static str,
-) -> impl Fn(std::io::Error) -> Error + 'a {
-    move |source| Error::Io { file: name.to_owned(), operation, source }
-}
-
-pub(super) fn damaged(name: &str, reason: &str) -> Error {
-    Error::Damaged { file: name.to_owned(), reason: reason.to_owned() }
-}
-
-fn open_error(name: &str, error: redb::DatabaseError) -> Error {
-    match redb::Error::from(error) {
-        redb::Error::Io(source) if !is_damage(source.kind()) => {
-            Error::Io { file: name.to_owned(), operation: "open the database", source }
-        }
-        redb::Error::Corrupted(reason) => damaged(name, &reason),
-        error => damaged(name, &error.to_string()),
-    }
-}
-
-/// Whether this error kind indicates corrupt content rather than a disk failure.
-fn is_damage(kind: ErrorKind) -> bool {
-    matches!(kind, ErrorKind::InvalidData | ErrorKind::UnexpectedEof)
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
+pub(super) const SYNC_DIRECTORY: &str = "sync the directory";
+
 /// An error of the storage.
 ///
 /// Once the storage is open, `Io`, `Database`, `Damaged` and `LogClosed` are fatal:
@@ -17,7 +19,7 @@ pub enum Error {
         operation: &'static str,
         source: io::Error,
     },
-    /// redb failed an operation, usually because of the disk.
+    /// redb failed an operation on a file of format 1, usually because of the disk.
     #[error("{file}: cannot {operation}: {source}")]
     Database {
         file: String,
@@ -61,10 +63,16 @@ pub enum Error {
 }
 
 impl Error {
-    /// Converts a disk-full error to [`Self::Full`], which is not fatal. Use this only for a temporary file, never for
-    /// the live database.
+    pub(super) fn is_fatal(&self) -> bool {
+        matches!(self, Self::Io { .. } | Self::Database { .. } | Self::Damaged { .. })
+    }
+
+    /// Converts a disk-full error to [`Self::Full`], which is not fatal. Use this only for data that no commit
+    /// covers yet.
     pub(super) fn in_unused_file(self) -> Self {
         let kind = match &self {
+            // A failed sync of the directory may also have lost the names of other files.
+            Self::Io { operation: SYNC_DIRECTORY, .. } => return self,
             Self::Io { source, .. } => source.kind(),
             Self::Database { source, .. } => match &**source {
                 redb::Error::Io(source) => source.kind(),
@@ -81,6 +89,17 @@ impl Error {
             error => error,
         }
     }
+}
+
+pub(super) fn io_error<'a>(
+    name: &'a str,
+    operation: &'static str,
+) -> impl Fn(io::Error) -> Error + 'a {
+    move |source| Error::Io { file: name.to_owned(), operation, source }
+}
+
+pub(super) fn damaged(name: &str, reason: &str) -> Error {
+    Error::Damaged { file: name.to_owned(), reason: reason.to_owned() }
 }
 
 /// Why a received snapshot is refused.

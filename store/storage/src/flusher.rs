@@ -96,21 +96,19 @@ impl<R: Runtime> Flusher<R> {
     }
 
     async fn commit(&self, flush: Flush) -> Result<(), Error> {
-        let Some(database) = self.shared.state().database.clone() else {
-            return Err(Error::Stopped);
-        };
+        let database = self.shared.database()?;
         let (sequence, last_applied) = (flush.sequence, flush.last_applied.clone());
         let commits = self.shared.meter.commits.clone();
-        let (delta, size) = blocking::<R, _>(move || {
+        let (delta, status) = blocking::<R, _>(move || {
             let last_applied = flush.last_applied.clone();
             let delta = flush.into_delta();
             let begin = R::Instant::now();
-            let size = database.commit(&delta, &last_applied)?;
+            database.commit(&delta, &last_applied)?;
             commits.observe(begin.elapsed().as_secs_f64());
-            Ok((delta, size))
+            Ok((delta, database.status()?))
         })
         .await?;
-        self.shared.settle(sequence, last_applied, delta, size);
+        self.shared.settle(sequence, last_applied, &delta, status);
         Ok(())
     }
 }

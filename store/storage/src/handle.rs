@@ -10,19 +10,23 @@ use openraft_rt::WatchReceiver;
 
 use super::Options;
 use super::catch_panic::blocking;
-use super::database::damaged;
-use super::error::Error;
+use super::database::Database;
+use super::error::{Error, damaged};
+use super::files::STATE_FILE;
 use super::flusher::Flusher;
 use super::install::SnapshotWriter;
 use super::last_applied::{Identity, LastApplied};
 use super::meter::StorageMeter;
-use super::open::{self, Recovered, STATE_FILE};
+use super::open::{self, Recovered};
 use super::pinned::{Collect, Pinned};
+use super::root::{Format, Root};
 use super::rows::Lookup;
 use super::scan::{Budget, scan};
 use super::shared::{Receiver, Shared};
 use super::snapshot::SnapshotReader;
-use super::value_checksum::first_from;
+
+/// A larger read goes to a blocking thread even if its rows are in memory, so that it does not delay other tasks.
+const DIRECT_ROWS_MAX: usize = 16;
 
 /// A handle to the durable state of a member. All clones refer to the same state.
 pub struct Storage<R: Runtime> {
@@ -52,22 +56,38 @@ impl<R: Runtime> Storage<R> {
         options: Options,
         log_durable: Receiver<R, Option<u64>>,
     ) -> Result<(Self, Recovered), Error> {
-        let on_disk = Arc::clone(&disk);
-        let opened = blocking::<R, _>(move || {
-            open::open(&*on_disk, identity, options.sizes.page_cache_bytes)
+        let (status, database, recovered) = blocking::<R, _>(move || {
+            let (database, recovered) = open::open(disk, identity, &options.sizes)?;
+            Ok((database.status()?, Arc::new(database), recovered))
         })
         .await?;
-        let open::Opened { database, size, recovered } = opened;
         let last_applied = recovered.mark.clone();
-        let shared = Arc::new(Shared::new(disk, identity, options, database, size, last_applied));
+        let shared = Arc::new(Shared::new(identity, options, database, status, last_applied));
         let flusher = Flusher::new(Arc::clone(&shared), log_durable);
-        shared.state().flusher = Some(R::spawn(flusher.run()));
+        let storage = Self { shared: Arc::clone(&shared) };
+        // The storage has already reported a fatal error.
+        let upkeep = async move { drop(storage.keep_up().await) };
+        let tasks = vec![R::spawn(flusher.run()), R::spawn(upkeep)];
+        shared.state().tasks = tasks;
         Ok((Self { shared }, recovered))
     }
 
-    /// The member that owns the state on `disk`. This opens the database, which takes long.
+    /// The member that owns the state on `disk`.
     pub async fn identify(disk: Arc<dyn Disk>) -> Result<Identity, Error> {
-        blocking::<R, _>(move || open::owner(&*disk)).await
+        blocking::<R, _>(move || Root::open(&*disk, 0)?.owner()).await
+    }
+
+    pub fn format(&self) -> Format {
+        self.shared.state().status.format
+    }
+
+    /// Changes the format of the directory atomically. A change to [`Format::Redb`] copies all rows, and commits wait
+    /// meanwhile. After [`Error::Full`], the storage continues in its old format.
+    pub async fn set_format(&self, format: Format) -> Result<(), Error> {
+        if self.format() == format {
+            return Ok(());
+        }
+        self.change(move |database| database.rewrite_root(format)).await
     }
 
     pub fn options(&self) -> &Options {
@@ -142,6 +162,11 @@ impl<R: Runtime> Storage<R> {
         if missing.is_empty() {
             return Ok(found);
         }
+        if let Some(mut rest) = self.read_directly(&missing) {
+            self.cache(&rest, epoch);
+            found.append(&mut rest);
+            return Ok(found);
+        }
         let storage = self.clone();
         let mut rest = R::blocking(move || storage.read_all(missing, epoch)).await?;
         found.append(&mut rest);
@@ -211,43 +236,45 @@ impl<R: Runtime> Storage<R> {
     /// Makes all staged changes durable and opens a consistent view to send as a snapshot.
     pub async fn snapshot(&self) -> Result<SnapshotReader<R>, Error> {
         self.flush().await?;
-        SnapshotReader::open(Arc::clone(&self.shared)).await
+        SnapshotReader::open(Arc::clone(&self.shared))
     }
 
     /// Makes all staged changes durable and opens a consistent view that can be read repeatedly.
     pub async fn pinned<C: Collect>(&self) -> Result<Pinned<R, C>, Error> {
         self.flush().await?;
-        Pinned::open(Arc::clone(&self.shared)).await
+        Pinned::open(Arc::clone(&self.shared))
+    }
+
+    /// The revision up to which a snapshot can [omit](SnapshotReader::build_on) rows, because this storage has them
+    /// from its log or from an interrupted transfer.
+    pub fn snapshot_base(&self) -> Option<Revision> {
+        self.shared.bases.offer(&self.shared.database().ok()?.history())
     }
 
     /// Starts to receive a snapshot, which replaces the state when it is complete.
     pub async fn install(&self) -> Result<SnapshotWriter<R>, Error> {
-        SnapshotWriter::begin(Arc::clone(&self.shared)).await
+        SnapshotWriter::begin(Arc::clone(&self.shared))
     }
 
-    /// Returns the file size after the last commit, and [`used_bytes`](Self::used_bytes) capped at that size.
+    /// Returns the size of all files after the last commit, and [`used_bytes`](Self::used_bytes) capped at that size.
     pub fn size(&self) -> (u64, u64) {
-        let total = self.shared.state().size.total;
+        let total = self.shared.state().status.file_bytes;
         (total, self.used_bytes().min(total))
     }
 
     /// Returns the total and the used size in etcd's sense, in whole pages. The used size counts towards the quota, and
-    /// the total also has the space that a defragmentation would free.
-    ///
-    /// The file's length is no measure of either: redb doubles the file in advance, and pads large rows.
+    /// the total also has the removed rows whose space is not free yet. Both are measured before compression.
     pub fn size_like_etcd(&self) -> (u64, u64) {
         const PAGE_BYTES: u64 = 4096;
         let used = self.used_bytes();
-        let size = self.shared.state().size;
-        // redb shrinks the file by itself if its end is free.
-        let total = size.peak.min(size.total).max(used);
+        let total = used + self.shared.state().status.removed;
         (total.next_multiple_of(PAGE_BYTES), used.next_multiple_of(PAGE_BYTES))
     }
 
     /// Total size of keys and values, including staged changes.
     pub fn used_bytes(&self) -> u64 {
         let state = self.shared.state();
-        state.size.stored.saturating_add(state.queue.pending_bytes() as u64)
+        state.status.stored.saturating_add(state.queue.pending_bytes() as u64)
     }
 
     /// Waits until the storage fails.
@@ -265,22 +292,44 @@ impl<R: Runtime> Storage<R> {
 
     /// Commits the staged changes whose log entries are durable, stops the flusher and closes the database.
     pub async fn stop(&self) {
-        let flusher = {
+        let tasks = {
             let mut state = self.shared.state();
             state.stopping = true;
-            state.flusher.take()
+            std::mem::take(&mut state.tasks)
         };
-        self.shared.wake.notify_one();
-        if let Some(flusher) = flusher {
-            if let Err(error) = flusher.await {
-                tracing::error!(%error, "the flusher task failed");
-            }
-            let _turn = self.shared.turn.lock().await;
-            let database = self.shared.finish();
-            // Closing writes to the disk, so it must not block other tasks. If readers still use the database, the last
-            // of them closes it.
-            R::blocking(move || drop(database)).await;
+        if tasks.is_empty() {
+            return;
         }
+        self.shared.wake.notify_one();
+        self.shared.registry.wake.notify_one();
+        for task in tasks {
+            if let Err(error) = task.await {
+                tracing::error!(%error, "a task of the storage failed");
+            }
+        }
+        let _turn = self.shared.turn.lock().await;
+        self.shared.bases.clear();
+        let (is_healthy, database) = (self.shared.check().is_ok(), self.shared.finish());
+        // `work` reports a failure.
+        _ = self
+            .work(move |_| database.filter(|_| is_healthy).map_or(Ok(()), |it| it.close()))
+            .await;
+    }
+
+    /// Changes the files between two commits. The step is completed even if the caller is cancelled.
+    pub(super) async fn change(
+        &self,
+        step: impl FnOnce(&Database) -> Result<(), Error> + Send + 'static,
+    ) -> Result<(), Error> {
+        let turn = Arc::clone(&self.shared.turn).lock_owned().await;
+        self.shared.check_running()?;
+        self.work(move |shared| {
+            let (_turn, database) = (turn, shared.database()?);
+            let status = step(&database).and_then(|()| database.status())?;
+            shared.state().status = status;
+            Ok(())
+        })
+        .await
     }
 
     /// Runs blocking work on the open database. A fatal error marks the storage as failed.
@@ -307,8 +356,8 @@ impl<R: Runtime> Storage<R> {
                 Lookup::Row(row) => {
                     found.insert(revision, row);
                 }
-                Lookup::Unknown if revision == first_from(revision) => missing.push(revision),
-                Lookup::Removed | Lookup::Unknown => {}
+                Lookup::Unknown => missing.push(revision),
+                Lookup::Removed => {}
             }
         }
         (found, missing, state.rows.epoch())
@@ -318,15 +367,31 @@ impl<R: Runtime> Storage<R> {
     /// miss a row that a commit moves from memory to the database in between.
     fn read_all(
         &self,
-        revisions: Vec<Revision>,
+        mut revisions: Vec<Revision>,
         epoch: u64,
     ) -> Result<BTreeMap<Revision, Row>, Error> {
-        let found = self.shared.guard(|| self.shared.view()?.select(revisions))?;
+        revisions.sort_unstable();
+        let (history, mut found) = (self.shared.database()?.history(), Vec::new());
+        self.shared
+            .guard(|| history.visit(&revisions, |at, row| found.push((at, row.to_row()))))?;
+        let found = found.into_iter().collect();
+        self.cache(&found, epoch);
+        Ok(found)
+    }
+
+    /// Reads a few rows from the operating system's cache. A switch to another thread would cost more than the read.
+    fn read_directly(&self, revisions: &[Revision]) -> Option<BTreeMap<Revision, Row>> {
+        let database =
+            self.shared.database().ok().filter(|_| revisions.len() <= DIRECT_ROWS_MAX)?;
+        let history = database.history();
+        revisions.iter().map(|at| Some((*at, history.cached_row(*at)?))).collect()
+    }
+
+    fn cache(&self, found: &BTreeMap<Revision, Row>, epoch: u64) {
         // Large reads are not cached, because they would evict most other rows.
         if found.len() <= self.shared.options.sizes.chunk_rows.div_ceil(2) {
             let rows = found.iter().map(|(revision, row)| (*revision, row.clone()));
             self.shared.state().rows.keep(epoch, rows);
         }
-        Ok(found)
     }
 }

@@ -17,13 +17,15 @@
 //!
 //! # Files
 //!
-//! `state.redb` is the state. `state.redb.new-<n>` is a file under construction: the first state of a new member, a
-//! received snapshot, or a copy without unused pages. It is written, synced and renamed to `state.redb`, and then the
-//! directory is synced. So a crash at any step leaves either the old or the new state complete in `state.redb`. Files
-//! under construction were never in use. They are removed when the member starts, or when the next snapshot or copy
-//! begins.
+//! - `state-<n>.seg` are the segments, which hold the rows (`history`).
+//! - `state.redb` is the root. It lists the segments, and holds everything else (`manifest`).
+//! - `state.redb.new-<n>` is a draft of the next root. It is synced and then renamed, so a crash leaves the old or the
+//!   new state. A start removes all drafts, and the segments that the root does not list.
 //!
-//! If the file is unreadable, has a newer format or belongs to another member, the storage refuses to open it and does
+//! In [`Format::Redb`], the root is a complete database of an earlier release (`format1`). Each commit also updates
+//! that file, until [`Storage::set_format`] replaces it with a manifest.
+//!
+//! If the root is unreadable, has a newer format or belongs to another member, the storage refuses to open it and does
 //! not change it. The error names the file.
 //!
 //! # Failure
@@ -34,34 +36,38 @@
 mod build;
 mod cache;
 mod catch_panic;
-mod checksum;
-mod copy;
 mod database;
 mod defragment;
 mod delta;
 mod error;
-mod file;
+mod files;
 mod flusher;
+mod format1;
 mod handle;
-mod header;
+mod history;
 mod install;
+mod kept_rows;
 mod last_applied;
+mod manifest;
 mod meter;
 mod open;
 mod packed;
-mod page_checksums;
 mod pinned;
 mod queue;
+mod receive;
 mod restore;
+mod rewrite;
+mod root;
 mod rows;
 mod scan;
-mod sealed;
+mod scrub;
 mod shared;
 mod snapshot;
 mod snapshot_format;
-mod value_checksum;
+mod upkeep;
 mod values;
 mod view;
+mod wire;
 
 use std::time::Duration;
 
@@ -69,13 +75,16 @@ use detcd_config::Sizes;
 
 pub use self::build::StateBuilder;
 pub use self::error::{Error, SnapshotError};
+pub use self::files::{STATE_FILE, owns};
 pub use self::handle::Storage;
 pub use self::install::SnapshotWriter;
 pub use self::last_applied::{Identity, LastApplied, Position};
-pub use self::open::{Recovered, STATE_FILE};
+pub use self::manifest::MANIFEST_MAGIC;
+pub use self::open::Recovered;
 pub use self::packed::{Encoding, Packed};
 pub use self::pinned::{ChunkSize, Collect, Extent, Pinned};
 pub use self::restore::Replay;
+pub use self::root::Format;
 pub use self::snapshot::SnapshotReader;
 
 /// Memory limits, chunk sizes and the commit interval.

@@ -1,22 +1,20 @@
 //! Opens the state when a member starts.
 
-use std::io::ErrorKind;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use detcd_runtime::{Disk, Runtime};
+use detcd_config::Sizes;
+use detcd_runtime::Disk;
 
-use super::database::{Database, Size, io_error};
-use super::error::Error;
-use super::header::Header;
+use super::database::Database;
+use super::error::{Error, damaged};
+use super::files::{self, Registry, STATE_FILE, draft_name, is_draft, segment_id};
+use super::format1::{self, Redb};
+use super::history::{Appender, History, Limits, Segment};
 use super::last_applied::{Identity, LastApplied};
-use super::page_checksums::PageChecksums;
-use super::shared::Shared;
-
-/// The file name of the database.
-pub const STATE_FILE: &str = "state.redb";
-
-/// The name prefix of temporary database files.
-const NEW_PREFIX: &str = "state.redb.new-";
+use super::manifest::{Manifest, record};
+use super::root::{Format, Root};
+use super::view::View;
 
 /// The result of opening the storage.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -34,104 +32,98 @@ pub struct Recovered {
     pub removed: Vec<String>,
 }
 
-pub(super) struct Opened {
-    pub(super) database: Arc<Database>,
-    pub(super) size: Size,
-    pub(super) recovered: Recovered,
-}
-
-/// The name of temporary database file number `n`.
-pub(super) fn new_name(n: u64) -> String {
-    format!("{NEW_PREFIX}{n}")
-}
-
 /// Opens the state of `identity`, or creates an empty one. Blocks the thread.
-pub(super) fn open(disk: &dyn Disk, identity: Identity, cache: usize) -> Result<Opened, Error> {
-    let removed = remove_unfinished(disk, |_| false)?;
-    let created = !list(disk)?.iter().any(|name| name == STATE_FILE);
+pub(super) fn open(
+    disk: Arc<dyn Disk>,
+    identity: Identity,
+    sizes: &Sizes,
+) -> Result<(Database, Recovered), Error> {
+    let (registry, mut removed) = (Arc::<Registry>::default(), Vec::new());
+    let created = !files::list(&*disk)?.iter().any(|name| name == STATE_FILE);
     if created {
-        create(disk, identity, cache)?;
+        removed = clear(&*disk)?;
+        let claim = registry.claim(draft_name(registry.new_id()));
+        Root::draft(&*disk, &claim, Format::Segments, identity, &View::default())?;
+        claim.publish(&*disk)?;
     }
-    let (database, size, last_applied) =
-        open_existing(disk, identity, cache, PageChecksums::default())?;
-    let received = Header::open(&database, &database.begin_read()?)?.received()?;
-    Ok(Opened {
-        database,
-        size,
-        recovered: Recovered { mark: last_applied, received, created, removed },
-    })
-}
-
-/// The member that owns the state. Blocks the thread.
-pub(super) fn owner(disk: &dyn Disk) -> Result<Identity, Error> {
-    let database = Arc::new(Database::open(disk, STATE_FILE, 0, PageChecksums::default())?);
-    Header::open(&database, &database.begin_read()?)?.owner()
-}
-
-/// Removes the temporary files of an open storage that no installation or defragmentation uses.
-pub(super) fn remove_abandoned<R: Runtime>(shared: &Shared<R>) -> Result<(), Error> {
-    // Other threads create, publish and remove such files meanwhile, so each name is looked up after the listing.
-    remove_unfinished(&*shared.disk, |name| shared.state().installing.contains(name)).map(drop)
-}
-
-/// Removes temporary database files that are not in use, and returns their names.
-fn remove_unfinished(
-    disk: &dyn Disk,
-    is_in_use: impl Fn(&str) -> bool,
-) -> Result<Vec<String>, Error> {
-    let mut removed = list(disk)?;
-    removed.retain(|name| is_new_name(name) && !is_in_use(name));
-    for name in &removed {
-        match disk.remove(name) {
-            Err(error) if error.kind() == ErrorKind::NotFound => {}
-            removed => removed.map_err(io_error(name, "remove the unfinished file"))?,
+    let mut root = Root::open(&*disk, sizes.page_cache_bytes)?;
+    check_owner(root.owner()?, identity)?;
+    let mut view = View::default();
+    if let Root::Manifest(manifest) = &mut root {
+        view = load(&*disk, &registry, manifest)?;
+        if !created {
+            manifest.confirm()?;
         }
     }
-    if !removed.is_empty() {
-        disk.sync_dir().map_err(io_error(STATE_FILE, "sync the directory"))?;
+    // The root may have been renamed without a sync. Its predecessor must not return after its segments are gone.
+    if !created {
+        files::sync_dir(&*disk)?;
     }
-    Ok(removed)
+    view.history.segments.iter().try_for_each(|segment| segment.trim())?;
+    removed.extend(remove_leftovers(&*disk, &view.history)?);
+    if let Root::Redb(redb) = &root {
+        let rows = Appender::new(History::default(), Arc::clone(&registry), Limits::new(sizes));
+        view = convert(&*disk, redb, rows)?;
+    }
+    let recovered =
+        Recovered { mark: view.last_applied.clone(), received: view.received, created, removed };
+    Ok((Database::new((disk, registry), identity, sizes, root, view), recovered))
 }
 
-fn list(disk: &dyn Disk) -> Result<Vec<String>, Error> {
-    disk.list().map_err(io_error(STATE_FILE, "list the directory"))
+fn check_owner(owner: Identity, identity: Identity) -> Result<(), Error> {
+    let file = STATE_FILE.to_owned();
+    if owner.cluster_id != identity.cluster_id {
+        let (found, expected) = (owner.cluster_id, identity.cluster_id);
+        return Err(Error::OtherCluster { file, found, expected });
+    }
+    if owner.member_id != identity.member_id {
+        let (found, expected) = (owner.member_id, identity.member_id);
+        return Err(Error::OtherMember { file, found, expected });
+    }
+    Ok(())
 }
 
-/// Opens `state.redb` and checks its owner.
-pub(super) fn open_existing(
-    disk: &dyn Disk,
-    identity: Identity,
-    cache: usize,
-    pages: PageChecksums,
-) -> Result<(Arc<Database>, Size, Option<LastApplied>), Error> {
-    let database = Arc::new(Database::open(disk, STATE_FILE, cache, pages)?);
-    // The format is checked before the other tables are opened, because a newer format may have different tables.
-    Header::open(&database, &database.begin_read()?)?.verify(identity)?;
-    let view = database.view()?;
-    let last_applied = view.last_applied()?;
-    let size = Size { total: database.len()?, stored: view.stored()?, peak: view.peak()? };
-    drop(view);
-    Ok((database, size, last_applied))
+fn load(disk: &dyn Disk, registry: &Arc<Registry>, manifest: &Manifest) -> Result<View, Error> {
+    let replayed = record::replay(&manifest.records()?);
+    let (view, layouts) = replayed.ok_or_else(|| damaged(STATE_FILE, "a record is invalid"))?;
+    let open = |(id, layout)| Segment::open(disk, registry, id, layout).map(Arc::new);
+    let segments = layouts.into_iter().map(open).collect::<Result<_, _>>()?;
+    Ok(View { history: Arc::new(History { segments }), ..view })
 }
 
-/// Replaces `state.redb` with the finished and closed database `name`.
-pub(super) fn publish(disk: &dyn Disk, name: &str) -> Result<(), Error> {
-    disk.rename(name, STATE_FILE).map_err(io_error(name, "rename the file"))?;
-    disk.sync_dir().map_err(io_error(STATE_FILE, "sync the directory"))
+fn convert(disk: &dyn Disk, redb: &Redb, rows: Appender) -> Result<View, Error> {
+    tracing::info!("copying the database of data format 1 to segments");
+    let converted = format1::import(disk, redb, rows).map_err(Error::in_unused_file);
+    if let Err(Error::Full { .. }) = converted {
+        tracing::error!(
+            "the disk has no room for a second copy of the data; the data is unchanged, so free \
+             some space or start the previous release"
+        );
+        remove_leftovers(disk, &History::default())?;
+    }
+    converted
 }
 
-/// Creates an empty state under a temporary name first, so that a crash cannot leave an incomplete database under the
-/// final name.
-fn create(disk: &dyn Disk, identity: Identity, cache: usize) -> Result<(), Error> {
-    let name = new_name(0);
-    let database = Database::create(disk, &name, cache)?;
-    database.initialize(identity)?;
-    database.sync()?;
-    database.close()?;
-    publish(disk, &name)
+/// Removes the files of a first state that was never finished, and returns their names.
+pub(super) fn clear(disk: &dyn Disk) -> Result<Vec<String>, Error> {
+    let names = files::list(disk)?;
+    if names.iter().any(|name| name == STATE_FILE) {
+        return Err(damaged(STATE_FILE, "a database already exists"));
+    }
+    // `StateBuilder` creates this draft before its first segment.
+    if !names.contains(&draft_name(0)) && names.iter().any(|name| segment_id(name).is_some()) {
+        return Err(damaged(STATE_FILE, "the file is missing, but its segments exist"));
+    }
+    remove_leftovers(disk, &History::default())
 }
 
-fn is_new_name(name: &str) -> bool {
-    name.strip_prefix(NEW_PREFIX)
-        .is_some_and(|n| !n.is_empty() && n.bytes().all(|byte| byte.is_ascii_digit()))
+/// Removes the segments that `history` does not use, and then all drafts.
+fn remove_leftovers(disk: &dyn Disk, history: &History) -> Result<Vec<String>, Error> {
+    let used: BTreeSet<_> = history.segments.iter().map(|segment| segment.id).collect();
+    let (drafts, mut segments): (Vec<_>, Vec<_>) =
+        files::list(disk)?.into_iter().partition(|name| is_draft(name));
+    segments.retain(|name| segment_id(name).is_some_and(|id| !used.contains(&id)));
+    files::remove(disk, &segments)?;
+    files::remove(disk, &drafts)?;
+    Ok([segments, drafts].concat())
 }

@@ -62,7 +62,7 @@ impl Flush {
         // A row that is put and then removed occurs twice. Only its removal is kept.
         rows.sort_by_key(|(revision, row)| (*revision, row.is_some()));
         rows.dedup_by_key(|(revision, _)| *revision);
-        Delta { rows: rows.into_iter().collect(), ..delta }
+        Delta { rows, ..delta }
     }
 }
 

@@ -1,7 +1,6 @@
 //! Keeps rows in memory: changes that are not durable yet, and a cache.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 
 use detcd_machine::{Change, Revision, Row};
 
@@ -61,21 +60,12 @@ impl Rows {
         }
     }
 
-    /// Records that the batches up to `sequence` are durable, and moves their rows (`delta`) from `pending` to the
-    /// cache.
-    pub(super) fn settle(&mut self, sequence: u64, delta: Delta) {
-        for (revision, row) in delta.rows {
-            let Entry::Occupied(pending) = self.pending.entry(revision) else { continue };
-            if pending.get().sequence > sequence {
-                continue;
-            }
-            pending.remove();
-            match row {
-                Some(row @ Row::Value(_)) => self.cache.insert(revision, row),
-                Some(Row::Tombstone { .. }) => {}
-                None => self.cache.remove(revision),
-            }
-        }
+    /// Records that the batches up to `sequence` are durable. Their rows do not enter the cache, because most rows are
+    /// never read.
+    pub(super) fn settle(&mut self, sequence: u64, delta: &Delta) {
+        let pending = std::mem::take(&mut self.pending).into_iter();
+        self.pending = pending.filter(|(_, pending)| pending.sequence > sequence).collect();
+        delta.removals().into_iter().for_each(|revision| self.cache.remove(revision));
     }
 
     pub(super) fn has_pending(&self) -> bool {

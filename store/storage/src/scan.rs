@@ -1,7 +1,6 @@
 //! Reads a part of the history from memory and the database.
 
-use std::collections::BTreeMap;
-use std::ops::Bound;
+use std::ops::ControlFlow;
 
 use detcd_machine::{Revision, Row};
 use detcd_runtime::Runtime;
@@ -9,8 +8,6 @@ use detcd_runtime::Runtime;
 use super::cache::row_size;
 use super::error::Error;
 use super::shared::Shared;
-use super::value_checksum::first_from;
-use super::view::RowResult;
 
 /// Returns the rows from `from` up to but excluding `to`, within `budget`. Blocks the thread.
 pub(super) fn scan<R: Runtime>(
@@ -19,21 +16,36 @@ pub(super) fn scan<R: Runtime>(
     to: Revision,
     budget: Budget,
 ) -> Result<Vec<(Revision, Row)>, Error> {
-    let (from, to) = (first_from(from), first_from(to));
     if from >= to {
         return Ok(Vec::new());
     }
     // Read the uncommitted rows in memory before the database. A row that is committed in between is then found twice,
-    // but never missed. If the rows in memory alone exhaust the budget, the database scan can end at the last of them.
+    // but never missed.
     let mut left = budget;
     let pending = shared.state().rows.pending(from, to, |row| left.spend(row));
-    let end = match pending.keys().next_back() {
-        Some(last) if left.is_spent() => Bound::Included(*last),
-        Some(_) | None => Bound::Excluded(to),
+    let (mut pending, mut rows, mut left) = (pending.into_iter().peekable(), Vec::new(), budget);
+    // Adds a row unless it was removed, and breaks when the budget is exhausted.
+    let mut push = |(revision, row): (Revision, Option<Row>)| {
+        let is_spent = row.as_ref().is_some_and(|row| left.spend(row));
+        rows.extend(row.map(|row| (revision, row)));
+        if is_spent { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
-    let view = shared.view()?;
-    let stored = view.rows(Bound::Included(from), end)?;
-    let rows = merge(stored, pending, budget)?;
+    let mut flow = ControlFlow::Continue(());
+    shared.database()?.history().rows(from, |revision, stored| {
+        if revision >= to {
+            return ControlFlow::Break(());
+        }
+        flow = std::iter::from_fn(|| pending.next_if(|(at, _)| *at < revision))
+            .try_for_each(&mut push);
+        flow?;
+        // A pending change replaces the stored row of its revision.
+        let changed = pending.next_if(|(at, _)| *at == revision);
+        flow = push(changed.unwrap_or_else(|| (revision, Some(stored.to_row()))));
+        flow
+    })?;
+    if flow.is_continue() {
+        _ = pending.try_for_each(push);
+    }
     assert!(rows.len() <= budget.rows.max(1), "a scan returns {} rows", rows.len());
     Ok(rows)
 }
@@ -50,54 +62,6 @@ impl Budget {
     fn spend(&mut self, row: &Row) -> bool {
         self.rows = self.rows.saturating_sub(1);
         self.bytes = self.bytes.saturating_sub(row_size(row));
-        self.is_spent()
-    }
-
-    fn is_spent(&self) -> bool {
         self.rows == 0 || self.bytes == 0
     }
-}
-
-/// Merges stored rows and pending changes. A pending change replaces the stored row of its revision.
-fn merge(
-    stored: impl Iterator<Item = RowResult>,
-    pending: BTreeMap<Revision, Option<Row>>,
-    mut budget: Budget,
-) -> Result<Vec<(Revision, Row)>, Error> {
-    let mut pending = pending.into_iter().peekable();
-    let mut found = Vec::new();
-    for entry in stored {
-        let (revision, row) = entry?;
-        while let Some((revision, row)) = pending.next_if(|(pending, _)| *pending < revision) {
-            if push(&mut found, revision, row, &mut budget) {
-                return Ok(found);
-            }
-        }
-        let row = match pending.next_if(|(pending, _)| *pending == revision) {
-            Some((_, changed)) => changed,
-            None => Some(row),
-        };
-        if push(&mut found, revision, row, &mut budget) {
-            return Ok(found);
-        }
-    }
-    for (revision, row) in pending {
-        if push(&mut found, revision, row, &mut budget) {
-            break;
-        }
-    }
-    Ok(found)
-}
-
-/// Adds a row unless it was removed, and returns whether the budget is exhausted.
-fn push(
-    found: &mut Vec<(Revision, Row)>,
-    revision: Revision,
-    row: Option<Row>,
-    budget: &mut Budget,
-) -> bool {
-    let Some(row) = row else { return false };
-    let spent = budget.spend(&row);
-    found.push((revision, row));
-    spent
 }

@@ -1,23 +1,22 @@
 //! Data shared by the handle, the flusher and snapshot transfers.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use detcd_machine::Revision;
 use detcd_runtime::{Disk, Runtime};
 use openraft_rt::{AsyncRuntime, Watch, WatchReceiver, WatchSender};
 use tokio::sync::Notify;
 
 use super::Options;
 use super::catch_panic::guarded;
-use super::database::{Database, Size};
+use super::database::{Database, Status};
 use super::delta::Delta;
 use super::error::{Error, SnapshotError};
+use super::files::Registry;
 use super::last_applied::{Identity, LastApplied};
 use super::meter::StorageMeter;
 use super::queue::Queue;
+use super::receive::Bases;
 use super::rows::Rows;
-use super::view::View;
 
 pub(super) type Receiver<R, T> = <<R as AsyncRuntime>::Watch as Watch>::Receiver<T>;
 type Sender<R, T> = <<R as AsyncRuntime>::Watch as Watch>::Sender<T>;
@@ -41,12 +40,14 @@ pub(super) struct Shared<R: Runtime> {
     pub(super) wake: Notify,
     /// Held while the database is written or replaced.
     pub(super) turn: Arc<tokio::sync::Mutex<()>>,
-    /// Held while the database is copied.
+    /// Held while segments are rewritten.
     pub(super) copying: Arc<tokio::sync::Mutex<()>>,
+    pub(super) registry: Arc<Registry>,
+    pub(super) bases: Bases,
     progress: Receiver<R, Progress>,
     /// Dropping the disk unlocks the directory. This field comes last, so that `state` drops the database first.
     /// An open reader can still keep the database open for longer.
-    pub(super) disk: Arc<dyn Disk>,
+    _disk: Arc<dyn Disk>,
 }
 
 pub(super) struct State<R: Runtime> {
@@ -54,13 +55,9 @@ pub(super) struct State<R: Runtime> {
     pub(super) database: Option<Arc<Database>>,
     pub(super) rows: Rows,
     pub(super) queue: Queue<R::Instant>,
-    pub(super) size: Size,
+    pub(super) status: Status,
     pub(super) stopping: bool,
-    pub(super) flusher: Option<R::JoinHandle<()>>,
-    /// Counts the snapshot installations and defragmentations started, to give their temporary files unique names.
-    pub(super) installs: u64,
-    /// Names of the files into which snapshots or copies are being written.
-    pub(super) installing: BTreeSet<String>,
+    pub(super) tasks: Vec<R::JoinHandle<()>>,
     pub(super) defragments: Defragments,
     /// The log index of the last staged entry or installed snapshot.
     pub(super) applied: Option<u64>,
@@ -73,38 +70,35 @@ pub(super) struct Defragments {
     pub(super) begun: u64,
     /// The sequence number of the last completed defragmentation.
     pub(super) done: u64,
-    /// Rows removed from the database that the running defragmentation must still remove from its copy. `None` if no
-    /// defragmentation is running.
-    pub(super) removed: Option<Vec<Revision>>,
 }
 
 impl<R: Runtime> Shared<R> {
     pub(super) fn new(
-        disk: Arc<dyn Disk>,
         identity: Identity,
         options: Options,
         database: Arc<Database>,
-        size: Size,
+        status: Status,
         last_applied: Option<LastApplied>,
     ) -> Self {
         let applied = last_applied.as_ref().map(|last_applied| last_applied.position.index);
         let (sender, progress) =
             R::Watch::channel(Progress { last_applied, ..Progress::default() });
+        let (disk, registry) = (Arc::clone(&database.disk), Arc::clone(&database.registry));
         let state = State {
             database: Some(database),
             rows: Rows::new(options.sizes.row_cache_bytes),
             queue: Queue::new(),
-            size,
+            status,
             stopping: false,
-            flusher: None,
-            installs: 0,
-            installing: BTreeSet::new(),
+            tasks: Vec::new(),
             defragments: Defragments::default(),
             applied,
             progress: sender,
         };
         Self {
-            disk,
+            _disk: disk,
+            registry,
+            bases: Bases::default(),
             identity,
             options,
             meter: StorageMeter::default(),
@@ -139,11 +133,15 @@ impl<R: Runtime> Shared<R> {
         }
     }
 
-    /// Opens a consistent view of the last commit. Blocks the thread.
-    pub(super) fn view(&self) -> Result<View, Error> {
+    /// Like [`Self::check`], but also fails while the storage is stopping.
+    pub(super) fn check_running(&self) -> Result<(), Error> {
         self.check()?;
-        let database = self.state().database.clone();
-        database.ok_or(Error::Stopped)?.view()
+        if self.state().stopping { Err(Error::Stopped) } else { Ok(()) }
+    }
+
+    pub(super) fn database(&self) -> Result<Arc<Database>, Error> {
+        self.check()?;
+        self.state().database.clone().ok_or(Error::Stopped)
     }
 
     /// Runs blocking work on the open database. A fatal error marks the storage as failed.
@@ -153,9 +151,7 @@ impl<R: Runtime> Shared<R> {
 
     /// Returns `result` unchanged. A fatal error marks the storage as failed.
     pub(super) fn note<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
-        if let Err(error @ (Error::Io { .. } | Error::Database { .. } | Error::Damaged { .. })) =
-            &result
-        {
+        if let Some(error) = result.as_ref().err().filter(|error| error.is_fatal()) {
             self.fail(error);
         }
         result
@@ -165,9 +161,6 @@ impl<R: Runtime> Shared<R> {
     pub(super) fn fail(&self, error: &Error) {
         let reason: Arc<str> = error.to_string().into();
         let state = self.state();
-        if let Some(database) = &state.database {
-            database.doom();
-        }
         let first = state.progress.send_if_modified(|progress| {
             let first = progress.failed.is_none();
             progress.failed.get_or_insert(Arc::clone(&reason));
@@ -177,6 +170,7 @@ impl<R: Runtime> Shared<R> {
         if first {
             tracing::error!(%reason, "storage failed");
             self.wake.notify_one();
+            self.registry.wake.notify_one();
         }
     }
 
@@ -185,53 +179,32 @@ impl<R: Runtime> Shared<R> {
         &self,
         sequence: u64,
         last_applied: LastApplied,
-        delta: Delta,
-        size: Size,
+        delta: &Delta,
+        status: Status,
     ) {
-        let mut state = self.state();
-        if let Some(removed) = &mut state.defragments.removed {
-            let rows = delta.rows.iter().filter(|(_, row)| row.is_none());
-            removed.extend(rows.map(|(revision, _)| *revision));
+        // A member that follows the log again needs no interrupted snapshot.
+        if self.now().last_applied.is_none_or(|it| it.position != last_applied.position) {
+            self.bases.clear();
         }
+        let mut state = self.state();
         state.rows.settle(sequence, delta);
         state.queue.settle();
         let is_queued = state.queue.first_index().is_some();
         assert!(is_queued || !state.rows.has_pending(), "a row waits for no commit");
-        state.size = size;
+        state.status = status;
         state.advance(sequence, last_applied);
     }
 
-    /// Replaces the database with a received snapshot. Returns the old database, which readers may still use. Staged
-    /// changes are dropped, because the snapshot contains them.
-    pub(super) fn replace(
-        &self,
-        database: Arc<Database>,
-        last_applied: LastApplied,
-        size: Size,
-    ) -> Option<Arc<Database>> {
+    /// Records that a snapshot has replaced the state. Staged changes are dropped, because the snapshot contains them.
+    pub(super) fn replace(&self, last_applied: LastApplied, status: Status) {
+        self.bases.clear();
         let mut state = self.state();
-        let old = state.database.replace(database).inspect(|old| old.dispose());
         state.rows.clear();
         state.queue.clear();
-        state.size = size;
+        state.status = status;
         state.applied = Some(last_applied.position.index);
         let sequence = state.queue.sequence();
         state.advance(sequence, last_applied);
-        old
-    }
-
-    /// Replaces the database with the copy from defragmentation `number`. Returns the old database, which readers may
-    /// still use.
-    pub(super) fn exchange(
-        &self,
-        database: Arc<Database>,
-        size: Size,
-        number: u64,
-    ) -> Option<Arc<Database>> {
-        let mut state = self.state();
-        state.size = size;
-        state.defragments.done = number;
-        state.database.replace(database).inspect(|old| old.dispose())
     }
 
     /// Refuses a snapshot that is older than the applied state.

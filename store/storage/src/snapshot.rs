@@ -1,23 +1,25 @@
 //! Reads the durable state to send it to another member.
 
-use std::ops::Bound;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use detcd_machine::Revision;
 use detcd_runtime::Runtime;
 
-use super::checksum::Checksum;
 use super::error::Error;
+use super::history::after;
+use super::kept_rows::KeptRows;
 use super::last_applied::LastApplied;
+use super::pinned::ChunkSize;
 use super::shared::Shared;
-use super::snapshot_format::{self, Encoder};
+use super::snapshot_format::{self, Encoder, Version};
 use super::view::View;
 
 /// A consistent view of the durable state as a stream of chunks.
 ///
-/// The reader needs memory for one chunk and one row, and does not see later commits. The database cannot reuse pages
-/// that an open reader needs, so its file grows while a reader stays open.
+/// The reader needs memory for one chunk and one block, and does not see later commits. It keeps its segments
+/// on the disk.
 pub struct SnapshotReader<R: Runtime> {
     shared: Arc<Shared<R>>,
     last_applied: LastApplied,
@@ -27,19 +29,34 @@ pub struct SnapshotReader<R: Runtime> {
 
 struct Source {
     view: View,
-    encoder: Encoder,
-    /// The checksum of the data read so far.
-    sum: Checksum,
+    version: Version,
+    /// The receiver has the rows up to this revision.
+    base: Option<Revision>,
+    /// `None` before the first chunk.
+    encoder: Option<Encoder>,
     /// The position of the next row; `None` after the end frame.
-    next: Option<Bound<Revision>>,
+    next: Option<Revision>,
 }
 
 impl<R: Runtime> SnapshotReader<R> {
-    pub(super) async fn open(shared: Arc<Shared<R>>) -> Result<Self, Error> {
-        let inner = Arc::clone(&shared);
-        let (last_applied, source) =
-            R::blocking(move || inner.guard(|| Source::open(&inner))).await?;
+    pub(super) fn open(shared: Arc<Shared<R>>) -> Result<Self, Error> {
+        let view = shared.database()?.view();
+        let last_applied = view.last_applied.clone().ok_or(Error::Empty)?;
+        let next = Some(Revision::default());
+        let source = Source { view, version: Version::Rows, base: None, encoder: None, next };
         Ok(Self { shared, last_applied, source: Some(source) })
+    }
+
+    /// Sends compressed blocks, and omits the rows up to the receiver's [base](super::Storage::snapshot_base). The
+    /// receiver must know data format 2. This call has no effect after the first chunk.
+    pub fn build_on(&mut self, base: Option<Revision>) {
+        if let Some(source) = self.source.as_mut().filter(|source| source.encoder.is_none()) {
+            source.version = Version::Blocks;
+            // A later base may stem from a newer state, and would hide the revisions that follow this snapshot.
+            let last = source.view.history.last();
+            source.base =
+                base.filter(|base| base.main >= 0 && base.sub >= 0 && Some(*base) <= last);
+        }
     }
 
     /// The last applied entry and the membership of this snapshot.
@@ -57,55 +74,73 @@ impl<R: Runtime> SnapshotReader<R> {
         let mut source = self.source.take().ok_or(Error::Interrupted)?;
         let bytes_max = bytes_max.min(self.shared.options.sizes.chunk_bytes).max(1);
         let shared = Arc::clone(&self.shared);
-        let source = R::blocking(move || {
-            shared.guard(|| {
-                source.fill(bytes_max)?;
-                Ok(source)
-            })
-        })
-        .await?;
-        let source = self.source.insert(source);
-        Ok(source.encoder.chunk(bytes_max))
+        let reading = move || shared.guard(|| Ok((source.chunk(&shared, bytes_max)?, source)));
+        let (chunk, source) = R::blocking(reading).await?;
+        self.source = Some(source);
+        Ok(chunk)
     }
 }
 
 impl Source {
-    fn open<R: Runtime>(shared: &Shared<R>) -> Result<(LastApplied, Self), Error> {
-        let view = shared.view()?;
-        let last_applied = view.last_applied()?.ok_or(Error::Empty)?;
-        let mut encoder = Encoder::new(shared.identity.cluster_id);
-        encoder.put(snapshot_format::LAST_APPLIED, &[], &last_applied.encode());
-        // All metadata is encoded at once, because there are only a few small values.
-        let mut sum = Checksum::default();
-        for entry in view.meta()? {
-            let (key, value) = entry?;
-            sum.add(View::sum_of_meta(&key, &value));
-            encoder.put(snapshot_format::META, &key.encode(), &value);
-        }
-        Ok((last_applied, Self { view, encoder, sum, next: Some(Bound::Unbounded) }))
-    }
-
-    /// Encodes rows until `bytes` bytes are available or no row is left.
-    fn fill(&mut self, bytes: usize) -> Result<(), Error> {
-        let Some(next) = self.next else { return Ok(()) };
-        if self.encoder.len() >= bytes {
-            return Ok(());
-        }
-        for entry in self.view.rows_summed(next, Bound::Unbounded)? {
-            assert!(self.encoder.len() < bytes, "the encoder runs ahead of its reader");
-            let (revision, row, sum) = entry?;
-            self.sum.add(sum);
-            let key = revision.to_bytes();
-            self.encoder.put(snapshot_format::ROW, &key, &row.encode());
-            self.next = Some(Bound::Excluded(revision));
-            if self.encoder.len() >= bytes {
-                return Ok(());
+    fn chunk<R: Runtime>(
+        &mut self,
+        shared: &Shared<R>,
+        bytes: usize,
+    ) -> Result<Option<Bytes>, Error> {
+        let cluster_id = shared.identity.cluster_id;
+        let mut encoder = self.encoder.take().unwrap_or_else(|| self.begin(cluster_id));
+        if let Some(from) = self.next.filter(|_| encoder.len() < bytes) {
+            self.next = match self.base.filter(|base| from <= *base) {
+                // A list is short but takes time to read, so it ends the chunk.
+                Some(base) => {
+                    let size = ChunkSize::of(&shared.options.sizes);
+                    let kept = KeptRows::list(&self.view.history, from, base, size)?;
+                    encoder.put(snapshot_format::KEPT, &[], &kept.encode());
+                    Some(after(kept.last))
+                }
+                None => self.fill(&mut encoder, from, bytes)?,
+            };
+            if self.next.is_none() {
+                encoder.end();
             }
         }
-        self.view.verify_count(self.encoder.rows())?;
-        self.view.verify_sum(self.sum)?;
-        self.encoder.end();
-        self.next = None;
-        Ok(())
+        Ok(self.encoder.insert(encoder).chunk(bytes))
+    }
+
+    fn begin(&self, cluster_id: u64) -> Encoder {
+        let mut encoder = Encoder::new(self.version, cluster_id);
+        let last_applied = self.view.last_applied.as_ref().expect("an empty state has no reader");
+        encoder.put(snapshot_format::LAST_APPLIED, &[], &last_applied.encode());
+        for (key, value) in self.view.meta.iter() {
+            encoder.put(snapshot_format::META, &key.encode(), value);
+        }
+        encoder
+    }
+
+    /// Encodes rows until `bytes` bytes are available. Returns the position of the next row.
+    fn fill(
+        &self,
+        encoder: &mut Encoder,
+        from: Revision,
+        bytes: usize,
+    ) -> Result<Option<Revision>, Error> {
+        let mut encoded = Vec::new();
+        self.view.history.blocks(from, |segment, block| {
+            if self.version == Version::Blocks && block.is_whole() {
+                encoder.put(snapshot_format::BLOCK, &[], block.bytes);
+            } else {
+                _ = segment.rows(block, |revision, row| {
+                    encoded.clear();
+                    row.encode(&mut encoded);
+                    encoder.put(snapshot_format::ROW, &revision.to_bytes(), &encoded);
+                    ControlFlow::<()>::Continue(())
+                })?;
+            }
+            Ok(if encoder.len() < bytes {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            })
+        })
     }
 }

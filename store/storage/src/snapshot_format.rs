@@ -5,6 +5,9 @@
 //! any number of `ROW` in revision order, and one `END`. The header contains the format version and the cluster id. The
 //! end frame contains the number of rows and of metadata values, and a CRC32C of all bytes before it. Chunks may split
 //! the stream anywhere.
+//!
+//! Version 2 adds two kinds. [`KEPT` frames](super::kept_rows) come before the rows. A `BLOCK` has several rows as a
+//! segment stores them. The end frame counts neither.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -15,8 +18,17 @@ pub(super) const LAST_APPLIED: u8 = 1;
 pub(super) const META: u8 = 2;
 pub(super) const ROW: u8 = 3;
 pub(super) const END: u8 = 4;
+pub(super) const KEPT: u8 = 5;
+pub(super) const BLOCK: u8 = 6;
 
-const FORMAT_VERSION: u32 = 1;
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Version {
+    /// All releases read this version.
+    Rows = 1,
+    Blocks = 2,
+}
+
+const FORMAT_VERSION: u32 = Version::Blocks as u32;
 const MAGIC: &[u8] = b"detcd snapshot";
 const PREFIX_BYTES: usize = 9;
 const CRC_BYTES: usize = 4;
@@ -38,10 +50,10 @@ pub(super) struct Encoder {
 }
 
 impl Encoder {
-    pub(super) fn new(cluster_id: u64) -> Self {
+    pub(super) fn new(version: Version, cluster_id: u64) -> Self {
         let mut encoder = Self::default();
         let mut value = Vec::with_capacity(12);
-        value.put_u32_le(FORMAT_VERSION);
+        value.put_u32_le(version as u32);
         value.put_u64_le(cluster_id);
         encoder.put(HEADER, MAGIC, &value);
         encoder
@@ -64,10 +76,6 @@ impl Encoder {
         self.buffer.put_u64_le(self.counts.meta);
         self.crc = crc32c::crc32c_append(self.crc, &self.buffer[start..]);
         self.buffer.put_u32_le(self.crc);
-    }
-
-    pub(super) fn rows(&self) -> u64 {
-        self.counts.rows
     }
 
     /// Number of buffered bytes.
@@ -179,8 +187,9 @@ impl Decoder {
         }
         let mut bytes = self.buffer.split_to(len).freeze();
         self.offset += len as u64;
-        let crc_before = crc32c::crc32c_append(self.crc, &bytes[..len.saturating_sub(CRC_BYTES)]);
-        self.crc = crc32c::crc32c_append(self.crc, &bytes);
+        let (front, back) = bytes.split_at(len - CRC_BYTES);
+        let crc_before = crc32c::crc32c_append(self.crc, front);
+        self.crc = crc32c::crc32c_append(crc_before, back);
         bytes.advance(PREFIX_BYTES);
         let key = bytes.split_to(key_len as usize);
         Ok(Some((Frame { kind, key, value: bytes, offset }, crc_before)))
@@ -189,8 +198,8 @@ impl Decoder {
     fn check_order(&self, frame: &Frame) -> Result<(), SnapshotError> {
         let in_order = match (self.last, frame.kind) {
             (None, HEADER) | (Some(HEADER), LAST_APPLIED) => true,
-            (Some(LAST_APPLIED | META), META | ROW | END) => true,
-            (Some(ROW), ROW | END) => true,
+            (Some(LAST_APPLIED | META), META) | (Some(LAST_APPLIED | META | KEPT), KEPT) => true,
+            (Some(LAST_APPLIED | META | KEPT | ROW | BLOCK), ROW | BLOCK | END) => true,
             (Some(_) | None, _) => false,
         };
         if in_order {
@@ -205,7 +214,7 @@ impl Decoder {
             return Err(SnapshotError::Foreign);
         }
         let found = value.try_get_u32_le().map_err(|_| SnapshotError::Foreign)?;
-        if found != FORMAT_VERSION {
+        if !(1..=FORMAT_VERSION).contains(&found) {
             return Err(SnapshotError::NewerFormat { found, supported: FORMAT_VERSION });
         }
         let (found, expected) =

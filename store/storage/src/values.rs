@@ -1,7 +1,7 @@
 //! Reads the key-values of a range.
 //!
 //! A range is ordered by key, but the database is ordered by revision. Reading in the order of the range would load a
-//! page for each row.
+//! block for each row.
 
 use std::sync::Arc;
 
@@ -44,7 +44,9 @@ impl<R: Runtime> Storage<R> {
                 let Row::Value(value) = row else { return Ok(None) };
                 values[*position] = Some(value);
             }
-            R::yield_now().await;
+            if unfilled.len() > 0 {
+                R::yield_now().await;
+            }
         }
         Ok(values.into_iter().collect())
     }
@@ -88,7 +90,7 @@ impl<R: Runtime> Storage<R> {
         };
         in_memory.iter().for_each(|(revision, row)| take(*revision, row.into()));
         if !missing.is_empty() {
-            self.shared.guard(|| self.shared.view()?.visit(&missing, take))?;
+            self.shared.guard(|| self.shared.database()?.history().visit(&missing, take))?;
         }
         Ok(part)
     }

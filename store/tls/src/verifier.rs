@@ -12,7 +12,7 @@ use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, 
 
 use super::checks::{Checks, Refusal};
 use super::{server_name, signatures};
-use crate::x509::{self, Certificate, PublicKey, RSA_BITS, Usage};
+use crate::x509::{self, Certificate, KnownSignatures, PublicKey, RSA_BITS, Usage};
 
 #[derive(Debug, Default)]
 pub(super) struct Verifier {
@@ -20,12 +20,13 @@ pub(super) struct Verifier {
     /// The subjects of `trusted`, which help a client to choose its certificate.
     hints: Vec<DistinguishedName>,
     checks: Checks,
+    known: KnownSignatures,
 }
 
 impl Verifier {
     pub(super) fn new(trusted: Vec<Certificate>, checks: Checks) -> Self {
         let hints = trusted.iter().map(|ca| ca.subject.clone().into()).collect();
-        Self { trusted, hints, checks }
+        Self { trusted, hints, checks, known: KnownSignatures::default() }
     }
 
     /// Returns the verified leaf certificate.
@@ -38,7 +39,8 @@ impl Verifier {
     ) -> Result<Certificate, Error> {
         let (own, now) = (presented(own)?, Duration::from_secs(now.as_secs()));
         let others: Vec<Certificate> = others.iter().map(presented).collect::<Result<_, _>>()?;
-        x509::verify(&own, &others, &self.trusted, usage, now).map_err(Refusal::Chain)?;
+        x509::verify(&own, &others, &self.trusted, usage, now, &self.known)
+            .map_err(Refusal::Chain)?;
         self.checks.check(&own, &others)?;
         Ok(own)
     }

@@ -7,6 +7,8 @@ use super::Entry;
 
 /// Estimated memory of an entry in addition to its payload, in bytes.
 const ENTRY_BYTES: usize = 64;
+/// A follower that keeps up is never this far behind, so more small entries would only take memory.
+const ENTRIES_MAX: usize = 6_000;
 
 /// Consecutive entries up to the end of the log.
 #[derive(Debug, Default)]
@@ -70,7 +72,10 @@ impl Cache {
     /// Evicts the oldest entries until the cache is within its limit. Entries from index `durable` on are never
     /// evicted, because they are not on disk yet.
     pub(super) fn shrink(&mut self, durable: u64) {
-        while self.bytes > self.bytes_max && self.first < durable && !self.entries.is_empty() {
+        while (self.bytes > self.bytes_max || self.entries.len() > ENTRIES_MAX)
+            && self.first < durable
+            && !self.entries.is_empty()
+        {
             self.pop();
         }
     }

@@ -17,16 +17,15 @@ pub type Calls = BTreeMap<(Call, String), u64>;
 /// Descriptions of all possible faults in disk calls.
 pub fn sites() -> Vec<String> {
     let all = places().flat_map(|(call, files)| {
-        let strikes = Strike::ALL.into_iter().filter(move |it| can_strike(*it, call, files));
+        let strikes = Strike::ALL.into_iter().filter(move |it| can_strike(*it, call));
         strikes.map(move |strike| Site { strike, call, files: files.to_owned() }.to_string())
     });
     all.collect()
 }
 
-/// Whether this fault can happen in this call. A write to a database cannot run out of space, because the database
-/// reserves the space when it sets the length of its file.
-fn can_strike(strike: Strike, call: Call, files: &str) -> bool {
-    let has_room = strike == Strike::NoSpace && call == Call::Write && files.starts_with("state");
+/// Whether this fault can happen in this call. The database only ever shortens a file with a resize.
+fn can_strike(strike: Strike, call: Call) -> bool {
+    let has_room = strike == Strike::NoSpace && call == Call::Resize;
     strike.applies_to(call) && !has_room
 }
 
@@ -73,7 +72,7 @@ mod tests {
                     at 1s burst 400\nat 2s cut 3 from 1\nat 2s cut 3 from 2\nat 3s burst 400\nat 4s defragment 1\n\
                     at 5s heal\nat 6s power-loss all\nat 6500ms restart all\nat 8s power-loss-in leader create\n\
                     at 9s restart all\nat 9500ms fail-disk 1 sync files state.redb.new\nat 9600ms defragment 1\n\
-                    at 11s restart all\n";
+                    at 10s fail-disk 2 sync files state-\nat 11s restart all\n";
         let plan = script::parse("calls", text).unwrap_or_else(|error| panic!("{error}"));
         let mut made = BTreeSet::new();
         for seed in 0..3 {

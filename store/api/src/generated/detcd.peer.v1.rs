@@ -368,6 +368,12 @@ pub struct DescribeReply {
     /// The highest term that the answering member has voted in or heard of.
     #[prost(uint64, tag = "8")]
     pub term: u64,
+    /// The newest data format that the answering member knows. Releases that know only format 1 send 0.
+    #[prost(uint32, tag = "9")]
+    pub data_format: u32,
+    /// The revision, in 16 bytes, up to which a snapshot for the answering member can omit rows. Empty for none.
+    #[prost(bytes = "bytes", tag = "10")]
+    pub snapshot_base: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberDescription {

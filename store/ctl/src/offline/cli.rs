@@ -69,6 +69,9 @@ pub struct Migrate {
     /// The version, such as 3.6; at least 3.5
     #[arg(long, default_value = "")]
     pub target_version: String,
+    /// Convert the files to this data format of detcd; 1 lets an earlier release open them
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=2), conflicts_with = "target_version")]
+    pub data_format: Option<u8>,
 }
 
 #[derive(Subcommand, Debug, Clone, PartialEq)]
@@ -144,6 +147,9 @@ impl Cli {
     fn check(&self) -> Result<()> {
         let required = match &self.command {
             Command::Defrag { data_dir, .. } => vec![("data-dir", data_dir)],
+            Command::Migrate(Migrate { data_dir, data_format: Some(_), .. }) => {
+                vec![("data-dir", data_dir)]
+            }
             Command::Migrate(migrate) => {
                 vec![("data-dir", &migrate.data_dir), ("target-version", &migrate.target_version)]
             }

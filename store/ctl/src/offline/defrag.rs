@@ -1,4 +1,4 @@
-//! The `defrag` command: removes unused pages from the files of a stopped member.
+//! The `defrag` command: frees unused space in the files of a stopped member.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -52,7 +52,11 @@ pub(super) fn folder(data_dir: &str) -> Result<PathBuf, String> {
 }
 
 /// Locks the folder, waiting up to `limit` for a running member to release it. A zero `limit` waits forever.
-async fn lock(folder: &Path, wal_dir: &str, limit: Duration) -> Result<Arc<dyn Disk>, String> {
+pub(super) async fn lock(
+    folder: &Path,
+    wal_dir: &str,
+    limit: Duration,
+) -> Result<Arc<dyn Disk>, String> {
     let (begin, mut told) = (Moment::now(), false);
     loop {
         let (path, wal_dir) = (folder.to_owned(), wal_dir.to_owned());
@@ -74,6 +78,15 @@ async fn lock(folder: &Path, wal_dir: &str, limit: Duration) -> Result<Arc<dyn D
     }
 }
 
+/// Opens the database for work that applies no entries.
+pub(super) async fn open(
+    disk: Arc<dyn Disk>,
+    identity: storage::Identity,
+) -> Result<Storage<TokioRuntime>, storage::Error> {
+    let (_, log_durable) = Channel::channel(None);
+    Ok(Storage::open(disk, identity, storage::Options::default(), log_durable).await?.0)
+}
+
 async fn defragment(disk: Arc<dyn Disk>, folder: &Path) -> Result<(), String> {
     let begin = Moment::now();
     let owner = wal::Log::<TokioRuntime>::identify(disk.clone()).await;
@@ -82,11 +95,7 @@ async fn defragment(disk: Arc<dyn Disk>, folder: &Path) -> Result<(), String> {
         return Err("the write-ahead log is missing; --wal-dir names its directory".to_owned());
     };
     let identity = storage::Identity { cluster_id, member_id };
-    // Defragmentation applies no entries, so `log_durable` never needs to advance.
-    let (_sender, log_durable) = Channel::channel(None);
-    let opened =
-        Storage::<TokioRuntime>::open(disk, identity, storage::Options::default(), log_durable);
-    let (storage, _) = opened.await.map_err(|error| error.to_string())?;
+    let storage = open(disk, identity).await.map_err(|error| error.to_string())?;
     let (before, _) = storage.size();
     let done = storage.defragment().await;
     let (after, used) = storage.size();

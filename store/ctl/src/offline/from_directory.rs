@@ -13,7 +13,7 @@ use detcd_data_dir::export::export;
 use detcd_data_dir::takeover::{self, Folders};
 use detcd_runtime::tokio::{DirectoryDisk, LOCK_FILE, ReadOnlyDirectory, TokioRuntime};
 use detcd_runtime::{Disk, Runtime as _};
-use detcd_storage::STATE_FILE;
+use detcd_storage::{self as storage, MANIFEST_MAGIC, STATE_FILE};
 use detcd_wal as wal;
 use tokio::runtime::Handle;
 
@@ -29,9 +29,12 @@ const NO_LOG: &str = "the write-ahead log is missing, and with it perhaps the la
 
 /// Whether `source` is a directory, or a copy of detcd's database.
 pub(super) fn is_member_data(source: &Path) -> bool {
-    let mut magic = [0; 4];
-    let read = File::open(source).and_then(|file| file.read_exact_at(&mut magic, 0));
-    source.is_dir() || (read.is_ok() && magic == *b"redb")
+    source.is_dir() || starts_with(source, b"redb") || starts_with(source, MANIFEST_MAGIC)
+}
+
+fn starts_with(path: &Path, magic: &[u8]) -> bool {
+    let mut start = vec![0; magic.len()];
+    File::open(path).and_then(|file| file.read_exact_at(&mut start, 0)).is_ok() && start == magic
 }
 
 /// `source` is a data directory of detcd or etcd, its folder `member`, or a copy of detcd's database. `scratch` is
@@ -62,10 +65,17 @@ async fn write(
     let member = Some(source.join(MEMBER)).filter(|it| it.is_dir()).unwrap_or(source.to_owned());
     if source.is_file() {
         copy(source, &scratch.join(STATE_FILE))?;
+        if starts_with(source, MANIFEST_MAGIC) {
+            let folder = std::path::absolute(source)?.with_file_name("");
+            let names = ReadOnlyDirectory::new(&folder).list()?;
+            for name in names.iter().filter(|name| *name != STATE_FILE && storage::owns(name)) {
+                copy(&folder.join(name), &scratch.join(name))?;
+            }
+        }
     } else if member.join(STATE_FILE).is_file() {
         let _lock = lock(&member.join(LOCK_FILE))?;
         let names = ReadOnlyDirectory::new(&member).list()?;
-        for name in names.iter().filter(|name| *name == STATE_FILE || wal::is_segment(name)) {
+        for name in names.iter().filter(|name| storage::owns(name) || wal::is_segment(name)) {
             copy(&member.join(name), &scratch.join(name))?;
         }
     } else if member.join(ETCD_DATABASE).is_file() {

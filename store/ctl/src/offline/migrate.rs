@@ -1,4 +1,9 @@
-//! The `migrate` command. All versions of detcd use the same files, so only the arguments are checked.
+//! The `migrate` command. detcd's files do not depend on etcd's storage version, so that version is only checked.
+
+use std::time::Duration;
+
+use detcd_runtime::tokio::TokioRuntime;
+use detcd_storage::{Format, Storage};
 
 use super::cli::Migrate;
 use super::defrag;
@@ -20,6 +25,25 @@ pub(super) fn migrate(migrate: &Migrate) -> Result<()> {
         return Err(Failure::error(format!("cannot create migration plan: {text}")));
     }
     notice!("storage version up-to-date\t{{\"storage-version\": \"{major}.{minor}\"}}");
+    Ok(())
+}
+
+/// Changes the data format of a stopped member. Waits up to `limit` for the directory's lock.
+pub(super) async fn convert(data_dir: &str, number: u8, limit: Duration) -> Result<()> {
+    let format = if number == Format::Redb as u8 { Format::Redb } else { Format::Segments };
+    let folder = defrag::folder(data_dir).map_err(Failure::error)?;
+    let disk = defrag::lock(&folder, "", limit).await.map_err(Failure::error)?;
+    let converted = async {
+        let owner = Storage::<TokioRuntime>::identify(disk.clone()).await?;
+        let storage = defrag::open(disk, owner).await?;
+        let converted = storage.set_format(format).await;
+        storage.stop().await;
+        converted
+    };
+    converted
+        .await
+        .map_err(|error| Failure::error(format!("cannot convert {data_dir}: {error}")))?;
+    notice!("{data_dir} has data format {number}");
     Ok(())
 }
 

@@ -37,7 +37,10 @@ pub async fn run(cli: &Cli) -> Result<Vec<u8>> {
             Ok(Vec::new())
         }
         Command::Migrate(migrate) => {
-            migrate::migrate(migrate)?;
+            match migrate.data_format {
+                Some(format) => migrate::convert(&migrate.data_dir, format, cli.timeout).await?,
+                None => migrate::migrate(migrate)?,
+            }
             Ok(Vec::new())
         }
         Command::Completion(completion) => {

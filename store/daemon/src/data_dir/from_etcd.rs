@@ -174,7 +174,7 @@ fn refuse_outdated(member: &Path) -> Result<(), String> {
     match (own, changed(DATABASE)) {
         (Some(own), Some(etcd)) if etcd > own => Err(format!(
             "{} contains data of detcd and newer data of etcd: to take over etcd's data, move the files \
-             state.redb*, wal-*.log* and takeover away; to keep detcd's data, move the folder snap away",
+             state*, wal-*.log* and takeover away; to keep detcd's data, move the folder snap away",
             member.display()
         )),
         _ => Ok(()),

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use detcd_node::runtime::Disk;
 use detcd_node::runtime::tokio::{LOCK_FILE, ReadOnlyDirectory, TokioRuntime, remove_etcd_marks};
 use detcd_node::takeover::{self, Folders};
-use detcd_node::{storage, wal};
+use detcd_node::wal;
 
 use super::DataDir;
 use super::etcd_folders::{self, OLD, SNAP, WAL};
@@ -42,7 +42,7 @@ impl DataDir {
         if is_interrupted {
             takeover::conclude(&*disk)?;
         }
-        let is_own = |name: &&String| wal::owns(name) || name.starts_with(storage::STATE_FILE);
+        let is_own = |name: &&String| wal::owns(name) || takeover::is_database_file(name);
         for name in disk.list()?.iter().filter(is_own) {
             disk.remove(name)?;
         }

@@ -134,6 +134,16 @@ pub(super) static FLAGS: &[Flag] = &[
         field!(auto_disarm_no_space),
         "Clear the NOSPACE alarm when a tenth of the quota is free again. Not a flag of etcd.",
     ),
+    Flag(
+        "cache-bytes",
+        field!(sizes.row_cache_bytes),
+        "Size of the cache for recently read values in bytes. Not a flag of etcd.",
+    ),
+    Flag(
+        "snapshot-send-rate",
+        field!(snapshot_send_rate),
+        "Maximum bytes per second of a snapshot for another member; 0 for no limit. Not a flag of etcd.",
+    ),
     Flag("backend-bbolt-freelist-type", ignored("map"), ""),
     Flag("backend-batch-interval", ignored("0"), ""),
     Flag("backend-batch-limit", ignored("0"), ""),

@@ -40,7 +40,7 @@ use self::staging::Staging;
 pub use self::progress::has_changes;
 pub use self::request::RequestError;
 pub use self::source::has_data;
-pub use self::staging::{conclude, is_staged, publish, staged_state};
+pub use self::staging::{conclude, is_database_file, is_staged, publish, staged_state};
 
 /// The folders of an etcd member.
 #[derive(Debug, Clone)]

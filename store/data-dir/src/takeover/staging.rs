@@ -19,6 +19,11 @@ pub fn staged_state() -> String {
     temporary(storage::STATE_FILE)
 }
 
+/// Whether the file belongs to the database, before or after [`publish`].
+pub fn is_database_file(name: &str) -> bool {
+    storage::owns(name.strip_suffix(SUFFIX).unwrap_or(name))
+}
+
 /// A disk that transparently appends `SUFFIX` to every file name.
 #[derive(Debug)]
 pub(super) struct Staging {

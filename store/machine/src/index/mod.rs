@@ -3,6 +3,7 @@
 //! The index holds no values; values are only in the stored rows. The modules `write` and `reader` use the index to
 //! execute writes and range requests.
 
+mod bulk_load;
 mod growth;
 mod history;
 mod node;
@@ -15,6 +16,7 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
+pub(crate) use bulk_load::BulkLoad;
 pub(crate) use history::{History, Seen};
 pub(crate) use tree::{Direction, Keys};
 
@@ -34,6 +36,10 @@ pub(crate) struct Index {
 impl Index {
     pub(crate) fn new(revision: i64) -> Self {
         Self { tree: Tree::new(), recent: Recent::since(revision), newest: revision }
+    }
+
+    pub(crate) fn loaded(revision: i64, keys: BulkLoad<History>) -> Self {
+        Self { tree: keys.finish(), ..Self::new(revision) }
     }
 
     pub(crate) fn newest(&self) -> i64 {

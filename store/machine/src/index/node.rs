@@ -9,9 +9,9 @@ use super::tree::{Direction, Keys, Liveness, Visitor};
 use crate::span::Span;
 
 /// Maximum number of entries of a leaf and of children of an inner node.
-const FANOUT_MAX: usize = 32;
+pub(super) const FANOUT_MAX: usize = 32;
 /// A node with fewer entries or children is merged with a neighbour.
-const FANOUT_MIN: usize = FANOUT_MAX / 4;
+pub(super) const FANOUT_MIN: usize = FANOUT_MAX / 4;
 /// Maximum number of keys for one call of [`Node::warm`].
 pub(super) const WARMED_KEYS_MAX: usize = 16;
 
@@ -63,6 +63,14 @@ impl<V: Liveness> Node<V> {
         Self::Inner(Inner::new(SortedKeys::new(std::iter::once(separator)), vec![left, right]))
     }
 
+    pub(super) fn leaf(keys: SortedKeys, values: Vec<V>) -> Self {
+        Self::Leaf(Leaf { live: count_live(&values), keys, values })
+    }
+
+    pub(super) fn inner(separators: SortedKeys, children: Vec<Self>) -> Self {
+        Self::Inner(Inner::new(separators, children))
+    }
+
     /// Number of live entries below this node.
     pub(super) fn live(&self) -> usize {
         match self {
@@ -71,7 +79,7 @@ impl<V: Liveness> Node<V> {
         }
     }
 
-    fn fanout(&self) -> usize {
+    pub(super) fn fanout(&self) -> usize {
         match self {
             Self::Leaf(leaf) => leaf.keys.len(),
             Self::Inner(inner) => inner.children.len(),
@@ -207,7 +215,7 @@ impl<V: Liveness> Node<V> {
 
     /// Appends the entries or children of `right`, the right sibling. `separator` is the key between both nodes in
     /// their parent.
-    fn append(&mut self, separator: &[u8], right: Self) {
+    pub(super) fn append(&mut self, separator: &[u8], right: Self) {
         match (self, right) {
             (Self::Leaf(left), Self::Leaf(right)) => {
                 left.keys = SortedKeys::new(left.keys.iter().chain(right.keys.iter()));
@@ -360,7 +368,7 @@ fn count_live<V: Liveness>(values: &[V]) -> usize {
 }
 
 /// The shortest key that is greater than `left` and at most `right`.
-fn shortest_between(left: &[u8], right: &[u8]) -> Box<[u8]> {
+pub(super) fn shortest_between(left: &[u8], right: &[u8]) -> Box<[u8]> {
     right[..=common_prefix_len(left, right)].into()
 }
 

@@ -44,6 +44,10 @@ impl<V: Liveness> Tree<V> {
         Self { root: Node::Leaf(Leaf::default()), len: 0 }
     }
 
+    pub(super) fn with_root(root: Node<V>, len: usize) -> Self {
+        Self { root, len }
+    }
+
     /// Number of entries, including dead entries.
     pub(crate) fn len(&self) -> usize {
         self.len

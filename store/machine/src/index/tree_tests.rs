@@ -177,3 +177,20 @@ fn large_tree_stays_shallow_and_shrinks_to_nothing() {
     assert_eq!(tree.len(), 0);
     assert_eq!(tree.height(), 1);
 }
+
+#[test]
+fn a_bulk_load_of_any_size_gives_a_valid_tree() {
+    for count in (0..60).chain(570..800).chain([13_824, 13_850, 20_000_u32]) {
+        let flag = |number| Flag { live: number % 3 == 0, number };
+        let mut load = crate::index::BulkLoad::default();
+        for number in 0..count {
+            assert_eq!(load.entry(&number.to_be_bytes()), Some(&mut Flag::default()));
+            *load.entry(&number.to_be_bytes()).unwrap() = flag(number);
+            assert_eq!(load.entry(&[0]), None);
+        }
+        let tree = load.finish();
+        tree.verify();
+        assert_eq!(tree.len(), count as usize);
+        assert!((0..count).all(|number| tree.get(&number.to_be_bytes()) == Some(&flag(number))));
+    }
+}

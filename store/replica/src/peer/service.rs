@@ -157,7 +157,7 @@ impl<R: Runtime> PeerService<R> {
         use peer::forward_reply::Result as Reply;
         let addresses = (request.cluster_id, request.recipient, request.sender);
         let member = self.admit_counted(caller, addresses, &request)?;
-        let proposal = Proposal::from_bytes(&request.command);
+        let proposal = Proposal::received(&request.command);
         // An undecodable command must not enter the log, because it could not be applied.
         let (_, command) = proposal.decoded().map_err(malformed)?;
         if command.puts_empty_key() {

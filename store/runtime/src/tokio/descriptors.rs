@@ -4,6 +4,8 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Descriptors reserved for the log, the database, snapshots and connections to peers.
 const RESERVED: u64 = 256;
+/// A higher limit reserves one part in this many, because a large database has thousands of files.
+const RESERVED_SHARE: u64 = 8;
 
 /// The soft limit to request if the hard limit is unlimited, as it usually is on macOS. macOS may refuse a soft limit
 /// above its `OPEN_MAX` constant, which has this value.
@@ -25,5 +27,5 @@ pub fn raise_descriptor_limit() {
 /// How many accepted connections the limit on open file descriptors allows.
 pub(super) fn connections_max() -> usize {
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    usize::try_from(limit - RESERVED.min(limit / 2)).unwrap_or(usize::MAX)
+    usize::try_from(limit - RESERVED.clamp(limit / RESERVED_SHARE, limit / 2)).unwrap_or(usize::MAX)
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use x509_parser::time::ASN1Time;
 
-use super::{Certificate, PrivateKey, Usage, policies};
+use super::{Certificate, KnownSignatures, PrivateKey, Usage, policies};
 
 /// Limits the work that one handshake can cause, as in Go.
 const SIGNATURE_CHECKS_MAX: usize = 100;
@@ -50,13 +50,14 @@ pub(crate) fn verify(
     trusted: &[Certificate],
     usage: Usage,
     now: Duration,
+    known: &KnownSignatures,
 ) -> Result<(), ChainError> {
     check_alone(leaf, now)?;
     if trusted.iter().any(|root| root.signed == leaf.signed && root.signature == leaf.signature) {
         return check_whole(&[leaf], usage);
     }
     let checks_left = SIGNATURE_CHECKS_MAX;
-    Search { intermediates, trusted, usage, now, checks_left }.complete(leaf, &[leaf])
+    Search { intermediates, trusted, usage, now, known, checks_left }.complete(leaf, &[leaf])
 }
 
 struct Search<'a> {
@@ -64,6 +65,7 @@ struct Search<'a> {
     trusted: &'a [Certificate],
     usage: Usage,
     now: Duration,
+    known: &'a KnownSignatures,
     checks_left: usize,
 }
 
@@ -87,7 +89,7 @@ impl<'a> Search<'a> {
                 continue;
             }
             let longer: Vec<&Certificate> = [chain, &[issuer]].concat();
-            let checked = check_signature(child, issuer).and_then(|()| {
+            let checked = check_signature(child, issuer, self.known).and_then(|()| {
                 check_alone(issuer, self.now)?;
                 check_position(issuer, chain.len() - 1, is_trusted)?;
                 match is_trusted {
@@ -126,7 +128,11 @@ fn check_alone(certificate: &Certificate, now: Duration) -> Result<(), ChainErro
     }
 }
 
-fn check_signature(child: &Certificate, issuer: &Certificate) -> Result<(), ChainError> {
+fn check_signature(
+    child: &Certificate,
+    issuer: &Certificate,
+    known: &KnownSignatures,
+) -> Result<(), ChainError> {
     if issuer.is_ca == Some(false) || !issuer.may_sign_certificates {
         return Err(ChainError::NotCa(name(issuer)));
     }
@@ -134,7 +140,9 @@ fn check_signature(child: &Certificate, issuer: &Certificate) -> Result<(), Chai
         return Err(ChainError::IssuerKey(name(issuer)));
     }
     let scheme = child.scheme.ok_or_else(|| ChainError::Algorithm(name(child)))?;
-    match issuer.key.verifies(scheme, &child.signed, &child.signature) {
+    // The signed parts contain the issuer's key and the child's scheme.
+    let inputs = [&issuer.signed[..], &child.signed, &child.signature];
+    match known.verifies(inputs, || issuer.key.verifies(scheme, &child.signed, &child.signature)) {
         true => Ok(()),
         false => Err(ChainError::BadSignature),
     }

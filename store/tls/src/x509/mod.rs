@@ -7,6 +7,7 @@
 mod certificate;
 mod chain;
 mod host_name;
+mod known_signatures;
 mod name_constraints;
 mod policies;
 mod private_key;
@@ -15,6 +16,7 @@ mod scheme;
 
 pub use self::certificate::{Certificate, Usage};
 pub(crate) use self::chain::{ChainError, verify};
+pub(crate) use self::known_signatures::KnownSignatures;
 pub use self::private_key::PrivateKey;
 pub(crate) use self::public_key::RSA_BITS;
 pub use self::public_key::{Curve, PublicKey};

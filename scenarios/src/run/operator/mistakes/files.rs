@@ -54,7 +54,8 @@ impl CarelessOperator {
         let (before, voters) = (self.keys(follower)?, self.voters());
         self.cluster().kill(follower);
         let own = self.files(follower);
-        let (part, is_foreign) = (*self.dice.pick(&["state.redb", "wal-"]), self.dice.percent(50));
+        let (part, is_foreign) =
+            (*self.dice.pick(&["state", "state.redb", "wal-"]), self.dice.percent(50));
         let mut files = own.clone();
         files.retain(|name, _| !name.starts_with(part));
         if is_foreign {

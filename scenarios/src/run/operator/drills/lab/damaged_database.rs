@@ -6,8 +6,9 @@ use detcd_node::storage::STATE_FILE;
 use futures_util::FutureExt;
 
 use super::damaged_files::*;
+use super::stalls::SEGMENTS;
 use super::tables::Tables;
-use super::{Experiment, Lab, defragment, put, settings, wait};
+use super::{Experiment, Lab, compact, defragment, put, settings, wait};
 use crate::run::operator::drills::requests::answer;
 use crate::run::operator::mistakes::{Checked, require};
 
@@ -25,6 +26,8 @@ pub(super) const COPY: Experiment = Experiment {
     settings: |_| settings(1, |it| (it.sizes.row_cache_bytes, it.sizes.page_cache_bytes) = (0, 0)),
     perform: |lab| damage_copy(lab).boxed(),
 };
+
+const FIRST_SCRUB_MILLIS: u64 = 6_000;
 
 type Flaw = (&'static str, fn(&mut Tables));
 
@@ -103,7 +106,7 @@ fn header<'a>(tables: &'a mut Tables, name: &str) -> &'a mut Vec<u8> {
 
 async fn perform(lab: Lab) -> Checked {
     let mut files = lab.prepare_files().await?;
-    let summed = tables_of(&files)?;
+    let summed = tables_of(&files).await?;
     require(summed.about.get("sum") == Some(&summed.sum()), || {
         "the checksum of the whole state differs from that of earlier releases".to_owned()
     })?;
@@ -151,35 +154,47 @@ async fn damage_last_commit(lab: Lab) -> Checked {
         wait(500).await;
     }
     lab.members.cluster.kill(1);
-    let mut files = lab.files(1);
-    let database = files.entry(STATE_FILE.to_owned()).or_default();
-    let places = (0..database.len()).filter(|at| database[*at..].starts_with(KEY.as_bytes()));
-    let places: Vec<usize> = places.collect();
-    require(!places.is_empty(), || "the database lacks a key after its commit".to_owned())?;
-    places.into_iter().for_each(|at| database[at] ^= 1);
-    lab.start_on(1, &files);
-    lab.await_refusal(1, "a damaged last commit", STATE_FILE).await
+    let files = lab.files(1);
+    lab.flip_key(KEY)?;
+    lab.members.cluster.restart(1);
+    lab.await_refusal(1, "a damaged last block", SEGMENTS).await?;
+    for place in [20, files[STATE_FILE].len() - 1] {
+        let mut files = files.clone();
+        files.entry(STATE_FILE.to_owned()).or_default()[place] ^= 1;
+        lab.start_on(1, &files);
+        lab.await_refusal(1, "a damaged last commit", STATE_FILE).await?;
+    }
+    Ok(())
 }
 
-/// A page of a defragmented file differs from its last write, but all its rows are valid, as in an outdated page. The
-/// member must stop at the first read of that page.
-async fn damage_copy(lab: Lab) -> Checked {
-    const KEY: &str = "in a changed page";
-    const PAGE_BYTES: usize = 4_096;
+impl Lab {
+    /// Damages the block that holds `key`.
+    fn flip_key(&self, key: &str) -> Checked {
+        let found = self.files(1).into_iter().find_map(|(name, bytes)| {
+            let place = bytes.windows(key.len()).position(|it| it == key.as_bytes())?;
+            name.starts_with(SEGMENTS).then_some((name, 8 * place as u64))
+        });
+        let disk = self.members.host(1).disk().clone();
+        let is_flipped = found.is_some_and(|(name, bit)| disk.flip_bit(&name, bit).is_ok());
+        require(is_flipped, || "the database lacks a key after its commit".to_owned())
+    }
+}
+
+/// A rewritten block differs from its last write. The member must stop when a client or the scrub reads that block.
+async fn damage_copy(mut lab: Lab) -> Checked {
+    const KEY: &str = "in a changed block";
     let client = lab.ready().await?;
-    for key in ["before", KEY, "after"] {
-        put(&client, key, 2_500).await?;
+    for key in ["other", KEY, "other"] {
+        compact(&client, put(&client, key, 2_500).await?).await?;
     }
-    wait(500).await;
     defragment(&client).await?;
-    let disk = lab.members.host(1).disk().clone();
-    let file = disk.current_bytes(STATE_FILE).unwrap_or_default();
-    for at in (0..file.len()).filter(|at| file[*at..].starts_with(KEY.as_bytes())) {
-        let unused = at.next_multiple_of(PAGE_BYTES) - 1;
-        disk.flip_bit(STATE_FILE, 8 * unused as u64).expect("the file exists");
-    }
+    lab.flip_key(KEY)?;
     lab.members.may_stop(1, None);
-    let is_served = answer(client.kv().range(RangeRequest::key(KEY))).await.is_ok();
-    require(!is_served, || "a member serves a page that it has not written".to_owned())?;
+    if lab.dice.percent(50) {
+        let is_served = answer(client.kv().range(RangeRequest::key(KEY))).await.is_ok();
+        require(!is_served, || "a member serves a block that it has not written".to_owned())?;
+    } else {
+        wait(FIRST_SCRUB_MILLIS).await;
+    }
     lab.await_exit(1).await
 }

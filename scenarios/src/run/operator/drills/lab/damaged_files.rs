@@ -91,8 +91,10 @@ impl Lab {
     }
 }
 
-pub(super) fn tables_of(files: &Files) -> Checked<Tables> {
-    Tables::read(&files[STATE_FILE]).map_err(|it| Trouble::Violation(format!("{STATE_FILE}: {it}")))
+/// Converts the database to data format 1. A member that starts [with these tables](with_tables) converts them back.
+pub(super) async fn tables_of(files: &Files) -> Checked<Tables> {
+    let file = &super::components::in_format_1(files).await?[STATE_FILE];
+    Tables::read(file).map_err(|it| Trouble::Violation(format!("{STATE_FILE}: {it}")))
 }
 
 pub(super) fn with_tables(files: &Files, tables: &Tables) -> Files {

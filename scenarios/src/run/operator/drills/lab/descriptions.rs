@@ -76,6 +76,8 @@ impl Lab {
                 sender_removed: false,
                 version: ETCD_COMPATIBLE_VERSION.to_owned(),
                 term: self.members.status(1).term,
+                data_format: 2,
+                snapshot_base: Default::default(),
             };
             due.members.iter_mut().for_each(|it| it.has_log &= member == 1);
             let given = caller.describe(linearizable).await?;

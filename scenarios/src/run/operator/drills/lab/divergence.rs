@@ -53,7 +53,7 @@ async fn perform(mut lab: Lab) -> Checked {
     let mut values = BTreeMap::new();
     for member in members[absent..].iter().copied() {
         let (files, value) = (lab.files(member), lab.dice.weighted(&[6, 3, 1]));
-        let mut tables = tables_of(&files)?.without_sum();
+        let mut tables = tables_of(&files).await?.without_sum();
         tables.edit(revision, |kv| kv.value = value.to_string().into());
         lab.start_on(member, &with_tables(&files, &tables));
         values.insert(lab.id(member), value);
@@ -92,7 +92,7 @@ async fn member_ahead(mut lab: Lab) -> Checked {
     SimRuntime::sleep(COMMIT_TIME).await;
     lab.members.cluster.kill(3);
     let files = lab.files(3);
-    let mut tables = tables_of(&files)?.without_sum();
+    let mut tables = tables_of(&files).await?.without_sum();
     let claims = match lab.dice.percent(50) {
         true => vec![(MetaKey::Revision, 1)],
         false => vec![(MetaKey::Compacted, 0), (MetaKey::CompactionDone, 0)],

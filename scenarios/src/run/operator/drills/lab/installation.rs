@@ -141,5 +141,5 @@ async fn perform(mut lab: Lab) -> Checked {
     require(status.db_size_in_use < (3 * KEYS * VALUE_BYTES) as i64, || {
         format!("the follower uses {} bytes after the compaction", status.db_size_in_use)
     })?;
-    require(lab.is_tidy(FOLLOWER), || "the follower keeps an old file".to_owned())
+    require(lab.is_tidy(FOLLOWER).await, || "the follower keeps an old file".to_owned())
 }

@@ -13,7 +13,6 @@ use super::{Experiment, Lab, REACTION, compact, defragment, put, settings};
 use crate::run::operator::drills::requests::{
     accepted, answer, download_snapshot, refused, succeed,
 };
-use crate::run::operator::drills::within;
 use crate::run::operator::mistakes::{Checked, require};
 
 pub(super) const EXPERIMENTS: [Experiment; 5] = [
@@ -82,13 +81,15 @@ impl Lab {
 async fn full_during_defragmentation(lab: Lab) -> Checked {
     let client = lab.ready().await?;
     lab.store_values().await?;
-    for free in [0, 10 << 10, 100 << 10, 250 << 10] {
+    compact(&client, put(&client, "50", 0).await?).await?;
+    SimRuntime::sleep(COMMIT).await;
+    for free in [0, 10 << 10, 20 << 10] {
         lab.limit_disk(1, Some(free));
         let error = answer(client.maintenance().defragment(DefragmentRequest {})).await.err();
         require(error.as_ref().is_some_and(|it| it.message().contains("no space")), || {
             format!("a defragmentation with {free} free bytes gives {error:?}")
         })?;
-        require(lab.is_tidy(1), || "a failed defragmentation leaves its copy".to_owned())?;
+        require(lab.is_tidy(1).await, || "a failed defragmentation leaves its copy".to_owned())?;
     }
     lab.limit_disk(1, None);
     for millis in [2, 4, 7, 11] {
@@ -99,7 +100,7 @@ async fn full_during_defragmentation(lab: Lab) -> Checked {
     }
     defragment(&client).await?;
     SimRuntime::sleep(COMMIT).await;
-    require(lab.is_tidy(1), || "a defragmentation leaves an old file".to_owned())
+    require(lab.is_tidy(1).await, || "a defragmentation leaves an old file".to_owned())
 }
 
 async fn full_during_snapshot(mut lab: Lab) -> Checked {
@@ -113,7 +114,7 @@ async fn full_during_snapshot(mut lab: Lab) -> Checked {
     lab.limit_disk(3, Some(free));
     lab.members.cluster.heal_all();
     SimRuntime::sleep(Duration::from_secs(2)).await;
-    require(within(REACTION, || lab.is_tidy(3)).await, || {
+    require(lab.becomes_tidy(3, REACTION).await, || {
         "a failed snapshot keeps its space".to_owned()
     })?;
     let has_failed = !lab.members.host(3).disk().strikes().is_empty();
@@ -122,7 +123,7 @@ async fn full_during_snapshot(mut lab: Lab) -> Checked {
     lab.await_service(3).await?;
     lab.require_snapshot(3)?;
     SimRuntime::sleep(COMMIT).await;
-    require(lab.is_tidy(3), || "an installed snapshot leaves an old file".to_owned())
+    require(lab.is_tidy(3).await, || "an installed snapshot leaves an old file".to_owned())
 }
 
 async fn unread_snapshots(lab: Lab) -> Checked {
@@ -139,7 +140,7 @@ async fn unread_snapshots(lab: Lab) -> Checked {
     defragment(&client).await?;
     drop(unread);
     SimRuntime::sleep(COMMIT).await;
-    require(lab.is_tidy(1), || "cancelled snapshots keep the old database open".to_owned())?;
+    require(lab.is_tidy(1).await, || "cancelled snapshots keep the old database open".to_owned())?;
     download_snapshot(&client).await.map(drop)
 }
 

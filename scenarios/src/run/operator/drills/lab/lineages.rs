@@ -246,7 +246,7 @@ async fn mixed_restore(mut lab: Lab) -> Checked {
     let (key, informed) = (MetaKey::Member(0).encode(), lab.dice.index(3));
     for member in lab.dice.shuffled(vec![1, 2, 3]) {
         let files = lab.files(member);
-        let mut tables = tables_of(&files)?.without_sum();
+        let mut tables = tables_of(&files).await?.without_sum();
         tables.meta.remove(&key);
         if member == 1 + informed || lab.dice.percent(30) {
             tables.meta.insert(key.clone(), SOURCE.into());
@@ -258,7 +258,7 @@ async fn mixed_restore(mut lab: Lab) -> Checked {
     lab.expect_keys(1 + informed, &["before", "new"]).await?;
     // A member that was down meanwhile would refuse a lineage with another source.
     lab.shut_down(1).await?;
-    let stored = tables_of(&lab.files(1))?.meta.remove(&key).unwrap_or_default();
+    let stored = tables_of(&lab.files(1)).await?.meta.remove(&key).unwrap_or_default();
     require(stored.get(4..6) == Some(b"7."), || {
         format!("the lineage {} lacks its source", stored.escape_ascii())
     })
@@ -316,7 +316,7 @@ async fn restored_founder(lab: Lab) -> Checked {
     let former = lab.lineage();
     lab.shut_down(1).await?;
     let files = lab.files(1);
-    let mut tables = tables_of(&files)?.without_sum();
+    let mut tables = tables_of(&files).await?.without_sum();
     tables.meta.insert(MetaKey::Member(0).encode(), SOURCE.into());
     lab.start_on(1, &with_tables(&files, &tables));
     lab.await_service(1).await?;

@@ -15,6 +15,7 @@ mod counters;
 mod damaged_database;
 mod damaged_files;
 mod damaged_log;
+mod data_formats;
 mod deadlines;
 mod descriptions;
 mod discovery;
@@ -134,6 +135,7 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
             damaged_database::EXPERIMENT,
             damaged_database::LAST_COMMIT,
             damaged_database::COPY,
+            data_formats::EXPERIMENT,
             damaged_log::EXPERIMENT,
         ],
         Drill::Deadlines => &[deadlines::EXPERIMENT],
@@ -298,10 +300,21 @@ impl Lab {
     }
 
     /// Whether no temporary file and no removed file takes space.
-    fn is_tidy(&self, member: usize) -> bool {
-        let (files, disk) = (self.files(member), self.members.host(member).disk().clone());
-        let own = files.iter().filter(|(name, _)| !name.contains(".new-"));
-        own.map(|(_, bytes)| bytes.len() as u64).sum::<u64>() == disk.used_bytes()
+    async fn is_tidy(&self, member: usize) -> bool {
+        let (files, used) = (self.files(member), self.members.host(member).disk().used_bytes());
+        files.values().map(|bytes| bytes.len() as u64).sum::<u64>() == used
+            && components::leftovers(&files).await.is_ok_and(|names| names.is_empty())
+    }
+
+    async fn becomes_tidy(&self, member: usize, limit: Duration) -> bool {
+        let end = self.now() + limit;
+        while !self.is_tidy(member).await {
+            if self.now() >= end {
+                return false;
+            }
+            wait(10).await;
+        }
+        true
     }
 
     /// Delays each sync of the files with this prefix by `time`, for the duration `lasting`.
@@ -420,9 +433,21 @@ fn in_background<T: Send + 'static>(task: impl Future<Output = T> + Send + 'stat
     drop(SimRuntime::spawn(task));
 }
 
+/// A value that keeps its size in the database. Only its first bytes can be compressed.
+fn filler(seed: &[u8], bytes: usize) -> Vec<u8> {
+    let (mut value, mut state) = (b"vvvv".to_vec(), u64::from(crc32c::crc32c(seed)));
+    while value.len() < bytes {
+        state = state.wrapping_mul(0x5851_f42d_4c95_7f2d).wrapping_add(1);
+        value.extend_from_slice(&(state ^ state >> 32).to_le_bytes());
+    }
+    value.truncate(bytes);
+    value
+}
+
 /// Returns the revision.
 fn put(client: &Client<Channel>, key: &str, bytes: usize) -> BoxFuture<'static, Checked<i64>> {
-    let (mut kv, put) = (client.kv(), PutRequest::new(key.to_owned(), vec![b'v'; bytes]));
+    let (mut kv, put) =
+        (client.kv(), PutRequest::new(key.to_owned(), filler(key.as_bytes(), bytes)));
     async move { Ok(succeed("a put", kv.put(put)).await?.header.unwrap_or_default().revision) }
         .boxed()
 }

@@ -7,7 +7,7 @@ use futures_util::future::try_join;
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
 
-use super::stalls::{NEW_FILES, TRANSFER_PATIENCE};
+use super::stalls::{NEW_FILES, SEGMENTS, TRANSFER_PATIENCE};
 use super::{Experiment, Lab, REACTION, defragment, put, settings, wait};
 use crate::run::operator::drills::monitoring::Metrics;
 use crate::run::operator::drills::within;
@@ -46,8 +46,8 @@ const BROKEN_TRANSFERS: &str = "etcd_network_snapshot_receive_failures";
 const CHUNK_BYTES: usize = 128 << 10;
 /// The transport buffers 1 MiB, so most of these chunks wait for the follower.
 const CHUNKS: usize = 24;
-/// Each chunk takes two syncs, so the transfer takes more than 90 s.
-const SYNC: Duration = Duration::from_millis(1_900);
+/// Each chunk takes one sync, so the transfer takes more than 90 s.
+const SYNC: Duration = Duration::from_millis(3_800);
 
 impl Lab {
     async fn metrics_of(&self, member: usize) -> Checked<Metrics> {
@@ -86,9 +86,9 @@ async fn long_transfer(lab: Lab) -> Checked {
         put(&client, &format!("large{key}"), CHUNK_BYTES).await?;
     }
     lab.outrun_log().await?;
-    lab.stall(FOLLOWER, NEW_FILES, SYNC, 5 * TRANSFER_PATIENCE);
+    lab.stall(FOLLOWER, SEGMENTS, SYNC, 5 * TRANSFER_PATIENCE);
     cluster.restart(FOLLOWER);
-    let has_begun = within(3 * REACTION, || lab.new_files(FOLLOWER) > 0).await;
+    let has_begun = within(3 * REACTION, || lab.segments(FOLLOWER) > 0).await;
     require(has_begun, || "a follower gets no snapshot".to_owned())?;
     cluster.reset_connections(1, FOLLOWER);
     let end = lab.now() + TRANSFER_PATIENCE;
@@ -164,7 +164,7 @@ async fn disk_metrics(lab: Lab) -> Checked {
         put(&client, "a", 0).await?;
     }
     wait(500).await;
-    lab.stall(1, NEW_FILES, Duration::from_millis(100), REACTION);
+    lab.stall(1, NEW_FILES, Duration::from_millis(200), REACTION);
     let watching = async {
         wait(100).await;
         lab.metrics_of(1).await

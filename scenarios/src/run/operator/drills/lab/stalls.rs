@@ -78,6 +78,7 @@ pub(super) const EXPERIMENTS: [Experiment; 15] = [
 
 const SECOND: Duration = Duration::from_secs(1);
 pub(super) const NEW_FILES: &str = "state.redb.new";
+pub(super) const SEGMENTS: &str = "state-";
 /// After a snapshot transfer has stalled for this long, the leader purges its log again.
 pub(super) const TRANSFER_PATIENCE: Duration = Duration::from_secs(60);
 
@@ -117,9 +118,9 @@ impl Lab {
         Ok(())
     }
 
-    pub(super) fn new_files(&self, member: usize) -> usize {
+    pub(super) fn segments(&self, member: usize) -> usize {
         let names = self.members.host(member).disk().names();
-        names.iter().filter(|name| name.starts_with(NEW_FILES)).count()
+        names.iter().filter(|name| name.starts_with(SEGMENTS)).count()
     }
 
     pub(super) fn purged(&self) -> Option<u64> {
@@ -236,17 +237,19 @@ async fn broken_snapshots(mut lab: Lab) -> Checked {
     lab.members.cluster.kill(3);
     lab.outrun_log().await?;
     lab.members.cluster.restart(3);
-    lab.stall(3, NEW_FILES, SECOND / 20, REACTION);
+    lab.stall(3, SEGMENTS, SECOND / 20, REACTION);
     for _ in 0..5 {
-        within(SECOND, || lab.new_files(3) > 0).await;
+        within(SECOND, || lab.segments(3) > 0).await;
         wait(lab.dice.between(0..=100)).await;
-        require(lab.new_files(3) <= 2, || format!("a follower has {} copies", lab.new_files(3)))?;
+        require(lab.segments(3) <= 2 * lab.segments(1), || {
+            format!("a follower has {} segments", lab.segments(3))
+        })?;
         lab.members.cluster.reset_connections(1, 3);
         wait(200).await;
     }
     lab.await_service(3).await?;
     lab.require_snapshot(3)?;
-    require(within(SECOND, || lab.is_tidy(3)).await, || "a broken snapshot stays".to_owned())
+    require(lab.becomes_tidy(3, SECOND).await, || "a broken snapshot stays".to_owned())
 }
 
 /// The leader keeps its log for a snapshot transfer, but not for ever.
@@ -255,9 +258,9 @@ async fn stalled_snapshot(lab: Lab) -> Checked {
     lab.members.cluster.kill(3);
     lab.outrun_log().await?;
     let stall = 3 * TRANSFER_PATIENCE;
-    lab.stall(3, NEW_FILES, stall, stall);
+    lab.stall(3, SEGMENTS, stall, stall);
     lab.members.cluster.restart(3);
-    let has_begun = within(REACTION, || lab.new_files(3) > 0).await;
+    let has_begun = within(REACTION, || lab.segments(3) > 0).await;
     require(has_begun, || "a follower gets no snapshot".to_owned())?;
     lab.outrun_log().await?;
     let before = lab.purged();

@@ -1,4 +1,4 @@
-//! Reads and writes a member's database directly with redb, so that a drill can store invalid content.
+//! Reads and writes a database of data format 1 directly with redb, so that a drill can store invalid content.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -72,7 +72,7 @@ impl Tables {
         Ok(bytes)
     }
 
-    /// The checksum of the whole state in format 2: the sum of the checksums of all values, each mixed by splitmix64.
+    /// The checksum of the whole state in version 2: the sum of the checksums of all values, each mixed by splitmix64.
     pub(super) fn sum(&self) -> Vec<u8> {
         let rows = self.history.iter().map(|(key, value)| (&key[..], value));
         let all = rows.chain(self.meta.iter().map(|(key, value)| (&key[..], value)));
@@ -86,7 +86,7 @@ impl Tables {
         mixed.fold(0, u64::wrapping_add).to_le_bytes().into()
     }
 
-    /// Marks the database as format 1, which has no checksum of the whole state.
+    /// Marks the tables as version 1, which has no checksum of the whole state.
     #[must_use]
     pub(super) fn without_sum(mut self) -> Self {
         self.about.insert("format".to_owned(), 1_u32.to_le_bytes().into());

@@ -4,22 +4,22 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use detcd_machine::{Change, Revision};
+use detcd_machine::{Change, Revision, Row};
 use detcd_node::config::Sizes;
-use detcd_node::storage::{Error, Options, STATE_FILE};
+use detcd_node::storage::{Error, Format, Options};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use openraft_rt::{AsyncRuntime, WatchSender};
 use sim::SimRuntime;
 use sim::disk::Timing;
 
-use super::database_model::{Content, bytes_of, put};
+use super::database_model::{Content, bytes_of};
 use super::lives::{Bench, in_time, local, verify, working};
 use super::transfers::{self, Opened, Pinned, Reader, Storage, read_pinned, replay};
 use crate::dice::Dice;
-use crate::run::operator::drills::lab::tables::Tables;
+use crate::run::operator::drills::lab::stalls::{NEW_FILES, SEGMENTS};
 use crate::run::operator::drills::lab::{Experiment, Lab, settings, wait};
-use crate::run::operator::mistakes::{Checked, write_all};
+use crate::run::operator::mistakes::{Checked, files_of, write_all};
 
 pub(super) const EXPERIMENT: Experiment = Experiment {
     name: "databases",
@@ -104,6 +104,7 @@ impl Examiner {
     async fn recover(&mut self) -> Checked<Opened> {
         let options = draw_options(&mut self.bench.dice);
         let opened = working("recovery", transfers::open(&self.bench.disk, options, 0).await)?;
+        self.check_files(&opened.storage, false)?;
         let found = working("recovery", replay(&opened.storage).await)?;
         verify(self.states.contains(&found) && found.index() <= self.covered, || {
             let (found, least, most) = (found.outline(), self.states[0].outline(), self.covered);
@@ -115,12 +116,18 @@ impl Examiner {
         })?;
         (self.covered, self.states) = (found.index(), vec![found]);
         _ = opened.log_durable.send(Some(self.covered));
-        self.check_files().map(|()| opened)
+        Ok(opened)
     }
 
-    fn check_files(&self) -> Checked {
-        let files = self.bench.disk.names();
-        verify(files == [STATE_FILE], || format!("an idle database has the files {files:?}"))
+    /// An open view keeps replaced segments.
+    fn check_files(&self, storage: &Storage, has_views: bool) -> Checked {
+        let (files, size) = (files_of(&self.bench.disk), storage.size().0);
+        let segments = files.iter().filter(|(name, _)| name.starts_with(SEGMENTS));
+        let has_unused = segments.map(|(_, bytes)| bytes.len() as u64).sum::<u64>() > size;
+        let has_draft = files.keys().any(|name| name.starts_with(NEW_FILES));
+        verify(!has_draft && (has_views || !has_unused), || {
+            format!("an idle database of {size} bytes has the files {:?}", files.keys())
+        })
     }
 
     /// A failed database refuses all work, and leaves the disk alone.
@@ -148,24 +155,29 @@ impl Examiner {
 
     /// Every way of reading the whole database notices a lost row.
     async fn lose_a_row(&mut self) -> Checked {
+        const KEY: &[u8] = b"lost row";
         let Opened { storage, log_durable, .. } = self.recover().await?;
+        working("a conversion", storage.set_format(Format::Segments).await)?;
         let mut model = self.model().clone();
-        let row = put(model.next_revision(0), 0, &mut self.bench.dice);
+        let row = Change::Put {
+            revision: model.next_revision(0),
+            row: Row::Tombstone { key: KEY.into() },
+        };
         storage.stage(model.advance(), vec![row]);
         _ = log_durable.send(Some(model.index()));
         storage.stop().await;
         let Bench { disk, dice, .. } = &mut self.bench;
-        let file = disk.current_bytes(STATE_FILE).unwrap_or_default();
-        let mut tables = working("reading the file", Tables::read(&file))?;
-        let rows: Vec<_> = tables.history.keys().copied().collect();
-        verify(!rows.is_empty(), || "a stop loses a row".to_owned())?;
-        read_grown_row(tables.clone(), model.index().cast_signed(), dice).await?;
-        tables.history.remove(dice.pick(&rows));
-        let files = [(STATE_FILE.to_owned(), working("writing a file", tables.write())?)].into();
-        for way in ["a replay", "a backup", "a snapshot", "a defragmentation"] {
+        let mut files = files_of(disk);
+        for bytes in files.values_mut() {
+            if let Some(at) = bytes.windows(KEY.len()).position(|it| it == KEY) {
+                bytes[at..][..KEY.len()].fill(0);
+            }
+        }
+        let options = Options { sizes: draw_options(dice).sizes, ..Options::default() };
+        for way in ["a replay", "a backup", "a snapshot", "a conversion"] {
             let disk = transfers::spare_disk();
             working("writing a file", write_all(&disk.mount(), &files))?;
-            let opened = working("opening", transfers::open(&disk, draw_options(dice), 0).await)?;
+            let opened = working("opening", transfers::open(&disk, options, 0).await)?;
             let storage = &opened.storage;
             let is_unnoticed = match way {
                 "a replay" => replay(storage).await.is_ok(),
@@ -181,7 +193,7 @@ impl Examiner {
                         }
                     }
                 }
-                _ => storage.defragment().await.is_ok(),
+                _ => storage.set_format(Format::Redb).await.is_ok(),
             };
             let has_failed = storage.failed().now_or_never().is_some();
             storage.stop().await;
@@ -189,19 +201,6 @@ impl Examiner {
         }
         Ok(())
     }
-}
-
-/// Format 1 has no checksum of the whole state, so only the stored size reveals a row that is larger than it was.
-async fn read_grown_row(tables: Tables, last: i64, dice: &mut Dice) -> Checked {
-    let (mut tables, disk) = (tables.without_sum(), transfers::spare_disk());
-    tables.edit(last, |kv| kv.value = vec![0; 1_000].into());
-    let files = [(STATE_FILE.to_owned(), working("writing a file", tables.write())?)].into();
-    working("writing a file", write_all(&disk.mount(), &files))?;
-    let opened = working("opening", transfers::open(&disk, draw_options(dice), 0).await)?;
-    let read = read_pinned(&mut working("a backup", opened.storage.pinned().await)?, dice).await;
-    opened.storage.stop().await;
-    let is_noticed = read.is_err_and(|error| error.to_string().contains("exceed the totals"));
-    verify(is_noticed, || "a backup overlooks a grown row".to_owned())
 }
 
 impl Life<'_> {
@@ -216,7 +215,7 @@ impl Life<'_> {
     async fn run(&mut self) -> Checked {
         for _ in 0..self.dice().between(0..=STEPS_MAX) {
             self.examiner.bench.risk_fault(STEPS_MAX);
-            match self.dice().weighted(&[30, 8, 10, 16, 3, 3, 2, 2, 2, 1, 1]) {
+            match self.dice().weighted(&[30, 8, 10, 16, 3, 3, 2, 2, 2, 1, 1, 1]) {
                 0 => self.stage(),
                 1 => self.cover(),
                 2 => wait(self.dice().below(4)).await,
@@ -227,6 +226,7 @@ impl Life<'_> {
                 7 => self.await_room().await?,
                 8 => self.install().await?,
                 9 => self.open_view().await?,
+                10 => self.change_format().await?,
                 _ => self.fill_disk().await?,
             }
             let durable = self.storage().durable().map_or(0, |it| it.position.index);
@@ -331,6 +331,11 @@ impl Life<'_> {
         Ok(())
     }
 
+    async fn change_format(&mut self) -> Checked {
+        let format = *self.dice().pick(&[Format::Redb, Format::Segments, Format::Segments]);
+        working("a conversion", self.storage().set_format(format).await)
+    }
+
     fn defragment(&mut self) {
         self.defragmentations.push(transfers::start_defragmentation(self.storage()));
     }
@@ -351,7 +356,12 @@ impl Life<'_> {
             ahead.advance();
         }
         let leader = working("a new database", transfers::build(&ahead).await)?;
-        let reader = working("a snapshot", leader.storage.snapshot().await)?;
+        let mut reader = working("a snapshot", leader.storage.snapshot().await)?;
+        if self.dice().percent(60) {
+            // A commit after the offer would outdate the base.
+            self.flush().await?;
+            reader.build_on(self.storage().snapshot_base());
+        }
         let sent = transfers::send(reader, &self.storage(), self.dice()).await;
         leader.storage.stop().await;
         let writer = working("a snapshot", sent)?;
@@ -410,7 +420,9 @@ impl Life<'_> {
                 result => working("a defragmentation on a full disk", result)?,
             }
             disk.set_faults(|it| it.capacity_bytes = None);
-            self.examiner.check_files()?;
+            wait(REST_MILLIS).await;
+            self.check_health()?;
+            self.examiner.check_files(&storage, !self.views.is_empty())?;
         }
         self.read().await
     }

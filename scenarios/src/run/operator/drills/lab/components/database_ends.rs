@@ -15,6 +15,7 @@ use super::specimen::{READINGS, Specimen, bare, is_waiting, snapshot_of};
 use super::tap::Tap;
 use super::transfers::{Watched, start_defragmentation};
 use crate::dice::Dice;
+use crate::run::operator::drills::lab::stalls::SEGMENTS;
 use crate::run::operator::drills::lab::{Experiment, Lab, settings, wait};
 use crate::run::operator::mistakes::{Checked, files_of, write_all};
 
@@ -128,8 +129,8 @@ async fn fail_before_replacement(is_snapshot: bool, dice: &Dice) -> Checked {
 /// A stop does not wait for a whole defragmentation, and the database stays as the stop has left it.
 async fn stop_during_copy(dice: Dice) -> Checked {
     let mut it = Specimen::new(Sizes { unsynced_bytes: 1, ..bare() }, &dice).await?;
-    it.commit_rows(40, 10).await?;
-    let stall = Stall::new(Duration::from_millis(20), "state.redb.new");
+    it.fragment(80).await?;
+    let stall = Stall::new(Duration::from_millis(20), SEGMENTS);
     it.tap.disk.set_faults(|faults| faults.sync_stalls = stall);
     let copying = start_defragmentation(it.storage.clone());
     wait(it.dice.between(1..=150)).await;
@@ -143,9 +144,8 @@ async fn stop_during_copy(dice: Dice) -> Checked {
     it.reopen(bare()).await?.check_settled("a stop during a defragmentation").await
 }
 
-/// Each way of reading reports a failed read and a changed page, and ends the database.
+/// Each way of reading reports a failed read and a changed block, and ends the database.
 async fn failing_reads(dice: &Dice) -> Checked {
-    const PAGE_BYTES: usize = 4_096;
     const VALUE_BYTES: usize = 2_500;
     let mut first = Specimen::new(bare(), dice).await?;
     first.commit_rows(5, VALUE_BYTES).await?;
@@ -161,10 +161,8 @@ async fn failing_reads(dice: &Dice) -> Checked {
         working("a read", it.read(reading).await)?;
         let count = it.tap.count();
         if is_changed {
-            // Only the checksum of a page covers its unused end.
-            let pages = files[STATE_FILE].len() / PAGE_BYTES;
-            for page in 2..=pages {
-                working("a flip", disk.flip_bit(STATE_FILE, (8 * page * PAGE_BYTES - 1) as u64))?;
+            for (name, bytes) in files.iter().filter(|(name, _)| name.starts_with(SEGMENTS)) {
+                working("a flip", disk.flip_bit(name, first.dice.below(8 * bytes.len() as u64)))?;
             }
         } else {
             it.tap.rewind(Some((first.dice.index(count), ErrorKind::Other)));

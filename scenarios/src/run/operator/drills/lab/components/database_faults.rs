@@ -7,10 +7,11 @@ use std::io::ErrorKind;
 
 use bytes::Bytes;
 use detcd_machine::Change;
-use detcd_node::storage::{Error, STATE_FILE};
+use detcd_node::storage::{Error, Format, STATE_FILE};
 use sim::disk::{Call, Timing};
 
-use super::database_model::Content;
+use super::copied_files::in_format_1;
+use super::database_model::{Content, put};
 use super::lives::{Bench, in_time, local, verify, working};
 use super::specimen::{Specimen, bare, snapshot_of};
 use super::tap::{Fault, Made, Tap};
@@ -33,8 +34,13 @@ pub(super) const SNAPSHOTS: Experiment = Experiment {
     settings: |_| settings(1, |_| {}),
     perform: |lab| local(run(lab, &[Work::Install, Work::Discard])),
 };
+pub(super) const FORMATS: Experiment = Experiment {
+    name: "failing calls of conversions",
+    settings: |_| settings(1, |_| {}),
+    perform: |lab| local(run(lab, &[Work::Convert, Work::Raise, Work::Lower])),
+};
 
-/// An attempt takes milliseconds, so only this share of the reads and writes fails in one run.
+/// An attempt with redb takes milliseconds, so only this share of its reads and writes fails in one run.
 const TRANSFERS_PERCENT: u64 = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,12 +53,18 @@ enum Work {
     Defragment,
     Install,
     Discard,
+    /// Opens a database of data format 1.
+    Convert,
+    Raise,
+    Lower,
 }
 
 struct Examiner {
     bench: Bench,
     /// A closed database with the state `before`, and an unfinished file.
     files: Files,
+    /// The same state in data format 1.
+    old_files: Files,
     before: Content,
     changes: Vec<Change>,
     after: Content,
@@ -79,41 +91,49 @@ async fn run(mut lab: Lab, works: &[Work]) -> Checked {
 }
 
 fn uses_new_file(made: &Made) -> bool {
-    made.file.starts_with(&format!("{STATE_FILE}.new-"))
-        && !matches!(made.call, Call::Rename | Call::Remove)
+    made.file != STATE_FILE
+        && matches!(made.call, Call::Create | Call::Resize | Call::Write | Call::Sync)
 }
 
 /// redb hides the errors of closing a file. It repairs the file when it opens it again.
 fn may_be_hidden(work: Work, made: &Made) -> bool {
-    work == Work::Stop || (uses_new_file(made) && made.call != Call::Create)
+    work == Work::Lower
+        && made.file.starts_with(&format!("{STATE_FILE}.new-"))
+        && !matches!(made.call, Call::Create | Call::Rename)
 }
 
 impl Examiner {
     async fn new(bench: Bench) -> Checked<Self> {
         let mut first = Specimen::new(bare(), &bench.dice).await?;
-        first.commit_rows(6, 100).await?;
+        first.fragment(6).await?;
         first.storage.stop().await;
         let mut files = files_of(&first.tap.disk);
+        let old_files = in_format_1(&files).await?;
         files.insert(format!("{STATE_FILE}.new-7"), vec![1]);
         let (before, mut after) = (first.model.clone(), first.model);
+        let large = put(after.next_revision(99), 5_000, &mut first.dice);
         let changes =
-            [after.draw_entry(&mut first.dice), after.draw_removals(&mut first.dice)].concat();
+            [after.draw_entry(&mut first.dice), vec![large], after.draw_removals(&mut first.dice)]
+                .concat();
         after.apply(&changes);
         after.advance();
         let stream = snapshot_of(&after).await?;
-        Ok(Self { bench, files, before, changes, after, stream })
+        Ok(Self { bench, files, old_files, before, changes, after, stream })
     }
 
     fn draw_errors(&mut self, work: Work, made: &Made) -> Vec<ErrorKind> {
         let dice = &mut self.bench.dice;
-        let takes_space =
-            matches!(made.call, Call::Create | Call::Resize | Call::Write | Call::Sync);
-        let is_spare = matches!(work, Work::Defragment | Work::Install) && made.file != STATE_FILE;
+        let is_spare = matches!(
+            work,
+            Work::Defragment | Work::Install | Work::Convert | Work::Raise | Work::Lower
+        );
         let mut kinds = vec![ErrorKind::Other];
-        if takes_space && is_spare {
+        if uses_new_file(made) && is_spare {
             kinds.push(*dice.pick(&[ErrorKind::StorageFull, ErrorKind::QuotaExceeded]));
         }
-        let is_frequent = matches!(made.call, Call::Read | Call::Write);
+        let is_frequent = matches!(made.call, Call::Read | Call::Write)
+            && matches!(work, Work::Convert | Work::Lower)
+            && made.file.starts_with(STATE_FILE);
         kinds.retain(|_| !is_frequent || dice.percent(TRANSFERS_PERCENT));
         kinds
     }
@@ -124,7 +144,9 @@ impl Examiner {
         disk.kill();
         disk.lose_everything();
         if !matches!(work, Work::Create | Work::Build) {
-            working("writing a file", write_all(&disk.mount(), &self.files))?;
+            let is_old = matches!(work, Work::Convert | Work::Raise);
+            let files = if is_old { &self.old_files } else { &self.files };
+            working("writing a file", write_all(&disk.mount(), files))?;
         }
         let tap = Tap::new(&disk);
         let (result, specimen) = self.perform(work, &tap, fault).await?;
@@ -137,7 +159,7 @@ impl Examiner {
         if let (Some(specimen), Err(error)) = (&specimen, &result) {
             check_error(specimen, error, is_full).await?;
         }
-        let is_durable = disk.names() == disk.durable_names() || work == Work::Discard;
+        let is_durable = disk.names() == disk.durable_names();
         verify(is_durable || result.is_err(), || format!("{work:?} does not sync the directory"))?;
 
         self.bench.crash();
@@ -152,7 +174,12 @@ impl Examiner {
         let (old, new) = match work {
             Work::Create => (&empty, &empty),
             Work::Build => (&empty, &self.after),
-            Work::Open | Work::Defragment | Work::Discard => (&self.before, &self.before),
+            Work::Convert
+            | Work::Raise
+            | Work::Lower
+            | Work::Open
+            | Work::Defragment
+            | Work::Discard => (&self.before, &self.before),
             Work::Commit | Work::Stop | Work::Install => (&self.before, &self.after),
         };
         verify(state == *new || (result.is_err() && state == *old), || {
@@ -169,7 +196,7 @@ impl Examiner {
         fault: Option<Fault>,
     ) -> Checked<(Result<(), Error>, Option<Specimen>)> {
         let opening = Specimen::open(tap.clone(), bare(), &self.bench.dice);
-        if matches!(work, Work::Create | Work::Open | Work::Build) {
+        if matches!(work, Work::Create | Work::Open | Work::Build | Work::Convert) {
             tap.rewind(fault);
             return Ok(match work {
                 Work::Build => (transfers::write(tap, &self.after), None),
@@ -188,12 +215,17 @@ impl Examiner {
                 Work::Commit => storage.flush().await.map(drop),
                 Work::Stop => {
                     storage.stop().await;
-                    if specimen.has_failed() { Err(storage.failed().await) } else { Ok(()) }
+                    Ok(())
                 }
+                Work::Raise => storage.set_format(Format::Segments).await,
+                Work::Lower => storage.set_format(Format::Redb).await,
                 Work::Defragment => storage.defragment().await,
-                Work::Discard => storage.install().await?.abort().await,
+                Work::Discard => specimen.receive(&self.stream, usize::MAX).await?.abort().await,
                 _ => specimen.receive(&self.stream, usize::MAX).await?.finish().await.map(drop),
-            }
+            }?;
+            // Unused files are removed in the background.
+            wait(100).await;
+            if specimen.has_failed() { Err(storage.failed().await) } else { Ok(()) }
         };
         Ok((result.await, Some(specimen)))
     }
@@ -205,7 +237,7 @@ fn check_result(work: Work, result: &Result<(), Error>, struck: Option<&Made>) -
         // An operator would replace a member whose files are called damaged.
         Err(error) => {
             let text = error.to_string();
-            struck.is_some() && text.contains(STATE_FILE) && !text.contains("damaged")
+            struck.is_some() && text.contains("state") && !text.contains("damaged")
         }
     };
     verify(is_right, || format!("{work:?} gives {result:?}"))

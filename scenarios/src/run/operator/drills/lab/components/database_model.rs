@@ -8,6 +8,7 @@ use detcd_machine::{Change, KeyValue, MetaKey, Revision, Row};
 use detcd_node::storage::{LastApplied, Position, Replay};
 
 use crate::dice::Dice;
+use crate::run::operator::drills::lab::filler;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Content {
@@ -17,7 +18,10 @@ pub(super) struct Content {
 }
 
 pub(super) fn put(revision: Revision, bytes: usize, dice: &mut Dice) -> Change {
-    let (key, value) = (format!("k{}", dice.below(20)).into(), vec![dice.below(256) as u8; bytes]);
+    let key = format!("k{}", dice.below(20)).into();
+    // The end of the value can be compressed.
+    let mut value = filler(&dice.below(1 << 30).to_le_bytes(), bytes - bytes / 16);
+    value.resize(bytes, 0);
     let kv =
         KeyValue { key, value: value.into(), mod_revision: revision.main, ..KeyValue::default() };
     Change::Put { revision, row: Row::Value(Arc::new(kv)) }

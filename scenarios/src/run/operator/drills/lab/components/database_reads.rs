@@ -130,16 +130,24 @@ fn expect_cached(it: &Specimen, case: &str, rows: &[Revision], due: usize) -> Ch
     verify(count == due, || format!("the cache has {count} {case} instead of {due}"))
 }
 
-/// The cache holds new rows and the rows of small reads up to its size, and prefers rows that are in use.
+/// The cache holds the rows of small reads up to its size, and prefers rows that are in use.
 async fn cache(dice: &Dice) -> Checked {
     let mut it = Specimen::new(cached(), dice).await?;
     let rows = it.commit_rows(20, ROW_BYTES).await?;
-    expect_cached(&it, "new rows", &rows, CACHED_ROWS)?;
+    expect_cached(&it, "new rows", &rows, 0)?;
+    let storage = it.storage.clone();
+    let read = |rows: &[Revision]| {
+        working("a read", rows.iter().try_for_each(|at| storage.read(*at).map(drop)))
+    };
+    read(&rows)?;
+    expect_cached(&it, "read rows", &rows, CACHED_ROWS)?;
     let huge = it.commit_rows(1, 10 * ROW_BYTES).await?;
+    read(&huge)?;
     expect_cached(&it, "oversized rows", &huge, 0)?;
     expect_cached(&it, "rows beside an oversized one", &rows, CACHED_ROWS)?;
     it.stage_removals(&rows[14..]);
     let newer = it.commit_rows(CACHED_ROWS as u64, ROW_BYTES).await?;
+    read(&newer)?;
     expect_cached(&it, "rows in place of removed ones", &newer, CACHED_ROWS)?;
 
     let it = it.reopen(cached()).await?;
@@ -197,9 +205,9 @@ async fn sparse_rows(dice: &Dice) -> Checked {
     let after = it.commit_rows(1, ROW_BYTES).await?;
     let storage = it.storage.clone();
     let expect_few = |it: &Specimen, case: &str| {
-        let reads = it.tap.made(Call::Read).len() as u64;
+        let bytes: usize = it.tap.made(Call::Read).iter().map(|made| made.bytes).sum();
         it.tap.rewind(None);
-        verify(reads < ROWS * 2 / 3, || format!("{case} makes {reads} reads"))
+        verify(bytes < ROWS as usize * ROW_BYTES / 10, || format!("{case} reads {bytes} bytes"))
     };
     it.tap.rewind(None);
     working("a scan", storage.scan(before[0], LAST_REVISION, 2, usize::MAX).await)?;

@@ -4,6 +4,7 @@
 
 mod applied_state;
 mod command_series;
+mod copied_files;
 mod database;
 mod database_commits;
 mod database_ends;
@@ -19,6 +20,7 @@ mod log_faults;
 mod log_limits;
 mod log_model;
 mod messages;
+mod partial_snapshots;
 mod raft_parts;
 mod releases;
 mod replacements;
@@ -28,9 +30,10 @@ mod tap;
 mod token_table;
 mod transfers;
 
+pub(super) use self::copied_files::{in_format_1, leftovers};
 use super::Experiment;
 
-pub(super) const EXPERIMENTS: [Experiment; 16] = [
+pub(super) const EXPERIMENTS: [Experiment; 18] = [
     applied_state::EXPERIMENT,
     log::EXPERIMENT,
     database::EXPERIMENT,
@@ -40,6 +43,8 @@ pub(super) const EXPERIMENTS: [Experiment; 16] = [
     database_faults::STARTS,
     database_faults::CHANGES,
     database_faults::SNAPSHOTS,
+    database_faults::FORMATS,
+    partial_snapshots::EXPERIMENT,
     database_ends::EXPERIMENT,
     database_reads::EXPERIMENT,
     database_commits::EXPERIMENT,

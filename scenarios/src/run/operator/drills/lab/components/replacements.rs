@@ -1,5 +1,5 @@
 //! Lets snapshots and defragmentations overlap, repeat and break off.
-//! The database ends with one file and the right state.
+//! The database ends without unused files, and with the right state.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ const SLOW_SYNC: Duration = Duration::from_millis(20);
 async fn run(lab: Lab) -> Checked {
     lab.members.cluster.kill(1);
     let mut it = Specimen::new(Sizes { unsynced_bytes: 100, ..bare() }, &lab.dice).await?;
-    it.commit_rows(40, 30).await?;
+    it.fragment(60).await?;
     slow_down(&it, SLOW_SYNC);
     repeated_copies(&mut it).await?;
     snapshots_during_copies(&mut it).await?;
@@ -41,7 +41,7 @@ async fn run(lab: Lab) -> Checked {
 }
 
 fn slow_down(it: &Specimen, sync: Duration) {
-    it.tap.disk.set_faults(|faults| faults.sync_stalls = Stall::new(sync, "state.redb.new"));
+    it.tap.disk.set_faults(|faults| faults.sync_stalls = Stall::new(sync, "state"));
 }
 
 /// Calls that wait together share a copy, but not one that began before them. A cancelled call harms no later one.
@@ -58,6 +58,7 @@ async fn repeated_copies(it: &mut Specimen) -> Checked {
     verify(copies == 2, || format!("one call and three later ones make {copies} copies"))?;
     it.check_settled("defragmentations").await?;
 
+    it.fragment(60).await?;
     slow_down(it, 10 * SLOW_SYNC);
     let is_cancelled = is_waiting(local(it.storage.defragment())).await;
     verify(is_cancelled, || "a defragmentation does not wait for its syncs".to_owned())?;
@@ -69,7 +70,7 @@ async fn repeated_copies(it: &mut Specimen) -> Checked {
 /// Neither removes the file of the other, whichever begins or ends first.
 async fn snapshots_during_copies(it: &mut Specimen) -> Checked {
     for (copy_begins, copy_ends) in [(true, true), (false, true), (false, false)] {
-        it.commit_rows(40, 30).await?;
+        it.fragment(60).await?;
         let ahead = it.ahead();
         let stream = snapshot_of(&ahead).await?;
         let early = copy_begins.then(|| start_defragmentation(it.storage.clone()));
@@ -91,7 +92,7 @@ async fn snapshots_during_copies(it: &mut Specimen) -> Checked {
     Ok(())
 }
 
-/// The next snapshot or copy removes the file of an abandoned snapshot. A refused snapshot changes nothing.
+/// A refused or discarded snapshot changes nothing, and leaves no file.
 async fn unfinished_snapshots(it: &mut Specimen) -> Checked {
     let stream = snapshot_of(&it.ahead()).await?;
     let torn = stream.slice(..it.dice.index(stream.len()));
@@ -148,7 +149,7 @@ async fn install(it: &Specimen) -> Checked {
     working("an installation", writer.finish().await)?;
     let writes = it.tap.made(Call::Write);
     let count = writes.iter().filter(|made| made.file == STATE_FILE).count();
-    verify(count <= 4, || format!("an installation writes {count} times to finished files"))
+    verify(count == 0, || format!("an installation writes {count} times to finished files"))
 }
 
 /// The rows and the bytes before the last row in each chunk of a replay.
@@ -199,9 +200,12 @@ async fn syncs(dice: &Dice) -> Checked {
     const STEP_BYTES: usize = 16_000;
     let mut it = Specimen::new(bare(), dice).await?;
     it.commit_rows((STEPS * STEP_BYTES / 1_000) as u64, 1_000).await?;
-    let (stream, mut counts) = (snapshot_of(&it.model).await?, Vec::new());
+    let mut counts = Vec::new();
     for unsynced_bytes in [1 << 30, STEP_BYTES] {
         it = it.reopen(Sizes { unsynced_bytes, ..bare() }).await?;
+        it.stage_removals(&Vec::from_iter(it.model.rows.keys().copied().take(1)));
+        it.commit().await?;
+        let stream = snapshot_of(&it.model).await?;
         it.tap.rewind(None);
         working("a defragmentation", it.storage.defragment().await)?;
         let copy = it.tap.made(Call::Sync).len();
@@ -210,10 +214,8 @@ async fn syncs(dice: &Dice) -> Checked {
         counts.push([copy, it.tap.made(Call::Sync).len() - copy]);
     }
     it.storage.stop().await;
-    // A step of a snapshot is a commit, which has two syncs.
-    let is_right = |at: usize| {
-        (STEPS - 2..=2 * STEPS + 2).contains(&counts[1][at].saturating_sub(counts[0][at]))
-    };
+    let is_right =
+        |at: usize| (STEPS - 2..=STEPS + 2).contains(&counts[1][at].saturating_sub(counts[0][at]));
     verify(is_right(0) && is_right(1), || {
         format!("a copy and a snapshot make {counts:?} syncs in one step and in {STEPS} steps")
     })

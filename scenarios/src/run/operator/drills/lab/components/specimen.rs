@@ -6,7 +6,7 @@ use bytes::Bytes;
 use detcd_machine::{Change, Revision, RowRef};
 use detcd_node::config::Sizes;
 use detcd_node::runtime::Disk;
-use detcd_node::storage::{ChunkSize, Encoding, Error, Options, Recovered, STATE_FILE};
+use detcd_node::storage::{ChunkSize, Encoding, Error, Options, Recovered};
 use futures_util::FutureExt;
 use openraft_rt::{AsyncRuntime, Watch};
 use sim::SimRuntime;
@@ -16,6 +16,7 @@ use super::lives::{verify, working};
 use super::tap::Tap;
 use super::transfers::{self, IDENTITY, Pinned, Storage, Watched, Writer, replay};
 use crate::dice::Dice;
+use crate::run::operator::drills::lab::wait;
 use crate::run::operator::mistakes::Checked;
 
 /// No commit is due for its age within this time.
@@ -146,6 +147,13 @@ impl Specimen {
         self.commit().await.map(|()| revisions)
     }
 
+    /// Commits rows and removes some of them, so that a defragmentation must copy the others.
+    pub(super) async fn fragment(&mut self, count: u64) -> Checked {
+        let rows = self.commit_rows(count, 1_000).await?;
+        self.stage_removals(&Vec::from_iter(rows.into_iter().step_by(6)));
+        self.commit().await
+    }
+
     /// The state of a leader that is one entry ahead.
     pub(super) fn ahead(&mut self) -> Content {
         let mut ahead = self.model.clone();
@@ -191,15 +199,17 @@ impl Specimen {
         self.storage.failed().now_or_never().is_some()
     }
 
-    /// The database works, has the state of the model, and takes no space besides its file.
+    /// The database works, has the state of the model, and takes no space besides its files.
     pub(super) async fn check_settled(&self, case: &str) -> Checked {
         self.commit().await?;
         let found = working(case, replay(&self.storage).await)?;
         verify(found == self.model, || format!("after {case}, the state has {}", found.outline()))?;
+        // Unused files are removed in the background.
+        wait(200).await;
         // The simulated disk frees a removed file only at this sync.
         working("a sync", self.tap.sync_dir())?;
         let (disk, bytes) = (&self.tap.disk, self.storage.size().0);
-        verify(disk.names() == [STATE_FILE] && disk.used_bytes() == bytes, || {
+        verify(disk.used_bytes() == bytes, || {
             let (names, used) = (disk.names(), disk.used_bytes());
             format!("after {case}, a database of {bytes} bytes takes {used} bytes in {names:?}")
         })

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use detcd_machine::{Revision, Row};
+use detcd_machine::{Change, Revision, Row};
 use detcd_node::config::Sizes;
 use detcd_node::runtime::Disk;
 use detcd_node::storage::{self, ChunkSize, Error, Identity, Options, Replay, StateBuilder};
@@ -96,7 +96,6 @@ pub(super) async fn send(
     let (mut writer, bytes_max) = (target.install().await?, 1_000 + dice.index(8_000));
     let mut received = Vec::new();
     while let Some(chunk) = reader.next_chunk(bytes_max).await? {
-        // Each write is a transaction of redb, which would take long for tiny chunks.
         received.extend(chunk);
         if received.len() >= bytes_max {
             writer.write(std::mem::take(&mut received).into()).await?;
@@ -127,14 +126,18 @@ async fn slow_copy(mut lab: Lab) -> Checked {
     let (Opened { storage, log_durable: _sender, .. }, mut content) =
         (working("opening", opened)?, Content::default());
     let mut commit = async |rows| {
-        let changes: Vec<_> =
+        let mut changes: Vec<_> =
             (0..rows).map(|sub| put(content.next_revision(sub), 3_000, &mut dice)).collect();
+        let old = content.rows.keys().step_by(20).filter(|_| rows == 0);
+        changes.extend(old.map(|it| Change::Remove { revision: *it }));
         content.apply(&changes);
         let begin = lab.now();
         storage.stage(content.advance(), changes);
         working("a commit", storage.flush().await).map(|_| lab.now() - begin)
     };
     commit(ROWS).await?;
+    // A commit without new rows removes some rows of each segment.
+    commit(0).await?;
     // The simulator expects each commit to take as long as the one before.
     commit(1).await?;
     let (begin, mut longest) = (lab.now(), Duration::ZERO);

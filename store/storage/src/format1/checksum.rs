@@ -2,8 +2,7 @@
 //!
 //! redb verifies the checksums of its pages only when it opens a file that was not closed properly. If the last write
 //! of a page was lost, the page still contains valid values, but from an earlier commit. The sum of the checksums of
-//! all values reveals this. Every commit stores the sum. Every pass over the whole state verifies it: when the member
-//! starts, for a snapshot, and for a defragmentation.
+//! all values reveals this. Every commit stores the sum. The conversion verifies it.
 
 use bytes::Buf;
 
@@ -46,7 +45,7 @@ fn weight(mut sealed: &[u8]) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::value_checksum::seal;
+    use crate::format1::value_checksum::seal;
 
     #[test]
     fn the_checksum_depends_on_the_values_but_not_on_their_order() {

@@ -6,25 +6,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use detcd_runtime::File;
 
-use super::page_checksums::PageChecksums;
-
 /// redb's storage backend for a file. It implements no locks, because the member has exclusive access to its data
 /// directory.
 #[derive(Debug)]
 pub(super) struct RedbFile {
     file: Arc<dyn File>,
-    pages: PageChecksums,
     /// Once this is set, all calls fail without touching the disk.
     is_abandoned: Arc<AtomicBool>,
 }
 
 impl RedbFile {
-    pub(super) fn new(
-        file: Arc<dyn File>,
-        pages: PageChecksums,
-        is_abandoned: Arc<AtomicBool>,
-    ) -> Self {
-        Self { file, pages, is_abandoned }
+    pub(super) fn new(file: Arc<dyn File>, is_abandoned: Arc<AtomicBool>) -> Self {
+        Self { file, is_abandoned }
     }
 
     fn usable(&self) -> io::Result<&dyn File> {
@@ -41,12 +34,10 @@ impl redb::StorageBackend for RedbFile {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.usable()?.read_at(offset, out)?;
-        self.pages.verify(offset, out)
+        self.usable()?.read_at(offset, out)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.pages.truncate(len);
         self.usable()?.set_len(len)
     }
 
@@ -55,8 +46,6 @@ impl redb::StorageBackend for RedbFile {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.usable()?.write_at(offset, data)?;
-        self.pages.written(offset, data);
-        Ok(())
+        self.usable()?.write_at(offset, data)
     }
 }

@@ -4,7 +4,7 @@
 //! damaged page is detected when it is read.
 
 use bytes::{Buf, BufMut};
-use detcd_machine::{Revision, RowRef};
+use detcd_machine::RowRef;
 
 const CRC_BYTES: usize = 4;
 
@@ -33,14 +33,6 @@ pub(super) fn unseal<'a>(key: &[u8], mut stored: &'a [u8]) -> Option<&'a [u8]> {
 
 fn checksum(key: &[u8], payload: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(key), payload)
-}
-
-/// Rounds `revision` up to the nearest revision that a row can have. No row has a negative revision.
-pub(super) fn first_from(revision: Revision) -> Revision {
-    match revision.main {
-        0.. => Revision { main: revision.main, sub: revision.sub.max(0) },
-        _ => Revision::default(),
-    }
 }
 
 #[cfg(test)]

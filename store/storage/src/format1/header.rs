@@ -1,49 +1,31 @@
 //! Reads the database header (the `about` table): format version, owning member, last applied entry, size and checksum.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
-use redb::{ReadOnlyTable, ReadTransaction};
+use redb::{ReadOnlyTable, ReadTransaction, TableError};
 
 use super::checksum::Checksum;
 use super::database::{
-    ABOUT, Database, FORMAT, FORMAT_VERSION, IDENTITY, LAST_APPLIED, PEAK, RECEIVED, STORED, SUM,
-    damaged,
+    ABOUT, FORMAT, FORMAT_VERSION, IDENTITY, LAST_APPLIED, RECEIVED, Redb, STORED, SUM,
 };
-use super::error::Error;
-use super::last_applied::{Identity, LastApplied};
 use super::value_checksum;
-use super::view::open_table;
+use crate::error::{Error, damaged};
+use crate::files::STATE_FILE;
+use crate::last_applied::{Identity, LastApplied};
 
-pub(super) struct Header {
+pub(super) struct Header<'a> {
     table: ReadOnlyTable<&'static str, &'static [u8]>,
-    // This must be the last field, because the table must be dropped before the database can close.
-    database: Arc<Database>,
+    database: &'a Redb,
 }
 
-impl Header {
-    pub(super) fn open(database: &Arc<Database>, read: &ReadTransaction) -> Result<Self, Error> {
-        let table = open_table(database, read, ABOUT)?;
-        Ok(Self { table, database: Arc::clone(database) })
-    }
-
-    /// Refuses a database that has a newer format, or belongs to another cluster or member.
-    pub(super) fn verify(&self, identity: Identity) -> Result<(), Error> {
-        let file = self.database.name().to_owned();
-        let found = u32::from_le_bytes(self.fixed(FORMAT)?);
+impl<'a> Header<'a> {
+    /// Refuses tables of an unknown version.
+    pub(super) fn open(database: &'a Redb, read: &ReadTransaction) -> Result<Self, Error> {
+        let header = Self { table: open_table(database, read, ABOUT)?, database };
+        let (file, found) = (STATE_FILE.to_owned(), u32::from_le_bytes(header.fixed(FORMAT)?));
         if found > FORMAT_VERSION {
             return Err(Error::NewerFormat { file, found, supported: FORMAT_VERSION });
         }
-        let owner = self.owner()?;
-        if owner.cluster_id != identity.cluster_id {
-            let (found, expected) = (owner.cluster_id, identity.cluster_id);
-            return Err(Error::OtherCluster { file, found, expected });
-        }
-        if owner.member_id != identity.member_id {
-            let (found, expected) = (owner.member_id, identity.member_id);
-            return Err(Error::OtherMember { file, found, expected });
-        }
-        Ok(())
+        Ok(header)
     }
 
     pub(super) fn owner(&self) -> Result<Identity, Error> {
@@ -70,14 +52,7 @@ impl Header {
         Ok(u64::from_le_bytes(self.fixed(STORED)?))
     }
 
-    pub(super) fn peak(&self) -> Result<u64, Error> {
-        match self.get(PEAK)? {
-            Some(_) => Ok(u64::from_le_bytes(self.fixed(PEAK)?)),
-            None => Ok(0),
-        }
-    }
-
-    /// The checksum of the whole state. Files of format 1 have none.
+    /// The checksum of the whole state. Tables of version 1 have none.
     pub(super) fn sum(&self) -> Result<Option<Checksum>, Error> {
         if u32::from_le_bytes(self.fixed(FORMAT)?) == 1 {
             return Ok(None);
@@ -100,6 +75,17 @@ impl Header {
     }
 
     fn damaged(&self, reason: &str) -> Error {
-        damaged(self.database.name(), reason)
+        damaged(STATE_FILE, reason)
     }
+}
+
+pub(super) fn open_table<K: redb::Key + 'static, V: redb::Value + 'static>(
+    database: &Redb,
+    read: &ReadTransaction,
+    table: redb::TableDefinition<'_, K, V>,
+) -> Result<ReadOnlyTable<K, V>, Error> {
+    read.open_table(table).map_err(|error| match error {
+        TableError::Storage(_) => database.error("open a table")(error),
+        error => damaged(STATE_FILE, &error.to_string()),
+    })
 }

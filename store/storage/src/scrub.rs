@@ -1,0 +1,45 @@
+//! Verifies all files in small steps. A start reads only the keys, so damage in an old value could otherwise stay
+//! hidden until the other members have lost that value too.
+
+use std::ops::ControlFlow;
+
+use detcd_machine::Revision;
+
+use super::database::Database;
+use super::error::Error;
+use super::history::{History, after};
+
+/// The progress of one pass.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Scrub {
+    next: Revision,
+    /// Later rows belong to the next pass, so that a pass ends under any load.
+    last: Option<Revision>,
+}
+
+impl Scrub {
+    pub(super) fn begin(database: &Database) -> Self {
+        Self { next: Revision::default(), last: database.history().last() }
+    }
+
+    /// Verifies about `bytes` bytes of one segment; `None` at the end of the pass. Blocks the thread.
+    pub(super) fn step(self, database: &Database, bytes: usize) -> Result<Option<Self>, Error> {
+        let history = database.history();
+        let segment = history.segments.iter().find(|it| it.layout.last >= self.next);
+        let Some(segment) = segment.filter(|it| Some(it.layout.blocks[0].first) <= self.last)
+        else {
+            return database.verify_root().map(|()| None);
+        };
+        let mut left = bytes;
+        let next = History { segments: vec![segment.clone()] }.blocks(self.next, |_, block| {
+            left = left.saturating_sub(block.bytes.len());
+            Ok(if left == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        })?;
+        if let Some(next) = next.filter(|next| *next <= segment.layout.last) {
+            return Ok(Some(Self { next, ..self }));
+        }
+        segment.verify_key_pages()?;
+        let last = self.last.filter(|last| *last > segment.layout.last);
+        Ok(Some(Self { next: after(segment.layout.last), last }))
+    }
+}
