@@ -86,13 +86,20 @@ impl<R: Runtime> Replica<R> {
     /// Ends data format 1 when all members know format 2. Until then, an earlier release can open the directory.
     async fn raise_format(&self, dialer: &Dialer) {
         let storage = self.inner.state.storage();
-        // The barrier brings the list of members up to date.
-        if storage.format() != Format::Redb || self.read_barrier().await.is_err() {
+        let members = self.members();
+        if storage.format() != Format::Redb
+            || members.is_empty()
+            || self.downgrade_target().is_some()
+        {
             return;
         }
+        // A member that lags may not know all members yet.
+        let is_known = |other: &peer::MemberDescription| members.iter().any(|it| it.id == other.id);
+        let is_ready = |reply: peer::DescribeReply| {
+            reply.data_format >= Format::Segments as u32 && reply.members.iter().all(is_known)
+        };
         for urls in self.other_peer_urls() {
-            let reply = self.ask(dialer, &urls).await;
-            if reply.is_none_or(|reply| reply.data_format < Format::Segments as u32) {
+            if !self.ask(dialer, &urls).await.is_some_and(is_ready) {
                 return;
             }
         }

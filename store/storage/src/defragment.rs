@@ -64,8 +64,13 @@ impl<R: Runtime> Storage<R> {
         Ok(())
     }
 
-    /// Makes one pass over the segments.
     pub(super) async fn free_space(&self, effort: Effort, turn: &Turn) -> Result<(), Error> {
+        // These segments need no copy, and make room for the copies.
+        self.pass(Effort::EmptySegments, turn).await?;
+        self.pass(effort, turn).await
+    }
+
+    async fn pass(&self, effort: Effort, turn: &Turn) -> Result<(), Error> {
         let (mut from, last) = (Revision::default(), self.shared.database()?.history().last());
         while Some(from) <= last {
             let begun = self.work(move |shared| Rewrite::begin(&*shared.database()?, from, effort));

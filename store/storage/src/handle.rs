@@ -19,7 +19,7 @@ use super::last_applied::{Identity, LastApplied};
 use super::meter::StorageMeter;
 use super::open::{self, Recovered};
 use super::pinned::{Collect, Pinned};
-use super::root::{Format, Root};
+use super::root::Format;
 use super::rows::Lookup;
 use super::scan::{Budget, scan};
 use super::shared::{Receiver, Shared};
@@ -74,7 +74,7 @@ impl<R: Runtime> Storage<R> {
 
     /// The member that owns the state on `disk`.
     pub async fn identify(disk: Arc<dyn Disk>) -> Result<Identity, Error> {
-        blocking::<R, _>(move || Root::open(&*disk, 0)?.owner()).await
+        blocking::<R, _>(move || open::owner(&*disk)).await
     }
 
     pub fn format(&self) -> Format {

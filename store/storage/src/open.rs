@@ -46,7 +46,7 @@ pub(super) fn open(
         Root::draft(&*disk, &claim, Format::Segments, identity, &View::default())?;
         claim.publish(&*disk)?;
     }
-    let mut root = Root::open(&*disk, sizes.page_cache_bytes)?;
+    let mut root = open_root(&*disk, sizes.page_cache_bytes)?;
     check_owner(root.owner()?, identity)?;
     let mut view = View::default();
     if let Root::Manifest(manifest) = &mut root {
@@ -68,6 +68,28 @@ pub(super) fn open(
     let recovered =
         Recovered { mark: view.last_applied.clone(), received: view.received, created, removed };
     Ok((Database::new((disk, registry), identity, sizes, root, view), recovered))
+}
+
+fn open_root(disk: &dyn Disk, cache_bytes: usize) -> Result<Root, Error> {
+    match Root::open(disk, cache_bytes).map_err(Error::in_unused_file) {
+        // redb needs room to repair its file after a crash, and needs none of the other files.
+        Err(Error::Full { .. }) if Manifest::open(disk)?.is_none() => {
+            files::sync_dir(disk)?;
+            remove_leftovers(disk, &History::default())?;
+            Root::open(disk, cache_bytes)
+        }
+        opened => opened,
+    }
+}
+
+/// The member that owns the state. Blocks the thread.
+pub(super) fn owner(disk: &dyn Disk) -> Result<Identity, Error> {
+    let root = open_root(disk, 0)?;
+    let owner = root.owner()?;
+    if let Root::Redb(redb) = root {
+        redb.close()?;
+    }
+    Ok(owner)
 }
 
 fn check_owner(owner: Identity, identity: Identity) -> Result<(), Error> {

@@ -99,6 +99,16 @@ impl Reception {
         database.appender(History::default())
     }
 
+    /// `None` if the member has received or committed more rows since its offer. Its next offer includes them.
+    fn rows_up_to(&self, database: &Database, base: Revision) -> Option<Appender> {
+        let interrupted = &mut self.bases.lock().interrupted;
+        if interrupted.as_ref().is_some_and(|it| it.last() >= Some(base)) {
+            return interrupted.take_if(|it| it.last() == Some(base));
+        }
+        *interrupted = None;
+        Some(database.appender((*database.history()).clone())).filter(|it| it.last() <= Some(base))
+    }
+
     fn keep(
         &mut self,
         database: &Database,
@@ -107,13 +117,9 @@ impl Reception {
     ) -> Result<Appender, Error> {
         let kept = KeptRows::decode(&frame.value).ok_or_else(|| frame.content_error())?;
         let (base, from) = self.kept.unwrap_or((kept.base, Revision::default()));
-        let mut rows = rows
-            .or_else(|| self.bases.lock().interrupted.take().filter(|it| it.last() == Some(base)))
-            .unwrap_or_else(|| database.appender((*database.history()).clone()));
-        // The member may have committed more rows since its offer.
-        if rows.last() > Some(base) || kept.base != base {
-            return Err(SnapshotError::Frame { kind: frame.kind, offset: frame.offset }.into());
-        }
+        let rows = rows.or_else(|| self.rows_up_to(database, base)).filter(|_| kept.base == base);
+        let mut rows =
+            rows.ok_or(SnapshotError::Frame { kind: frame.kind, offset: frame.offset })?;
         rows.sync(&*database.disk)?;
         let applied = kept.apply(&mut rows.history, from);
         if let Err(Error::Snapshot(_)) = applied {

@@ -16,6 +16,8 @@ const THOROUGH_BYTES_MAX: u64 = 64 << 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Effort {
+    /// Only segments without live rows are removed.
+    EmptySegments,
     Background,
     /// A small history loses all its garbage.
     Requested,
@@ -39,7 +41,13 @@ pub(super) fn choose(
         let lacks_keys = !is_last && !layout.is_sealed();
         (is_wasteful && !may_wait) || lacks_keys || (is_thorough && layout.totals.removed > 0)
     };
-    let first = (layouts.partition_point(|it| it.last < from)..layouts.len()).find(is_due)?;
+    let mut due = (layouts.partition_point(|it| it.last < from)..layouts.len()).filter(is_due);
+    if effort == Effort::EmptySegments {
+        let first = due.find(|at| layouts[*at].totals.rows == 0)?;
+        let count = layouts[first..].iter().take_while(|it| it.totals.rows == 0).count();
+        return Some(first..first + count);
+    }
+    let first = due.next()?;
 
     // Neighbours of a similar size join the run, so that small files do not accumulate.
     let (mut run, mut stored) = (first..first + 1, layouts[first].totals.stored);

@@ -15,11 +15,17 @@ pub(super) struct Scrub {
     next: Revision,
     /// Later rows belong to the next pass, so that a pass ends under any load.
     last: Option<Revision>,
+    /// The rows up to this revision come at the end of the pass.
+    skipped: Option<Revision>,
 }
 
 impl Scrub {
-    pub(super) fn begin(database: &Database) -> Self {
-        Self { next: Revision::default(), last: database.history().last() }
+    /// Begins at a random segment, so that a member that restarts often still verifies all segments.
+    pub(super) fn begin(database: &Database, random: u64) -> Self {
+        let history = database.history();
+        let at = (random as usize).checked_rem(history.segments.len()).unwrap_or(0);
+        let skipped = history.segments[..at].last().map(|it| it.layout.last);
+        Self { next: skipped.map(after).unwrap_or_default(), last: history.last(), skipped }
     }
 
     /// Verifies about `bytes` bytes of one segment; `None` at the end of the pass. Blocks the thread.
@@ -28,6 +34,13 @@ impl Scrub {
         let segment = history.segments.iter().find(|it| it.layout.last >= self.next);
         let Some(segment) = segment.filter(|it| Some(it.layout.blocks[0].first) <= self.last)
         else {
+            if self.skipped.is_some() {
+                return Ok(Some(Self {
+                    next: Revision::default(),
+                    last: self.skipped,
+                    skipped: None,
+                }));
+            }
             return database.verify_root().map(|()| None);
         };
         let mut left = bytes;
@@ -40,6 +53,6 @@ impl Scrub {
         }
         segment.verify_key_pages()?;
         let last = self.last.filter(|last| *last > segment.layout.last);
-        Ok(Some(Self { next: after(segment.layout.last), last }))
+        Ok(Some(Self { next: after(segment.layout.last), last, ..self }))
     }
 }

@@ -49,8 +49,11 @@ impl<R: Runtime> Storage<R> {
                 free_at = Some(R::Instant::now() + interval);
             }
             if scrub_at <= R::Instant::now() {
+                let random = R::random_u64();
                 let step = move |database: &_| {
-                    scrub.unwrap_or_else(|| Scrub::begin(database)).step(database, chunk_bytes)
+                    scrub
+                        .unwrap_or_else(|| Scrub::begin(database, random))
+                        .step(database, chunk_bytes)
                 };
                 scrub = self.work(move |shared| step(&*shared.database()?)).await?;
                 let pause = match scrub {

@@ -16,6 +16,7 @@ mod write_behind;
 use clap::CommandFactory as _;
 use detcd_config::version;
 use detcd_etcd_format::{RowHasher, SnapshotContent};
+use detcd_runtime::tokio::raise_descriptor_limit;
 
 use self::cli::{Cli, Command, Snapshot};
 use self::file::SnapshotPath;
@@ -25,6 +26,8 @@ use crate::failure::{Failure, Result};
 
 /// Runs a command and returns the text for stdout.
 pub async fn run(cli: &Cli) -> Result<Vec<u8>> {
+    // A large database has thousands of files.
+    raise_descriptor_limit();
     let style = Style::new(&cli.write_out)?;
     match &cli.command {
         Command::Snapshot(command) => snapshot(command, &cli.write_out).await,
@@ -62,6 +65,7 @@ pub async fn snapshot(command: &Snapshot, write_out: &str) -> Result<Vec<u8>> {
             Style::new(write_out)?.status(&status::status(path)?)
         }
         Snapshot::Restore(flags) => {
+            raise_descriptor_limit();
             restore::restore(flags).await?;
             Ok(Vec::new())
         }

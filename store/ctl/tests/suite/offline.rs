@@ -196,11 +196,20 @@ async fn a_stopped_member_is_defragmented() {
     let used = run(&["defrag", "--data-dir", path, "--timeout", "1ms"]).await.unwrap_err();
     assert!(used.contains("a member uses the data directory"), "{used}");
     detcd_embed::stop(member).await;
-    let size = || std::fs::metadata(to.join("member/state.redb")).unwrap().len();
+    let size = || -> u64 {
+        let files = std::fs::read_dir(to.join("member")).unwrap().map(Result::unwrap);
+        let own = files.filter(|file| detcd_storage::owns(&file.file_name().to_string_lossy()));
+        own.map(|file| file.metadata().unwrap().len()).sum()
+    };
     let before = size();
     run(&["defrag", "--data-dir", path]).await.unwrap();
     assert!(size() < before, "{} instead of less than {before} bytes", size());
     run(&["migrate", "--data-dir", path, "--target-version", "3.6"]).await.unwrap();
+    for (format, magic) in [("1", &b"redb"[..]), ("1", b"redb"), ("2", b"detcd-db"), ("1", b"redb")]
+    {
+        run(&["migrate", "--data-dir", path, "--data-format", format]).await.unwrap();
+        assert!(std::fs::read(to.join("member/state.redb")).unwrap().starts_with(magic));
+    }
     let newer = ["migrate", "--data-dir", path, "--target-version", "3.9"];
     let refused = run(&newer).await.unwrap_err();
     assert_eq!(refused, "cannot create migration plan: version \"3.8.0\" is not supported");

@@ -80,11 +80,11 @@ fn a_full_row_cache_holds_as_much_memory_as_its_budget() {
     for (rows, value_bytes) in [(8_000, 8), (4_000, 256), (500, 4_096)] {
         let with_cache = live_bytes(BUDGET, rows, value_bytes);
         let without_cache = live_bytes(0, rows, value_bytes);
-        for (phase, name) in ["writes", "reads"].into_iter().enumerate() {
+        for (phase, name, due) in [(0, "writes", 0..=1), (1, "reads", 85..=115)] {
             let held = with_cache[phase].saturating_sub(without_cache[phase]);
             let percent = held * 100 / BUDGET as u64;
             assert!(
-                (85..=115).contains(&percent),
+                due.contains(&percent),
                 "after {name} of {value_bytes} B values, the cache holds {percent}% of its budget"
             );
         }

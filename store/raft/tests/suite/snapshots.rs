@@ -37,8 +37,8 @@ async fn cluster_with_short_log() -> (Cluster, usize) {
 }
 
 fn database_bytes(cluster: &Cluster, member: usize) -> usize {
-    let database = cluster.files(member).into_iter().find(|file| file.name == "state.redb");
-    database.and_then(|file| file.current).expect("the member has a database")
+    let files = cluster.files(member).into_iter().filter(|file| detcd_storage::owns(&file.name));
+    files.filter_map(|file| file.current).sum()
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, Read as _};
 use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::{Disk, File};
 
@@ -24,6 +24,8 @@ pub struct DirectoryDisk {
     path: PathBuf,
     lock: Arc<Lock>,
     is_marked: bool,
+    /// A failed sync may have lost the names that other threads have created, so their syncs must fail too.
+    has_failed_sync: Mutex<bool>,
 }
 
 /// The locked file that keeps other processes out. The operating system releases the lock when the process ends, even
@@ -71,7 +73,12 @@ impl DirectoryDisk {
             }
             fs::TryLockError::Error(error) => error,
         })?;
-        Ok(Self { path: path.to_owned(), lock: Arc::new(Lock(lock)), is_marked: false })
+        Ok(Self {
+            path: path.to_owned(),
+            lock: Arc::new(Lock(lock)),
+            is_marked: false,
+            has_failed_sync: false.into(),
+        })
     }
 
     /// Makes the directory get its [marks](super::write_etcd_marks) before its first file.
@@ -111,7 +118,11 @@ impl Disk for DirectoryDisk {
     }
 
     fn sync_dir(&self) -> io::Result<()> {
-        fs::File::open(&self.path)?.sync_all()
+        let mut has_failed = self.has_failed_sync.lock().unwrap_or_else(PoisonError::into_inner);
+        if *has_failed {
+            return Err(io::Error::other("an earlier sync of the directory failed"));
+        }
+        fs::File::open(&self.path)?.sync_all().inspect_err(|_| *has_failed = true)
     }
 
     fn read_outside(&self, path: &str) -> io::Result<Vec<u8>> {

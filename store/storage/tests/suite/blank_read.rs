@@ -1,5 +1,5 @@
-//! Tests a commit during which one disk read returns only zeros. redb panics on such a page. The storage must return an
-//! error and avoid a second panic during unwinding, which would abort the process.
+//! Tests a commit in format 1 during which one disk read returns only zeros. redb panics on such a page. The storage
+//! must return an error and avoid a second panic during unwinding, which would abort the process.
 
 use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
@@ -17,6 +17,7 @@ fn a_blank_page_in_any_read_of_a_commit_does_not_abort_the_process() {
         let disk = TestDisk::new();
         let member = open_beside(&disk, options, Some(u64::MAX)).await.unwrap();
         member.commit(&history[..50]).await;
+        member.storage.set_format(detcd_storage::Format::Redb).await.unwrap();
         disk.blank_read_after(reads);
         stage(&member.storage, &history[50..]);
         let flushed = member.storage.flush().await;

@@ -10,7 +10,7 @@ use detcd_testing::rng::Rng;
 use detcd_testing::task::run;
 
 use super::model::{Model, Step, history_with_compaction, large_history, stage, steps_to};
-use super::world::{member_with, open};
+use super::world::{Member, member_with, open};
 
 /// Removes all rows except the newest 5 percent, and makes the removal durable.
 async fn remove_most(storage: &Storage<TokioRuntime>, model: &mut Model) {
@@ -20,6 +20,13 @@ async fn remove_most(storage: &Storage<TokioRuntime>, model: &mut Model) {
     storage.stage(storage.durable().unwrap(), changes.collect());
     storage.flush().await.unwrap();
     old.iter().for_each(|revision| drop(model.rows.remove(revision)));
+}
+
+/// Commits the steps in two halves, so that later removals leave garbage.
+async fn fragmented(disk: &TestDisk, steps: &[Step]) -> Member {
+    let member = member_with(disk, &steps[..steps.len() / 2]).await;
+    member.commit(&steps[steps.len() / 2..]).await;
+    member
 }
 
 /// Defragments, and meanwhile writes and flushes `steps` one by one. Returns the result of the defragmentation and the
@@ -48,7 +55,7 @@ async fn defragment_beside(
 async fn unused_space_is_given_back() {
     let history = large_history(&mut Rng(50), 800);
     let disk = TestDisk::new();
-    let member = member_with(&disk, &history).await;
+    let member = fragmented(&disk, &history).await;
     let mut model = history[799].after.clone();
     remove_most(&member.storage, &mut model).await;
     let (before, used) = member.storage.size();
@@ -56,10 +63,8 @@ async fn unused_space_is_given_back() {
     let (after, still_used) = member.storage.size();
     assert_eq!(still_used, used);
     assert!(after * 5 < before, "{before} bytes became {after}");
-    // A redb file is never smaller than one megabyte.
-    assert!(after < 2 * used + 1_100_000, "{after} bytes for {used}");
-    assert_eq!(disk.bytes("state.redb").len() as u64, after);
-    assert_eq!(disk.names(), ["state.redb"]);
+    assert!(after < used * 11 / 10, "{after} bytes for {used}");
+    member.assert_tidy(&disk);
     assert_eq!(Model::of(&member.storage).await, model);
     // After a restart, the new file still has the last applied log position and all data.
     member.storage.stop().await;
@@ -73,7 +78,7 @@ async fn defragmenting_an_empty_database_succeeds() {
     let disk = TestDisk::new();
     let member = open(&disk).await.unwrap();
     member.storage.defragment().await.unwrap();
-    assert_eq!(disk.names(), ["state.redb"]);
+    member.assert_tidy(&disk);
     member.storage.stop().await;
     assert!(matches!(member.storage.defragment().await, Err(Error::Stopped)));
 }
@@ -83,9 +88,9 @@ async fn defragmentation_keeps_concurrent_writes_and_removals() {
     for seed in 0..6 {
         let mut history = large_history(&mut Rng(seed), 500);
         super::model::compact(&mut history, &mut Rng(seed), 300);
-        let begun = history.len() - 200;
+        let begun = history.len() - 150;
         let disk = TestDisk::new();
-        let member = member_with(&disk, &history[..begun]).await;
+        let member = fragmented(&disk, &history[..begun]).await;
         let (result, staged) = defragment_beside(&member.storage, &history[begun..]).await;
         result.unwrap();
         assert!(staged > 3, "only {staged} steps were written during the defragmentation");
@@ -105,7 +110,7 @@ async fn defragmentation_keeps_concurrent_writes_and_removals() {
 async fn concurrent_defragmentations_succeed_and_open_readers_finish() {
     let history = history_with_compaction(&mut Rng(52), 40);
     let disk = TestDisk::new();
-    let member = member_with(&disk, &history[..30]).await;
+    let member = fragmented(&disk, &history[..30]).await;
     let mut pinned = member.storage.pinned().await.unwrap();
     let all = tokio::join!(
         member.storage.defragment(),
@@ -122,7 +127,7 @@ async fn concurrent_defragmentations_succeed_and_open_readers_finish() {
 #[tokio::test]
 async fn the_last_reader_of_a_replaced_database_closes_it_without_disk_calls() {
     let disk = TestDisk::new();
-    let member = member_with(&disk, &history_with_compaction(&mut Rng(52), 40)).await;
+    let member = fragmented(&disk, &history_with_compaction(&mut Rng(52), 40)).await;
     let reader = member.storage.snapshot().await.unwrap();
     member.storage.defragment().await.unwrap();
     let before = disk.operations();
@@ -132,11 +137,12 @@ async fn the_last_reader_of_a_replaced_database_closes_it_without_disk_calls() {
 
 #[tokio::test]
 async fn a_snapshot_installed_during_defragmentation_is_kept() {
-    let history = large_history(&mut Rng(53), 400);
+    let mut history = large_history(&mut Rng(53), 400);
+    super::model::compact(&mut history, &mut Rng(53), 250);
     let source = member_with(&TestDisk::new(), &history).await;
     for waits in 0..12 {
         let disk = TestDisk::new();
-        let member = member_with(&disk, &history[..300]).await;
+        let member = fragmented(&disk, &history[..300]).await;
         let install = async {
             let mut reader = source.storage.snapshot().await.unwrap();
             let mut writer = member.storage.install().await.unwrap();
@@ -162,7 +168,7 @@ async fn a_snapshot_installed_during_defragmentation_is_kept() {
         member.storage.stop().await;
         let member = open(&disk).await.unwrap();
         assert_eq!(Model::of(&member.storage).await, history[399].after);
-        assert_eq!(disk.names(), ["state.redb"]);
+        member.assert_tidy(&disk);
     }
 }
 
@@ -171,7 +177,7 @@ fn power_loss_during_defragmentation_leaves_a_consistent_state() {
     let history = history_with_compaction(&mut Rng(54), 40);
     let begun = history.len() - 12;
     let live = async |disk: &TestDisk, lose_power_at: Option<u64>| {
-        let member = member_with(disk, &history[..begun]).await;
+        let member = fragmented(disk, &history[..begun]).await;
         let before = disk.operations();
         if let Some(operation) = lose_power_at {
             disk.lose_power_at(before + operation);
@@ -185,7 +191,7 @@ fn power_loss_during_defragmentation_leaves_a_consistent_state() {
         (acknowledged, operations)
     };
     let (_, operations) = run(live(&TestDisk::new(), None));
-    assert!(operations > 50, "{operations}");
+    assert!(operations > 20, "{operations}");
     for operation in 0..operations {
         let disk = TestDisk::new();
         let (acknowledged, _) = run(live(&disk, Some(operation)));
@@ -198,7 +204,7 @@ fn power_loss_during_defragmentation_leaves_a_consistent_state() {
                 "{last_applied:?} is before what was durable"
             );
             let steps = steps_to(&history, Some(&last_applied), &Model::of(&member.storage).await);
-            assert_eq!(disk.names(), ["state.redb"]);
+            member.assert_tidy(&disk);
             // The storage continues to work, and another defragmentation succeeds.
             stage(&member.storage, &history[steps..]);
             member.storage.defragment().await.unwrap();
@@ -210,22 +216,23 @@ fn power_loss_during_defragmentation_leaves_a_consistent_state() {
 
 #[test]
 fn defragmentation_on_a_full_disk_keeps_the_old_file_and_can_be_retried() {
-    let history = large_history(&mut Rng(55), 300);
+    let mut history = large_history(&mut Rng(55), 300);
+    super::model::compact(&mut history, &mut Rng(55), 250);
     let mut refused = 0;
-    for room in (0..16_000_000).step_by(800_000) {
+    for room in (0..200_000).step_by(10_000) {
         let disk = TestDisk::new();
         run(async {
-            let member = member_with(&disk, &history).await;
+            let member = fragmented(&disk, &history).await;
             disk.leave_room(Some(room));
             match member.storage.defragment().await {
                 Ok(()) => {}
                 Err(Error::Full { file }) => {
-                    assert!(file.starts_with("state.redb.new-"), "{file}");
+                    assert!(detcd_storage::owns(&file), "{file}");
                     refused += 1;
                 }
                 Err(error) => panic!("{error}"),
             }
-            assert_eq!(disk.names(), ["state.redb"]);
+            member.assert_tidy(&disk);
             assert_eq!(Model::of(&member.storage).await, history[299].after);
             disk.leave_room(None);
             let last_applied = member.storage.flush().await.unwrap();
@@ -248,7 +255,7 @@ fn a_failed_sync_during_defragmentation_is_fatal_but_loses_no_data() {
     for sync in 0..12 {
         let disk = TestDisk::new();
         run(async {
-            let member = member_with(&disk, &history).await;
+            let member = fragmented(&disk, &history).await;
             disk.fail_sync_at(disk.syncs() + sync);
             if member.storage.defragment().await.is_err() {
                 failed += 1;
@@ -259,7 +266,7 @@ fn a_failed_sync_during_defragmentation_is_fatal_but_loses_no_data() {
         run(async {
             let member = open(&disk).await.unwrap();
             assert_eq!(Model::of(&member.storage).await, history.last().unwrap().after);
-            assert_eq!(disk.names(), ["state.redb"]);
+            member.assert_tidy(&disk);
         });
     }
     assert!(failed > 3, "{failed}");
@@ -267,9 +274,10 @@ fn a_failed_sync_during_defragmentation_is_fatal_but_loses_no_data() {
 
 #[tokio::test]
 async fn a_cancelled_defragmentation_keeps_the_data_and_can_be_repeated() {
-    let history = large_history(&mut Rng(57), 300);
+    let mut history = large_history(&mut Rng(57), 300);
+    super::model::compact(&mut history, &mut Rng(57), 250);
     let disk = TestDisk::new();
-    let member = member_with(&disk, &history).await;
+    let member = fragmented(&disk, &history).await;
     for polls in 0..8 {
         {
             let mut attempt = pin!(member.storage.defragment());
@@ -281,5 +289,5 @@ async fn a_cancelled_defragmentation_keeps_the_data_and_can_be_repeated() {
         assert_eq!(Model::of(&member.storage).await, history[299].after);
     }
     member.storage.defragment().await.unwrap();
-    assert_eq!(disk.names(), ["state.redb"]);
+    member.assert_tidy(&disk);
 }

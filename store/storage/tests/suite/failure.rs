@@ -11,7 +11,7 @@ use detcd_testing::task::run;
 use openraft_rt::{AsyncRuntime, Watch};
 
 use super::model::{Model, history, stage};
-use super::world::{IDENTITY, OPTIONS, member_with, open, open_beside};
+use super::world::{IDENTITY, OPTIONS, disk_with, files_of, member_with, open, open_beside};
 
 #[tokio::test]
 async fn a_failed_sync_is_fatal_and_not_retried() {
@@ -22,7 +22,7 @@ async fn a_failed_sync_is_fatal_and_not_retried() {
     stage(&member.storage, &history[10..]);
     assert!(matches!(member.storage.flush().await, Err(Error::Failed(_))));
     let Error::Failed(reason) = member.storage.failed().await else { panic!() };
-    assert!(reason.contains("state.redb"), "{reason}");
+    assert!(reason.contains(".seg"), "{reason}");
     assert!(reason.contains("the disk is broken"), "{reason}");
     let syncs = disk.syncs();
     assert!(matches!(member.storage.flush().await, Err(Error::Failed(_))));
@@ -112,14 +112,15 @@ fn a_flipped_bit_is_noticed_or_harmless() {
         let member = member_with(&disk, &history).await;
         member.storage.stop().await;
     });
-    let bytes = disk.bytes("state.redb");
+    let files = files_of(&disk);
     let mut noticed = 0;
     let mut rng = Rng(23);
     for _ in 0..300 {
-        let mut damaged = bytes.clone();
-        damaged[rng.below(bytes.len() as u64) as usize] ^= 1 << rng.below(8);
-        let disk = TestDisk::new();
-        disk.put("state.redb", &damaged);
+        let mut damaged = files.clone();
+        let bytes = damaged.values_mut().nth(rng.below(files.len() as u64) as usize).unwrap();
+        let at = rng.below(bytes.len() as u64) as usize;
+        bytes[at] ^= 1 << rng.below(8);
+        let disk = disk_with(&damaged);
         run(async {
             let Ok(member) = open(&disk).await else {
                 noticed += 1;
@@ -129,11 +130,9 @@ fn a_flipped_bit_is_noticed_or_harmless() {
                 Ok(model) => assert_eq!(model, history[39].after),
                 Err(_) => noticed += 1,
             }
-            // Closing the database would write to the damaged file, and redb may then abort.
-            std::mem::forget(member.storage);
         });
     }
-    assert!(noticed > 0);
+    assert!(noticed > 100, "{noticed}");
 }
 
 #[tokio::test]
@@ -147,4 +146,18 @@ async fn a_missing_row_is_fatal() {
     let error = member.storage.fetch_all(revisions).await.unwrap_err();
     assert!(error.to_string().contains("1 of"), "{error}");
     assert!(matches!(member.storage.flush().await, Err(Error::Failed(_))));
+}
+
+#[tokio::test]
+async fn a_copy_that_lacks_a_file_is_refused_and_left_alone() {
+    let disk = TestDisk::new();
+    member_with(&disk, &history(&mut Rng(22), 40)).await.storage.stop().await;
+    for name in disk.names() {
+        let mut files = files_of(&disk);
+        files.remove(&name);
+        let copy = disk_with(&files);
+        let error = open_as(&copy, IDENTITY).await.to_string();
+        assert!(error.contains(&name) && error.contains("is missing"), "{error}");
+        assert!(files_of(&copy) == files);
+    }
 }

@@ -1,17 +1,16 @@
-//! Tests files of older and newer formats. A file of format 1 has no checksum of the whole state. It keeps this format
-//! until a defragmentation replaces it.
+//! Tests files of older and newer formats.
 
 use std::io;
 use std::sync::Arc;
 
-use detcd_storage::Error;
+use detcd_storage::{Error, Format};
 use detcd_testing::disk::TestDisk;
 use detcd_testing::rng::Rng;
 use redb::backends::InMemoryBackend;
 use redb::{Database, ReadableTable, StorageBackend, Table, TableDefinition};
 
-use super::model::{Model, history};
-use super::world::{member_with, open};
+use super::model::{Step, history};
+use super::world::{Files, disk_with, files_of, member_with, open};
 
 const FILE: &str = "state.redb";
 const ABOUT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("about");
@@ -83,36 +82,77 @@ fn format_of(file: &[u8]) -> (u32, bool) {
     found
 }
 
-#[tokio::test]
-async fn a_format_1_file_stays_usable_and_defragmentation_adds_the_checksum() {
-    let history = history(&mut Rng(70), 40);
+async fn in_format_1(steps: &[Step]) -> Files {
     let disk = TestDisk::new();
-    let member = member_with(&disk, &history[..20]).await;
+    let member = member_with(&disk, steps).await;
+    member.storage.set_format(Format::Redb).await.unwrap();
     member.storage.stop().await;
-    disk.put(FILE, &as_first(&disk.bytes(FILE)));
+    assert_eq!(disk.names(), [FILE]);
+    files_of(&disk)
+}
 
-    let member = open(&disk).await.unwrap();
-    member.assert_recovered(&history[19]).await;
-    member.commit(&history[20..]).await;
-    member.storage.stop().await;
-    assert_eq!(format_of(&disk.bytes(FILE)), (1, false));
+#[tokio::test]
+async fn both_versions_of_the_redb_tables_stay_complete_until_the_format_is_raised() {
+    let history = history(&mut Rng(70), 40);
+    let file = &in_format_1(&history[..20]).await[FILE];
+    for (file, version) in [(as_first(file), (1, false)), (file.clone(), (2, true))] {
+        let disk = disk_with(&[(FILE.into(), file)].into());
+        let member = open(&disk).await.unwrap();
+        member.assert_recovered(&history[19]).await;
+        member.commit(&history[20..]).await;
+        assert_eq!(format_of(&disk.bytes(FILE)), version);
+        let alone = disk_with(&[(FILE.into(), disk.bytes(FILE))].into());
+        open(&alone).await.unwrap().assert_recovered(&history[39]).await;
 
-    let member = open(&disk).await.unwrap();
-    assert_eq!(Model::of(&member.storage).await, history[39].after);
-    member.storage.defragment().await.unwrap();
-    member.storage.stop().await;
-    assert_eq!(format_of(&disk.bytes(FILE)), (2, true));
+        member.storage.set_format(Format::Segments).await.unwrap();
+        let member = open(&disk.lose_power(&mut Rng(1))).await.unwrap();
+        assert_eq!(member.storage.format(), Format::Segments);
+        member.assert_recovered(&history[39]).await;
+    }
+}
 
-    let member = open(&disk).await.unwrap();
-    assert_eq!(Model::of(&member.storage).await, history[39].after);
+async fn convert_both_ways(disk: &TestDisk) -> Result<(), Error> {
+    let storage = open(disk).await?.storage;
+    let converted = async {
+        storage.set_format(Format::Segments).await?;
+        storage.set_format(Format::Redb).await
+    };
+    let converted = converted.await;
+    storage.stop().await;
+    converted
+}
+
+#[tokio::test]
+async fn a_power_loss_or_a_full_disk_at_any_point_of_a_conversion_loses_nothing() {
+    let history = history(&mut Rng(71), 60);
+    let files = in_format_1(&history).await;
+    let disk = disk_with(&files);
+    convert_both_ways(&disk).await.unwrap();
+    for operation in 0..disk.operations() {
+        let disk = disk_with(&files);
+        disk.lose_power_at(operation);
+        _ = convert_both_ways(&disk).await;
+        let member = open(&disk.lose_power(&mut Rng(operation))).await.unwrap();
+        member.assert_recovered(&history[59]).await;
+    }
+    for room in (0..40_000).step_by(500) {
+        let disk = disk_with(&files);
+        disk.leave_room(Some(room));
+        let result = convert_both_ways(&disk).await;
+        assert!(matches!(result, Err(Error::Full { .. })), "{room} bytes give {result:?}");
+        disk.leave_room(None);
+        let member = open(&disk).await.unwrap();
+        member.assert_recovered(&history[59]).await;
+    }
 }
 
 #[tokio::test]
 async fn a_format_that_is_not_known_yet_is_refused() {
-    let disk = TestDisk::new();
-    open(&disk).await.unwrap().storage.stop().await;
-    disk.put(FILE, &changed(&disk.bytes(FILE), |about| set_format(about, 3)));
-    let refused = open(&disk).await.err();
-    assert!(matches!(refused, Some(Error::NewerFormat { .. })), "{refused:?}");
-    assert_eq!(format_of(&disk.bytes(FILE)), (3, true));
+    let redb = &in_format_1(&history(&mut Rng(72), 1)).await[FILE];
+    let mut manifest = [&b"detcd-db\x03"[..], &[0; 31]].concat();
+    manifest.extend(crc32c::crc32c(&manifest).to_le_bytes());
+    for file in [changed(redb, |about| set_format(about, 3)), manifest] {
+        let refused = open(&disk_with(&[(FILE.into(), file)].into())).await.err();
+        assert!(matches!(refused, Some(Error::NewerFormat { found: 3, .. })), "{refused:?}");
+    }
 }

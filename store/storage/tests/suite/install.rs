@@ -54,7 +54,7 @@ async fn an_installed_snapshot_equals_its_source() {
         // Changes after the snapshot are kept, even after a restart.
         member.commit(&history[40..]).await;
         member.storage.stop().await;
-        assert_eq!(disk.names(), ["state.redb"]);
+        member.assert_tidy(&disk);
         let member = open(&disk).await.unwrap();
         assert_eq!(member.recovered.mark.as_ref(), Some(&history[49].last_applied));
         if steps.len() == 40 {
@@ -159,7 +159,7 @@ async fn a_damaged_snapshot_is_refused_and_changes_nothing() {
     member.commit(&history[5..]).await;
     member.storage.stop().await;
     let member = open(&disk).await.unwrap();
-    assert_eq!(disk.names(), ["state.redb"]);
+    member.assert_tidy(&disk);
     assert_eq!(Model::of(&member.storage).await, history[24].after);
 }
 
@@ -168,7 +168,7 @@ fn installing_a_snapshot_fails_on_a_full_disk_and_can_be_retried() {
     let history = history(&mut Rng(38), 40);
     let chunks = run(snapshot_of(&history[..30], 8_000));
     let (mut refused, mut installed) = (0, 0);
-    for room in (0..4_000_000).step_by(100_000) {
+    for room in (0..80_000).step_by(1_000) {
         let disk = TestDisk::new();
         run(async {
             let member = member_with(&disk, &history[..5]).await;
@@ -176,8 +176,8 @@ fn installing_a_snapshot_fails_on_a_full_disk_and_can_be_retried() {
             match install(&member.storage, chunks.clone()).await {
                 Ok(_) => installed += 1,
                 Err(Error::Full { file }) => {
-                    assert!(file.starts_with("state.redb.new-"), "{file}");
-                    assert_eq!(disk.names(), ["state.redb"]);
+                    assert!(detcd_storage::owns(&file), "{file}");
+                    member.assert_tidy(&disk);
                     assert_eq!(Model::of(&member.storage).await, history[4].after);
                     refused += 1;
                     disk.leave_room(None);
@@ -194,23 +194,29 @@ fn installing_a_snapshot_fails_on_a_full_disk_and_can_be_retried() {
 }
 
 #[tokio::test]
-async fn an_abandoned_transfer_is_removed_when_the_next_begins() {
-    let history = history(&mut Rng(37), 10);
-    let chunks = snapshot_of(&history, 2_000).await;
-    let disk = TestDisk::new();
-    let member = open(&disk).await.unwrap();
-    let mut abandoned = member.storage.install().await.unwrap();
-    abandoned.write(chunks[0].clone()).await.unwrap();
-    let beside = member.storage.install().await.unwrap();
-    assert_eq!(disk.names(), ["state.redb", "state.redb.new-1", "state.redb.new-2"]);
-    drop(abandoned);
-    let third = member.storage.install().await.unwrap();
-    assert_eq!(disk.names(), ["state.redb", "state.redb.new-2", "state.redb.new-3"]);
-    beside.abort().await.unwrap();
-    drop(third);
-    install(&member.storage, chunks).await.unwrap();
-    assert_eq!(disk.names(), ["state.redb"]);
-    assert_eq!(Model::of(&member.storage).await, history[9].after);
+async fn an_interrupted_transfer_continues_after_any_chunk() {
+    let history = history(&mut Rng(37), 120);
+    let source = member_with(&TestDisk::new(), &history).await;
+    let first = snapshot_of(&history[..110], 5_000).await;
+    let mut sizes = Vec::new();
+    for count in 0..=first.len() {
+        let disk = TestDisk::new();
+        let member = member_with(&disk, &history[..10]).await;
+        let mut interrupted = member.storage.install().await.unwrap();
+        for chunk in &first[..count] {
+            interrupted.write(chunk.clone()).await.unwrap();
+        }
+        drop(interrupted);
+        let mut reader = source.storage.snapshot().await.unwrap();
+        reader.build_on(member.storage.snapshot_base());
+        let rest = chunks(&mut reader, 5_000).await;
+        sizes.push(rest.concat().len());
+        install(&member.storage, rest).await.unwrap();
+        member.storage.stop().await;
+        member.assert_tidy(&disk);
+        open(&disk).await.unwrap().assert_recovered(&history[119]).await;
+    }
+    assert!(sizes.first() > sizes.last(), "{sizes:?}");
 }
 
 #[test]
@@ -241,7 +247,7 @@ fn power_loss_during_an_installation_leaves_the_old_or_the_new_state() {
             let member = open(&disk).await.unwrap();
             let last_applied = member.recovered.mark.clone().unwrap();
             steps_to(&history, Some(&last_applied), &Model::of(&member.storage).await);
-            assert_eq!(disk.names(), ["state.redb"]);
+            member.assert_tidy(&disk);
             if last_applied == history[39].last_applied {
                 new += 1;
             } else {
@@ -251,6 +257,6 @@ fn power_loss_during_an_installation_leaves_the_old_or_the_new_state() {
             }
         });
     }
-    assert!(old > 10, "{old}");
-    assert!(new > 3, "{new}");
+    assert!(old > 5, "{old}");
+    assert!(new > 1, "{new}");
 }

@@ -55,7 +55,7 @@ async fn check(disk: &TestDisk, history: &[Step], reached: &Reached) {
     let acknowledged =
         reached.acknowledged.as_ref().map(|last_applied| last_applied.position.index);
     assert!(index >= acknowledged, "{index:?} is before {acknowledged:?}");
-    assert_eq!(disk.names(), ["state.redb"]);
+    member.assert_tidy(disk);
     // The storage can continue with the remaining steps.
     stage(&member.storage, &history[steps..]);
     if steps < history.len() {
@@ -68,7 +68,7 @@ async fn check(disk: &TestDisk, history: &[Step], reached: &Reached) {
 #[test]
 fn power_loss_at_any_operation_leaves_a_consistent_state() {
     let seed = 1;
-    let history = history_with_compaction(&mut Rng(seed), 40);
+    let history = history_with_compaction(&mut Rng(seed), 120);
     let disk = TestDisk::new();
     run(live(&disk, &history, &mut Rng(seed)));
     let operations = disk.operations();

@@ -26,7 +26,9 @@ fn last_applied(index: u64) -> LastApplied {
 fn command(rng: &mut Rng, index: u64) -> Command {
     let key = Bytes::from(format!("key-{}", rng.below(9)));
     match rng.below(12) {
-        0..=6 => Command::Put(Put { key, value: "value".into(), prev_kv: true, ..Put::default() }),
+        0..=6 => {
+            Command::Put(Put { key, value: vec![7; 2_000].into(), prev_kv: true, ..Put::default() })
+        }
         7 | 8 => Command::DeleteRange(DeleteRange { key, prev_kv: true, ..DeleteRange::default() }),
         9 => Command::Compact(Compact { revision: rng.below(index) as i64 }),
         _ => {

@@ -1,5 +1,6 @@
 //! Opens storages with a simulated log for the tests.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,7 +24,8 @@ pub(crate) const SIZES: Sizes = Sizes {
     chunk_rows: 1000,
     chunk_bytes: 1 << 20,
     txn_attempts: 10,
-    unsynced_bytes: 8 << 20,
+    // A segment then has 64 KiB.
+    unsynced_bytes: 8 << 10,
     row_cache_bytes: 20_000,
     page_cache_bytes: 1 << 20,
     log_cache_bytes: 0,
@@ -45,6 +47,15 @@ impl Member {
     pub(crate) async fn commit(&self, steps: &[Step]) {
         stage(&self.storage, steps);
         self.storage.flush().await.unwrap();
+    }
+
+    /// Asserts that the disk has no draft and no unused segment.
+    pub(crate) fn assert_tidy(&self, disk: &TestDisk) {
+        let (segments, others): (Vec<_>, Vec<_>) =
+            disk.names().into_iter().partition(|name| name.ends_with(".seg"));
+        let bytes: usize = segments.iter().map(|name| disk.bytes(name).len()).sum();
+        assert_eq!(others, ["state.redb"]);
+        assert!((bytes as u64) < self.storage.size().0, "{segments:?}");
     }
 
     /// Asserts that the storage was opened with the state after `step`.
@@ -95,4 +106,16 @@ pub(crate) fn spawn_flush(
 ) -> <TokioRuntime as AsyncRuntime>::JoinHandle<Result<LastApplied, Error>> {
     let storage = storage.clone();
     TokioRuntime::spawn(async move { storage.flush().await })
+}
+
+pub(crate) type Files = BTreeMap<String, Vec<u8>>;
+
+pub(crate) fn files_of(disk: &TestDisk) -> Files {
+    disk.names().into_iter().map(|name| (name.clone(), disk.bytes(&name))).collect()
+}
+
+pub(crate) fn disk_with(files: &Files) -> TestDisk {
+    let disk = TestDisk::new();
+    files.iter().for_each(|(name, bytes)| disk.put(name, bytes));
+    disk
 }

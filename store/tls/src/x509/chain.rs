@@ -140,7 +140,7 @@ fn check_signature(
         return Err(ChainError::IssuerKey(name(issuer)));
     }
     let scheme = child.scheme.ok_or_else(|| ChainError::Algorithm(name(child)))?;
-    // The signed parts contain the issuer's key and the child's scheme.
+    // The signed parts contain the issuer's key and the child's scheme. The parser refuses a different outer scheme.
     let inputs = [&issuer.signed[..], &child.signed, &child.signature];
     match known.verifies(inputs, || issuer.key.verifies(scheme, &child.signed, &child.signature)) {
         true => Ok(()),
