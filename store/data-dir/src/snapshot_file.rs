@@ -7,6 +7,7 @@
 
 use std::collections::VecDeque;
 
+use aws_lc_rs::digest::{Context, SHA256};
 use bytes::Bytes;
 use detcd_bolt::{Bounds, Layout, Writer};
 use detcd_etcd_format::{self as etcd_format, Entries, FileMember, FileState, RowKey};
@@ -17,7 +18,6 @@ use detcd_runtime::Runtime;
 use detcd_state::{State, StateMeter};
 use detcd_storage::{ChunkSize, Collect, Extent, Pinned};
 use openraft_rt::Instant;
-use sha2::{Digest, Sha256};
 use tokio::sync::OwnedSemaphorePermit;
 
 const CHUNK: ChunkSize = ChunkSize { rows: 1000, bytes: 256 << 10 };
@@ -39,7 +39,8 @@ pub struct SnapshotFile<R: Runtime> {
     rows: Rows,
     progress: Progress,
     remaining: u64,
-    hash: Sha256,
+    /// Unlike the crate sha2, AWS-LC is also fast on processors without SHA instructions.
+    hash: Context,
     begin: R::Instant,
     meter: StateMeter,
     /// Counts this file towards the limit of concurrent streams until it is dropped.
@@ -163,7 +164,7 @@ impl<R: Runtime> SnapshotFile<R> {
             behind: behind.into(),
             rows,
             progress: Progress::Rows,
-            hash: Sha256::new(),
+            hash: Context::new(&SHA256),
             begin,
             meter: applied.meter().clone(),
             _permit: permit,
@@ -210,7 +211,7 @@ impl<R: Runtime> SnapshotFile<R> {
             Progress::Hash => {
                 self.progress = Progress::Done;
                 self.meter.sent_snapshot(self.begin.elapsed());
-                let hash = Bytes::copy_from_slice(&self.hash.finalize_reset());
+                let hash = Bytes::copy_from_slice(self.hash.clone().finish().as_ref());
                 return Ok(Some(Piece { bytes: hash, remaining: 0 }));
             }
             Progress::Rows | Progress::Behind | Progress::Bytes => {}
@@ -226,6 +227,8 @@ impl<R: Runtime> SnapshotFile<R> {
     }
 
     async fn write_rows(&mut self) -> Result<(), Unavailable> {
+        // The next chunk is usually ready, so this task would keep its thread from other tasks.
+        R::yield_now().await;
         let chunk = self.pinned.rows(CHUNK).await;
         let chunk = chunk.map_err(|_failed| Unavailable::Stopped)?;
         if let Some(chunk) = chunk {

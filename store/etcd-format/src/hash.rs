@@ -8,6 +8,9 @@ use detcd_machine::{Revision, RowRef};
 
 use super::{RowKey, encode_row};
 
+/// The CRC of one long buffer takes less time than those of many short ones.
+const BATCH_BYTES: usize = 12 << 10;
+
 /// Computes the hash from all rows in the order of their revisions.
 #[derive(Debug)]
 pub struct RowHasher {
@@ -30,13 +33,15 @@ impl RowHasher {
         if revision.main <= self.compact_revision && self.kept.next_if_eq(&revision).is_none() {
             return;
         }
-        self.buffer.clear();
         RowKey::of(revision, row).encode(&mut self.buffer);
         encode_row(row, &mut self.buffer);
-        self.crc = crc32c::crc32c_append(self.crc, &self.buffer);
+        if self.buffer.len() >= BATCH_BYTES {
+            self.crc = self.finish();
+            self.buffer.clear();
+        }
     }
 
     pub fn finish(&self) -> u32 {
-        self.crc
+        crc32c::crc32c_append(self.crc, &self.buffer)
     }
 }

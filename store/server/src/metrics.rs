@@ -152,7 +152,7 @@ fn database<R: Runtime>(page: &Page, replica: &Replica<R>, status: &MemberStatus
         status.db_size_in_use,
     );
     let (file_bytes, _) = replica.state().storage().size();
-    page.gauge("detcd_db_file_size_in_bytes", "Length of the database file.", number(file_bytes));
+    page.gauge("detcd_db_file_size_in_bytes", "Length of the database files.", number(file_bytes));
     page.gauge(
         "etcd_mvcc_db_open_read_transactions",
         "Reads in progress.",

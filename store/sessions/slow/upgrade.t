@@ -1,14 +1,42 @@
-A cluster of an earlier detcd is upgraded under load, one member at a time, and downgraded again.
-Each replaced member leads for a while, so both versions replicate to each other.
+A cluster of each earlier detcd is upgraded under load, one member at a time, and downgraded again.
+Each replaced member misses more writes than the log keeps, and later leads. So both versions send snapshots and entries to each other.
 
-  $ old=$RELEASES/detcd-2d6c084/etcd
-  $ replace() {
-  >   stop m$1 && load_continues
-  >   member $1 --snapshot-count=50 && healthy
+  $ short_log="--snapshot-count=10 --snapshot-catchup-entries=1"
+  $ comes_back() {
+  >   load_continues && member $1 $short_log && healthy
   >   eventually etcdctl --endpoints "$(endpoints)" move-leader $(member_id m$1) >/dev/null
   >   load_continues
   > }
-  $ SERVER=$old cluster --snapshot-count=50 && start_load
-  $ for n in 1 2 3; do replace $n; done
-  $ for n in 1 2 3; do SERVER=$old replace $n; done
-  $ stop writer && nothing_is_lost
+  $ has_format_2() { head -c 8 m$1.etcd/member/state.redb | grep -q detcd-db; }
+
+While one member is old, the others can go back as they are, even after a crash. Later, their directories need a conversion.
+
+  $ up_and_down() {
+  >   old=$RELEASES/detcd-$1/etcd && mkdir $1 && cd $1
+  >   SERVER=$old cluster $short_log && start_load
+  >   for n in 1 2; do stop m$n && comes_back $n; done
+  >   crash m1 && SERVER=$old comes_back 1
+  >   for n in 1 3; do stop m$n && comes_back $n; done
+  >   for n in 1 2 3; do eventually has_format_2 $n; done
+  >   for n in 1 2 3; do
+  >     stop m$n
+  >     as_member $n $old --listen-peer-urls $(url $n 2380) --listen-client-urls $(url $n) --advertise-client-urls $(url $n) 2>&1 | grep -o 'not a database of detcd' | uniq
+  >     etcdutl migrate --data-dir m$n.etcd --data-format 1 && SERVER=$old comes_back $n
+  >   done
+  >   stop writer && nothing_is_lost
+  >   stop watcher m1 m2 m3 && cd ..
+  > }
+  $ up_and_down 2d6c084
+  not a database of detcd
+  m1.etcd has data format 1
+  not a database of detcd
+  m2.etcd has data format 1
+  not a database of detcd
+  m3.etcd has data format 1
+  $ up_and_down 0b2ed7c2
+  not a database of detcd
+  m1.etcd has data format 1
+  not a database of detcd
+  m2.etcd has data format 1
+  not a database of detcd
+  m3.etcd has data format 1

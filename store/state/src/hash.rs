@@ -4,7 +4,6 @@
 //! removing the rows meanwhile. Members remove compacted rows at different times. So that they all get the same hash,
 //! rows that a compaction has made obsolete are skipped even if they are still stored.
 
-use detcd_config::Sizes;
 use detcd_etcd_format::RowHasher;
 use detcd_machine::{HashSource, HashSpan, KeptRows, Machine, Revision, SpanHash};
 use detcd_runtime::Runtime;
@@ -89,15 +88,9 @@ impl<R: Runtime> State<R> {
         let Some(kept) = self.kept_rows(span, epoch).await else { return Ok(None) };
         let mut hasher = RowHasher::new(span.compact_revision, kept);
         let end = Revision { main: span.revision.saturating_add(1), sub: 0 };
-        let Sizes { chunk_rows, chunk_bytes, .. } = self.sizes();
-        let mut from = Revision::default();
-        while self.is_still(epoch) {
-            let rows = self.storage.scan(from, end, chunk_rows, chunk_bytes).await?;
-            let Some((last, _)) = rows.last() else { break };
-            from = Revision { main: last.main, sub: last.sub + 1 };
-            for (revision, row) in &rows {
-                hasher.take(*revision, row.into());
-            }
+        let mut next = Some(Revision::default());
+        while let Some(from) = next.filter(|_| self.is_still(epoch)) {
+            (hasher, next) = self.storage.fold(from, end, hasher, RowHasher::take).await?;
         }
         Ok(self.is_still(epoch).then(|| hasher.finish()))
     }

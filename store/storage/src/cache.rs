@@ -3,21 +3,18 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 
-use detcd_machine::{KeyValue, Revision, Row};
+use detcd_machine::{KeyValue, Revision, Row, RowRef};
 
 /// Estimated bytes that a row takes besides its key and value.
 pub(super) const ROW_OVERHEAD: usize = 96;
 
 /// Estimated size of a row in bytes. Used to limit how much one scan returns and how much data waits for a commit.
-pub(super) fn row_size(row: &Row) -> usize {
+pub(super) fn row_size(row: RowRef<'_>) -> usize {
     ROW_OVERHEAD + content_size(row)
 }
 
-fn content_size(row: &Row) -> usize {
-    match row {
-        Row::Value(kv) => kv.key.len() + kv.value.len(),
-        Row::Tombstone { key } => key.len(),
-    }
+fn content_size(row: RowRef<'_>) -> usize {
+    row.key.len() + row.value.map_or(0, |(_, value)| value.len())
 }
 
 /// Estimated memory of a cached row in addition to its key and value:
@@ -33,7 +30,7 @@ const SLOT_BYTES: usize = (size_of::<Revision>() + size_of::<Slot>()) * 3 / 2
 
 /// Estimated memory of a cached row in bytes.
 fn slot_size(row: &Row) -> usize {
-    SLOT_BYTES + content_size(row)
+    SLOT_BYTES + content_size(row.into())
 }
 
 /// A size-limited row cache with clock (second-chance) eviction. A row that was read since the clock hand last passed
@@ -57,6 +54,10 @@ struct Slot {
 impl Cache {
     pub(super) fn new(bytes_max: usize) -> Self {
         Self { rows: BTreeMap::new(), ring: VecDeque::new(), bytes: 0, bytes_max }
+    }
+
+    pub(super) fn is_mostly_empty(&self) -> bool {
+        self.bytes < self.bytes_max / 4
     }
 
     pub(super) fn get(&mut self, revision: Revision) -> Option<Row> {

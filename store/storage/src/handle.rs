@@ -21,7 +21,6 @@ use super::open::{self, Recovered};
 use super::pinned::{Collect, Pinned};
 use super::root::Format;
 use super::rows::Lookup;
-use super::scan::{Budget, scan};
 use super::shared::{Receiver, Shared};
 use super::snapshot::SnapshotReader;
 
@@ -163,7 +162,9 @@ impl<R: Runtime> Storage<R> {
             return Ok(found);
         }
         if let Some(mut rest) = self.read_directly(&missing) {
-            self.cache(&rest, epoch);
+            if self.shared.state().rows.admits_cheap_read() {
+                self.cache(&rest, epoch);
+            }
             found.append(&mut rest);
             return Ok(found);
         }
@@ -195,19 +196,6 @@ impl<R: Runtime> Storage<R> {
             found = self.read_all(missing, epoch)?;
         }
         Ok(found.remove(&revision))
-    }
-
-    /// Returns the rows from `from` up to but excluding `to`, in revision order, including staged changes. Returns at
-    /// most `rows_max` rows and stops after `bytes_max` bytes. The result is empty only if the range contains no rows.
-    pub async fn scan(
-        &self,
-        from: Revision,
-        to: Revision,
-        rows_max: usize,
-        bytes_max: usize,
-    ) -> Result<Vec<(Revision, Row)>, Error> {
-        let budget = Budget { rows: rows_max, bytes: bytes_max };
-        self.work(move |shared| scan(shared, from, to, budget)).await
     }
 
     /// Commits all buffered changes now, and returns the last applied entry that is durable. The commit may also

@@ -167,7 +167,7 @@ impl<I: Instant> Queue<I> {
 
 fn change_size(change: &Change) -> usize {
     match change {
-        Change::Put { row, .. } => row_size(row),
+        Change::Put { row, .. } => row_size(row.into()),
         Change::Remove { .. } | Change::RemoveMeta { .. } => ROW_OVERHEAD,
         Change::SetMeta { value, .. } => ROW_OVERHEAD + value.len(),
     }

@@ -7,6 +7,8 @@ use detcd_machine::{Change, Revision, Row};
 use super::cache::Cache;
 use super::delta::Delta;
 
+const CHEAP_READS_PER_SAMPLE: u64 = 17;
+
 /// What is known in memory about the row at a revision.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Lookup {
@@ -28,6 +30,7 @@ pub(super) struct Rows {
     /// Incremented when a row is removed or the database is replaced. A database read that overlaps an increment must
     /// not add its rows to the cache, because they may no longer exist.
     epoch: u64,
+    cheap_reads: u64,
 }
 
 #[derive(Debug)]
@@ -39,7 +42,12 @@ struct Pending {
 
 impl Rows {
     pub(super) fn new(cache_bytes_max: usize) -> Self {
-        Self { pending: BTreeMap::new(), cache: Cache::new(cache_bytes_max), epoch: 0 }
+        Self {
+            pending: BTreeMap::new(),
+            cache: Cache::new(cache_bytes_max),
+            epoch: 0,
+            cheap_reads: 0,
+        }
     }
 
     /// Adds the changes of batch `sequence`.
@@ -95,6 +103,13 @@ impl Rows {
         for (revision, row) in rows {
             self.cache.insert(revision, row);
         }
+    }
+
+    /// Whether to cache rows that were read without the disk. An eviction costs about as much as such a read, so a
+    /// well-filled cache takes only a sample. Rows that are read often still enter soon.
+    pub(super) fn admits_cheap_read(&mut self) -> bool {
+        self.cheap_reads += 1;
+        self.cache.is_mostly_empty() || self.cheap_reads.is_multiple_of(CHEAP_READS_PER_SAMPLE)
     }
 
     /// Returns the pending changes in `from..to`. Stops after the first row for which `full` returns true.

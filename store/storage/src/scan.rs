@@ -1,65 +1,106 @@
 //! Reads a part of the history from memory and the database.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
-use detcd_machine::{Revision, Row};
+use detcd_machine::{Revision, Row, RowRef};
 use detcd_runtime::Runtime;
 
 use super::cache::row_size;
 use super::error::Error;
+use super::handle::Storage;
+use super::history::after;
+use super::pinned::ChunkSize;
 use super::shared::Shared;
 
-/// Returns the rows from `from` up to but excluding `to`, within `budget`. Blocks the thread.
-pub(super) fn scan<R: Runtime>(
+/// Each running scan takes a thread and its buffers, so further scans wait.
+pub(super) const SCANS_MAX: usize = 4;
+
+impl<R: Runtime> Storage<R> {
+    /// Returns the rows from `from` up to but excluding `to`, in revision order, including staged changes. Returns at
+    /// most `rows_max` rows and stops after `bytes_max` bytes. The result is empty only if the range contains no rows.
+    pub async fn scan(
+        &self,
+        from: Revision,
+        to: Revision,
+        rows_max: usize,
+        bytes_max: usize,
+    ) -> Result<Vec<(Revision, Row)>, Error> {
+        let _permit = self.shared.scans.acquire().await;
+        self.work(move |shared| {
+            let (mut rows, size) = (Vec::new(), ChunkSize { rows: rows_max, bytes: bytes_max });
+            visit(shared, from..to, size, &mut |revision, row, staged| {
+                rows.push((revision, staged.map_or_else(|| row.to_row(), Row::clone)));
+            })?;
+            assert!(rows.len() <= rows_max.max(1), "a scan returns {} rows", rows.len());
+            Ok(rows)
+        })
+        .await
+    }
+
+    /// Like [`Self::scan`], but passes one chunk of rows to `target` without copying them. Also returns the revision
+    /// at which to continue, or `None` at the end.
+    pub async fn fold<T: Send + 'static>(
+        &self,
+        from: Revision,
+        to: Revision,
+        mut target: T,
+        take: fn(&mut T, Revision, RowRef<'_>),
+    ) -> Result<(T, Option<Revision>), Error> {
+        let _permit = self.shared.scans.acquire().await;
+        self.work(move |shared| {
+            let size = ChunkSize::of(&shared.options.sizes);
+            let next = visit(shared, from..to, size, &mut |at, row, _| take(&mut target, at, row))?;
+            Ok((target, next))
+        })
+        .await
+    }
+}
+
+/// The last argument has the same row if it is staged, and so can be shared.
+type Visitor<'a> = dyn FnMut(Revision, RowRef<'_>, Option<&Row>) + 'a;
+
+/// Returns the next revision if `size` has ended the scan. Blocks the thread.
+fn visit<R: Runtime>(
     shared: &Shared<R>,
-    from: Revision,
-    to: Revision,
-    budget: Budget,
-) -> Result<Vec<(Revision, Row)>, Error> {
-    if from >= to {
-        return Ok(Vec::new());
+    range: Range<Revision>,
+    size: ChunkSize,
+    take: &mut Visitor<'_>,
+) -> Result<Option<Revision>, Error> {
+    if range.is_empty() {
+        return Ok(None);
     }
     // Read the uncommitted rows in memory before the database. A row that is committed in between is then found twice,
     // but never missed.
-    let mut left = budget;
-    let pending = shared.state().rows.pending(from, to, |row| left.spend(row));
-    let (mut pending, mut rows, mut left) = (pending.into_iter().peekable(), Vec::new(), budget);
-    // Adds a row unless it was removed, and breaks when the budget is exhausted.
-    let mut push = |(revision, row): (Revision, Option<Row>)| {
-        let is_spent = row.as_ref().is_some_and(|row| left.spend(row));
-        rows.extend(row.map(|row| (revision, row)));
-        if is_spent { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    let mut left = size;
+    let pending = shared.state().rows.pending(range.start, range.end, |row| left.spend(row.into()));
+    let (mut pending, mut left, mut next) = (pending.iter().peekable(), size, None);
+    // Passes on the stored row, or else the staged row unless it is a removal.
+    let mut pass = |revision, stored: Option<RowRef<'_>>, staged: Option<&Row>| {
+        if let Some(row) = stored.or(staged.map(RowRef::from)).filter(|_| next.is_none()) {
+            take(revision, row, staged);
+            next = left.spend(row).then(|| after(revision));
+        }
+        if next.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
-    let mut flow = ControlFlow::Continue(());
-    shared.database()?.history().rows(from, |revision, stored| {
-        if revision >= to {
+    shared.database()?.history().rows(range.start, |revision, stored| {
+        if revision >= range.end {
             return ControlFlow::Break(());
         }
-        flow = std::iter::from_fn(|| pending.next_if(|(at, _)| *at < revision))
-            .try_for_each(&mut push);
-        flow?;
-        // A pending change replaces the stored row of its revision.
-        let changed = pending.next_if(|(at, _)| *at == revision);
-        flow = push(changed.unwrap_or_else(|| (revision, Some(stored.to_row()))));
-        flow
+        while let Some((at, staged)) = pending.next_if(|(at, _)| **at < revision) {
+            pass(*at, None, staged.as_ref())?;
+        }
+        match pending.next_if(|(at, _)| **at == revision) {
+            Some((_, staged)) => pass(revision, None, staged.as_ref()),
+            None => pass(revision, Some(stored), None),
+        }
     })?;
-    if flow.is_continue() {
-        _ = pending.try_for_each(push);
-    }
-    assert!(rows.len() <= budget.rows.max(1), "a scan returns {} rows", rows.len());
-    Ok(rows)
+    _ = pending.try_for_each(|(at, staged)| pass(*at, None, staged.as_ref()));
+    Ok(next)
 }
 
-/// How many more rows and bytes a scan may return.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Budget {
-    pub(super) rows: usize,
-    pub(super) bytes: usize,
-}
-
-impl Budget {
-    /// Subtracts a row from the budget, and returns whether the budget is exhausted.
-    fn spend(&mut self, row: &Row) -> bool {
+impl ChunkSize {
+    /// Subtracts a row, and returns whether nothing is left.
+    fn spend(&mut self, row: RowRef<'_>) -> bool {
         self.rows = self.rows.saturating_sub(1);
         self.bytes = self.bytes.saturating_sub(row_size(row));
         self.rows == 0 || self.bytes == 0

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use detcd_runtime::{Disk, Runtime};
 use openraft_rt::{AsyncRuntime, Watch, WatchReceiver, WatchSender};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 
 use super::Options;
 use super::catch_panic::guarded;
@@ -17,6 +17,7 @@ use super::meter::StorageMeter;
 use super::queue::Queue;
 use super::receive::Bases;
 use super::rows::Rows;
+use super::scan::SCANS_MAX;
 
 pub(super) type Receiver<R, T> = <<R as AsyncRuntime>::Watch as Watch>::Receiver<T>;
 type Sender<R, T> = <<R as AsyncRuntime>::Watch as Watch>::Sender<T>;
@@ -43,6 +44,7 @@ pub(super) struct Shared<R: Runtime> {
     /// Held while segments are rewritten.
     pub(super) copying: Arc<tokio::sync::Mutex<()>>,
     pub(super) registry: Arc<Registry>,
+    pub(super) scans: Semaphore,
     pub(super) bases: Bases,
     progress: Receiver<R, Progress>,
     /// Dropping the disk unlocks the directory. This field comes last, so that `state` drops the database first.
@@ -99,6 +101,7 @@ impl<R: Runtime> Shared<R> {
             _disk: disk,
             registry,
             bases: Bases::default(),
+            scans: Semaphore::new(SCANS_MAX),
             identity,
             options,
             meter: StorageMeter::default(),

@@ -7,7 +7,7 @@
 //! the stream anywhere.
 //!
 //! Version 2 adds two kinds. [`KEPT` frames](super::kept_rows) come before the rows. A `BLOCK` has several rows as a
-//! segment stores them. The end frame counts neither.
+//! segment stores them. The end frame counts neither. Of a `BLOCK`, its checksum covers only the block's own CRC.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -66,6 +66,7 @@ impl Encoder {
         put_prefix(&mut self.buffer, kind, key.len(), value.len());
         self.buffer.put_slice(key);
         self.buffer.put_slice(value);
+        let start = if kind == BLOCK { self.buffer.len() - CRC_BYTES } else { start };
         self.crc = crc32c::crc32c_append(self.crc, &self.buffer[start..]);
     }
 
@@ -188,6 +189,7 @@ impl Decoder {
         let mut bytes = self.buffer.split_to(len).freeze();
         self.offset += len as u64;
         let (front, back) = bytes.split_at(len - CRC_BYTES);
+        let front = if kind == BLOCK { &[] } else { front };
         let crc_before = crc32c::crc32c_append(self.crc, front);
         self.crc = crc32c::crc32c_append(crc_before, back);
         bytes.advance(PREFIX_BYTES);

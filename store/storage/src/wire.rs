@@ -40,7 +40,7 @@ impl Output for Vec<u8> {
 pub(super) struct Input<'a>(pub(super) &'a [u8]);
 
 impl<'a> Input<'a> {
-    #[inline]
+    #[inline(always)]
     pub(super) fn number(&mut self) -> Option<u64> {
         let (mut number, mut shift) = (0, 0);
         loop {
@@ -53,28 +53,28 @@ impl<'a> Input<'a> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn small(&mut self) -> Option<u32> {
         self.number()?.try_into().ok()
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn count(&mut self) -> Option<usize> {
         self.small()?.try_into().ok()
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn signed(&mut self) -> Option<i64> {
         self.number().map(u64::cast_signed)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn string(&mut self) -> Option<&'a [u8]> {
         let len = self.count()?;
         self.0.split_off(..len)
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn revision(&mut self, earlier: Revision) -> Option<Revision> {
         let (main, sub) = (earlier.main.wrapping_add(self.signed()?), self.signed()?);
         (main >= 0 && sub >= 0).then_some(Revision { main, sub })

@@ -7,9 +7,9 @@ use std::os::unix::fs::FileExt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
 
+use aws_lc_rs::digest::{Context, SHA256};
 use detcd_bolt::ReadAt;
 use detcd_etcd_format::ImportError;
-use sha2::{Digest, Sha256};
 
 use crate::failure::{Failure, Result};
 use crate::progress::Progress;
@@ -120,26 +120,26 @@ impl SnapshotPath {
     pub(super) fn check_hash(&self) -> Result<()> {
         self.require_hash()?;
         let failed = |error: io::Error| Failure::error(error.to_string());
-        let mut hash = Sha256::new();
+        let mut hash = Context::new(&SHA256);
         let mut buffer = vec![0; CHUNK_BYTES];
         let mut offset = 0;
         while offset < self.database_bytes {
             let left = usize::try_from(self.database_bytes - offset).unwrap_or(CHUNK_BYTES);
             let chunk = &mut buffer[..left.min(CHUNK_BYTES)];
             self.read_file(chunk, offset).map_err(failed)?;
-            hash.update(&*chunk);
+            hash.update(chunk);
             offset += chunk.len() as u64;
             self.count(chunk.len());
         }
         let mut expected = [0; HASH_BYTES as usize];
         self.read_file(&mut expected, self.database_bytes).map_err(failed)?;
-        let found: [u8; HASH_BYTES as usize] = hash.finalize().into();
-        if found != expected {
+        let found = hash.finish();
+        if found.as_ref() != expected {
             let text = |bytes: &[u8]| format!("{bytes:?}").replace(',', "");
             return Err(Failure::error(format!(
                 "expected sha256 {}, got {}",
                 text(&expected),
-                text(&found)
+                text(found.as_ref())
             )));
         }
         Ok(())

@@ -42,7 +42,7 @@ impl<'a> Head<'a> {
         out.signed(header.lease);
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn decode(earlier: Revision, input: &mut Input<'a>) -> Option<Self> {
         let (revision, key) = (input.revision(earlier)?, input.string()?);
         let Some(value_len) = input.count()?.checked_sub(1) else {

@@ -11,7 +11,7 @@ use super::block::Block;
 use crate::error::{Error, damaged};
 use crate::files::{Claim, NamedFile, Registry, STATE_FILE, segment_name};
 
-/// Neighbouring blocks share a read up to this size.
+/// Neighbouring blocks share a read up to this size. The first reads are shorter, because many scans end early.
 const READ_BYTES_MAX: u32 = 64 << 10;
 /// A larger block is not decoded on a thread that runs other tasks.
 const CACHED_BYTES_MAX: u32 = 128 << 10;
@@ -74,6 +74,15 @@ impl Layout {
         !self.key_pages.is_empty()
     }
 
+    /// Like [`Self::block_of`], for a block at or after `start`. A nearby block takes few steps.
+    fn block_from(&self, start: usize, revision: Revision) -> usize {
+        let (later, mut reach) = (&self.blocks[start + 1..], 1);
+        while later.get(reach - 1).is_some_and(|place| place.first <= revision) {
+            reach *= 4;
+        }
+        start + later[..reach.min(later.len())].partition_point(|place| place.first <= revision)
+    }
+
     /// The only block that may contain `revision`.
     pub(super) fn block_of(&self, revision: Revision) -> usize {
         self.blocks.partition_point(|place| place.first <= revision).saturating_sub(1)
@@ -122,10 +131,12 @@ impl Segment {
         let places = &self.layout.blocks;
         let (mut wanted, mut buffer) =
             (wanted.filter(|at| places[*at].live != 0).peekable(), Vec::new());
+        let mut read_bytes = READ_BYTES_MAX / 16;
         while let Some(first) = wanted.next() {
+            read_bytes = READ_BYTES_MAX.min(2 * read_bytes);
             let (start, mut last) = (self.layout.start_of(first), first);
             while let Some(next) =
-                wanted.next_if(|at| *at == last + 1 && places[*at].end - start <= READ_BYTES_MAX)
+                wanted.next_if(|at| *at == last + 1 && places[*at].end - start <= read_bytes)
             {
                 last = next;
             }
@@ -147,12 +158,17 @@ impl Segment {
         revisions: &[Revision],
         mut take: impl FnMut(usize, &Block<'_>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let mut wanted: Vec<_> = revisions.iter().map(|it| self.layout.block_of(*it)).collect();
+        let next_block = |at: &mut usize, revision: &Revision| {
+            *at = self.layout.block_from(*at, *revision);
+            Some(*at)
+        };
+        let mut wanted: Vec<_> = revisions.iter().scan(0, next_block).collect();
         wanted.dedup();
         let mut rest = revisions;
         let each = |at, mut block: Block<'_>| {
             let inside;
-            (inside, rest) = rest.split_at(rest.partition_point(|it| *it <= block.summary.last));
+            (inside, rest) =
+                rest.split_at(rest.iter().take_while(|it| **it <= block.summary.last).count());
             block.retain(|revision| inside.binary_search(&revision).is_ok());
             take(at, &block).map(ControlFlow::Continue)
         };

@@ -99,6 +99,7 @@ impl Manifest {
         header.put_u64_le(self.len);
         header.put_u32_le(self.crc);
         append_crc(&mut header, 0);
+        header.resize(RECORDS_START as usize, 0);
         self.file.write(0, &header)?;
         self.file.sync()
     }

@@ -60,7 +60,7 @@ async fn unused_space_is_given_back() {
     remove_most(&member.storage, &mut model).await;
     let (before, used) = member.storage.size();
     member.storage.defragment().await.unwrap();
-    let (after, still_used) = member.storage.size();
+    let (after, still_used) = (member.storage.size().0, member.storage.used_bytes());
     assert_eq!(still_used, used);
     assert!(after * 5 < before, "{before} bytes became {after}");
     assert!(after < used * 11 / 10, "{after} bytes for {used}");

@@ -135,15 +135,17 @@ async fn a_power_loss_or_a_full_disk_at_any_point_of_a_conversion_loses_nothing(
         let member = open(&disk.lose_power(&mut Rng(operation))).await.unwrap();
         member.assert_recovered(&history[59]).await;
     }
-    for room in (0..40_000).step_by(500) {
+    let mut refused = 0;
+    for room in (0..12_000).step_by(200) {
         let disk = disk_with(&files);
         disk.leave_room(Some(room));
         let result = convert_both_ways(&disk).await;
-        assert!(matches!(result, Err(Error::Full { .. })), "{room} bytes give {result:?}");
+        assert!(matches!(result, Ok(()) | Err(Error::Full { .. })), "{room} bytes: {result:?}");
+        refused += usize::from(result.is_err());
         disk.leave_room(None);
-        let member = open(&disk).await.unwrap();
-        member.assert_recovered(&history[59]).await;
+        open(&disk).await.unwrap().assert_recovered(&history[59]).await;
     }
+    assert!((20..60).contains(&refused), "{refused} of 60 were refused");
 }
 
 #[tokio::test]

@@ -30,7 +30,7 @@ pub(super) type Flaw = fn(&mut Snapshot);
 pub(super) const FLAWS: [(&str, Flaw); 26] = [
     ("no header", |it| _ = it.frames.remove(0)),
     ("another magic number", |it| it.frames[0].1[0] ^= 1),
-    ("a newer format", |it| it.frames[0].2[0] += 1),
+    ("a newer format", |it| it.frames[0].2[0] = 3),
     ("another cluster's id", |it| it.frames[0].2[4] ^= 1),
     ("no applied index", |it| _ = it.frames.remove(1)),
     ("a short applied index", |it| it.frames[1].2.truncate(20)),

@@ -156,7 +156,7 @@ async fn sizes(dice: &Dice) -> Checked {
         let (key, value) = (MetaKey::Member(0), vec![0; value as usize].into());
         it.stage(vec![Change::SetMeta { key, value }]);
         it.commit().await?;
-        expect(&it, "new metadata", 10, 3)?;
+        expect(&it, "new metadata", 11, 3)?;
     }
     it.stage(vec![Change::RemoveMeta { key: MetaKey::Member(0) }]);
     let it = it.reopen(bare()).await?;
