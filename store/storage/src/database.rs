@@ -11,13 +11,16 @@ use detcd_runtime::Disk;
 
 use super::catch_panic::guarded;
 use super::delta::Delta;
-use super::error::{Error, damaged};
+use super::error::{Error, SYNC, damaged};
 use super::files::{self, Claim, Registry, STATE_FILE, draft_name, segment_name};
 use super::history::{Appender, History, Layout, Limits};
 use super::last_applied::{Identity, LastApplied};
 use super::manifest::{Manifest, record};
 use super::root::{Format, Root};
 use super::view::View;
+
+/// Fewer outdated bytes than this are not worth a new manifest.
+const MANIFEST_SLACK_BYTES: u64 = 8 << 10;
 
 /// Methods that return a `Result` block the thread.
 #[derive(Debug)]
@@ -108,21 +111,22 @@ impl Database {
         })
     }
 
+    /// After [`Error::Full`], the commit can be repeated.
     pub(super) fn commit(&self, delta: &Delta, last_applied: &LastApplied) -> Result<(), Error> {
         self.write(|Writer { appender, root, .. }| {
-            let removals = delta.removals();
+            let (fallback, removals) = (appender.fallback(), delta.removals());
             appender.history.remove(&removals)?;
-            for (revision, row) in delta.puts() {
-                appender.row(&*self.disk, revision, row.into())?;
-            }
-            appender.sync(&*self.disk)?;
-            match root {
-                Root::Manifest(manifest) => {
-                    let histories = (&*self.history(), &appender.history);
-                    let record = record::of_commit(histories, &delta.meta, last_applied);
-                    manifest.write(&record)?;
-                    manifest.commit(&record)?;
+            let record = self.prepare(appender, root, delta, last_applied).map_err(|error| {
+                *appender = fallback;
+                // A failed sync may also have damaged the end of the previous commit.
+                if matches!(error, Error::Io { operation: SYNC, .. }) {
+                    error
+                } else {
+                    error.in_unused_file()
                 }
+            })?;
+            match root {
+                Root::Manifest(manifest) => manifest.commit(&record)?,
                 Root::Redb(redb) => redb.commit(delta, Some(last_applied))?,
             }
             let mut view = lock(&self.view);
@@ -136,6 +140,26 @@ impl Database {
             drop(view);
             self.shorten(root)
         })
+    }
+
+    /// Writes the new rows and the manifest's record, which a restart still ignores. Returns the record.
+    fn prepare(
+        &self,
+        appender: &mut Appender,
+        root: &Root,
+        delta: &Delta,
+        last_applied: &LastApplied,
+    ) -> Result<Vec<u8>, Error> {
+        for (revision, row) in delta.puts() {
+            appender.row(&*self.disk, revision, row.into())?;
+        }
+        appender.sync(&*self.disk)?;
+        let record =
+            record::of_commit((&self.history(), &appender.history), &delta.meta, last_applied);
+        if let Root::Manifest(manifest) = root {
+            manifest.write(&record)?;
+        }
+        Ok(record)
     }
 
     /// Writes a root for `view` under a temporary name.
@@ -241,7 +265,7 @@ impl Database {
     /// Rewrites the manifest if most of its records are outdated.
     fn shorten(&self, root: &mut Root) -> Result<(), Error> {
         let view = self.view();
-        let len_max = 2 * record::estimate(&view) + self.limits.slack();
+        let len_max = 2 * record::estimate(&view) + MANIFEST_SLACK_BYTES;
         if !matches!(root, Root::Manifest(manifest) if manifest.len > len_max) {
             return Ok(());
         }

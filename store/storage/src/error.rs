@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+pub(super) const SYNC: &str = "sync";
 pub(super) const SYNC_DIRECTORY: &str = "sync the directory";
 
 /// An error of the storage.

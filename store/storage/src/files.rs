@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use detcd_runtime::{Disk, File};
 use tokio::sync::Notify;
 
-use super::error::{Error, SYNC_DIRECTORY, damaged, io_error};
+use super::error::{Error, SYNC, SYNC_DIRECTORY, damaged, io_error};
 
 /// The root of the database: the manifest in format 2, and the redb file in format 1. With one name for both, a rename
 /// changes the format atomically, and an earlier release cannot mistake a directory of format 2 for an empty one.
@@ -152,7 +152,7 @@ impl NamedFile {
     }
 
     pub(super) fn sync(&self) -> Result<(), Error> {
-        self.file.sync().map_err(io_error(&self.name, "sync"))
+        self.file.sync().map_err(io_error(&self.name, SYNC))
     }
 
     pub(super) fn damaged(&self, reason: &str) -> Error {

@@ -1,14 +1,22 @@
 //! The background task that commits staged changes (applied, but so far only in memory) to the database.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use detcd_runtime::Runtime;
 use openraft_rt::{Instant, WatchReceiver};
 
 use super::catch_panic::blocking;
+use super::database::Status;
+use super::delta::Delta;
 use super::error::Error;
+use super::last_applied::LastApplied;
 use super::queue::Flush;
 use super::shared::{Receiver, Shared};
+
+/// A commit waits this long for space. A snapshot or a rewrite may have filled the disk, and then removes its files.
+const FULL_DISK_PATIENCE: Duration = Duration::from_secs(5);
+const FULL_DISK_PAUSE: Duration = Duration::from_millis(100);
 
 /// Commits staged changes when they are due and their log entries are durable. There is only one commit at a time.
 pub(super) struct Flusher<R: Runtime> {
@@ -96,19 +104,30 @@ impl<R: Runtime> Flusher<R> {
     }
 
     async fn commit(&self, flush: Flush) -> Result<(), Error> {
-        let database = self.shared.database()?;
         let (sequence, last_applied) = (flush.sequence, flush.last_applied.clone());
-        let commits = self.shared.meter.commits.clone();
-        let (delta, status) = blocking::<R, _>(move || {
-            let last_applied = flush.last_applied.clone();
-            let delta = flush.into_delta();
+        let (delta, begin) = (Arc::new(flush.into_delta()), R::Instant::now());
+        let status = loop {
+            match self.attempt(Arc::clone(&delta), last_applied.clone()).await {
+                Err(Error::Full { .. })
+                    if begin.elapsed() < FULL_DISK_PATIENCE
+                        && self.shared.check_running().is_ok() => {}
+                result => break result?,
+            }
+            self.shared.bases.clear();
+            R::sleep(FULL_DISK_PAUSE).await;
+        };
+        self.shared.settle(sequence, last_applied, &delta, status);
+        Ok(())
+    }
+
+    async fn attempt(&self, delta: Arc<Delta>, last_applied: LastApplied) -> Result<Status, Error> {
+        let (database, commits) = (self.shared.database()?, self.shared.meter.commits.clone());
+        blocking::<R, _>(move || {
             let begin = R::Instant::now();
             database.commit(&delta, &last_applied)?;
             commits.observe(begin.elapsed().as_secs_f64());
-            Ok((delta, database.status()?))
+            database.status()
         })
-        .await?;
-        self.shared.settle(sequence, last_applied, &delta, status);
-        Ok(())
+        .await
     }
 }

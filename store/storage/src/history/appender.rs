@@ -38,9 +38,9 @@ impl Limits {
         }
     }
 
-    /// Fewer unused bytes than this are not worth a new file.
+    /// Fewer removed bytes than this are not worth a new segment.
     pub(crate) fn slack(&self) -> u64 {
-        (self.segment / 64).max(4 << 10)
+        (self.segment / 512).max(4 << 10)
     }
 }
 
@@ -70,6 +70,14 @@ impl Appender {
     /// Continues the last segment, unless it is sealed. No other history may contain that segment.
     pub(crate) fn reopen(&mut self) {
         self.is_open = self.history.segments.last().is_some_and(|last| !last.layout.is_sealed());
+    }
+
+    /// An appender with the same synced state, which can take over after a failed write.
+    pub(crate) fn fallback(&self) -> Self {
+        Self {
+            is_open: self.is_open,
+            ..Self::new(self.history.clone(), Arc::clone(&self.registry), self.limits)
+        }
     }
 
     /// Makes the next row begin a new segment.

@@ -97,7 +97,7 @@ impl Instructor {
         let client = self.connect(member).await?;
         let mut records = BTreeMap::<String, Record>::new();
         if self.dice.percent(30) {
-            // A defragmentation tracks the changes during its copy, and must stop afterwards.
+            // A defragmentation must release everything that it has held.
             let defragmented = answer(client.maintenance().defragment(DefragmentRequest {})).await;
             accepted("a defragmentation", defragmented)?;
         }

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
 use detcd_api::etcdserverpb::{AlarmMember, AlarmRequest, AlarmType, CompactionRequest};
-use detcd_machine::{Change, KeyValue, Revision, Row};
+use detcd_machine::{KeyValue, Revision, Row};
 use detcd_node::config::Config;
 use detcd_node::observer::Observation;
 use detcd_node::runtime::Disk;
-use detcd_node::storage::{self, Storage};
+use detcd_node::storage::{self, ChunkSize, StateBuilder, Storage};
 use detcd_node::wal::{self, Log};
 use openraft_rt::AsyncRuntime;
 use sim::SimRuntime;
@@ -67,7 +67,9 @@ impl CarelessOperator {
 
         self.cluster().kill(follower);
         let disk = self.members.host(follower).disk().clone();
-        edit(Arc::new(disk.mount()), revision).await.ok_or(Trouble::Unsuitable)?;
+        send_wrapper::SendWrapper::new(edit(Arc::new(disk.mount()), revision))
+            .await
+            .ok_or(Trouble::Unsuitable)?;
         disk.kill();
         self.cluster().restart_founder_with(follower, |config| check.enable(config));
         if check == Check::Initial {
@@ -122,16 +124,21 @@ async fn edit(disk: Arc<dyn Disk>, revision: i64) -> Option<()> {
     let (identity, options) =
         (storage::Identity { cluster_id, member_id }, storage::Options::default());
     let (storage, _) =
-        Storage::<SimRuntime>::open(disk, identity, options, log.watch_durable()).await.ok()?;
-    let revision = Revision { main: revision, sub: 0 };
-    let Row::Value(old) = storage.fetch(vec![revision]).await.ok()?.remove(&revision)? else {
+        Storage::<SimRuntime>::open(disk.clone(), identity, options, log.watch_durable())
+            .await
+            .ok()?;
+    let mut pinned = storage.pinned::<Vec<(Revision, Row)>>().await.ok()?;
+    let mut rows = pinned.rows(ChunkSize { rows: usize::MAX, bytes: usize::MAX }).await.ok()??;
+    storage.stop().await;
+    let (_, Row::Value(kv)) = rows.iter_mut().find(|(at, _)| at.main == revision)? else {
         return None;
     };
-    let row = Row::Value(Arc::new(KeyValue { value: "wrong".into(), ..KeyValue::clone(&old) }));
-    for change in [Change::Remove { revision }, Change::Put { revision, row }] {
-        storage.stage(storage.durable()?, vec![change]);
-        storage.flush().await.ok()?;
+    *kv = Arc::new(KeyValue { value: "wrong".into(), ..KeyValue::clone(kv) });
+    for name in disk.list().ok()?.iter().filter(|name| storage::owns(name)) {
+        disk.remove(name).ok()?;
     }
-    storage.stop().await;
-    Some(())
+    let mut builder = StateBuilder::new(&*disk, identity).ok()?;
+    builder.meta(pinned.meta().iter().cloned());
+    rows.iter().try_for_each(|(at, row)| builder.row(*at, row.into())).ok()?;
+    builder.finish(pinned.last_applied()).ok()
 }

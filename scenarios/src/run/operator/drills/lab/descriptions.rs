@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use detcd_api::etcdserverpb::{MemberAddRequest, MemberUpdateRequest};
 use detcd_api::peer::*;
+use detcd_machine::Revision;
 use detcd_node::config::version::ETCD_COMPATIBLE_VERSION;
 use detcd_node::wal;
 use futures_util::FutureExt;
@@ -77,7 +78,7 @@ impl Lab {
                 version: ETCD_COMPATIBLE_VERSION.to_owned(),
                 term: self.members.status(1).term,
                 data_format: 2,
-                snapshot_base: Default::default(),
+                snapshot_base: Revision { main: 2, sub: 0 }.to_bytes().to_vec().into(),
             };
             due.members.iter_mut().for_each(|it| it.has_log &= member == 1);
             let given = caller.describe(linearizable).await?;

@@ -128,7 +128,9 @@ impl Examiner {
             Work::Defragment | Work::Install | Work::Convert | Work::Raise | Work::Lower
         );
         let mut kinds = vec![ErrorKind::Other];
-        if uses_new_file(made) && is_spare {
+        // A commit repeats a write that has found no space.
+        let is_repeated = work == Work::Commit && made.call != Call::Sync;
+        if uses_new_file(made) && (is_spare || is_repeated) {
             kinds.push(*dice.pick(&[ErrorKind::StorageFull, ErrorKind::QuotaExceeded]));
         }
         let is_frequent = matches!(made.call, Call::Read | Call::Write)
@@ -152,7 +154,9 @@ impl Examiner {
         let (result, specimen) = self.perform(work, &tap, fault).await?;
         let struck = tap.struck();
         let calls = tap.rewind(None);
-        check_result(work, &result, struck.as_ref())?;
+        let is_repeated =
+            work == Work::Commit && fault.is_some_and(|(_, kind)| kind != ErrorKind::Other);
+        check_result(work, &result, struck.as_ref().filter(|_| !is_repeated))?;
         // The order of a copy's calls varies, so an error that was meant for the copy may hit the database itself.
         let is_full = fault.is_some_and(|(_, kind)| kind != ErrorKind::Other)
             && struck.as_ref().is_some_and(uses_new_file);
