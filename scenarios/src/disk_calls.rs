@@ -6,6 +6,7 @@ use sim::disk::Call;
 
 /// The name pattern of a manifest that is still being written: the first one, a shorter one, or that of a snapshot.
 pub(crate) const IN_THE_MAKING: &str = "state.redb.new-*";
+pub(crate) const SEGMENTS: &str = "state-*.seg";
 
 /// The disk calls that members make, by file name pattern. The empty pattern stands for the directory. A test in
 /// `run/faults/fault_sites` compares the list with the real calls.
@@ -16,7 +17,7 @@ const CALLED: [(&str, &[Call]); 6] = [
     (IN_THE_MAKING, &[Call::Create, Call::Rename, Call::Remove, Call::Write, Call::Sync]),
     ("state.redb", &[Call::Open, Call::Length, Call::Read, Call::Write, Call::Sync]),
     (
-        "state-*.seg",
+        SEGMENTS,
         &[
             Call::Create,
             Call::Open,

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use crate::dice::Dice;
-use crate::disk_calls::{IN_THE_MAKING, places};
+use crate::disk_calls::{IN_THE_MAKING, SEGMENTS, places};
 use crate::step::{Action, MachineFault, Maintenance, Step, Who};
 
 /// The name that steps use for the affected member.
@@ -41,7 +41,7 @@ fn strike(dice: &mut Dice, at: Duration) -> impl Iterator<Item = Step> + use<> {
     };
     let mut steps =
         vec![(at, Action::Remember(who, NAME.to_owned())), (at, Action::Machine(hit(), fault))];
-    if files == IN_THE_MAKING && dice.percent(70) {
+    if [IN_THE_MAKING, SEGMENTS].contains(&files) && dice.percent(70) {
         let then = at + dice.millis(1..=300);
         steps.push((then, Action::Upkeep(hit(), Maintenance::Defragment)));
     }

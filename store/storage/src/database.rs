@@ -43,6 +43,8 @@ struct Writer {
     root: Root,
     /// Counts the installed snapshots.
     generation: u64,
+    /// Counts the calls of [`Database::status`].
+    statuses: u64,
 }
 
 /// The format and the sizes after a change.
@@ -54,6 +56,16 @@ pub(super) struct Status {
     pub(super) stored: u64,
     /// The same measure for the removed rows that are still in the files.
     pub(super) removed: u64,
+    number: u64,
+}
+
+impl Status {
+    /// Keeps the later status. A commit and a rewrite may report theirs in any order.
+    pub(super) fn update(&mut self, other: Self) {
+        if other.number > self.number {
+            *self = other;
+        }
+    }
 }
 
 /// Neighbouring segments that take no more rows.
@@ -80,7 +92,7 @@ impl Database {
             owner,
             cache_bytes: sizes.page_cache_bytes,
             view: Mutex::new(view),
-            writer: Mutex::new(Ok(Writer { appender, root, generation: 0 })),
+            writer: Mutex::new(Ok(Writer { appender, root, generation: 0, statuses: 0 })),
             removing: Mutex::default(),
             disk,
         }
@@ -100,9 +112,11 @@ impl Database {
     }
 
     pub(super) fn status(&self) -> Result<Status, Error> {
-        self.write(|Writer { root, .. }| {
+        self.write(|Writer { root, statuses, .. }| {
+            *statuses += 1;
             let view = self.view();
             Ok(Status {
+                number: *statuses,
                 format: root.format(),
                 file_bytes: root.file_bytes()? + view.history.sum(Layout::file_bytes),
                 stored: view.stored(),
@@ -209,7 +223,7 @@ impl Database {
 
     /// Replaces the segments of `run` with the durable `copy` of their rows. Only one run may exist at a time.
     pub(super) fn replace_run(&self, run: &Run, mut copy: History) -> Result<(), Error> {
-        self.write(|Writer { appender, root, generation }| {
+        self.write(|Writer { appender, root, generation, .. }| {
             if *generation != run.generation {
                 return Err(Error::Replaced);
             }

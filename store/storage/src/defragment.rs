@@ -97,10 +97,13 @@ impl<R: Runtime> Storage<R> {
                 R::sleep(begin.elapsed().min(sizes.compaction_pause)).await;
             }
         }
-        // This step continues if the caller is cancelled, so it keeps the turn.
-        self.change(move |database| {
-            let _turn = turn;
-            rewrite.finish(database)
+        // This step continues if the caller is cancelled, so it keeps the turn. It must not wait for the flusher,
+        // which may be waiting for the space of the old segments.
+        self.work(move |shared| {
+            let (_turn, database) = (turn, shared.database()?);
+            let status = rewrite.finish(&database).and_then(|()| database.status())?;
+            shared.state().status.update(status);
+            Ok(())
         })
         .await
     }

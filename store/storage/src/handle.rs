@@ -304,7 +304,7 @@ impl<R: Runtime> Storage<R> {
             .await;
     }
 
-    /// Changes the files between two commits. The step is completed even if the caller is cancelled.
+    /// Changes the root between two commits. The step is completed even if the caller is cancelled.
     pub(super) async fn change(
         &self,
         step: impl FnOnce(&Database) -> Result<(), Error> + Send + 'static,
@@ -314,7 +314,7 @@ impl<R: Runtime> Storage<R> {
         self.work(move |shared| {
             let (_turn, database) = (turn, shared.database()?);
             let status = step(&database).and_then(|()| database.status())?;
-            shared.state().status = status;
+            shared.state().status.update(status);
             Ok(())
         })
         .await

@@ -32,7 +32,7 @@
 //!
 //! After a failed write or sync, the content of the disk is unknown. The first such error is reported by
 //! [`Storage::failed`]. Nothing is retried, every later call returns [`Error::Failed`], and the member must stop.
-//! Only a write that finds no space is repeated for a few seconds, because it has changed no committed byte.
+//! Only a write to a segment or the manifest that finds no space is repeated, because it changes no committed byte.
 
 mod build;
 mod cache;

@@ -12,9 +12,6 @@ use super::history::after;
 use super::pinned::ChunkSize;
 use super::shared::Shared;
 
-/// Each running scan takes a thread and its buffers, so further scans wait.
-pub(super) const SCANS_MAX: usize = 4;
-
 impl<R: Runtime> Storage<R> {
     /// Returns the rows from `from` up to but excluding `to`, in revision order, including staged changes. Returns at
     /// most `rows_max` rows and stops after `bytes_max` bytes. The result is empty only if the range contains no rows.
@@ -25,7 +22,6 @@ impl<R: Runtime> Storage<R> {
         rows_max: usize,
         bytes_max: usize,
     ) -> Result<Vec<(Revision, Row)>, Error> {
-        let _permit = self.shared.scans.acquire().await;
         self.work(move |shared| {
             let (mut rows, size) = (Vec::new(), ChunkSize { rows: rows_max, bytes: bytes_max });
             visit(shared, from..to, size, &mut |revision, row, staged| {
@@ -46,7 +42,6 @@ impl<R: Runtime> Storage<R> {
         mut target: T,
         take: fn(&mut T, Revision, RowRef<'_>),
     ) -> Result<(T, Option<Revision>), Error> {
-        let _permit = self.shared.scans.acquire().await;
         self.work(move |shared| {
             let size = ChunkSize::of(&shared.options.sizes);
             let next = visit(shared, from..to, size, &mut |at, row, _| take(&mut target, at, row))?;

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use detcd_runtime::{Disk, Runtime};
 use openraft_rt::{AsyncRuntime, Watch, WatchReceiver, WatchSender};
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Notify;
 
 use super::Options;
 use super::catch_panic::guarded;
@@ -17,7 +17,6 @@ use super::meter::StorageMeter;
 use super::queue::Queue;
 use super::receive::Bases;
 use super::rows::Rows;
-use super::scan::SCANS_MAX;
 
 pub(super) type Receiver<R, T> = <<R as AsyncRuntime>::Watch as Watch>::Receiver<T>;
 type Sender<R, T> = <<R as AsyncRuntime>::Watch as Watch>::Sender<T>;
@@ -39,12 +38,11 @@ pub(super) struct Shared<R: Runtime> {
     state: Mutex<State<R>>,
     /// Wakes the flusher to check the queue.
     pub(super) wake: Notify,
-    /// Held while the database is written or replaced.
+    /// Held while changes are committed, or while the root is replaced.
     pub(super) turn: Arc<tokio::sync::Mutex<()>>,
     /// Held while segments are rewritten.
     pub(super) copying: Arc<tokio::sync::Mutex<()>>,
     pub(super) registry: Arc<Registry>,
-    pub(super) scans: Semaphore,
     pub(super) bases: Bases,
     progress: Receiver<R, Progress>,
     /// Dropping the disk unlocks the directory. This field comes last, so that `state` drops the database first.
@@ -101,7 +99,6 @@ impl<R: Runtime> Shared<R> {
             _disk: disk,
             registry,
             bases: Bases::default(),
-            scans: Semaphore::new(SCANS_MAX),
             identity,
             options,
             meter: StorageMeter::default(),
@@ -194,7 +191,7 @@ impl<R: Runtime> Shared<R> {
         state.queue.settle();
         let is_queued = state.queue.first_index().is_some();
         assert!(is_queued || !state.rows.has_pending(), "a row waits for no commit");
-        state.status = status;
+        state.status.update(status);
         state.advance(sequence, last_applied);
     }
 
@@ -204,7 +201,7 @@ impl<R: Runtime> Shared<R> {
         let mut state = self.state();
         state.rows.clear();
         state.queue.clear();
-        state.status = status;
+        state.status.update(status);
         state.applied = Some(last_applied.position.index);
         let sequence = state.queue.sequence();
         state.advance(sequence, last_applied);

@@ -6,14 +6,15 @@ use super::connections::{connected, logged, put, started};
 
 #[tokio::test]
 async fn a_starting_member_defragments_above_its_threshold() {
-    let member = started(&["--bootstrap-defrag-threshold-megabytes=4", "--unsafe-no-fsync"]);
+    let member = started(&["--bootstrap-defrag-threshold-megabytes=1", "--unsafe-no-fsync"]);
     let size = async || {
         let status = connected(&member).await.maintenance().status(StatusRequest {}).await;
         status.unwrap().into_inner().db_size
     };
     let client = connected(&member).await;
-    for _ in 0..20 {
-        put(&client, "k", &"v".repeat(500_000)).await.unwrap();
+    // Three of twenty values are overwritten, which is too little for a rewrite in the background.
+    for n in 0..20 {
+        put(&client, &format!("k{}", n % 17), &"v".repeat(500_000)).await.unwrap();
     }
     // Compacting at revision 1 only flushes the values to the database file. Compacting at 21 then frees their space.
     for revision in [1, 21] {
@@ -24,5 +25,5 @@ async fn a_starting_member_defragments_above_its_threshold() {
     member.kill();
     member.start();
     logged(&member, "defragmented the database at startup", 1).await;
-    assert!(size().await < before / 2);
+    assert!(size().await < before - 1_400_000);
 }

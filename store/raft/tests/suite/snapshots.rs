@@ -72,6 +72,36 @@ async fn write_without_a_follower() {
     assert_eq!(revision(silent), revision(leader));
 }
 
+/// A value that compression cannot shorten.
+fn noise(bytes: usize) -> Vec<u8> {
+    let random = <SimRuntime as detcd_runtime::Runtime>::random_u64;
+    std::iter::repeat_with(random).flat_map(u64::to_le_bytes).take(bytes).collect()
+}
+
+#[test]
+fn a_snapshot_keeps_its_rate() {
+    run(1, || async {
+        let mut config = ClusterConfig::default();
+        (config.member.snapshot_count, config.member.snapshot_catchup_entries) = (10, 2);
+        config.member.snapshot_send_rate = 400_000;
+        let cluster = Cluster::boot(&World::default(), &config);
+        SimRuntime::sleep(5 * SECOND).await;
+        let leader = cluster.leader().expect("a healthy cluster elects a leader");
+        cluster.kill(leader % 3 + 1);
+        let client = cluster.client("client", 1);
+        let mut kv = client.api(leader, SECOND).await.expect("the member listens").kv();
+        for _ in 0..200 {
+            kv.put(PutRequest::new("large", noise(20_000))).await.expect("the member serves");
+        }
+        SimRuntime::sleep(SECOND).await;
+        cluster.restart(leader % 3 + 1);
+        for (seconds, installed) in [(9, 0), (4, 1)] {
+            SimRuntime::sleep(seconds * SECOND).await;
+            assert_eq!(cluster.observed().snapshots_installed(), installed);
+        }
+    });
+}
+
 #[test]
 fn one_slow_snapshot_lets_a_follower_catch_up_under_load() {
     run(1, || async {
@@ -85,7 +115,7 @@ fn one_slow_snapshot_lets_a_follower_catch_up_under_load() {
         let client = cluster.client("client", 1);
         let mut kv = client.api(leader, SECOND).await.expect("the member listens").kv();
         for number in 0..100 {
-            let put = PutRequest::new(format!("large {number}"), vec![1; 40_000]);
+            let put = PutRequest::new(format!("large {number}"), noise(40_000));
             kv.put(put).await.expect("the member serves");
         }
         cluster.restart(follower);

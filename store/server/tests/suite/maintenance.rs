@@ -204,10 +204,16 @@ async fn the_hash_covers_old_rows_only_while_they_are_visible() {
     assert_eq!(hash().await, of(&rows[1..]));
 }
 
+async fn without_background_rewrites() -> (member::Member, Client<Channel>) {
+    let member = member::start_with(|config| config.flush_interval *= 3_600).await;
+    let client = member.client();
+    (member, client)
+}
+
 /// A defragmentation returns free space to the file system and keeps all data (G73).
 #[tokio::test]
 async fn defragmentation_frees_space_and_keeps_concurrent_writes() {
-    let (_member, client) = member::with_client().await;
+    let (_member, client) = without_background_rewrites().await;
     for n in 0..300 {
         client.kv().put(put(&format!("k{}", n % 3), &[7; 30_000])).await.unwrap();
     }
@@ -320,13 +326,12 @@ async fn the_number_of_concurrent_snapshots_is_limited() {
 /// etcd's alerts for fragmentation and for the quota divide these figures.
 #[tokio::test]
 async fn sizes_show_only_space_that_counts_or_can_be_freed() {
-    let (member, client) = member::with_client().await;
+    let (member, client) = without_background_rewrites().await;
     let sizes = async |revision| {
         client.kv().compact(CompactionRequest { revision, physical: true }).await.unwrap();
         let status = status(&client).await;
         (status.db_size, status.db_size_in_use)
     };
-    // The database pads such a value to two pages.
     let value = [7; 4200];
     let puts = (0..300).map(async |n| client.kv().put(put(&format!("{n}"), &value)).await.unwrap());
     futures_util::future::join_all(puts).await;

@@ -160,5 +160,5 @@ async fn reaching_flush_changes_triggers_a_commit() {
     }
     let (total, in_use) = member.storage.size();
     assert!(in_use > 1_000, "{in_use}");
-    assert!(total >= in_use, "{total}");
+    assert!(total < 2 * in_use, "{total}");
 }

@@ -69,7 +69,7 @@ impl Instructor {
         limit("simultaneous puts commit the database", end.1 - steady.1, PUTS / 8 + snapshots)
     }
 
-    /// A compaction lowers the size in use, and a defragmentation lowers the total size.
+    /// A compaction lowers the size in use, and the total size follows at the latest with a defragmentation.
     async fn space(&self, member: usize) -> Checked {
         let client = self.connect(member).await?;
         let (mut kv, mut maintenance) = (client.kv(), client.maintenance());
@@ -91,7 +91,7 @@ impl Instructor {
         let most = LARGE_BYTES as i64 * 3 / 4;
         let is_right = used[1] - used[0] > most
             && used[1] - used[2] > most
-            && total[2] - total[3] > most
+            && total[1] - total[3] > most
             && used.iter().zip(&total).all(|(used, total)| used <= total);
         require(is_right, || {
             format!(

@@ -10,6 +10,7 @@ use futures_util::FutureExt;
 use sim::disk::{Aim, Call, Faults};
 
 use super::damaged_files::small_segments;
+use super::stalls::SEGMENTS;
 use super::{Experiment, Lab, REACTION, in_background, put, settings, wait};
 use crate::run::operator::drills::requests::urls;
 use crate::run::operator::drills::within;
@@ -123,7 +124,7 @@ async fn failing_starts(mut lab: Lab) -> Checked {
     let mut files = lab.prepare_files().await?;
     files.insert(format!("{STATE_FILE}.new-7"), vec![1]);
     for call in Call::ALL {
-        for prefix in ["", "wal", STATE_FILE] {
+        for prefix in ["", "wal", STATE_FILE, SEGMENTS] {
             lab.start_on(1, &files);
             lab.members.may_stop(1, Some(REACTION));
             if lab.dice.percent(50) {
@@ -149,7 +150,8 @@ async fn failing_stop(mut lab: Lab) -> Checked {
     let (before, revision) = (errors(), put(&lab.ready().await?, "a", 0).await?);
     lab.members.may_stop(1, Some(REACTION));
     let call = *lab.dice.pick(&[Call::Write, Call::Sync]);
-    lab.fail_always(1, call, STATE_FILE);
+    let files = *lab.dice.pick(&[STATE_FILE, SEGMENTS]);
+    lab.fail_always(1, call, files);
     lab.shut_down(1).await?;
     require(errors() == before + 1, || format!("a stop does not report a failed {call} once"))?;
     lab.members.cluster.power_loss(1);

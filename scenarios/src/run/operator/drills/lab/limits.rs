@@ -137,6 +137,7 @@ async fn unread_snapshots(lab: Lab) -> Checked {
     require(unread.iter().all(Result::is_ok), || format!("{SNAPSHOTS_MAX} snapshots are refused"))?;
     let surplus = answer(client.maintenance().snapshot(SnapshotRequest {})).await;
     refused("a surplus snapshot", surplus, Error::RequestTooManyRequests)?;
+    compact(&client, put(&client, "large", 0).await?).await?;
     defragment(&client).await?;
     drop(unread);
     SimRuntime::sleep(COMMIT).await;
