@@ -17,12 +17,16 @@ use super::shared::{Receiver, Shared};
 /// A commit waits this long for space. A snapshot or a rewrite may have filled the disk, and then removes its files.
 const FULL_DISK_PATIENCE: Duration = Duration::from_secs(5);
 const FULL_DISK_PAUSE: Duration = Duration::from_millis(100);
+/// After a commit that took this long, the next one waits as long, unless it is urgent. Otherwise the database would
+/// keep a slow disk busy, and delay every sync of the log.
+const SLOW_COMMIT: Duration = Duration::from_secs(1);
 
 /// Commits staged changes when they are due and their log entries are durable. There is only one commit at a time.
 pub(super) struct Flusher<R: Runtime> {
     shared: Arc<Shared<R>>,
     /// The last durable index of the log.
     log_durable: Receiver<R, Option<u64>>,
+    rests_until: Option<R::Instant>,
 }
 
 /// What the flusher does next.
@@ -39,7 +43,7 @@ enum Step<I> {
 
 impl<R: Runtime> Flusher<R> {
     pub(super) fn new(shared: Arc<Shared<R>>, log_durable: Receiver<R, Option<u64>>) -> Self {
-        Self { shared, log_durable }
+        Self { shared, log_durable, rests_until: None }
     }
 
     pub(super) async fn run(mut self) {
@@ -56,7 +60,10 @@ impl<R: Runtime> Flusher<R> {
             let turn = shared.turn.lock().await;
             let step = self.step();
             if let Step::Commit(flush) = step {
+                let begin = R::Instant::now();
                 self.commit(flush).await?;
+                self.rests_until =
+                    (begin.elapsed() >= SLOW_COMMIT).then(|| R::Instant::now() + SLOW_COMMIT);
                 continue;
             }
             drop(turn);
@@ -84,6 +91,7 @@ impl<R: Runtime> Flusher<R> {
         let Some(due_at) = state.queue.due_at() else {
             return if stopping { Step::Exit } else { Step::AwaitWork };
         };
+        let due_at = self.rests_until.map_or(due_at, |end| end.max(due_at));
         if !stopping && !state.queue.is_urgent(options) && R::Instant::now() < due_at {
             return Step::AwaitTime(due_at);
         }
