@@ -72,7 +72,7 @@ pub(super) fn open(
 
 fn open_root(disk: &dyn Disk, cache_bytes: usize) -> Result<Root, Error> {
     match Root::open(disk, cache_bytes).map_err(Error::in_unused_file) {
-        // redb needs room to repair its file after a crash, and needs none of the other files.
+        // redb needs space to repair its file after a crash. In format 1, the segments are only copies.
         Err(Error::Full { .. }) if Manifest::open(disk)?.is_none() => {
             files::sync_dir(disk)?;
             remove_leftovers(disk, &History::default())?;

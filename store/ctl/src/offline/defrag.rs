@@ -78,7 +78,7 @@ pub(super) async fn lock(
     }
 }
 
-/// Opens the database for work that applies no entries.
+/// Opens the database without its log, so the caller must not apply entries.
 pub(super) async fn open(
     disk: Arc<dyn Disk>,
     identity: storage::Identity,
