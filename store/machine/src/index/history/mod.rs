@@ -14,24 +14,24 @@ use crate::row::Revision;
 
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    /// Generations that ended with a deletion, oldest first. Most keys have none, and an empty `ThinVec` takes only the
-    /// space of a pointer.
-    closed: ThinVec<Closed>,
     /// The current generation; `None` if the key is deleted.
-    open: Option<Open>,
+    open: Option<Generation>,
+    /// Most keys have neither a lease nor a deletion, and then need only the space of this pointer.
+    extra: Option<Box<Extra>>,
+}
+
+#[derive(Debug, Default)]
+struct Extra {
+    /// Generations that ended with a deletion, oldest first.
+    closed: ThinVec<Closed>,
+    /// The lease of the current generation; 0 means no lease.
+    lease: i64,
 }
 
 #[derive(Debug)]
 struct Closed {
     generation: Generation,
     deleted: Revision,
-}
-
-#[derive(Debug)]
-struct Open {
-    generation: Generation,
-    /// The attached lease; 0 means no lease.
-    lease: i64,
 }
 
 #[derive(Debug)]
@@ -61,20 +61,20 @@ impl Liveness for History {
 impl History {
     pub(crate) fn latest(&self) -> Option<Seen> {
         let open = self.open.as_ref()?;
-        let newest = open.generation.puts.len() - 1;
-        Some(Seen { lease: Some(open.lease), ..open.generation.seen(newest) })
+        let newest = open.puts.len() - 1;
+        Some(Seen { lease: Some(self.lease()), ..open.seen(newest) })
     }
 
     /// The key's metadata as a read at revision `bound` sees it. `None` if the key did not exist at that revision.
     pub(crate) fn seen_at(&self, bound: Revision) -> Option<Seen> {
         if let Some(open) = &self.open
-            && let Some(at) = open.generation.newest_at(bound)
+            && let Some(at) = open.newest_at(bound)
         {
-            let lease = (at + 1 == open.generation.puts.len()).then_some(open.lease);
-            return Some(Seen { lease, ..open.generation.seen(at) });
+            let lease = (at + 1 == open.puts.len()).then_some(self.lease());
+            return Some(Seen { lease, ..open.seen(at) });
         }
-        let started = self.closed.partition_point(|closed| closed.started() <= bound);
-        let closed = &self.closed[started.checked_sub(1)?];
+        let started = self.closed().partition_point(|closed| closed.started() <= bound);
+        let closed = &self.closed()[started.checked_sub(1)?];
         if closed.deleted <= bound {
             return None;
         }
@@ -90,8 +90,8 @@ impl History {
         );
         match &mut self.open {
             Some(open) => {
-                open.generation.puts.push(revision);
-                open.lease = lease;
+                open.puts.push(revision);
+                self.set_lease(lease);
             }
             None => self.open_at(revision, revision.main, 1, lease),
         }
@@ -101,8 +101,8 @@ impl History {
     pub(crate) fn delete(&mut self, revision: Revision) -> Option<Seen> {
         let last = self.latest()?;
         assert!(last.revision < revision, "delete at {revision:?} after {:?}", last.revision);
-        let Open { generation, .. } = self.open.take()?;
-        self.closed.push(Closed { generation, deleted: revision });
+        let generation = self.open.take()?;
+        self.extra.get_or_insert_default().closed.push(Closed { generation, deleted: revision });
         Some(last)
     }
 
@@ -111,7 +111,8 @@ impl History {
     pub(crate) fn open_at(&mut self, put: Revision, created: i64, version: i64, lease: i64) {
         assert!(self.open.is_none(), "the generation before {put:?} has not ended");
         let generation = Generation { created, dropped: version - 1, puts: Puts::one(put) };
-        self.open = Some(Open { generation, lease });
+        self.open = Some(generation);
+        self.set_lease(lease);
     }
 
     /// Records a deletion that has no put before it. A restore finds such a tombstone if compaction has removed the
@@ -119,18 +120,32 @@ impl History {
     pub(crate) fn close_at(&mut self, deleted: Revision) {
         assert!(self.open.is_none(), "the generation before {deleted:?} has not ended");
         let generation = Generation { created: 0, dropped: 0, puts: Puts::none() };
-        self.closed.push(Closed { generation, deleted });
+        self.extra.get_or_insert_default().closed.push(Closed { generation, deleted });
     }
 
     pub(crate) fn newest(&self) -> Option<Revision> {
         match &self.open {
-            Some(open) => open.generation.puts.as_slice().last().copied(),
-            None => self.closed.last().map(|closed| closed.deleted),
+            Some(open) => open.puts.as_slice().last().copied(),
+            None => self.closed().last().map(|closed| closed.deleted),
         }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.closed.is_empty() && self.open.is_none()
+        self.closed().is_empty() && self.open.is_none()
+    }
+
+    fn closed(&self) -> &[Closed] {
+        self.extra.as_ref().map_or(&[], |extra| &extra.closed)
+    }
+
+    fn lease(&self) -> i64 {
+        self.extra.as_ref().map_or(0, |extra| extra.lease)
+    }
+
+    fn set_lease(&mut self, lease: i64) {
+        if lease != self.lease() {
+            self.extra.get_or_insert_default().lease = lease;
+        }
     }
 }
 

@@ -9,13 +9,13 @@ use crate::row::Revision;
 impl History {
     /// Whether [`compact`](Self::compact) would remove anything.
     pub(crate) fn is_compactable(&self, bound: i64) -> bool {
-        let oldest = match (self.closed.first(), &self.open) {
+        let oldest = match (self.closed().first(), &self.open) {
             (Some(closed), _) if closed.deleted.main < bound => return true,
             (Some(closed), _) if closed.deleted.main == bound => {
                 return closed.generation.puts.len() > 0;
             }
             (Some(closed), _) => &closed.generation,
-            (None, Some(open)) => &open.generation,
+            (None, Some(open)) => open,
             (None, None) => return false,
         };
         oldest.superseded(bound) > 0
@@ -26,7 +26,9 @@ impl History {
     /// #18089, #19179). Returns true if nothing is left to drop.
     pub(crate) fn compact(&mut self, bound: i64, max: usize, removed: &mut Vec<Revision>) -> bool {
         let full = removed.len() + max;
-        while let Some(oldest) = self.closed.first_mut() {
+        while let Some(extra) = &mut self.extra
+            && let Some(oldest) = extra.closed.first_mut()
+        {
             let deleted = oldest.deleted;
             let superseded = if deleted.main <= bound {
                 oldest.generation.puts.len()
@@ -44,12 +46,13 @@ impl History {
                 return false;
             }
             removed.push(deleted);
-            self.closed.remove(0);
+            extra.closed.remove(0);
         }
+        self.extra.take_if(|extra| extra.lease == 0);
         match &mut self.open {
             Some(open) => {
-                let superseded = open.generation.superseded(bound);
-                open.generation.drop_front(superseded, full, removed)
+                let superseded = open.superseded(bound);
+                open.drop_front(superseded, full, removed)
             }
             None => true,
         }
