@@ -60,7 +60,7 @@ impl Default for Sizes {
             unsynced_bytes: 8 << 20,
             row_cache_bytes: 48 << 20,
             page_cache_bytes: 8 << 20,
-            log_cache_bytes: 16 << 20,
+            log_cache_bytes: 8 << 20,
             flush_changes: 10_000,
             pending_bytes: 64 << 20,
         }

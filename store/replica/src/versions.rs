@@ -45,6 +45,7 @@ impl<R: Runtime> Replica<R> {
 
     /// Updates the cluster version while this member is leader, and this member's data format in any role.
     pub async fn keep_version(&self, dialer: &Dialer) {
+        let mut obstacle = None;
         loop {
             let known = self.cluster_version();
             let leads = self.leader() == Some(self.member_id());
@@ -57,7 +58,11 @@ impl<R: Runtime> Replica<R> {
                     tracing::debug!(%error, "failed to set the cluster version");
                 }
             }
-            self.raise_format(dialer).await;
+            if let Err(reason) = self.raise_format(dialer).await
+                && obstacle.replace(reason.clone()).as_ref() != Some(&reason)
+            {
+                tracing::info!(reason, "the data format stays 1");
+            }
             // A new cluster needs its first version quickly, so the leader checks more often until there is one.
             let pause = if self.cluster_version().is_none() { INTERVAL / 80 } else { INTERVAL };
             R::sleep(pause).await;
@@ -84,14 +89,14 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Ends data format 1 when all members know format 2. Until then, an earlier release can open the directory.
-    async fn raise_format(&self, dialer: &Dialer) {
+    async fn raise_format(&self, dialer: &Dialer) -> Result<(), String> {
         let storage = self.inner.state.storage();
         let members = self.members();
-        if storage.format() != Format::Redb
-            || members.is_empty()
-            || self.downgrade_target().is_some()
-        {
-            return;
+        if storage.format() != Format::Redb || members.is_empty() {
+            return Ok(());
+        }
+        if self.downgrade_target().is_some() {
+            return Err("a downgrade is in progress".into());
         }
         // A member that lags may not know all members yet.
         let is_known = |other: &peer::MemberDescription| members.iter().any(|it| it.id == other.id);
@@ -100,13 +105,12 @@ impl<R: Runtime> Replica<R> {
         };
         for urls in self.other_peer_urls() {
             if !self.ask(dialer, &urls).await.is_some_and(is_ready) {
-                return;
+                return Err(format!("the member at {} has not confirmed format 2", urls.join(",")));
             }
         }
-        match storage.set_format(Format::Segments).await {
-            Ok(()) => tracing::info!("raised the data format to 2"),
-            Err(error) => tracing::warn!(%error, "failed to raise the data format"),
-        }
+        storage.set_format(Format::Segments).await.map_err(|error| error.to_string())?;
+        tracing::info!("raised the data format to 2");
+        Ok(())
     }
 
     fn other_peer_urls(&self) -> Vec<Vec<String>> {

@@ -4,14 +4,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use detcd_config::Sizes;
-use detcd_machine::{MetaKey, Revision, RowRef};
+use detcd_machine::{MetaKey, Revision, RowRef, SortedRestorer};
 use detcd_runtime::Disk;
 
 use super::error::Error;
 use super::files::{Claim, NamedFile, Registry, draft_name, sync_dir};
-use super::history::{Appender, History, Limits};
+use super::history::{Appender, History, KeyMerge, Limits};
 use super::last_applied::{Identity, LastApplied};
 use super::open;
+use super::restore::refused;
 use super::root::{Format, Root};
 use super::view::{Meta, View};
 
@@ -44,6 +45,17 @@ impl<'a> StateBuilder<'a> {
     /// Adds a row. Rows must be added in the order of their revisions.
     pub fn row(&mut self, revision: Revision, row: RowRef<'_>) -> Result<(), Error> {
         self.rows.row(self.disk, revision, row)
+    }
+
+    /// Fails if a member could not start with the added rows and the metadata `meta`.
+    pub fn verify(&mut self, meta: Vec<(MetaKey, Bytes)>) -> Result<(), Error> {
+        self.rows.sync(self.disk)?;
+        let (sizes, mut restorer) = (Sizes::default(), SortedRestorer::new(meta).map_err(refused)?);
+        let mut merge = KeyMerge::new(&self.rows.history, Limits::new(&sizes))?;
+        while !merge.is_finished() {
+            restorer.rows(&merge.take(sizes.chunk_bytes)?).map_err(refused)?;
+        }
+        restorer.finish().map(drop).map_err(refused)
     }
 
     /// Stores `last_applied`, makes the database durable, and gives the root its final name.

@@ -29,6 +29,8 @@ pub(super) struct Database {
     pub(super) limits: Limits,
     owner: Identity,
     cache_bytes: usize,
+    /// Whether the segments are [only in memory](crate::format1::MemorySegments), so that no manifest may list them.
+    is_in_memory: bool,
     /// The state of the last commit. This lock is never held during a disk call.
     view: Mutex<View>,
     /// After a fatal error or a stop, the reason why nothing may be written or removed.
@@ -82,6 +84,7 @@ impl Database {
         sizes: &Sizes,
         root: Root,
         view: View,
+        is_in_memory: bool,
     ) -> Self {
         let limits = Limits::new(sizes);
         let mut appender = Appender::new((*view.history).clone(), Arc::clone(&registry), limits);
@@ -91,6 +94,7 @@ impl Database {
             limits,
             owner,
             cache_bytes: sizes.page_cache_bytes,
+            is_in_memory,
             view: Mutex::new(view),
             writer: Mutex::new(Ok(Writer { appender, root, generation: 0, statuses: 0 })),
             removing: Mutex::default(),
@@ -178,6 +182,9 @@ impl Database {
 
     /// Writes a root for `view` under a temporary name.
     pub(super) fn draft(&self, format: Format, view: &View) -> Result<Claim, Error> {
+        if self.is_in_memory && format == Format::Segments {
+            return Err(Error::Full { file: STATE_FILE.to_owned() });
+        }
         let claim = self.registry.claim(draft_name(self.registry.new_id()));
         Root::draft(&*self.disk, &claim, format, self.owner, view)
             .map_err(Error::in_unused_file)?;

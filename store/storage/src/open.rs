@@ -8,9 +8,9 @@ use detcd_runtime::Disk;
 
 use super::database::Database;
 use super::error::{Error, damaged};
-use super::files::{self, Registry, STATE_FILE, draft_name, is_draft, segment_id};
-use super::format1::{self, Redb};
-use super::history::{Appender, History, Limits, Segment};
+use super::files::{self, NamedFile, Registry, STATE_FILE, draft_name, is_draft, segment_id};
+use super::format1::{self, MemorySegments, Redb};
+use super::history::{Appender, History, Layout, Limits, Segment};
 use super::last_applied::{Identity, LastApplied};
 use super::manifest::{Manifest, record};
 use super::root::{Format, Root};
@@ -34,7 +34,7 @@ pub struct Recovered {
 
 /// Opens the state of `identity`, or creates an empty one. Blocks the thread.
 pub(super) fn open(
-    disk: Arc<dyn Disk>,
+    mut disk: Arc<dyn Disk>,
     identity: Identity,
     sizes: &Sizes,
 ) -> Result<(Database, Recovered), Error> {
@@ -61,13 +61,26 @@ pub(super) fn open(
     }
     view.history.segments.iter().try_for_each(|segment| segment.trim())?;
     removed.extend(remove_leftovers(&*disk, &view.history)?);
+    let mut is_in_memory = false;
     if let Root::Redb(redb) = &root {
-        let rows = Appender::new(History::default(), Arc::clone(&registry), Limits::new(sizes));
-        view = convert(&*disk, redb, rows)?;
+        let limits = Limits::new(sizes);
+        view = match convert(&*disk, redb, &registry, limits).map_err(Error::in_unused_file) {
+            Err(Error::Full { .. }) => {
+                tracing::warn!(
+                    "the disk has no room for a copy of the data, so the copy stays in memory and \
+                     the data format stays 1; free some space, and restart the member"
+                );
+                remove_leftovers(&*disk, &History::default())?;
+                (disk, is_in_memory) = (Arc::new(MemorySegments::new(disk)), true);
+                let rows = Appender::new(History::default(), Arc::clone(&registry), limits);
+                format1::import(&*disk, redb, rows).map_err(Error::in_unused_file)?
+            }
+            converted => converted?,
+        };
     }
     let recovered =
         Recovered { mark: view.last_applied.clone(), received: view.received, created, removed };
-    Ok((Database::new((disk, registry), identity, sizes, root, view), recovered))
+    Ok((Database::new((disk, registry), identity, sizes, root, view, is_in_memory), recovered))
 }
 
 fn open_root(disk: &dyn Disk, cache_bytes: usize) -> Result<Root, Error> {
@@ -113,17 +126,22 @@ fn load(disk: &dyn Disk, registry: &Arc<Registry>, manifest: &Manifest) -> Resul
     Ok(View { history: Arc::new(History { segments }), ..view })
 }
 
-fn convert(disk: &dyn Disk, redb: &Redb, rows: Appender) -> Result<View, Error> {
+fn convert(
+    disk: &dyn Disk,
+    redb: &Redb,
+    registry: &Arc<Registry>,
+    limits: Limits,
+) -> Result<View, Error> {
     tracing::info!("copying the database of data format 1 to segments");
-    let converted = format1::import(disk, redb, rows).map_err(Error::in_unused_file);
-    if let Err(Error::Full { .. }) = converted {
-        tracing::error!(
-            "the disk has no room for a second copy of the data; the data is unchanged, so free \
-             some space or start the previous release"
-        );
-        remove_leftovers(disk, &History::default())?;
-    }
-    converted
+    let rows = Appender::new(History::default(), Arc::clone(registry), limits);
+    let view = format1::import(disk, redb, rows)?;
+    // A copy that barely fits would leave no room for the log, and the member would stop after each start.
+    let spare_bytes =
+        view.history.sum(Layout::file_bytes).clamp(limits.segment / 64, limits.segment);
+    let name = draft_name(registry.new_id());
+    NamedFile::create(disk, &name)?.write(0, &vec![1; spare_bytes as usize])?;
+    files::remove(disk, &[name])?;
+    Ok(view)
 }
 
 /// Removes the files of a first state that was never finished, and returns their names.

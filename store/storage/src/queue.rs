@@ -11,6 +11,9 @@ use super::cache::{ROW_OVERHEAD, row_size};
 use super::delta::Delta;
 use super::last_applied::LastApplied;
 
+/// A larger commit saves little, but needs more memory, and its sync delays the log's syncs for longer.
+const URGENT_BYTES: usize = 4 << 20;
+
 /// The changes of one call to `stage`, which become durable together.
 #[derive(Debug)]
 pub(super) struct Batch {
@@ -121,7 +124,7 @@ impl<I: Instant> Queue<I> {
     pub(super) fn is_urgent(&self, options: &Options) -> bool {
         self.batches.front().is_some_and(|batch| batch.sequence <= self.wanted)
             || self.changes >= options.sizes.flush_changes
-            || self.bytes >= options.sizes.pending_bytes / 2
+            || self.bytes >= URGENT_BYTES.min(options.sizes.pending_bytes / 2)
     }
 
     pub(super) fn due_at(&self) -> Option<I> {

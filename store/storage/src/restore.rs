@@ -64,7 +64,7 @@ impl<R: Runtime> Storage<R> {
     }
 }
 
-fn refused(reason: impl ToString) -> Error {
+pub(super) fn refused(reason: impl ToString) -> Error {
     damaged(STATE_FILE, &reason.to_string())
 }
 

@@ -87,7 +87,12 @@ impl Encoder {
     /// Returns a chunk of at most `bytes_max` bytes; `None` if the buffer is empty.
     pub(super) fn chunk(&mut self, bytes_max: usize) -> Option<Bytes> {
         let len = self.buffer.len().min(bytes_max);
-        (len > 0).then(|| self.buffer.split_to(len).freeze())
+        let chunk = (len > 0).then(|| self.buffer.split_to(len).freeze());
+        if len == bytes_max && self.buffer.len() < len {
+            // A growing buffer would copy the next chunk several times.
+            self.buffer.reserve(len + len / 8);
+        }
+        chunk
     }
 }
 

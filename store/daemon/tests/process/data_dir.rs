@@ -16,6 +16,7 @@ use super::{BINARY, typed::Typed};
 const DATABASE: &[u8] = include_bytes!("etcd-restored/db");
 const LOG: &[u8] = include_bytes!("etcd-restored/log");
 const LOG_NAME: &str = "0000000000000000-0000000000000000.wal";
+const FIRST_LOG: &str = "wal-0000000000000001-0000000000000000.log";
 
 fn write(directory: &Path, name: &str, bytes: &[u8]) {
     fs::create_dir_all(directory).unwrap();
@@ -54,12 +55,26 @@ async fn an_etcd_directory_is_taken_over_and_its_files_stay() {
 /// detcd wrote these files before its stored vote had a flag for a known leader.
 #[tokio::test]
 async fn the_directory_of_an_earlier_detcd_is_opened() {
-    let member = Member::alone(BINARY.as_ref());
-    let files: [(&str, &[u8]); 2] = [
+    opens(&[
         ("state.redb", include_bytes!("earlier-detcd/state.redb.gz")),
-        ("wal-0000000000000001-0000000000000000.log", include_bytes!("earlier-detcd/log.gz")),
-    ];
-    for (name, packed) in files {
+        (FIRST_LOG, include_bytes!("earlier-detcd/log.gz")),
+    ])
+    .await;
+}
+
+#[tokio::test]
+async fn a_directory_of_data_format_2_is_opened() {
+    opens(&[
+        ("state.redb", include_bytes!("format-2/manifest.gz")),
+        ("state-0000000002.seg", include_bytes!("format-2/segment.gz")),
+        (FIRST_LOG, include_bytes!("format-2/log.gz")),
+    ])
+    .await;
+}
+
+async fn opens(files: &[(&str, &[u8])]) {
+    let member = Member::alone(BINARY.as_ref());
+    for &(name, packed) in files {
         let mut bytes = Vec::new();
         GzDecoder::new(packed).read_to_end(&mut bytes).unwrap();
         write(&member.data_dir.join("member"), name, &bytes);

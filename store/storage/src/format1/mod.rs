@@ -11,6 +11,7 @@ mod checksum;
 mod database;
 mod file;
 mod header;
+mod memory_segments;
 mod value_checksum;
 
 use std::sync::Arc;
@@ -23,6 +24,7 @@ use self::checksum::Checksum;
 pub(crate) use self::database::Redb;
 use self::database::{HISTORY, META};
 use self::header::{Header, open_table};
+pub(crate) use self::memory_segments::MemorySegments;
 use crate::delta::Delta;
 use crate::error::{Error, damaged};
 use crate::files::STATE_FILE;

@@ -15,6 +15,13 @@ use crate::wire::{Input, Output, append_crc, strip_crc};
 
 const CRC_BYTES: usize = size_of::<u32>();
 
+/// The length of the common prefix.
+pub(super) fn shared_len(one: &[u8], other: &[u8]) -> usize {
+    let words = one.as_chunks::<8>().0.iter().zip(other.as_chunks::<8>().0);
+    let start = 8 * words.take_while(|(one, other)| one == other).count();
+    start + one[start..].iter().zip(&other[start..]).take_while(|(one, other)| one == other).count()
+}
+
 impl Segment {
     /// Reads all blocks, and returns the pages for their live rows.
     pub(super) fn sort_keys(&self, page_bytes: usize) -> Result<Vec<Vec<u8>>, Error> {
@@ -44,7 +51,7 @@ impl Segment {
             let (key, mut rest) = (key_at(span), Input(&unsorted[span.1 as usize..]));
             let (mut head, position) =
                 Head::decode(origin, &mut rest).zip(rest.count()).expect("the entry was encoded");
-            let shared = key.iter().zip(previous).take_while(|(one, other)| one == other).count();
+            let shared = shared_len(key, previous);
             (head.key, previous) = (&key[shared..], key);
             page.count(shared);
             head.encode(origin, &mut page);
@@ -105,17 +112,21 @@ impl KeyCursor {
         Ok(Self { key, revision, header, segment, origin, sorted, next_page, page, offset, rows })
     }
 
-    /// Moves to the next row, and returns whether there is one.
-    pub(super) fn advance(&mut self) -> Result<bool, Error> {
+    /// Moves to the next row, and returns the number of bytes that its key shares with the previous row's key. `None` at
+    /// the end.
+    pub(super) fn advance(&mut self) -> Result<Option<usize>, Error> {
+        let mut shared = self.key.len();
         loop {
             if self.offset < self.page.len() {
-                if self.decode().ok_or_else(|| self.mismatch())? {
+                let (kept, is_live) = self.decode().ok_or_else(|| self.mismatch())?;
+                shared = shared.min(kept);
+                if is_live {
                     self.rows += 1;
-                    return Ok(true);
+                    return Ok(Some(shared));
                 }
             } else if !self.turn_page()? {
                 let is_complete = self.rows == self.segment.layout.totals.rows;
-                return if is_complete { Ok(false) } else { Err(self.mismatch()) };
+                return if is_complete { Ok(None) } else { Err(self.mismatch()) };
             }
         }
     }
@@ -134,10 +145,11 @@ impl KeyCursor {
         Ok(true)
     }
 
-    /// Decodes the next entry, and returns whether its row is live.
-    fn decode(&mut self) -> Option<bool> {
+    /// Decodes the next entry. Returns the unchanged length of the key, and whether the row is live.
+    fn decode(&mut self) -> Option<(usize, bool)> {
         let mut input = Input(&self.page[self.offset..]);
-        self.key.truncate(input.count().filter(|shared| *shared <= self.key.len())?);
+        let shared = input.count().filter(|shared| *shared <= self.key.len())?;
+        self.key.truncate(shared);
         let (head, position) = (Head::decode(self.origin, &mut input)?, input.count()?);
         self.key.extend_from_slice(head.key);
         (self.revision, self.header) = (head.revision, head.header);
@@ -145,7 +157,7 @@ impl KeyCursor {
         let layout = &self.segment.layout;
         let place = layout.blocks.get(position / ROWS_MAX)?;
         // The first test saves a miss in the processor's cache.
-        Some(layout.totals.removed == 0 || place.live >> (position % ROWS_MAX) & 1 == 1)
+        Some((shared, layout.totals.removed == 0 || place.live >> (position % ROWS_MAX) & 1 == 1))
     }
 
     fn mismatch(&self) -> Error {

@@ -45,7 +45,9 @@ impl History {
             let (layout, mut next) = (&segment.layout, from);
             let flow =
                 segment.blocks(layout.block_of(from)..layout.blocks.len(), |_, mut block| {
-                    block.retain(|revision| revision >= from);
+                    if block.summary.first < from {
+                        block.retain(|revision| revision >= from);
+                    }
                     next = after(block.summary.last);
                     if block.live == 0 {
                         Ok(ControlFlow::Continue(()))

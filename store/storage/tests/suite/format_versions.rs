@@ -139,6 +139,9 @@ async fn a_power_loss_or_a_full_disk_at_any_point_of_a_conversion_loses_nothing(
     for room in (0..12_000).step_by(200) {
         let disk = disk_with(&files);
         disk.leave_room(Some(room));
+        let member = open(&disk).await.unwrap();
+        member.assert_recovered(&history[59]).await;
+        member.storage.stop().await;
         let result = convert_both_ways(&disk).await;
         assert!(matches!(result, Ok(()) | Err(Error::Full { .. })), "{room} bytes: {result:?}");
         refused += usize::from(result.is_err());
@@ -146,6 +149,23 @@ async fn a_power_loss_or_a_full_disk_at_any_point_of_a_conversion_loses_nothing(
         open(&disk).await.unwrap().assert_recovered(&history[59]).await;
     }
     assert!((20..60).contains(&refused), "{refused} of 60 were refused");
+}
+
+#[tokio::test]
+async fn a_member_without_room_for_segments_commits_to_format_1_until_it_restarts() {
+    let history = history(&mut Rng(73), 60);
+    let disk = disk_with(&in_format_1(&history[..30]).await);
+    disk.leave_room(Some(0));
+    let member = open(&disk).await.unwrap();
+    disk.leave_room(None);
+    member.commit(&history[30..]).await;
+    let raised = member.storage.set_format(Format::Segments).await;
+    assert!(matches!(raised, Err(Error::Full { .. })), "{raised:?}");
+    assert_eq!(disk.names(), [FILE]);
+
+    let member = open(&disk.lose_power(&mut Rng(1))).await.unwrap();
+    member.assert_recovered(&history[59]).await;
+    member.storage.set_format(Format::Segments).await.unwrap();
 }
 
 #[tokio::test]

@@ -23,8 +23,7 @@ fn last_applied(index: u64) -> LastApplied {
     LastApplied { position: Position { term: 1, node: 1, index }, membership: Bytes::new() }
 }
 
-fn command(rng: &mut Rng, index: u64) -> Command {
-    let key = Bytes::from(format!("key-{}", rng.below(9)));
+fn command(rng: &mut Rng, index: u64, key: Bytes) -> Command {
     match rng.below(12) {
         0..=6 => {
             Command::Put(Put { key, value: vec![7; 2_000].into(), prev_kv: true, ..Put::default() })
@@ -45,6 +44,21 @@ fn portrait(machine: &Machine) -> (i64, i64, u64, usize, usize) {
 
 #[tokio::test]
 async fn a_restored_machine_goes_on_as_if_it_had_never_stopped() {
+    restart_often(|rng| format!("key-{}", rng.below(9)).into()).await;
+}
+
+#[tokio::test]
+async fn keys_that_differ_only_in_their_length_or_in_one_byte_are_restored_in_order() {
+    restart_often(|rng| {
+        let len = 1 + rng.below(24);
+        let mut key = vec![0; len as usize];
+        key[rng.below(len) as usize] = [0, 0, 1, 255][rng.below(4) as usize];
+        key.into()
+    })
+    .await;
+}
+
+async fn restart_often(draw_key: fn(&mut Rng) -> Bytes) {
     let disk = TestDisk::new();
     let mut member = open(&disk).await.unwrap();
     let mut machine = member.storage.restore().await.unwrap();
@@ -52,7 +66,8 @@ async fn a_restored_machine_goes_on_as_if_it_had_never_stopped() {
     let (mut rng, mut dice) = (Rng(40), Rng(41));
     let mut restarts = 0;
     for index in 1..=300 {
-        let command = command(&mut rng, index);
+        let key = draw_key(&mut rng);
+        let command = command(&mut rng, index, key);
         let applied = machine.apply(&Requester::Anonymous, &command, &Stored(&member.storage));
         member.storage.stage(last_applied(index), applied.changes);
         while machine.compaction_pending() && dice.below(3) > 0 {
