@@ -41,6 +41,7 @@ mod send_snapshot;
 mod snapshot_transfers;
 mod stored_vote;
 mod stream_pool;
+mod ticks;
 mod unavailable;
 
 use std::marker::PhantomData;
@@ -57,6 +58,7 @@ pub use self::leader_of::{leader_of, leads};
 pub use self::peer_meter::{PeerMeter, PeerMeters};
 pub use self::proposal::{Proposal, Reply};
 pub use self::read_index::quorum_silence;
+pub use self::ticks::pace_ticks;
 pub use self::unavailable::Unavailable;
 
 /// What a membership entry contains about one member.
@@ -105,7 +107,7 @@ pub type StoredMembership =
     openraft::StoredMembership<leader_id_std::CommittedLeaderId<u64>, u64, MemberNode>;
 /// Whether `id` is a voter. During joint consensus, either voter set counts.
 pub fn is_voter(stored: &StoredMembership, id: u64) -> bool {
-    stored.voter_ids().any(|voter| voter == id)
+    stored.membership().get_joint_config().iter().any(|voters| voters.contains(&id))
 }
 
 pub type Membership = openraft::Membership<u64, MemberNode>;

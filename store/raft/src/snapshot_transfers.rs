@@ -41,9 +41,6 @@ impl SnapshotTransfers {
     /// Returns when no snapshot is being sent, or when all transfers have stalled.
     pub(super) async fn ended<R: Runtime>(&self) {
         let is_sending = || self.0.transfers.load(Ordering::Relaxed) > 0;
-        if !is_sending() {
-            return;
-        }
         let (mut chunks, mut progressed_at) = (None, R::Instant::now());
         while is_sending() {
             let now = Some(self.0.chunks.load(Ordering::Relaxed));
@@ -53,9 +50,11 @@ impl SnapshotTransfers {
                 return tracing::warn!("purging the log, because a snapshot transfer has stalled");
             }
             R::sleep(POLL).await;
+            if !is_sending() {
+                // openraft needs a moment to begin replicating the entries after the snapshot, or to try again.
+                R::sleep(POLL).await;
+            }
         }
-        // openraft needs a moment to begin replicating the entries after the snapshot.
-        R::sleep(POLL).await;
     }
 }
 

@@ -9,6 +9,7 @@ use tokio::sync::{Notify, SetOnce};
 
 use super::Error;
 use super::queue::Queued;
+use super::segment::Segment;
 use super::state::{Ended, State};
 use super::writer::{self, Setting, Writer};
 
@@ -87,9 +88,14 @@ impl<R: Runtime> Drop for EndOnPanic<R> {
 /// Runs until the log stops or fails.
 pub(super) async fn run<R: Runtime>(shared: Arc<Shared<R>>, mut writer: Writer, setting: Setting) {
     let _guard = EndOnPanic(shared.clone());
+    let mut closing = None;
     loop {
         let has_removed = match remove_empty(&shared, &writer, &setting).await {
-            Ok(has_removed) => has_removed,
+            Ok(None) => false,
+            Ok(Some(removed)) => {
+                closing = Some(R::spawn(close::<R>(removed, closing)));
+                true
+            }
             Err(error) => return shared.fail(&error, Vec::new()),
         };
         let (batch, ended) = {
@@ -101,6 +107,9 @@ pub(super) async fn run<R: Runtime>(shared: Arc<Shared<R>>, mut writer: Writer, 
                 continue;
             }
             if ended {
+                if let Some(closing) = closing {
+                    _ = closing.await;
+                }
                 return;
             }
             shared.wake.notified().await;
@@ -124,15 +133,23 @@ pub(super) async fn run<R: Runtime>(shared: Arc<Shared<R>>, mut writer: Writer, 
     }
 }
 
-/// Deletes the oldest segment file if none of its entries is needed any more, and returns whether it did. At most one
+/// Deletes the oldest segment file if none of its entries is needed any more, and returns that segment. At most one
 /// file is deleted between two batches, because each deletion syncs the directory and so delays the queued writes.
 async fn remove_empty<R: Runtime>(
     shared: &Shared<R>,
     writer: &Writer,
     setting: &Setting,
-) -> Result<bool, Error> {
+) -> Result<Option<Segment>, Error> {
     let empty = shared.state().take_empty_segment(writer.segment().sequence);
-    let Some(empty) = empty else { return Ok(false) };
+    let Some(empty) = empty else { return Ok(None) };
     let disk = setting.disk.clone();
-    R::blocking(move || writer::remove(disk.as_ref(), &empty)).await.map(|()| true)
+    R::blocking(move || writer::remove(disk.as_ref(), &empty).map(|()| Some(empty))).await
+}
+
+/// The kernel frees a deleted file's blocks when the file is closed. No batch should wait for that.
+async fn close<R: Runtime>(removed: Segment, previous: Option<R::JoinHandle<()>>) {
+    if let Some(previous) = previous {
+        _ = previous.await;
+    }
+    R::blocking(move || drop(removed)).await;
 }

@@ -63,6 +63,12 @@ impl Locations {
         self.first = self.first.max(first);
     }
 
+    pub(super) fn last_before_segments(&self, count: u64) -> Option<u64> {
+        let oldest_kept = self.entries.back()?.segment.checked_sub(count)?;
+        let before = self.entries.partition_point(|location| location.segment < oldest_kept);
+        Some(self.first + before.checked_sub(1)? as u64)
+    }
+
     /// The sequence number of the oldest segment that contains any of these entries.
     pub(super) fn oldest_segment(&self) -> Option<u64> {
         self.entries.front().map(|location| location.segment)

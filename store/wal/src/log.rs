@@ -255,6 +255,11 @@ impl<R: Runtime> Log<R> {
         &self.handle.meter
     }
 
+    /// The index of the last entry that lies before the newest `count` full segments.
+    pub fn last_before_segments(&self, count: u64) -> Option<u64> {
+        self.handle.shared.state().locations.last_before_segments(count)
+    }
+
     /// Number of segment files.
     pub fn segments(&self) -> usize {
         self.handle.shared.state().segments.len()

@@ -97,7 +97,7 @@ pub(super) static FLAGS: &[Flag] = &[
     Flag(
         "snapshot-catchup-entries",
         nonzero_field!(snapshot_catchup_entries),
-        "Entries kept in the log for slow followers.",
+        "Entries kept in the log for slow followers; fewer if they average more than 50 KiB.",
     ),
     Flag(
         "heartbeat-interval",

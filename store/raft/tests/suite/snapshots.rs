@@ -103,6 +103,35 @@ fn a_snapshot_keeps_its_rate() {
 }
 
 #[test]
+fn large_entries_are_purged_before_their_count_is_reached() {
+    run(1, || async {
+        let mut config = ClusterConfig::default();
+        (config.member.snapshot_count, config.member.snapshot_catchup_entries) = (10_000, 20);
+        config.member.wal_segment_bytes = 256 << 10;
+        let cluster = Cluster::boot(&World::default(), &config);
+        SimRuntime::sleep(5 * SECOND).await;
+        let leader = cluster.leader().expect("a healthy cluster elects a leader");
+        let follower = leader % 3 + 1;
+        cluster.kill(follower);
+        overwrite(cluster.client("client", 1), leader).await;
+        SimRuntime::sleep(2 * SECOND).await;
+        let segments = |member| {
+            cluster.files(member).iter().filter(|file| detcd_wal::is_segment(&file.name)).count()
+        };
+        assert_eq!(segments(follower % 3 + 1), 5);
+        assert!(segments(leader) > 30, "the leader waits for its follower");
+        SimRuntime::sleep(20 * SECOND).await;
+        assert_eq!(segments(leader), 5);
+
+        cluster.restart(follower);
+        SimRuntime::sleep(5 * SECOND).await;
+        assert_eq!(cluster.observed().snapshots_installed(), 1);
+        let revision = |member| cluster.look(member, 0).expect("the member runs").revision;
+        assert_eq!(revision(follower), revision(leader));
+    });
+}
+
+#[test]
 fn one_slow_snapshot_lets_a_follower_catch_up_under_load() {
     run(1, || async {
         let (cluster, leader) = cluster_with_short_log().await;

@@ -8,7 +8,7 @@ use detcd_api::peer;
 use detcd_membership::bootstrap::{self, BootstrapError};
 use detcd_raft::observer::{Observation, Observer};
 use detcd_raft::peers::Peers;
-use detcd_raft::{Raft, leader_of, leads};
+use detcd_raft::{Raft, leader_of, leads, pace_ticks};
 use detcd_replica::Replica;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
@@ -33,6 +33,7 @@ pub(super) fn spawn<R: Runtime>(
     let published = replica.clone();
     tasks.until_stop(async move { publish(&published).await });
     replica.spawn_replication(tasks, environment.observer.clone());
+    tasks.until_stop(pace_ticks(raft.clone()));
     tasks.until_stop(follow_members(raft.clone(), peers));
     let reconfigurer = replica.reconfigurer().clone();
     tasks.until_stop(async move { reconfigurer.run().await });

@@ -6,6 +6,7 @@ mod data_tasks;
 mod force_new_cluster;
 mod initial_cluster;
 mod listen;
+mod log_limit;
 mod recover;
 mod tls;
 
@@ -152,7 +153,7 @@ async fn bring_up<R: Runtime>(
     );
     raft.run();
     begin_memberships(&raft, memberships).await?;
-    trim(&raft, config.snapshot_catchup_entries).await?;
+    log_limit::trim(&raft, config.snapshot_catchup_entries).await?;
     let is_initialized = is_initialized(&raft).await?;
     let is_new = !is_initialized || founding.is_new();
     // Write the initial membership before setting `served` below. From then on, peers can request votes, and openraft
@@ -173,6 +174,7 @@ async fn bring_up<R: Runtime>(
         monitors.get_or_init(|| api::pages(replica.clone(), &meters, environment.observer.clone()));
     let reaching = (peers, dialer.clone());
     cluster_tasks::spawn(&tasks, &replica, &raft, &environment, reaching, removed.clone());
+    log_limit::spawn(&tasks, &raft, &log, &config);
     until_known(&replica, is_new, &removed, (&raft, &log)).await?;
     data_checks::defragment(&replica).await;
     let answering = (pages.clone(), &replica);
@@ -249,19 +251,6 @@ async fn begin_memberships<R: Runtime>(
         memberships.begin_with((**known.committed()).clone(), (**known.effective()).clone());
     });
     noting.await.map_err(|fatal| StartError::Raft(fatal.to_string()))
-}
-
-/// Purges log entries that are already in the database, except the last `catchup_entries`, which slow followers may
-/// need. openraft itself purges only after a snapshot. Without this purge at startup, the log of a member that always
-/// restarts before its next snapshot would grow forever.
-async fn trim<R: Runtime>(raft: &Raft<R>, catchup_entries: u64) -> Result<(), StartError> {
-    let fatal = |fatal: openraft::errors::Fatal<_>| StartError::Raft(fatal.to_string());
-    let covered = raft.with_raft_state(|state| state.snapshot_meta.last_log_id).await;
-    let covered = covered.map_err(fatal)?.map_or(0, |last| last.index);
-    match covered.checked_sub(catchup_entries) {
-        None | Some(0) => Ok(()),
-        Some(upto) => raft.trigger().purge_log(upto).await.map_err(fatal),
-    }
 }
 
 struct Parts<R: Runtime> {
