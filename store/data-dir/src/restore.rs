@@ -45,11 +45,25 @@ impl<'a> Draft<'a> {
         cluster: &InitialCluster,
         content: &SnapshotContent<'_>,
     ) -> Result<Self, RestoreError> {
+        Self::with_state(disk, cluster, content).map(|(draft, _)| draft)
+    }
+
+    /// Like [`Self::write`], but also returns `content.state()` without reading the rows again.
+    pub fn with_state(
+        disk: &'a dyn Disk,
+        cluster: &InitialCluster,
+        content: &SnapshotContent<'_>,
+    ) -> Result<(Self, Import), RestoreError> {
         let Self { mut builder, last_applied } = Self::empty(disk, cluster)?;
-        content.rows(|revision, row| {
+        let state = content.state_with_rows(&mut |revision, row| {
             builder.row(revision, row).map_err(|error| ImportError::Taken(error.to_string()))
         })?;
-        Ok(Self { builder, last_applied })
+        Ok((Self { builder, last_applied }, state))
+    }
+
+    /// Fails if a member could not start with the rows and `state`. This blocks the thread.
+    pub fn verify(&mut self, state: &Import) -> Result<(), RestoreError> {
+        Ok(self.builder.verify(state.clone().into_meta())?)
     }
 
     /// A database without rows. This blocks the thread.

@@ -92,13 +92,21 @@ impl<'a> SnapshotContent<'a> {
 
     /// Returns all metadata except the members and the log position, which a new cluster creates itself.
     pub fn state(&self) -> Result<Import, ImportError> {
+        self.state_with_rows(&mut |_, _| Ok(()))
+    }
+
+    /// Does the work of [`Self::state`] and [`Self::rows`] in one pass.
+    pub fn state_with_rows(
+        &self,
+        take: &mut dyn FnMut(Revision, RowRef<'_>) -> Result<(), ImportError>,
+    ) -> Result<Import, ImportError> {
         let (mut digest, mut value) = (0, Vec::new());
         let newest = self.rows(|revision, row| {
             value.clear();
             super::encode_row(row, &mut value);
             digest = u64::from(crc32c::crc32c_append(digest as u32, &value))
                 ^ revision.main.cast_unsigned().rotate_left(32);
-            Ok(())
+            take(revision, row)
         })?;
         let compacted = self.compacted()?;
         Ok(Import {

@@ -4,7 +4,7 @@ use detcd_machine::{Revision, RowRef, ValueHeader};
 use prost::DecodeError;
 use prost::bytes::BufMut;
 use prost::encoding::{
-    DecodeContext, WireType, check_wire_type, decode_key, decode_varint, encode_key, encode_varint,
+    DecodeContext, WireType, check_wire_type, decode_key, decode_varint, encode_varint,
     encoded_len_varint, int64, skip_field,
 };
 
@@ -24,9 +24,10 @@ impl RowKey {
     }
 
     pub fn encode(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(&self.revision.main.to_be_bytes());
-        out.push(b'_');
-        out.extend_from_slice(&self.revision.sub.to_be_bytes());
+        let mut bytes = [b'_'; REVISION_BYTES];
+        bytes[..8].copy_from_slice(&self.revision.main.to_be_bytes());
+        bytes[9..].copy_from_slice(&self.revision.sub.to_be_bytes());
+        out.extend_from_slice(&bytes);
         if self.is_tombstone {
             out.push(TOMBSTONE_MARK);
         }
@@ -78,17 +79,19 @@ pub fn encoded_row_len(row: RowRef<'_>) -> usize {
     bytes(row.key) + bytes(value) + integers.iter().sum::<usize>()
 }
 
-fn put_bytes(field: u32, bytes: &[u8], out: &mut impl BufMut) {
+#[inline(always)]
+fn put_bytes(field: u8, bytes: &[u8], out: &mut impl BufMut) {
     if !bytes.is_empty() {
-        encode_key(field, WireType::LengthDelimited, out);
+        out.put_u8(field << 3 | WireType::LengthDelimited as u8);
         encode_varint(bytes.len() as u64, out);
         out.put_slice(bytes);
     }
 }
 
-fn put_integer(field: u32, value: i64, out: &mut impl BufMut) {
+#[inline(always)]
+fn put_integer(field: u8, value: i64, out: &mut impl BufMut) {
     if value != 0 {
-        encode_key(field, WireType::Varint, out);
+        out.put_u8(field << 3 | WireType::Varint as u8);
         encode_varint(value.cast_unsigned(), out);
     }
 }

@@ -23,6 +23,8 @@ use crate::session::Session;
 
 /// A snapshot contains all data, including password hashes, so only its owner may read it.
 const MODE: u32 = 0o600;
+/// One large sync at the end would stall the writes of a member on the same disk.
+const SYNC_BYTES: usize = 16 << 20;
 
 pub async fn run(snapshot: &Snapshot, global: &Global, say: &mut impl Say) -> Result<()> {
     // Newer releases of etcd have `status` and `restore` only in etcdutl.
@@ -95,6 +97,9 @@ async fn receive<'a>(part: &'a str, global: &Global) -> Result<(String, PartFile
         remaining = piece.remaining_bytes;
         progress.at(bytes as u64, bytes as u64 + remaining);
         file.write_all(&piece.blob).map_err(|error| told(part, "write", &error))?;
+        if bytes % SYNC_BYTES < piece.blob.len() {
+            file.sync_data().map_err(|error| told(part, "sync", &error))?;
+        }
     }
     // A complete snapshot is a multiple of 512 bytes, followed by a 32-byte SHA-256 hash.
     if remaining != 0 || bytes % 512 != 32 {

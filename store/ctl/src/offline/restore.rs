@@ -100,44 +100,57 @@ fn open_file(path: &str, flags: &Restore) -> Result<SnapshotPath> {
     Ok(file)
 }
 
-/// Writes the database and the log. Other threads check the snapshot meanwhile.
+/// Writes the database and the log. Another thread checks the hash meanwhile.
 async fn fill(
     disk: &Arc<dyn Disk>,
     cluster: &InitialCluster,
     file: &SnapshotPath,
     flags: &Restore,
 ) -> Result<()> {
-    let failed = |error: RestoreError| Failure::error(error.to_string());
     let checked = file.without_progress()?;
     let check_hash = || if flags.skip_hash_check { Ok(()) } else { checked.check_hash() };
     let stop_writing = |_: &Failure| file.abandon();
     thread::scope(|scope| {
         let hash = scope.spawn(|| check_hash().inspect_err(stop_writing));
-        let state = scope.spawn(|| checked_state(&checked, flags).inspect_err(stop_writing));
-        let draft = write_behind::during(&**disk, || {
-            Draft::write(&**disk, cluster, &SnapshotContent::open(file)?)
-        });
+        let written = write(&**disk, cluster, file, flags);
         // A wrong hash explains any later error, so it is reported first.
         join(hash)?;
-        let state = join(state)?;
-        let draft =
-            draft.map_err(|error| Failure::error(format!("cannot sync the database: {error}")))?;
-        draft.and_then(|draft| draft.publish(state)).map_err(failed)
+        let (draft, state) =
+            written.map_err(|failure| check_content(&checked, flags).err().unwrap_or(failure))?;
+        draft.publish(state).map_err(failed)
     })?;
     restore::restore_log::<TokioRuntime>(Arc::clone(disk), cluster).await.map_err(failed)
+}
+
+fn write<'a>(
+    disk: &'a dyn Disk,
+    cluster: &InitialCluster,
+    file: &SnapshotPath,
+    flags: &Restore,
+) -> Result<(Draft<'a>, Import)> {
+    let content = SnapshotContent::open(file).map_err(damaged)?;
+    let written = write_behind::during(disk, || Draft::with_state(disk, cluster, &content))
+        .map_err(|error| Failure::error(format!("cannot sync the database: {error}")))?;
+    let (mut draft, mut state) = written.map_err(failed)?;
+    bump(&mut state, flags)?;
+    draft.verify(&state).map_err(failed)?;
+    Ok((draft, state))
+}
+
+fn failed(error: RestoreError) -> Failure {
+    Failure::error(error.to_string())
 }
 
 fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// The metadata of the restored store. Fails if a member could not start with it and the file's rows.
-fn checked_state(file: &SnapshotPath, flags: &Restore) -> Result<Import> {
+/// This check is slower than that of the new database, but its errors name the part of the snapshot.
+fn check_content(file: &SnapshotPath, flags: &Restore) -> Result<()> {
     let content = SnapshotContent::open(file).map_err(damaged)?;
     let mut state = content.state().map_err(damaged)?;
     bump(&mut state, flags)?;
-    content.machine(state.clone()).map_err(damaged)?;
-    Ok(state)
+    content.machine(state).map(drop).map_err(damaged)
 }
 
 async fn cluster(flags: &Restore) -> Result<InitialCluster> {

@@ -71,9 +71,10 @@ pub(super) fn quota(facts: &Facts) -> Check {
         let advice = if used_percent < WARN_PERCENT { defragment } else { grow };
         // Unused space counts against the quota only in etcd.
         let is_etcd = Program::of(reading) == Some(Program::Etcd);
+        let is_detcd = Program::of(reading) == Some(Program::Detcd);
         if (if is_etcd { percent } else { used_percent }) >= FAIL_PERCENT {
             check.fail(text, advice);
-        } else if percent >= WARN_PERCENT {
+        } else if (if is_detcd { used_percent } else { percent }) >= WARN_PERCENT {
             check.warn(text, advice);
         } else if unused > status.db_size_in_use.max(UNUSED_BYTES_MIN) {
             let text = format!("the database of {name} has {} of unused space", size(unused));

@@ -120,7 +120,14 @@ fn problems_of_storage_are_found() {
         first(it).status.errors = vec!["memberID:2  alarm:CORRUPT ".into()]
     });
     finds(&["Warn quota: the database of m1"], |it| first(it).status.db_size = 200_000_000);
-    finds(&["Warn quota: m1 uses 800 MB"], |it| first(it).status.db_size = 800_000_000);
+    finds(&["Warn quota: m1 uses 800 MB"], |it| {
+        first(it).status.db_size = 800_000_000;
+        first(it).status.db_size_in_use = 800_000_000;
+    });
+    finds(&[], |it| {
+        first(it).status.db_size = 850_000_000;
+        first(it).status.db_size_in_use = 700_000_000;
+    });
     finds(&["Fail quota: m1 uses 950 MB"], |it| {
         first(it).status.db_size = 950_000_000;
         first(it).status.db_size_in_use = 950_000_000;
