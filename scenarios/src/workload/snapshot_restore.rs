@@ -84,12 +84,13 @@ fn restore_state(
     bump: i64,
 ) -> Result<(), restore::RestoreError> {
     let content = SnapshotContent::open(&database)?;
-    let mut state = content.state()?;
+    let (mut draft, mut state) = restore::Draft::with_state(disk, cluster, &content)?;
     if bump > 0 {
         state.revision += bump;
         state.compacted = Some(state.revision);
     }
-    restore::Draft::write(disk, cluster, &content)?.publish(state)
+    draft.verify(&state)?;
+    draft.publish(state)
 }
 
 /// The current value of each key, without deleted keys. `rows` are sorted by revision.

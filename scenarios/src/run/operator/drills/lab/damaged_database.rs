@@ -145,7 +145,8 @@ async fn perform(lab: Lab) -> Checked {
     lab.await_refusal(1, "an empty database", STATE_FILE).await
 }
 
-/// After a kill, the last commit is damaged. The member must refuse to start, and not fall back to the commit before.
+/// After a kill, the last commit is damaged. The member must refuse to start or repair it, and not fall back to
+/// the commit before.
 async fn damage_last_commit(lab: Lab) -> Checked {
     const KEY: &str = "only in the last commit";
     let client = lab.ready().await?;
@@ -158,12 +159,22 @@ async fn damage_last_commit(lab: Lab) -> Checked {
     lab.flip_key(KEY)?;
     lab.members.cluster.restart(1);
     lab.await_refusal(1, "a damaged last block", SEGMENTS).await?;
-    for place in [20, files[STATE_FILE].len() - 1] {
+    let start_with_flip = |place: usize| {
         let mut files = files.clone();
         files.entry(STATE_FILE.to_owned()).or_default()[place] ^= 1;
         lab.start_on(1, &files);
+    };
+    // The header's fields, its copy of the last record with that copy's length, and the first record.
+    for place in [20, 44, 50, 520] {
+        start_with_flip(place);
         lab.await_refusal(1, "a damaged last commit", STATE_FILE).await?;
     }
+    // The copy repairs the last record, which the next start needs.
+    start_with_flip(files[STATE_FILE].len() - 1);
+    put(&lab.ready().await?, "later", 0).await?;
+    lab.shut_down(1).await?;
+    lab.members.cluster.restart(1);
+    lab.ready().await?;
     Ok(())
 }
 

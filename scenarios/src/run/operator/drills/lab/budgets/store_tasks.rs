@@ -187,6 +187,9 @@ pub(super) fn upkeep<'a>(lab: &'a Lab, meter: &'a mut Meter) -> BoxFuture<'a, Ch
         task!(meter, "compaction", compact(client, revision).await?);
         let hash = HashKvRequest { revision };
         task!(meter, "known-hash", succeed("a hash", client.maintenance().hash_kv(hash)).await?);
+        // The background task leaves this little garbage to the defragmentation.
+        load(client, 0..8).await?;
+        compact(client, put(client, "a", 0).await?).await?;
         task!(meter, "defragment", defragment(client).await?);
         task!(meter, "defragments", try_join_all((0..4).map(|_| defragment(client))).await?);
         task!(meter, "empty", {

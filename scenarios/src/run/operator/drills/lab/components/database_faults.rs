@@ -154,14 +154,22 @@ impl Examiner {
         let (result, specimen) = self.perform(work, &tap, fault).await?;
         let struck = tap.struck();
         let calls = tap.rewind(None);
-        let is_repeated =
-            work == Work::Commit && fault.is_some_and(|(_, kind)| kind != ErrorKind::Other);
+        let is_repeated = matches!(work, Work::Commit | Work::Convert)
+            && fault.is_some_and(|(_, kind)| kind != ErrorKind::Other);
         check_result(work, &result, struck.as_ref().filter(|_| !is_repeated))?;
         // The order of a copy's calls varies, so an error that was meant for the copy may hit the database itself.
         let is_full = fault.is_some_and(|(_, kind)| kind != ErrorKind::Other)
             && struck.as_ref().is_some_and(uses_new_file);
         if let (Some(specimen), Err(error)) = (&specimen, &result) {
             check_error(specimen, error, is_full).await?;
+        }
+        if let Some(specimen) = specimen.as_ref().filter(|_| work == Work::Convert && is_full) {
+            let raised = specimen.storage.set_format(Format::Segments).await;
+            verify(matches!(raised, Err(Error::Full { .. })), || {
+                format!("raising gives {raised:?}")
+            })?;
+            let state = working("a read on a full disk", replay(&specimen.storage).await)?;
+            verify(state == self.before, || format!("a full disk leaves {}", state.outline()))?;
         }
         let is_durable = disk.names() == disk.durable_names();
         verify(is_durable || result.is_err(), || format!("{work:?} does not sync the directory"))?;
