@@ -25,12 +25,12 @@ pub(crate) fn database_mb(data_dir: &Path) -> Result<f64> {
     Ok(bytes as f64 / 1e6)
 }
 
-/// Waits until the size is the same before and after a pause of `quiet`.
+/// Waits until the size is the same before and after a pause of `quiet`, apart from a few small puts.
 pub(crate) async fn settled_database_mb(data_dir: &Path, quiet: Duration) -> Result<f64> {
     loop {
         let before = database_mb(data_dir)?;
         tokio::time::sleep(quiet).await;
-        if database_mb(data_dir)? == before {
+        if (0.0..0.1).contains(&(database_mb(data_dir)? - before)) {
             return Ok(before);
         }
     }

@@ -45,7 +45,17 @@ impl Meter {
     /// Ends the measurement of a workload that writes. The duration ends now, but CPU time, memory and bytes written
     /// include the database commit that follows the last write.
     pub(crate) async fn finish_after_commit(self, operations: u64) -> Result<Sample> {
+        self.finish_after(operations, async { Ok(()) }).await
+    }
+
+    /// Like `finish_after_commit`, but the costs also include the time until `background` ends.
+    pub(crate) async fn finish_after(
+        self,
+        operations: u64,
+        background: impl Future<Output = Result<()>>,
+    ) -> Result<Sample> {
         let mut sample = self.speed(operations)?;
+        background.await?;
         wait_for_commit(&self.pids).await?;
         sample.extend(self.cost(operations)?);
         Ok(sample)

@@ -6,9 +6,9 @@ use crate::dataset::{digits, hash};
 const VALUE: &[u8] = include_bytes!("pod.txt");
 const PODS_PER_NAMESPACE: u64 = 1_000;
 
-/// Turns random bytes into a pod of the same length.
+/// Turns random bytes into a pod of the same length. Bytes beyond the template stay random.
 pub(crate) fn shape_value(noise: &mut [u8]) {
-    for (byte, pattern) in noise.iter_mut().zip(VALUE.iter().cycle()) {
+    for (byte, pattern) in noise.iter_mut().zip(VALUE) {
         *byte = match pattern {
             b'#' => b"0123456789abcdef"[usize::from(*byte % 16)],
             b'~' => letter(*byte),

@@ -1,8 +1,8 @@
-"""Writes or watches ConfigMaps through kube-apiserver until it is killed.
+"""Writes or watches ConfigMaps through kube-apiserver until it is killed. A burst ends by itself.
 
 Prints `RESOURCE_VERSION NAME VALUE` for each acknowledged write, or for each event.
 
-Usage: kubernetes_load.py write|watch
+Usage: kubernetes_load.py write|watch|burst
 """
 
 import http.client
@@ -11,10 +11,13 @@ import secrets
 import ssl
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 CONFIG_MAPS = "/api/v1/namespaces/load/configmaps"
 PAUSE_SECONDS = 0.04
+BURST_CLIENTS = 16
+BURST_OBJECTS = 150
 
 TLS = ssl.create_default_context(cafile="kubernetes.crt")
 TLS.load_cert_chain("admin.crt", "admin.key")
@@ -58,6 +61,20 @@ def write() -> None:
         time.sleep(PAUSE_SECONDS)
 
 
+def write_share(client: int) -> None:
+    connection = connect(timeout=60)
+    for number in range(BURST_OBJECTS):
+        name = f"object-{client}-{number}"
+        created = store(connection, "POST", CONFIG_MAPS, {"name": name, "annotations": {"a": secrets.token_hex(1000)}})
+        store(connection, "PUT", f"{CONFIG_MAPS}/{name}", created)
+
+
+def burst() -> None:
+    """Creates and updates objects of 2 KB without pauses. Fails if a write fails."""
+    with ThreadPoolExecutor(BURST_CLIENTS) as pool:
+        list(pool.map(write_share, range(BURST_CLIENTS)))
+
+
 def watch() -> None:
     """Resumes after the last event, as an informer does. Fails where an informer would have to list again."""
     version = "1"
@@ -77,4 +94,4 @@ def watch() -> None:
         time.sleep(PAUSE_SECONDS)
 
 
-{"write": write, "watch": watch}[sys.argv[1]]()
+{"write": write, "watch": watch, "burst": burst}[sys.argv[1]]()

@@ -24,7 +24,7 @@ apiserver() {
     eventually api /readyz >/dev/null
 }
 
-# Usage: objects_into FILE write|watch
+# Usage: objects_into FILE write|watch|burst
 objects_into() { exec python "$CLIENTS/python/kubernetes_load.py" "$2" >>"$1"; }
 
 # Prints the last event of each object as `RESOURCE_VERSION NAME VALUE`.
@@ -50,4 +50,20 @@ no_object_is_lost() {
     eventually api_has_watched_objects
     sort --check --numeric-sort --unique watched
     comm -23 <(sort acknowledged) <(sort watched) | sed 's/^/lost: /'
+}
+
+# Starts a cluster and an API server, and prints the members' CPU time for a fixed number of writes.
+kubernetes_cpu_seconds() {
+    local before
+    authority ca && certificate ca server && certificate ca peer && certificate ca client && kubernetes_certificates
+    export SCHEME=https ETCDCTL_CACERT=ca.crt ETCDCTL_CERT=client.crt ETCDCTL_KEY=client.key
+    cluster --cert-file server.crt --key-file server.key --trusted-ca-file ca.crt --client-cert-auth \
+        --peer-cert-file peer.crt --peer-key-file peer.key --peer-trusted-ca-file ca.crt --peer-client-cert-auth
+    apiserver --profiling=false
+    api /api/v1/namespaces --json '{"metadata": {"name": "load"}}' >/dev/null || return
+    before=$(cpu_ticks m1 m2 m3)
+    (objects_into acknowledged burst) || return
+    # Both servers commit their last writes within this time.
+    sleep 1.5
+    jq -n "($(cpu_ticks m1 m2 m3) - $before) / $(getconf CLK_TCK)"
 }

@@ -27,3 +27,9 @@ ready() {
 
 # Prints the address and the program of each listening TCP socket.
 listeners() { ss -Hltnp | awk '{ split($6, process, "\""); print $4, process[2] }' | sort; }
+
+# Usage: cpu_ticks NAME...
+cpu_ticks() {
+    local name
+    for name in "$@"; do cat "/proc/${pids[$name]}/stat"; done | awk '{ sum += $14 + $15 } END { print sum }'
+}

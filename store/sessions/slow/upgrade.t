@@ -15,7 +15,9 @@ While one member is old, the others can go back as they are, even after a crash.
   >   old=$RELEASES/detcd-$1/etcd && mkdir $1 && cd $1
   >   SERVER=$old cluster $short_log && start_load
   >   for n in 1 2; do stop m$n && comes_back $n; done
+  >   eventually grep -q "applied snapshot" m1.log
   >   crash m1 && SERVER=$old comes_back 1
+  >   eventually grep -q "sent database snapshot" m2.log
   >   for n in 1 3; do stop m$n && comes_back $n; done
   >   for n in 1 2 3; do eventually has_format_2 $n; done
   >   for n in 1 2 3; do

@@ -114,8 +114,8 @@ impl<'a> LargeStore<'a> {
     async fn add_disk_use(&mut self, step: Step, sample: &mut Sample) -> Result<()> {
         let (data_dir, quiet) = (self.server.data_dir(0), self.flags.scaled_time(QUIET_TIME));
         let size = match step {
-            Step::Load | Step::Compact => settled_database_mb(data_dir, quiet).await?,
-            Step::Defragment => database_mb(data_dir)?,
+            Step::Load => settled_database_mb(data_dir, quiet).await?,
+            Step::Compact | Step::Defragment => database_mb(data_dir)?,
             _ => return Ok(()),
         };
         sample.insert(Metric::DatabaseMb, size);
@@ -259,7 +259,18 @@ impl<'a> LargeStore<'a> {
         self.data.write(&self.server.endpoints()).await?;
         wait_for_commit(&self.server.pids()).await?;
         let request = CompactionRequest { revision: client.revision().await?, physical: true };
-        let sample = self.measure_write(client.unary(method!("KV/Compact"), &request)).await?;
+        let meter = Meter::start(self.server.pids())?;
+        let probe = Probe::start(self.server.endpoints().remove(0));
+        client.unary::<()>(method!("KV/Compact"), &request).await?;
+        // detcd frees the space after it has answered.
+        let freed = async {
+            settled_database_mb(self.server.data_dir(0), self.flags.scaled_time(QUIET_TIME))
+                .await?;
+            probe.stop();
+            Ok(())
+        };
+        let mut sample = meter.finish_after(self.data.keys, freed).await?;
+        sample.extend(probe.finish().await?);
         let revision = request.revision - 1;
         let read = RangeRequest { key: self.data.key(0), revision, ..RangeRequest::default() };
         match client.range(&read).await {
