@@ -51,11 +51,13 @@ impl Step {
         )
     }
 
-    /// Whether the step `next` verifies all keys and values in the same process, so that this step need not.
+    /// Whether the step `next` or a later one verifies the same keys and values, so that this step need not.
     pub(crate) fn is_verified_by(self, next: Option<Self>) -> bool {
         matches!(
             (self, next),
-            (Self::Restart, Some(Self::RangeStream)) | (Self::Compact, Some(Self::Defragment))
+            (Self::Load | Self::Rest, Some(Self::Rest | Self::Restart))
+                | (Self::Restart, Some(Self::RangeStream))
+                | (Self::Compact, Some(Self::Defragment))
         )
     }
 }
@@ -98,8 +100,10 @@ impl<'a> LargeStore<'a> {
         }
         let mut sample = self.measure(step).await?;
         self.add_disk_use(step, &mut sample).await?;
-        let changes_store =
-            matches!(step, Step::Load | Step::Restart | Step::Compact | Step::Defragment);
+        let changes_store = matches!(
+            step,
+            Step::Load | Step::Rest | Step::Restart | Step::Compact | Step::Defragment
+        );
         let must_verify = changes_store && !step.is_verified_by(next);
         if must_verify {
             self.data.verify(&self.server.endpoints()).await?;
