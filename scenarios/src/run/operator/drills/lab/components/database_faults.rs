@@ -6,7 +6,7 @@
 use std::io::ErrorKind;
 
 use bytes::Bytes;
-use detcd_machine::Change;
+use detcd_machine::{Change, MetaKey};
 use detcd_node::storage::{Error, Format, STATE_FILE};
 use sim::disk::{Call, Timing};
 
@@ -112,9 +112,15 @@ impl Examiner {
         files.insert(format!("{STATE_FILE}.new-7"), vec![1]);
         let (before, mut after) = (first.model.clone(), first.model);
         let large = put(after.next_revision(99), 5_000, &mut first.dice);
-        let changes =
-            [after.draw_entry(&mut first.dice), vec![large], after.draw_removals(&mut first.dice)]
-                .concat();
+        // The manifest's header has no room for a copy of a long record.
+        let value = vec![1; *first.dice.pick(&[1, 2_000])].into();
+        let meta = Change::SetMeta { key: MetaKey::Member(99), value };
+        let changes = [
+            after.draw_entry(&mut first.dice),
+            vec![large, meta],
+            after.draw_removals(&mut first.dice),
+        ]
+        .concat();
         after.apply(&changes);
         after.advance();
         let stream = snapshot_of(&after).await?;
