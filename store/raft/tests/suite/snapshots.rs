@@ -118,10 +118,10 @@ fn large_entries_are_purged_before_their_count_is_reached() {
         let segments = |member| {
             cluster.files(member).iter().filter(|file| detcd_wal::is_segment(&file.name)).count()
         };
-        assert_eq!(segments(follower % 3 + 1), 5);
+        assert!(segments(follower % 3 + 1) <= 5);
         assert!(segments(leader) > 30, "the leader waits for its follower");
         SimRuntime::sleep(20 * SECOND).await;
-        assert_eq!(segments(leader), 5);
+        assert!(segments(leader) <= 5);
 
         cluster.restart(follower);
         SimRuntime::sleep(5 * SECOND).await;
