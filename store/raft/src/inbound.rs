@@ -63,6 +63,7 @@ pub fn append<R: Runtime>(
             let _ = unanswered.send(earlier_ends);
             request
         });
+    let requests = super::leader_commit::limit(raft.clone(), Box::pin(requests));
     // openraft answers a merged request once, but a leader that runs detcd's first release expects one response for
     // each request that it sent. So a successful response is expanded into one per original request.
     let answers = raft.stream_append(requests).flat_map(move |answer| {

@@ -15,6 +15,7 @@ mod effective_membership;
 mod election_timing;
 mod heartbeats;
 pub mod inbound;
+mod leader_commit;
 mod leader_contact;
 mod leader_of;
 pub mod leader_ops;

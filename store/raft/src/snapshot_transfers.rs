@@ -51,7 +51,7 @@ impl SnapshotTransfers {
             }
             R::sleep(POLL).await;
             if !is_sending() {
-                // openraft needs a moment to begin replicating the entries after the snapshot, or to try again.
+                // openraft needs a moment to begin replicating the entries after the snapshot, or for a first retry.
                 R::sleep(POLL).await;
             }
         }

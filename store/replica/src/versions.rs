@@ -61,7 +61,7 @@ impl<R: Runtime> Replica<R> {
             if let Err(reason) = self.raise_format(dialer).await
                 && obstacle.replace(reason.clone()).as_ref() != Some(&reason)
             {
-                tracing::info!(reason, "the data format stays 1");
+                tracing::warn!(reason, "the data format stays 1");
             }
             // A new cluster needs its first version quickly, so the leader checks more often until there is one.
             let pause = if self.cluster_version().is_none() { INTERVAL / 80 } else { INTERVAL };

@@ -74,12 +74,15 @@ mod tests {
                     at 9s restart all\nat 9500ms fail-disk 1 sync files state.redb.new\nat 9600ms defragment 1\n\
                     at 10s fail-disk 2 sync files state-\nat 11s restart all\n";
         let plan = script::parse("calls", text).unwrap_or_else(|error| panic!("{error}"));
-        let mut made = BTreeSet::new();
-        for seed in 0..3 {
-            made.extend(simulate(&plan, seed, &Options::default()).calls.into_keys());
-        }
         let named: BTreeSet<(Call, String)> =
             places().map(|(call, files)| (call, files.to_owned())).collect();
+        // Only some power losses leave a temporary file to remove.
+        let mut made = BTreeSet::new();
+        for seed in 0..20 {
+            if seed < 3 || !made.is_superset(&named) {
+                made.extend(simulate(&plan, seed, &Options::default()).calls.into_keys());
+            }
+        }
         assert_eq!(made, named);
     }
 

@@ -93,7 +93,7 @@ async fn send_distorted(operator: &Operator, mut client: PeerClient<Channel>) {
 
 #[test]
 fn distorted_messages_stop_no_member() {
-    for seed in 0..8 {
+    for seed in 0..24 {
         operate(seed, 3, |operator| async move {
             operator.cluster.observed().tolerate_violations();
             wait(3).await;
