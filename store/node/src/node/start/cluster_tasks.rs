@@ -27,7 +27,7 @@ pub(super) fn spawn<R: Runtime>(
     replica: &Replica<R>,
     raft: &Raft<R>,
     environment: &Environment,
-    (peers, dialer): (Peers<R>, Dialer),
+    (peers, dialer): (Peers<R>, &Dialer),
     removed: Stop,
 ) {
     let published = replica.clone();
@@ -39,7 +39,7 @@ pub(super) fn spawn<R: Runtime>(
     tasks.until_stop(async move { reconfigurer.run().await });
     let (versions, versions_dialer) = (replica.clone(), dialer.clone());
     tasks.until_stop(async move { versions.keep_version(&versions_dialer).await });
-    tasks.until_stop(notice_removal(replica.clone(), dialer, removed));
+    tasks.until_stop(notice_removal(replica.clone(), dialer.clone(), removed));
 }
 
 /// Publishes the member's name and client URLs. Retries until this succeeds.

@@ -7,6 +7,7 @@ use detcd_raft::Raft;
 use detcd_runtime::Runtime;
 use detcd_runtime::tasks::Tasks;
 use detcd_wal::Log;
+use openraft::{LogIdOptionExt, ServerState};
 use openraft_rt::{Instant, WatchReceiver};
 
 use crate::node::StartError;
@@ -43,6 +44,9 @@ pub(super) fn spawn<R: Runtime>(tasks: &Tasks<R>, raft: &Raft<R>, log: &Log<R>, 
     tasks.until_stop(async move {
         loop {
             R::sleep(POLL).await;
+            if has_forgotten_purge(&raft) {
+                _ = raft.trigger().snapshot().await;
+            }
             if let Some(upto) = log.last_before_segments(segments) {
                 purge(&raft, upto).await;
             }
@@ -70,4 +74,16 @@ async fn purge<R: Runtime>(raft: &Raft<R>, mut upto: u64) {
     if covered < Some(upto) && Some(upto) < applied {
         _ = raft.trigger().snapshot().await;
     }
+}
+
+/// A leader postpones a purge while it replicates the entries. If it is deposed meanwhile, openraft tries again only
+/// after the next snapshot.
+fn has_forgotten_purge<R: Runtime>(raft: &Raft<R>) -> bool {
+    let (config, metrics) = (raft.config(), raft.metrics());
+    let metrics = metrics.borrow_watched();
+    let kept = metrics.snapshot.next_index().saturating_sub(metrics.purged.next_index());
+    let surplus = kept.saturating_sub(config.max_in_snapshot_log_to_keep);
+    surplus >= config.purge_batch_size
+        && metrics.state != ServerState::Leader
+        && metrics.snapshot < metrics.last_applied
 }

@@ -172,8 +172,7 @@ async fn bring_up<R: Runtime>(
     let meters: [&dyn Meter; 2] = [log.meter(), &hub];
     let pages =
         monitors.get_or_init(|| api::pages(replica.clone(), &meters, environment.observer.clone()));
-    let reaching = (peers, dialer.clone());
-    cluster_tasks::spawn(&tasks, &replica, &raft, &environment, reaching, removed.clone());
+    cluster_tasks::spawn(&tasks, &replica, &raft, &environment, (peers, dialer), removed.clone());
     log_limit::spawn(&tasks, &raft, &log, &config);
     until_known(&replica, is_new, &removed, (&raft, &log)).await?;
     data_checks::defragment(&replica).await;
