@@ -51,7 +51,7 @@ impl SnapshotTransfers {
             }
             R::sleep(POLL).await;
             if !is_sending() {
-                // openraft needs a moment to begin replicating the entries after the snapshot, or for a first retry.
+                // In this pause, openraft begins to send the next entries, or retries a failed transfer.
                 R::sleep(POLL).await;
             }
         }

@@ -187,7 +187,7 @@ pub(super) fn upkeep<'a>(lab: &'a Lab, meter: &'a mut Meter) -> BoxFuture<'a, Ch
         task!(meter, "compaction", compact(client, revision).await?);
         let hash = HashKvRequest { revision };
         task!(meter, "known-hash", succeed("a hash", client.maintenance().hash_kv(hash)).await?);
-        // The background task leaves this little garbage to the defragmentation.
+        // The background task ignores a few removed rows, so the defragmentation has a segment to copy.
         load(client, 0..8).await?;
         compact(client, put(client, "a", 0).await?).await?;
         task!(meter, "defragment", defragment(client).await?);
