@@ -99,6 +99,8 @@ named! {
         Limits = "limits",
         /// A cluster that was forced or founded again meets its predecessor.
         Lineages = "lineages",
+        /// A careless client of a new cluster stays within its memory, its turns and its limits.
+        Overload = "overload",
         /// The members of a new cluster see their leader differently.
         PartialViews = "partial-views",
         /// Random membership changes in a new cluster get the answers of a model.
@@ -122,7 +124,7 @@ named! {
 
 impl Drill {
     /// The drills that start a cluster of their own.
-    pub(crate) const IN_LAB: [Self; 26] = [
+    pub(crate) const IN_LAB: [Self; 27] = [
         Self::Backlogs,
         Self::Budgets,
         Self::Bulk,
@@ -140,6 +142,7 @@ impl Drill {
         Self::Limits,
         Self::Lineages,
         Self::Minorities,
+        Self::Overload,
         Self::PartialViews,
         Self::Reconfiguration,
         Self::Splits,

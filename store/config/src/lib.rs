@@ -2,6 +2,7 @@
 
 mod auth_token;
 pub mod cipher_suites;
+mod client_limit;
 mod cluster;
 mod discovery;
 mod duration;
@@ -19,6 +20,7 @@ use std::time::Duration;
 use detcd_runtime::{Network, Runtime};
 
 pub use self::auth_token::{AuthToken, AuthTokenError, JwtOptions};
+pub use self::client_limit::{ClientLimit, LimitSubject};
 pub use self::cluster::{BootstrapMember, InitialCluster, added_member_id, cluster_id, member_id};
 pub use self::discovery::{Discovery, SEVERAL_BOOTSTRAP_FLAGS, without_passwords};
 pub use self::duration::parse as parse_duration;
@@ -92,6 +94,10 @@ pub struct Config {
     pub auto_disarm_no_space: bool,
     /// `--snapshot-send-rate`: maximum bytes per second of a snapshot for another member. 0 means no limit.
     pub snapshot_send_rate: u64,
+    /// `--memory-budget-bytes`: memory for the cache and the work of clients. 0 derives it from the machine.
+    pub memory_budget_bytes: usize,
+    /// `--client-limits`: limits on key prefixes and users.
+    pub client_limits: Vec<ClientLimit>,
     /// How much history automatic compaction keeps (`--auto-compaction-retention` and `--auto-compaction-mode`).
     pub auto_compaction: Retention,
     /// `--watch-progress-notify-interval`: interval of progress notifications to idle watchers.
@@ -141,6 +147,11 @@ pub struct Config {
 
 /// Upper bound for `--max-request-bytes`. A batch of requests of this size must fit into one peer message.
 const REQUEST_BYTES_LIMIT: usize = 64 << 20;
+const MEMORY_BUDGET_MIN: usize = 4 << 20;
+/// A derived budget suffices for a Kubernetes cluster even on a small machine.
+const DERIVED_BUDGET_MIN: usize = 256 << 20;
+/// The assumed memory if the runtime cannot tell.
+const MEMORY_BYTES: u64 = 4 << 30;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ClusterState {
@@ -185,6 +196,8 @@ impl Default for Config {
             quota_backend_bytes: 0,
             auto_disarm_no_space: true,
             snapshot_send_rate: 512 << 20,
+            memory_budget_bytes: 0,
+            client_limits: Vec::new(),
             auto_compaction: Retention::Everything,
             watch_progress_notify_interval: Duration::from_secs(10 * 60),
             client_tls: TlsOptions::default(),
@@ -225,6 +238,18 @@ impl Config {
     /// Maximum size of the database in bytes. A negative value means no limit.
     pub fn quota(&self) -> i64 {
         if self.quota_backend_bytes == 0 { 2 << 30 } else { self.quota_backend_bytes }
+    }
+
+    /// The memory for the work of clients: the budget without the cache, which counts for at most half of it.
+    pub fn client_memory_bytes<R: Runtime>(&self) -> usize {
+        let budget = match self.memory_budget_bytes {
+            0 => {
+                let third = R::memory_limit().unwrap_or(MEMORY_BYTES) / 3;
+                usize::try_from(third).unwrap_or(usize::MAX).max(DERIVED_BUDGET_MIN)
+            }
+            bytes => bytes,
+        };
+        budget - self.sizes.row_cache_bytes.min(budget / 2)
     }
 
     pub fn election_timeout(&self) -> Duration {
@@ -288,6 +313,11 @@ impl Config {
         if self.enable_console && !self.enable_grpc_gateway {
             problems.push("--enable-console needs --enable-grpc-gateway=true".to_owned());
         }
+        if (1..MEMORY_BUDGET_MIN).contains(&self.memory_budget_bytes) {
+            problems
+                .push(format!("--memory-budget-bytes must be 0 or at least {MEMORY_BUDGET_MIN}"));
+        }
+        problems.extend(client_limit::problem(&self.client_limits));
         problems.extend(self.sizes.problems());
         for (flag, urls) in [
             ("--listen-client-urls", &self.listen_client_urls),

@@ -40,6 +40,7 @@ impl Config {
             quota_backend_bytes: new.quota_backend_bytes,
             auto_disarm_no_space: new.auto_disarm_no_space,
             auto_compaction: new.auto_compaction,
+            client_limits: new.client_limits.clone(),
             max_txn_ops: new.max_txn_ops,
             max_request_bytes: new.max_request_bytes,
             client_tls: new.client_tls.clone(),

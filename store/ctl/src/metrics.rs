@@ -1,6 +1,7 @@
 //! Reads values from a member's `/metrics` page.
 
 use crate::http_page::HttpClient;
+use crate::print::readable;
 
 pub(crate) const FSYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
 
@@ -41,6 +42,17 @@ impl Metrics {
         let chosen =
             self.series("grpc_server_started_total").filter(|(labels, _)| is_chosen(labels));
         chosen.fold(0.0, |sum, (_, count)| sum + count)
+    }
+
+    /// Describes the clients that the member has slowed most, such as "user ann (writes)".
+    pub(crate) fn slowed_clients(&self) -> Option<String> {
+        let mut all: Vec<_> = self.series("detcd_slowed_clients").collect();
+        all.sort_by(|one, other| other.1.total_cmp(&one.1));
+        let describe = |(labels, _): &(&str, f64)| {
+            Some(format!("{} ({})", label(labels, "client")?, label(labels, "reason")?))
+        };
+        let named: Vec<_> = all.iter().filter_map(describe).take(3).collect();
+        (!named.is_empty()).then(|| readable::text(named.join(", ").as_bytes()))
     }
 
     /// Merges all series of a histogram.

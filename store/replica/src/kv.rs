@@ -1,8 +1,9 @@
 //! Reads and writes keys.
 
+use detcd_budget::{Account, Charge};
 use detcd_machine::{AuthRejection, Command, Machine, Range, Rejection, Requester, Txn};
 use detcd_runtime::Runtime;
-use detcd_state::ReadError;
+use detcd_state::{ChargedRange, Delivery, ReadError};
 
 use crate::{Answer, RangeAnswer, Replica, Unavailable};
 
@@ -22,6 +23,7 @@ impl From<ReadError> for RangeError {
         match error {
             ReadError::Rejected(rejection) => Self::Rejected(rejection),
             ReadError::Storage(_) => Self::Unavailable(Unavailable::Stopped),
+            ReadError::Exhausted(_) => Self::Unavailable(Unavailable::TooManyRequests),
             ReadError::Replaced => Self::Unavailable(Unavailable::Timeout),
         }
     }
@@ -61,16 +63,40 @@ impl<R: Runtime> Replica<R> {
 
     /// Reads the local state. The read is linearizable only after a [`read_barrier`](Self::read_barrier).
     pub async fn range(&self, by: &Requester, range: Range) -> Result<RangeAnswer, RangeError> {
-        let check = |machine: &Machine| machine.check_range_permitted(by, &range);
-        let read = async { Ok(self.inner.state.range(&range).await?) };
+        Ok(self.range_for(by, &range, &Account::default(), Delivery::Whole).await?.answer)
+    }
+
+    /// Like [`Self::range`], within the memory and the turns of a client.
+    pub async fn range_for(
+        &self,
+        by: &Requester,
+        range: &Range,
+        account: &Account,
+        delivery: Delivery,
+    ) -> Result<ChargedRange, RangeError> {
+        let check = |machine: &Machine| machine.check_range_permitted(by, range);
+        let read = async { Ok(self.inner.state.range_for(range, account, delivery).await?) };
         self.checked(by, check, read).await
     }
 
     /// Executes a read-only transaction on the local state.
     pub async fn read_txn(&self, by: &Requester, txn: Txn) -> Result<Answer, RangeError> {
-        let check = |machine: &Machine| machine.check_txn_permitted(by, &txn);
+        self.read_txn_for(by, &txn, &Account::default(), &mut Charge::default()).await
+    }
+
+    /// Like [`Self::read_txn`], but adds the rows to `charge`.
+    pub async fn read_txn_for(
+        &self,
+        by: &Requester,
+        txn: &Txn,
+        account: &Account,
+        charge: &mut Charge,
+    ) -> Result<Answer, RangeError> {
+        let check = |machine: &Machine| machine.check_txn_permitted(by, txn);
         loop {
-            let read = async { Ok::<_, RangeError>(self.inner.state.read_txn(&txn).await?) };
+            let read = async {
+                Ok::<_, RangeError>(self.inner.state.read_txn_for(txn, account, charge).await?)
+            };
             if let Some(answer) = self.checked(by, check, read).await? {
                 return Ok(answer);
             }

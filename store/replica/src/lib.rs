@@ -36,6 +36,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use detcd_auth::{LocalTokens, Tokens};
+use detcd_budget::Budget;
 use detcd_config::Config;
 use detcd_lease::Lessor;
 use detcd_membership::reconfigure::Reconfigurer;
@@ -91,6 +92,7 @@ struct Inner<R: Runtime> {
     membership: AppliedMembership,
     /// Limits how many snapshot files are sent at the same time.
     snapshots: Arc<Semaphore>,
+    budget: Budget,
 }
 
 impl<R: Runtime> Clone for Replica<R> {
@@ -145,6 +147,7 @@ impl<R: Runtime> Replica<R> {
         let (local, meter) = (lessor.local().clone(), ReplicaMeter::default());
         let reconfigurer =
             Reconfigurer::new(raft.clone(), local.clone(), peers.clone(), state.clone(), &config);
+        let budget = Budget::new::<R>(config.client_memory_bytes::<R>());
         let (settings, contact) = (Settings::new(config), LeaderContact::default());
         let changes = AtomicU64::default();
         let unanswered = std::sync::Mutex::default();
@@ -152,6 +155,7 @@ impl<R: Runtime> Replica<R> {
             Arc::new(LeaderTracker { raft, member_id, settings, contact, changes, unanswered });
         let forwarder = Arc::new(Forwarder::new(leadership.clone(), peers.clone()));
         let inner = Inner {
+            budget,
             proposals: Proposals {
                 leadership: leadership.clone(),
                 local: local.clone(),
@@ -182,6 +186,10 @@ impl<R: Runtime> Replica<R> {
             snapshots: Arc::new(Semaphore::new(maintenance::STREAMS_MAX)),
         };
         Self { inner: Arc::new(inner) }
+    }
+
+    pub fn budget(&self) -> &Budget {
+        &self.inner.budget
     }
 
     /// Starts the tasks that requests need. They run until the member stops.

@@ -50,4 +50,9 @@ pub trait Runtime:
     fn process() -> Option<Process> {
         None
     }
+
+    /// Returns how many bytes of memory this process may use, or `None` if the runtime cannot tell.
+    fn memory_limit() -> Option<u64> {
+        None
+    }
 }

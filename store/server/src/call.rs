@@ -1,4 +1,4 @@
-//! Tracks a gRPC call from its request to its final status, for the metrics and the log of slow calls.
+//! Tracks a gRPC call from its request to its final status, for the metrics, the log and the memory budget.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use axum::http::{HeaderMap, Request, Response};
 use bytes::Bytes;
+use detcd_budget::{Account, Charge, Exhausted};
 use detcd_raft::observer::{EndCall, Observer};
 use detcd_runtime::Runtime;
 use http_body::Frame;
@@ -20,6 +21,14 @@ use super::slow_requests;
 
 /// Maximum size of a request that is kept for the log of slow calls.
 const KEPT_BYTES_MAX: usize = 4 << 10;
+/// The approximate memory of a call with a small request and a small response.
+const CALL_BYTES: usize = 8 << 10;
+/// These calls pass when their connection's other calls are refused.
+const URGENT: [&str; 3] = [
+    "/etcdserverpb.Lease/LeaseKeepAlive",
+    "/etcdserverpb.Maintenance/Status",
+    "/grpc.health.v1.Health/Check",
+];
 
 /// A gRPC call in progress. Dropping this value records the call as completed in the metrics.
 pub(super) struct Call<R: Runtime> {
@@ -36,6 +45,8 @@ pub(super) struct Call<R: Runtime> {
     /// counts as cancelled, as in etcd.
     code: Code,
     end: Option<EndCall>,
+    account: Account,
+    charge: Charge,
 }
 
 /// The part of the request that has been received so far.
@@ -64,8 +75,18 @@ impl<R: Runtime> Call<R> {
             sent: Messages::default(),
             sent_bytes: 0,
             code: Code::Cancelled,
+            account: request.extensions().get().cloned().unwrap_or_default(),
+            charge: Charge::default(),
             end: observer.begin_call(request.uri().path(), request.headers()),
         })
+    }
+
+    pub(super) fn admit(&mut self, path: &str) -> Result<(), Exhausted> {
+        self.charge = match URGENT.contains(&path) {
+            true => self.account.admit_urgent(CALL_BYTES)?,
+            false => self.account.admit(CALL_BYTES)?,
+        };
+        Ok(())
     }
 
     /// Counts the messages of the request while the service reads them.
@@ -102,7 +123,8 @@ impl<R: Runtime> Call<R> {
             if let Some(trailers) = frame.trailers_ref() {
                 self.learn(trailers);
             }
-            frame
+            let is_small = self.worked.is_some() && self.sent_bytes < CALL_BYTES as u64 / 2;
+            if is_small { frame } else { frame.map_data(|data| self.account.until_sent(data)) }
         };
         response.map(|body| Body::new(body.map_frame(count)))
     }

@@ -10,13 +10,16 @@ use detcd_api::etcdserverpb::{
     PutResponse, RangeRequest, RequestOp, TxnRequest, TxnResponse,
 };
 use detcd_convert as convert;
-use detcd_machine::{Command, Outcome, Requester};
+use detcd_machine::{Command, Outcome, Requester, TxnOp};
 use detcd_replica::{Answer, Replica};
 use detcd_runtime::Runtime;
+use detcd_state::Delivery;
 use futures_util::stream::BoxStream;
 use openraft_rt::Instant;
+use prost::Message;
 use tonic::{Request, Response, Status};
 
+use super::admission::{Admission, Caller};
 use super::prefixes::Reads;
 use super::range_reply::{RangeReply, StreamReply};
 use super::{
@@ -28,11 +31,12 @@ use crate::RpcResult;
 pub(super) struct KvService<R: Runtime> {
     replica: Replica<R>,
     reads: Arc<Reads>,
+    admission: Admission<R>,
 }
 
 impl<R: Runtime> KvService<R> {
     pub(super) fn new(replica: Replica<R>, reads: Arc<Reads>) -> Self {
-        Self { replica, reads }
+        Self { admission: Admission::new(replica.clone()), replica, reads }
     }
 
     fn limits(&self) -> Limits {
@@ -50,6 +54,16 @@ impl<R: Runtime> KvService<R> {
     async fn propose(&self, by: Requester, command: Command) -> Result<(i64, Outcome), Error> {
         let answer = self.replica.propose(by, command).await.map_err(error_mapping::unavailable)?;
         accepted(answer)
+    }
+
+    async fn write(
+        &self,
+        caller: &Caller,
+        bytes: usize,
+        command: Command,
+    ) -> Result<(i64, Outcome), Status> {
+        let _admitted = self.admission.write(caller, &command, bytes).await?;
+        Ok(self.propose(caller.by.clone(), command).await?)
     }
 }
 
@@ -89,8 +103,12 @@ fn path(txn: &TxnRequest) -> Path {
 
 /// The methods of the service. The generated trait does not fit, because ranges have their own response types.
 impl<R: Runtime> KvService<R> {
-    pub(super) async fn range(&self, request: Request<RangeRequest>) -> RpcResult<RangeReply> {
-        let (metadata, _, request) = request.into_parts();
+    pub(super) async fn range(
+        &self,
+        request: Request<RangeRequest>,
+        delivery: Delivery,
+    ) -> RpcResult<RangeReply> {
+        let (metadata, extensions, request) = request.into_parts();
         // A learner may lag arbitrarily far behind the leader, so it refuses linearizable reads.
         if !request.serializable && self.replica.is_learner() {
             return Err(Error::NotSupportedForLearner.into());
@@ -102,40 +120,47 @@ impl<R: Runtime> KvService<R> {
         if !request.serializable {
             self.read_barrier().await?;
         }
-        let by = identity::requester(&self.replica, &metadata).await?;
+        let caller = Caller::identify(&self.replica, &metadata, extensions).await?;
         let range = convert::range(request);
-        let answer = self.replica.range(&by, range.clone()).await;
-        let answer = answer.map_err(error_mapping::range)?;
+        self.admission.check(&caller, || TxnOp::Range(range.clone())).await?;
+        let read = self.replica.range_for(&caller.by, &range, &caller.account, delivery).await;
+        let read = read.map_err(|error| caller.read_error(error))?;
         slow_requests::note_read(&self.replica, begin, "read-only range ", &range, || {
-            format!("range_response_count:{}", answer.kvs.count())
+            let count =
+                read.deferred.as_ref().map_or(read.answer.kvs.count(), |it| it.lens().len());
+            format!("range_response_count:{count}")
         });
         timed.succeeded();
-        let header = header::at(&self.replica, answer.revision);
-        Ok(Response::new(RangeReply::new(header, answer)))
+        let header = header::at(&self.replica, read.answer.revision);
+        Ok(Response::new(RangeReply::charged(header, read)))
     }
 
     pub(super) async fn range_stream(
         &self,
         request: Request<RangeRequest>,
     ) -> RpcResult<BoxStream<'static, Result<StreamReply, Status>>> {
-        let (metadata, _, request) = request.into_parts();
+        let (metadata, extensions, request) = request.into_parts();
         range_stream::check(&request)?;
         self.reads.note(&request.key);
         if !request.serializable {
             self.read_barrier().await?;
         }
-        let by = identity::requester(&self.replica, &metadata).await?;
-        let chunks = range_stream::chunks(self.replica.clone(), by, request, self.limits());
+        let caller = Caller::identify(&self.replica, &metadata, extensions).await?;
+        self.admission.check(&caller, || TxnOp::Range(convert::range(request.clone()))).await?;
+        let chunks = range_stream::chunks(self.replica.clone(), caller, request, self.limits());
         Ok(Response::new(Box::pin(chunks)))
     }
 
     pub(super) async fn put(&self, request: Request<PutRequest>) -> RpcResult<PutResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (metadata, extensions, request) = request.into_parts();
         validate::put(&request)?;
         self.limits().check_size(&request)?;
-        let by = identity::requester(&self.replica, &metadata).await?;
+        let caller = Caller::identify(&self.replica, &metadata, extensions).await?;
         self.room(request_cost::put(&request)).await?;
-        match self.propose(by, Command::Put(convert::put(request))).await? {
+        match self
+            .write(&caller, request.encoded_len(), Command::Put(convert::put(request)))
+            .await?
+        {
             (revision, Outcome::Put(outcome)) => {
                 let header = header::at(&self.replica, revision);
                 Ok(Response::new(convert::put_response(&outcome, header)))
@@ -148,11 +173,18 @@ impl<R: Runtime> KvService<R> {
         &self,
         request: Request<DeleteRangeRequest>,
     ) -> RpcResult<DeleteRangeResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (metadata, extensions, request) = request.into_parts();
         validate::delete_range(&request)?;
         self.limits().check_size(&request)?;
-        let by = identity::requester(&self.replica, &metadata).await?;
-        match self.propose(by, Command::DeleteRange(convert::delete_range(request))).await? {
+        let caller = Caller::identify(&self.replica, &metadata, extensions).await?;
+        match self
+            .write(
+                &caller,
+                request.encoded_len(),
+                Command::DeleteRange(convert::delete_range(request)),
+            )
+            .await?
+        {
             (revision, Outcome::DeleteRange(outcome)) => {
                 let header = header::at(&self.replica, revision);
                 Ok(Response::new(convert::delete_range_response(&outcome, header)))
@@ -162,7 +194,7 @@ impl<R: Runtime> KvService<R> {
     }
 
     pub(super) async fn txn(&self, request: Request<TxnRequest>) -> RpcResult<TxnResponse> {
-        let (metadata, _, request) = request.into_parts();
+        let (metadata, extensions, request) = request.into_parts();
         validate::txn(&request, &self.limits())?;
         let path = path(&request);
         let meter = self.replica.state().meter();
@@ -174,17 +206,20 @@ impl<R: Runtime> KvService<R> {
         if path == Path::Linearizable {
             self.read_barrier().await?;
         }
-        let by = identity::requester(&self.replica, &metadata).await?;
+        let caller = Caller::identify(&self.replica, &metadata, extensions).await?;
         if path == Path::Propose {
             self.room(request_cost::txn(&request)).await?;
         }
+        let (bytes, mut rows) = (request.encoded_len(), caller.account.result());
         let txn = convert::txn(request);
         let answer = match path {
-            Path::Propose => self.propose(by, Command::Txn(txn)).await?,
+            Path::Propose => self.write(&caller, bytes, Command::Txn(txn)).await?,
             Path::Linearizable | Path::Serializable => {
-                let answer = self.replica.read_txn(&by, txn.clone()).await;
+                self.admission.check(&caller, || TxnOp::Txn(txn.clone())).await?;
+                let answer =
+                    self.replica.read_txn_for(&caller.by, &txn, &caller.account, &mut rows).await;
                 slow_requests::note_read(&self.replica, begin, "read-only txn ", &txn, String::new);
-                accepted(answer.map_err(error_mapping::range)?)?
+                accepted(answer.map_err(|error| caller.read_error(error))?)?
             }
         };
         match answer {
@@ -193,7 +228,13 @@ impl<R: Runtime> KvService<R> {
                     timed.succeeded();
                 }
                 let header = header::at(&self.replica, revision);
-                Ok(Response::new(convert::txn_response(&outcome, header)))
+                let response = convert::txn_response(&outcome, header);
+                if path != Path::Propose {
+                    // Several operations may return the same rows.
+                    let repeated = response.encoded_len().saturating_sub(rows.bytes() / 2);
+                    rows.grow(repeated).map_err(|_| caller.exceeds_budget())?;
+                }
+                Ok(Response::new(response))
             }
             (_, other) => Err(mismatch("Txn", &other)),
         }

@@ -4,9 +4,11 @@
 //! outcome is converted to a response. Raft and the storage are reached only through the replica, and `detcd-transport`
 //! provides the transport.
 
+mod admission;
 mod auth;
 mod call;
 mod call_metrics;
+mod client_limits;
 mod cluster;
 mod concurrency;
 mod console;

@@ -2,6 +2,7 @@
 //! and downgrades.
 
 use std::pin::Pin;
+use std::sync::Arc;
 
 use detcd_api::Error;
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
@@ -20,6 +21,7 @@ use detcd_replica::{MoveError, Replica};
 use detcd_runtime::Runtime;
 use detcd_storage as storage;
 use futures_util::{Stream, stream};
+use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
 
 use super::{error_mapping, header, identity};
@@ -27,15 +29,18 @@ use crate::RpcResult;
 
 /// Maximum number of database bytes in one message of a snapshot.
 const SNAPSHOT_PIECE_BYTES_MAX: usize = 32 << 10;
+/// Each running hash takes a thread and its buffers.
+const HASHES_MAX: usize = 2;
 
 #[derive(Debug, Clone)]
 pub(super) struct MaintenanceService<R: Runtime> {
     replica: Replica<R>,
+    hashes: Arc<Semaphore>,
 }
 
 impl<R: Runtime> MaintenanceService<R> {
     pub(super) fn new(replica: Replica<R>) -> Self {
-        Self { replica }
+        Self { replica, hashes: Arc::new(Semaphore::new(HASHES_MAX)) }
     }
 
     /// Executes an alarm request, and returns the alarms that the request lists, raises or clears.
@@ -121,6 +126,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
 
     /// Hashes the whole state. The hash is equal on members with the same applied index.
     async fn hash(&self, _: Request<HashRequest>) -> RpcResult<HashResponse> {
+        let _turn = self.hashes.acquire().await;
         let hashed = self.replica.state().hash_whole().await;
         let (revision, hash) = hashed.map_err(|error| error_mapping::range(error.into()))?;
         Ok(Response::new(HashResponse { header: header::at(&self.replica, revision), hash }))
@@ -129,6 +135,7 @@ impl<R: Runtime> Maintenance for MaintenanceService<R> {
     /// Hashes the key space at a revision, so that clients can compare members.
     async fn hash_kv(&self, request: Request<HashKvRequest>) -> RpcResult<HashKvResponse> {
         let revision = request.get_ref().revision;
+        let _turn = self.hashes.acquire().await;
         let answer = self.replica.hash_at(revision).await.map_err(error_mapping::range)?;
         Ok(Response::new(HashKvResponse {
             header: header::at(&self.replica, answer.revision),

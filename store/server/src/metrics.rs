@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use detcd_budget::Budget;
 use detcd_config::Config;
 use detcd_config::version;
 use detcd_convert as convert;
@@ -53,6 +54,7 @@ pub(super) fn text<R: Runtime>(replica: &Replica<R>, monitor: &Monitor) -> Strin
     peers(&page, replica);
     features(&page, &replica.config());
     database(&page, replica, &status);
+    budget(&page, replica.budget());
     if let Some(used) = R::process() {
         process(&page, &used);
     }
@@ -172,6 +174,23 @@ fn database<R: Runtime>(page: &Page, replica: &Replica<R>, status: &MemberStatus
     let keys = i64::try_from(keys).unwrap_or(i64::MAX);
     page.gauge("etcd_debugging_mvcc_keys_total", "Number of keys.", keys);
     page.gauge("etcd_debugging_auth_revision", "Auth revision.", number(auth));
+}
+
+fn budget(page: &Page, budget: &Budget) {
+    let limit =
+        gauges("detcd_memory_budget_bytes", "Size of each pool of the memory budget.", &["pool"]);
+    let used =
+        gauges("detcd_memory_used_bytes", "Bytes that clients hold of each pool.", &["pool"]);
+    for usage in budget.usage() {
+        limit.with_label_values(&[usage.pool]).set(number(usage.limit as u64));
+        used.with_label_values(&[usage.pool]).set(number(usage.used as u64));
+    }
+    let help = "Waits and refusals of each client that was slowed within the last minute.";
+    let slowed = gauges("detcd_slowed_clients", help, &["client", "reason"]);
+    for client in budget.slowed() {
+        slowed.with_label_values(&[&client.client, client.reason.name()]).set(number(client.count));
+    }
+    [limit, used, slowed].into_iter().for_each(|metric| page.register(Box::new(metric)));
 }
 
 fn process(page: &Page, process: &Process) {

@@ -2,14 +2,19 @@
 //!
 //! The generated `RangeResponse` would need a message for each key-value, and one buffer for the whole response.
 
+use std::task::{Context, Poll, ready};
+
 use bytes::{Buf, BufMut, Bytes};
+use detcd_api::Error;
 use detcd_api::etcdserverpb::{RangeResponse, ResponseHeader};
-use detcd_state::{KeyValues, RangeAnswer};
+use detcd_budget::Charge;
+use detcd_state::{ChargedRange, Deferred, KeyValues, RangeAnswer};
 use detcd_transport::Reply;
 use prost::encoding::{
     DecodeContext, WireType, encode_key, encode_varint, encoded_len_varint, key_len, skip_field,
 };
 use prost::{DecodeError, Message};
+use tonic::Status;
 
 /// The number of the field `kvs` in `RangeResponse`.
 const KVS: u32 = 2;
@@ -27,17 +32,31 @@ pub(super) struct RangeReply {
     /// The fields after the key-values.
     tail: RangeResponse,
     size: usize,
-    /// The number of key-values that earlier parts contain.
+    /// The number of key-values in `kvs` that earlier parts contain.
     sent: usize,
+    /// The source of further key-values, and their number.
+    deferred: Option<(Deferred, usize)>,
+    /// The memory of the deferred key-values in `kvs`.
+    part: Charge,
+    _whole: Charge,
 }
 
 impl RangeReply {
     pub(super) fn new(header: Option<ResponseHeader>, answer: RangeAnswer) -> Self {
-        let RangeAnswer { kvs, more, count, .. } = answer;
+        Self::charged(header, ChargedRange { answer, deferred: None, charge: Charge::default() })
+    }
+
+    /// A reply with deferred key-values can only be sent as a [`Reply`].
+    pub(super) fn charged(header: Option<ResponseHeader>, range: ChargedRange) -> Self {
+        let ChargedRange { answer: RangeAnswer { kvs, more, count, .. }, deferred, charge } = range;
         let head = RangeResponse { header, ..RangeResponse::default() };
         let tail = RangeResponse { more, count, ..RangeResponse::default() };
-        let kvs_len: usize = (0..kvs.count()).map(|at| field_len(KVS, kvs.encoded_len(at))).sum();
-        Self { size: head.encoded_len() + kvs_len + tail.encoded_len(), head, kvs, tail, sent: 0 }
+        let later = deferred.as_ref().map_or(&[][..], Deferred::lens);
+        let lens = (0..kvs.count()).map(|at| kvs.encoded_len(at)).chain(later.iter().copied());
+        let kvs_len: usize = lens.map(|len| field_len(KVS, len)).sum();
+        let (size, later) = (head.encoded_len() + kvs_len + tail.encoded_len(), later.len());
+        let deferred = deferred.map(|source| (source, later));
+        Self { size, head, kvs, tail, sent: 0, deferred, part: Charge::default(), _whole: charge }
     }
 
     /// The response for a caller inside the member.
@@ -66,11 +85,22 @@ impl Reply for RangeReply {
         PART_BYTES
     }
 
+    fn poll_part(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        if let Some((source, later @ 1..)) = &mut self.deferred
+            && self.sent == self.kvs.count()
+        {
+            // The source may be waiting for this memory.
+            (self.kvs, self.sent, self.part) =
+                (KeyValues::Shared(Vec::new()), 0, Charge::default());
+            (self.kvs, self.part) = ready!(source.poll_part(context)).ok_or(Error::Stopped)?;
+            *later -= self.kvs.count();
+        }
+        Poll::Ready(Ok(()))
+    }
+
     fn append_part(&mut self, buffer: &mut Vec<u8>) {
         let first = self.sent;
-        if first == 0 {
-            self.head.encode_raw(buffer);
-        }
+        std::mem::take(&mut self.head).encode_raw(buffer);
         while self.sent < self.kvs.count() {
             let len = self.kvs.encoded_len(self.sent);
             let room = buffer.capacity() - buffer.len();
@@ -84,7 +114,9 @@ impl Reply for RangeReply {
             self.kvs.encode(self.sent, buffer);
             self.sent += 1;
         }
-        self.tail.encode_raw(buffer);
+        if !matches!(self.deferred, Some((_, 1..))) {
+            self.tail.encode_raw(buffer);
+        }
     }
 }
 
@@ -162,7 +194,7 @@ mod tests {
             }
             prop_assert!(joined == expected.encode_to_vec());
 
-            prop_assert!(reply.decoded() == expected);
+            prop_assert!(RangeReply::new(header, answer.clone()).decoded() == expected);
 
             let streamed = StreamReply(RangeReply::new(header, answer));
             let expected = RangeStreamResponse { range_response: Some(expected) };

@@ -9,15 +9,17 @@ use detcd_api::Error;
 use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
 use detcd_api::etcdserverpb::{RangeRequest, ResponseHeader};
 use detcd_convert as convert;
-use detcd_machine::{Range, Requester};
+use detcd_machine::Range;
 use detcd_replica::{RangeAnswer, Replica};
 use detcd_runtime::Runtime;
+use detcd_state::Delivery;
 use futures_util::{Stream, stream};
 use prost::Message;
 use tonic::Status;
 
+use super::admission::Caller;
 use super::range_reply::{RangeReply, StreamReply};
-use super::{Limits, error_mapping, header, validate};
+use super::{Limits, header, validate};
 
 /// Number of keys in the first chunk, as in etcd. Later chunks adapt to the size of the values.
 const FIRST_CHUNK_KEYS: i64 = 10;
@@ -49,11 +51,11 @@ pub(super) fn check(request: &RangeRequest) -> Result<(), Error> {
 /// Streams the response to a request that has passed [`check`].
 pub(super) fn chunks<R: Runtime>(
     replica: Replica<R>,
-    by: Requester,
+    caller: Caller,
     request: RangeRequest,
     limits: Limits,
 ) -> impl Stream<Item = Result<StreamReply, Status>> {
-    let reading = Reading::new(replica, by, request, limits.max_request_bytes);
+    let reading = Reading::new(replica, caller, request, limits.max_request_bytes);
     stream::try_unfold(Some(reading), async |reading| match reading {
         Some(reading) => reading.next().await.map(Some),
         None => Ok(None),
@@ -64,7 +66,7 @@ pub(super) fn chunks<R: Runtime>(
 struct Reading<R: Runtime> {
     replica: Replica<R>,
     /// The client. Its permissions are checked again for each chunk.
-    by: Requester,
+    caller: Caller,
     /// The unread rest of the range. Its `limit` counts down with each chunk; 0 means no limit.
     range: Range,
     chunk_keys: i64,
@@ -80,19 +82,28 @@ struct Whole {
 }
 
 impl<R: Runtime> Reading<R> {
-    fn new(replica: Replica<R>, by: Requester, request: RangeRequest, chunk_bytes: usize) -> Self {
+    fn new(replica: Replica<R>, caller: Caller, request: RangeRequest, chunk_bytes: usize) -> Self {
         // Chunking resumes after the last key sent, which works only in key order. With any other sort target, the
         // whole result is one chunk.
         let is_by_key = request.sort_target() == SortTarget::Key;
         let chunk_keys = if is_by_key { FIRST_CHUNK_KEYS } else { i32::MAX.into() };
-        Self { replica, by, range: convert::range(request), chunk_keys, chunk_bytes, whole: None }
+        Self {
+            replica,
+            caller,
+            range: convert::range(request),
+            chunk_keys,
+            chunk_bytes,
+            whole: None,
+        }
     }
 
     async fn next(mut self) -> Result<(StreamReply, Option<Self>), Status> {
         let limited = self.range.limit > 0;
         let limit = if limited { self.chunk_keys.min(self.range.limit) } else { self.chunk_keys };
         let chunk = Range { limit, ..self.range.clone() };
-        let answer = self.replica.range(&self.by, chunk).await.map_err(error_mapping::range)?;
+        let Caller { by, account } = &self.caller;
+        let read = self.replica.range_for(by, &chunk, account, Delivery::Whole).await;
+        let answer = read.map_err(|error| self.caller.read_error(error))?.answer;
         let whole = *self.whole.get_or_insert_with(|| Whole {
             header: header::at(&self.replica, answer.revision).unwrap_or_default(),
             count: answer.count,

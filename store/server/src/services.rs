@@ -14,6 +14,7 @@ use detcd_api::health::health_server::{self, Health};
 use detcd_api::v3electionpb::election_server::{self, Election};
 use detcd_api::v3lockpb::lock_server::{self, Lock};
 use detcd_runtime::Runtime;
+use detcd_state::Delivery;
 use detcd_transport::{Methods, methods};
 
 use super::kv::KvService;
@@ -37,7 +38,7 @@ impl Services {
 pub(super) fn kv<R: Runtime>(service: KvService<R>) -> Service {
     let kv = &Arc::new(service);
     let methods = Methods::default()
-        .unary("Range", kv, |kv, request| Box::pin(kv.range(request)))
+        .unary("Range", kv, |kv, request| Box::pin(kv.range(request, Delivery::InParts)))
         .server_streaming("RangeStream", kv, |kv, request| Box::pin(kv.range_stream(request)))
         .unary("Put", kv, |kv, request| Box::pin(kv.put(request)))
         .unary("DeleteRange", kv, |kv, request| Box::pin(kv.delete_range(request)))

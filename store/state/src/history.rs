@@ -66,7 +66,7 @@ impl<R: Runtime> History for StateHistory<R> {
 }
 
 impl<R: Runtime> State<R> {
-    async fn events(
+    pub(super) async fn events(
         &self,
         from: i64,
         to: i64,

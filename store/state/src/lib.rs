@@ -9,12 +9,15 @@
 
 mod apply;
 mod compaction;
+mod deferred;
 mod hash;
 mod history;
 mod key_values;
 mod lineage;
 mod meter;
+mod prefix_usage;
 mod read;
+mod read_txn;
 mod watermark;
 
 use std::collections::BTreeMap;
@@ -31,12 +34,14 @@ use tokio::sync::Notify;
 
 use self::watermark::Watermark;
 
+pub use self::deferred::Deferred;
 pub use self::hash::HashAnswer;
 pub use self::history::StateHistory;
 pub use self::key_values::KeyValues;
 pub use self::lineage::{ClusterHistory, Lineage};
 pub use self::meter::StateMeter;
-pub use self::read::{RangeAnswer, ReadError};
+pub use self::prefix_usage::PrefixUsage;
+pub use self::read::{ChargedRange, Delivery, RangeAnswer, ReadError};
 pub use detcd_convert::Answer;
 
 /// How often a waiting reader checks whether a snapshot installation has finished.

@@ -1,21 +1,25 @@
 //! Reads ranges at a pinned revision in bounded chunks.
 
-use std::collections::BTreeMap;
-
-use detcd_machine::{
-    Chunk, Command, Outcome, Range, RangeOutcome, RangeReader, Rejection, Revision, Txn,
-};
+use detcd_budget::{Account, Charge, Exhausted};
+use detcd_machine::{Chunk, Range, RangeOutcome, RangeReader, Rejection, Revision, SortTarget};
 use detcd_runtime::Runtime;
-use detcd_storage::Error;
+use detcd_storage::{Error, Wanted};
 use openraft_rt::Instant;
 
-use super::apply::Fetched;
+use super::State;
+use super::deferred::{Deferred, Source};
 use super::key_values::{KeyValues, Protobuf};
-use super::{Answer, State};
 
 /// Maximum number of attempts. An attempt fails if a snapshot replaces the state during the read. The next attempt
 /// waits for the end of that installation, so only a member that never catches up reaches the limit.
 pub(super) const ATTEMPTS_MAX: usize = 100;
+/// The memory of a selected key in the lists of a range, and of a key that has its own allocations.
+const LISTED_KEY_BYTES: usize = 80;
+const BARE_KEY_BYTES: usize = 240;
+/// A range of more chunks is deferred even if the budget has room.
+const KEPT_CHUNKS_MAX: usize = 512;
+/// A smaller range is never deferred, because its response is sent in one part.
+const DEFERRED_BYTES_MIN: usize = 64 << 10;
 
 #[derive(Debug, Clone)]
 pub struct RangeAnswer {
@@ -26,6 +30,22 @@ pub struct RangeAnswer {
     pub more: bool,
     /// The number of keys in the range, regardless of the limit and the filters.
     pub count: i64,
+}
+
+/// A range with the memory that it holds.
+#[derive(Debug)]
+pub struct ChargedRange {
+    pub answer: RangeAnswer,
+    /// The key-values if they did not fit into memory. `answer` has none then.
+    pub deferred: Option<Deferred>,
+    pub charge: Charge,
+}
+
+/// How the caller can use the key-values of a range.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Delivery {
+    Whole,
+    InParts,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -39,6 +59,8 @@ pub enum ReadError {
     /// Snapshots replaced the state repeatedly during the read.
     #[error("the state was replaced while it was read")]
     Replaced,
+    #[error(transparent)]
+    Exhausted(#[from] Exhausted),
 }
 
 /// Protects the rows of a revision from compaction until this guard is dropped.
@@ -61,15 +83,41 @@ impl<R: Runtime> Drop for Pin<'_, R> {
 impl<R: Runtime> State<R> {
     /// Reads a range of the local state at the current or an older revision.
     pub async fn range(&self, range: &Range) -> Result<RangeAnswer, ReadError> {
+        Ok(self.range_for(range, &Account::default(), Delivery::Whole).await?.answer)
+    }
+
+    /// Like [`Self::range`], within the memory and the turns of a client.
+    pub async fn range_for(
+        &self,
+        range: &Range,
+        account: &Account,
+        delivery: Delivery,
+    ) -> Result<ChargedRange, ReadError> {
+        // A single key waits for memory, and is then neither deferred nor refused.
+        let (is_single, unlimited) = (range.range_end.is_empty(), Account::default());
+        let _range = if is_single { None } else { account.begin_range().await };
+        let _room = account.reserve(if is_single { self.sizes().chunk_bytes } else { 0 }).await;
+        let terms = if is_single { (&unlimited, Delivery::Whole) } else { (account, delivery) };
         let begin = R::Instant::now();
-        let answer = self.range_with_retries(range).await;
+        let answer = self.range_with_retries(range, terms).await;
         self.meter.read(answer.is_ok(), begin.elapsed());
         answer
     }
 
-    async fn range_with_retries(&self, range: &Range) -> Result<RangeAnswer, ReadError> {
+    pub(super) async fn unmetered_range(&self, range: &Range) -> Result<RangeAnswer, ReadError> {
+        Ok(self.range_with_retries(range, (&Account::default(), Delivery::Whole)).await?.answer)
+    }
+
+    async fn range_with_retries(
+        &self,
+        range: &Range,
+        terms: (&Account, Delivery),
+    ) -> Result<ChargedRange, ReadError> {
         for _ in 0..ATTEMPTS_MAX {
-            if let Some(answer) = self.try_range(range).await? {
+            let epoch = self.settled().await;
+            if let Some(answer) = self.try_range(range, terms, epoch).await?
+                && self.is_still(epoch)
+            {
                 return Ok(answer);
             }
         }
@@ -77,93 +125,130 @@ impl<R: Runtime> State<R> {
     }
 
     /// Makes one attempt to read the range. `None` if a snapshot replaced the state during the read.
-    async fn try_range(&self, range: &Range) -> Result<Option<RangeAnswer>, ReadError> {
-        let epoch = self.settled().await;
+    async fn try_range(
+        &self,
+        range: &Range,
+        (account, delivery): (&Account, Delivery),
+        epoch: u64,
+    ) -> Result<Option<ChargedRange>, ReadError> {
         let (mut reader, _pin, revision) = {
             let core = self.read_core();
             let reader = RangeReader::new(&core.machine, range)?;
             let pin = self.pin(reader.revision());
             (reader, pin, core.machine.revision())
         };
-        let chunk_rows = self.sizes().chunk_rows;
-        let mut wanted = Vec::new();
+        let mut charge = account.result();
+        let Some(wanted) = self.select(&mut reader, range, (account, &mut charge), epoch).await?
+        else {
+            return Ok(None);
+        };
+        let (is_plain, listed) = (reader.returns_rows_as_they_are(), charge.bytes());
+        let delivery = if is_plain { delivery } else { Delivery::Whole };
+        if !is_plain || wanted.len() <= self.sizes().chunk_rows {
+            let keep = |bytes| Ok(self.keep(&mut charge, bytes, delivery)?);
+            match self.storage.values_for(&wanted, account, keep).await {
+                Ok(Some(rows)) if self.is_still(epoch) => {
+                    reader.accept(rows);
+                    let RangeOutcome { kvs, more, count } = reader.finish();
+                    let answer = RangeAnswer { revision, kvs: KeyValues::Shared(kvs), more, count };
+                    return Ok(Some(ChargedRange { answer, deferred: None, charge }));
+                }
+                Ok(_) => return Ok(None),
+                Err(ReadError::Exhausted(_)) if delivery == Delivery::InParts => charge.set(listed),
+                Err(error) => return Err(error),
+            }
+        }
+        let RangeOutcome { kvs, more, count } = reader.totals();
+        drop(reader);
+        let answer = RangeAnswer { revision, kvs: KeyValues::Shared(kvs), more, count };
+        // This future is large and rarely needed. Boxing it keeps the future of every range small.
+        Box::pin(self.pack(
+            ChargedRange { answer, deferred: None, charge },
+            wanted,
+            account,
+            delivery,
+        ))
+        .await
+    }
+
+    /// Walks the index, and returns the rows that the reader still needs.
+    async fn select(
+        &self,
+        reader: &mut RangeReader,
+        range: &Range,
+        (account, charge): (&Account, &mut Charge),
+        epoch: u64,
+    ) -> Result<Option<Vec<Revision>>, ReadError> {
+        let (chunk_rows, mut wanted, mut turn) = (self.sizes().chunk_rows, Vec::new(), None);
+        let key_bytes = if range.keys_only { BARE_KEY_BYTES } else { LISTED_KEY_BYTES };
         loop {
             // An error means that the revision being read is gone. `pin` protects it from compaction, so a snapshot
             // must have replaced the state. The caller retries.
             let Ok(chunk) = reader.next(&self.read_core().machine, chunk_rows) else {
                 return Ok(None);
             };
-            let (is_full, is_done) = match chunk {
+            drop(turn.take());
+            charge.grow((reader.selected_count() * key_bytes).saturating_sub(charge.bytes()))?;
+            let is_full = match chunk {
                 Chunk::Rows(revisions) => {
                     wanted.extend_from_slice(&revisions);
-                    (revisions.len() >= chunk_rows, false)
+                    revisions.len() >= chunk_rows
                 }
-                Chunk::Again => (true, false),
-                Chunk::Done => (false, true),
+                Chunk::Again => true,
+                Chunk::Done => return Ok(Some(wanted)),
             };
-            if is_done && wanted.len() > chunk_rows && reader.returns_rows_as_they_are() {
-                let RangeOutcome { more, count, .. } = reader.totals();
-                drop(reader);
-                // This future is large and rarely needed. Boxing it keeps the future of every range small.
-                let rows = Box::pin(self.storage.packed_values::<Protobuf>(wanted)).await?;
-                let kvs = rows.filter(|_| self.is_still(epoch)).map(KeyValues::Packed);
-                return Ok(kvs.map(|kvs| RangeAnswer { revision, kvs, more, count }));
-            }
-            // Normally, fetch all rows together at the end, so that each database block is read only once. A keys-only
-            // read fetches after every chunk instead, so that it never holds all values in memory.
-            if is_done || range.keys_only {
-                let rows = self.storage.values(std::mem::take(&mut wanted)).await?;
+            // Normally, all rows are fetched together at the end, so that each database block is read only once. A
+            // keys-only read fetches after every chunk instead, so that it never holds all values in memory.
+            if range.keys_only && range.sort_target != SortTarget::Value && !wanted.is_empty() {
+                let (wanted, mut values) = (std::mem::take(&mut wanted), account.result());
+                let keep = |bytes| values.grow(bytes).map_err(ReadError::from);
+                let rows = Box::pin(self.storage.values_for(&wanted, account, keep)).await?;
                 let Some(rows) = rows.filter(|_| self.is_still(epoch)) else { return Ok(None) };
                 reader.accept(rows);
             }
-            if is_done {
-                break;
-            }
             if is_full {
                 R::yield_now().await;
+                turn = Some(account.read_turn(chunk_rows * key_bytes).await);
             }
         }
-        let RangeOutcome { kvs, more, count } = reader.finish();
-        Ok(Some(RangeAnswer { revision, kvs: KeyValues::Shared(kvs), more, count }))
     }
 
-    /// Executes a read-only transaction and returns the result with its revision. Starts over if a concurrent write
-    /// changes the transaction's keys while their rows are being fetched. Returns `None` if that happens on every
-    /// attempt.
-    pub async fn read_txn(&self, txn: &Txn) -> Result<Option<Answer>, ReadError> {
-        let command = Command::Txn(txn.clone());
-        let mut rows = BTreeMap::new();
-        let mut epoch = self.settled().await;
-        for _ in 0..self.sizes().txn_attempts {
-            let missing: Vec<Revision> = {
-                let core = self.read_core();
-                if core.epoch == epoch {
-                    let mut needed = core.machine.rows_needed(&command);
-                    needed.retain(|revision| !rows.contains_key(revision));
-                    if needed.is_empty() {
-                        let outcome = core.machine.read_txn(txn, &Fetched { rows });
-                        let revision = core.machine.revision();
-                        let outcome = outcome.map(Outcome::Txn);
-                        if let Ok(outcome) = &outcome {
-                            self.meter.count(outcome, &[]);
-                        }
-                        return Ok(Some(Answer { revision, outcome }));
-                    }
-                    needed
-                } else {
-                    rows.clear();
-                    Vec::new()
-                }
-            };
-            // Writes that are applied during this fetch may change which rows the transaction needs. The next iteration
-            // checks again and fetches the missing ones.
-            rows.extend(self.storage.fetch(missing).await?);
-            if !self.is_still(epoch) {
-                rows.clear();
-                epoch = self.settled().await;
+    /// Adds the key-values of a large range.
+    async fn pack(
+        &self,
+        mut range: ChargedRange,
+        revisions: Vec<Revision>,
+        account: &Account,
+        delivery: Delivery,
+    ) -> Result<Option<ChargedRange>, ReadError> {
+        let (listed, charge) = (range.charge.bytes(), &mut range.charge);
+        let keep =
+            |bytes| self.keep(charge, bytes, delivery).inspect_err(|_| charge.set(listed)).is_ok();
+        match self.storage.packed_values_for::<Protobuf>(&revisions, account, keep).await? {
+            None => return Ok(None),
+            Some(Wanted::Kept(rows)) => range.answer.kvs = KeyValues::Packed(rows),
+            Some(Wanted::Measured { .. }) if delivery == Delivery::Whole => {
+                return Err(Exhausted.into());
+            }
+            Some(Wanted::Measured { lens, rows }) => {
+                range.charge.grow(rows.memory_bytes())?;
+                let (account, part_bytes) = (account.clone(), self.sizes().chunk_bytes);
+                range.deferred =
+                    Some(Deferred::start(Source { rows, revisions, account, part_bytes }, lens));
             }
         }
-        Ok(None)
+        Ok(Some(range))
+    }
+
+    /// Charges for more rows. Rows that can be read again get only spare memory.
+    fn keep(&self, charge: &mut Charge, bytes: usize, delivery: Delivery) -> Result<(), Exhausted> {
+        let total = charge.bytes() + bytes;
+        let is_spare =
+            charge.has_spare_room() && total / KEPT_CHUNKS_MAX <= self.sizes().chunk_bytes;
+        if delivery == Delivery::InParts && total > DEFERRED_BYTES_MIN && !is_spare {
+            return Err(Exhausted);
+        }
+        charge.grow(bytes)
     }
 
     pub(super) fn pin(&self, revision: i64) -> Pin<'_, R> {

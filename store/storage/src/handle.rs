@@ -158,14 +158,7 @@ impl<R: Runtime> Storage<R> {
     pub async fn fetch(&self, revisions: Vec<Revision>) -> Result<BTreeMap<Revision, Row>, Error> {
         self.shared.check()?;
         let (mut found, missing, epoch) = self.lookup(revisions);
-        if missing.is_empty() {
-            return Ok(found);
-        }
-        if let Some(mut rest) = self.read_directly(&missing) {
-            if self.shared.state().rows.admits_cheap_read() {
-                self.cache(&rest, epoch);
-            }
-            found.append(&mut rest);
+        if self.read_cheaply(&missing, epoch, &mut found) {
             return Ok(found);
         }
         let storage = self.clone();
@@ -362,9 +355,26 @@ impl<R: Runtime> Storage<R> {
         let (history, mut found) = (self.shared.database()?.history(), Vec::new());
         self.shared
             .guard(|| history.visit(&revisions, |at, row| found.push((at, row.to_row()))))?;
-        let found = found.into_iter().collect();
-        self.cache(&found, epoch);
-        Ok(found)
+        self.cache(found.len(), found.iter().cloned(), epoch);
+        Ok(found.into_iter().collect())
+    }
+
+    /// Adds the `missing` rows to `found`, and returns true, if that needs no blocking read.
+    pub(super) fn read_cheaply(
+        &self,
+        missing: &[Revision],
+        epoch: u64,
+        found: &mut BTreeMap<Revision, Row>,
+    ) -> bool {
+        if missing.is_empty() {
+            return true;
+        }
+        let Some(mut rest) = self.read_directly(missing) else { return false };
+        if self.shared.state().rows.admits_cheap_read() {
+            self.cache(rest.len(), rest.iter().map(|(at, row)| (*at, row.clone())), epoch);
+        }
+        found.append(&mut rest);
+        true
     }
 
     /// Reads a few rows from the operating system's cache. A switch to another thread would cost more than the read.
@@ -375,10 +385,15 @@ impl<R: Runtime> Storage<R> {
         revisions.iter().map(|at| Some((*at, history.cached_row(*at)?))).collect()
     }
 
-    fn cache(&self, found: &BTreeMap<Revision, Row>, epoch: u64) {
+    /// Caches `rows`, which belong to a read of `read_rows` rows.
+    pub(super) fn cache(
+        &self,
+        read_rows: usize,
+        rows: impl Iterator<Item = (Revision, Row)>,
+        epoch: u64,
+    ) {
         // Large reads are not cached, because they would evict most other rows.
-        if found.len() <= self.shared.options.sizes.chunk_rows.div_ceil(2) {
-            let rows = found.iter().map(|(revision, row)| (*revision, row.clone()));
+        if read_rows <= self.shared.options.sizes.chunk_rows.div_ceil(2) {
             self.shared.state().rows.keep(epoch, rows);
         }
     }

@@ -65,6 +65,7 @@ mod scrub;
 mod shared;
 mod snapshot;
 mod snapshot_format;
+mod steps;
 mod upkeep;
 mod values;
 mod view;
@@ -87,6 +88,8 @@ pub use self::pinned::{ChunkSize, Collect, Extent, Pinned};
 pub use self::restore::Replay;
 pub use self::root::Format;
 pub use self::snapshot::SnapshotReader;
+pub use self::steps::Frozen;
+pub use self::values::Wanted;
 
 /// Memory limits, chunk sizes and the commit interval.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

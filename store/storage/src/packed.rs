@@ -54,6 +54,33 @@ impl Packed {
         (self.places[position].end - self.places[position].start) as usize
     }
 
+    /// The memory that the rows take.
+    pub fn bytes(&self) -> usize {
+        self.buffers.iter().map(Vec::capacity).sum()
+    }
+
+    /// The list of the first `count` positions, if exactly that many are filled.
+    pub(super) fn first(mut self, count: usize) -> Option<Self> {
+        let is_filled = self.rows() - self.unfilled == count;
+        self.places.truncate(count);
+        if let Some(last) = self.buffers.last_mut() {
+            last.shrink_to_fit();
+        }
+        is_filled.then_some(Self { unfilled: 0, ..self })
+    }
+
+    /// Frees the rows, and keeps only their lengths.
+    pub(super) fn drop_rows(&mut self) {
+        self.buffers.clear();
+    }
+
+    /// Like [`Self::set`], but a tombstone leaves the position empty.
+    pub(super) fn set_value<E: Encoding>(&mut self, position: usize, row: RowRef<'_>) {
+        if row.value.is_some() {
+            self.set::<E>(position, row);
+        }
+    }
+
     /// Fills an empty position.
     pub(super) fn set<E: Encoding>(&mut self, position: usize, row: RowRef<'_>) {
         let len = E::len(row);

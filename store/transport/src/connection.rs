@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
+use detcd_budget::Account;
 use detcd_runtime::stop::Stop;
 use detcd_runtime::{Connection, Runtime};
 use futures_util::future::BoxFuture;
@@ -24,6 +25,7 @@ use super::flood_guard::FloodGuard;
 use super::floods::Floods;
 use super::handler::{Answering, Handler};
 use super::header_filter::HeaderFilter;
+use super::paced::Paced;
 use super::preface_timeout::PrefaceTimeout;
 use super::server::ServerOptions;
 use super::write_buffer::WriteBuffer;
@@ -59,6 +61,7 @@ struct Requests<R> {
     secured: Option<Secured>,
     user: Option<CertificateUser>,
     place: Arc<Place>,
+    account: Account,
     after_upgrade: AfterUpgrade,
     runtime: PhantomData<fn() -> R>,
 }
@@ -74,6 +77,9 @@ impl<R: Runtime> hyper::service::Service<http::Request<Incoming>> for Requests<R
         }
         if let Some(user) = &self.user {
             request.extensions_mut().insert(user.clone());
+        }
+        if !self.account.is_unlimited() {
+            request.extensions_mut().insert(self.account.clone());
         }
         if !self.place.take_request() {
             Box::pin(pending())
@@ -145,10 +151,12 @@ pub(super) async fn serve<R: Runtime>(
     options: ServerOptions,
     stop: Stop,
     place: Place,
+    account: Account,
     report: impl Fn(&str) + Send + 'static,
 ) {
     let (place, executor) = (Arc::new(place), Executor::<R>::default());
     let builder = builder(&options, executor.clone());
+    let connection = Box::new(Paced::new(connection, account.clone()));
     let connection = PrefaceTimeout::new(connection, Box::pin(R::sleep(options.opening_timeout)));
     let patience = options.write_timeout;
     let sleep = move || -> BoxFuture<'static, ()> { Box::pin(R::sleep(patience)) };
@@ -168,13 +176,14 @@ pub(super) async fn serve<R: Runtime>(
         secured,
         user,
         place: shared,
+        account: account.clone(),
         after_upgrade: after_upgrade.clone(),
         runtime,
     };
     let mut serving =
         pin!(builder.serve_connection_with_upgrades(TokioIo::new(connection), requests));
     let mut stopped = pin!(stop.stopped());
-    let mut given_up = pin!(given_up::<R>(&place, &options));
+    let mut given_up = pin!(given_up::<R>(&place, &options, &account));
     let mut stopping = false;
     let http = std::future::poll_fn(|context| {
         if !stopping && stopped.as_mut().poll(context).is_ready() {
@@ -199,17 +208,24 @@ pub(super) async fn serve<R: Runtime>(
             buffer.drive(pin!(protocol), || false).await?;
             buffer.drain().await
         };
-        R::select2(parting, upgraded).await;
+        R::select2(R::select2(parting, account.stalled()), upgraded).await;
         return;
     }
     R::select2(buffer.drain(), R::sleep(PARTING_TIME)).await;
 }
 
 /// Resolves when an unused connection should be closed: it was evicted to make room for a new connection, or
-/// `unused_timeout` has passed. Never resolves once the connection has carried a request.
-async fn given_up<R: Runtime>(place: &Place, options: &ServerOptions) {
-    R::select2(place.evicted(), R::sleep(options.unused_timeout)).await;
-    if place.is_used() {
-        pending().await
-    }
+/// `unused_timeout` has passed. A connection that has carried a request is closed only if it stalls.
+async fn given_up<R: Runtime>(place: &Place, options: &ServerOptions, account: &Account) {
+    let unused = async {
+        R::select2(place.evicted(), R::sleep(options.unused_timeout)).await;
+        if place.is_used() {
+            pending().await
+        }
+    };
+    let stalled = async {
+        account.stalled().await;
+        tracing::warn!(?account, "closing a connection that holds memory and reads nothing");
+    };
+    R::select2(unused, stalled).await;
 }

@@ -13,13 +13,15 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, Stream};
 use prost::Message;
 use tonic::body::Body;
-use tonic::codec::CompressionEncoding;
+use tonic::codec::{Codec as _, CompressionEncoding};
+use tonic::metadata::GRPC_CONTENT_TYPE;
 use tonic::server::Grpc;
 use tonic::{Request, Response, Status, Streaming};
 use tower_service::Service;
 
 use super::handler::Answering;
 use super::reply::Reply;
+use super::reply_stream::ReplyStream;
 use super::unary;
 
 /// Builds the [`Methods`] of a service from lines of the form `kind "Name" => function,`.
@@ -129,6 +131,9 @@ impl Methods {
         let service = Arc::clone(service);
         self.with(name, move |request, limits| {
             let bound = Bound { service: Arc::clone(&service), function };
+            if !request.headers().contains_key(unary::ENCODING) {
+                return Box::pin(bound.stream_plainly(request, limits).map(Ok));
+            }
             let mut server = limits.server(Codec::default());
             Box::pin(async move { Ok(server.streaming(bound, request).await) })
         })
@@ -163,6 +168,33 @@ impl Methods {
 pub(super) struct Bound<S, I, O> {
     pub(super) service: Arc<S>,
     pub(super) function: Function<S, I, O>,
+}
+
+impl<S, I, O, M> Bound<S, Streaming<I>, O>
+where
+    I: Message + Default + 'static,
+    O: Stream<Item = Result<M, Status>> + Send + 'static,
+    M: Message + 'static,
+{
+    async fn stream_plainly(
+        self,
+        request: http::Request<Body>,
+        limits: MessageLimits,
+    ) -> http::Response<Body> {
+        let decoder = Codec::<M, I>::default().decoder();
+        let request =
+            request.map(|body| Streaming::new_request(decoder, body, None, Some(limits.request)));
+        let (metadata, messages, _) =
+            match (self.function)(&self.service, Request::from_http(request)).await {
+                Ok(response) => response.into_parts(),
+                Err(status) => return status.into_http(),
+            };
+        let mut response =
+            http::Response::new(ReplyStream::new(Box::pin(messages), limits.response));
+        *response.headers_mut() = metadata.into_headers();
+        response.headers_mut().insert(http::header::CONTENT_TYPE, GRPC_CONTENT_TYPE);
+        response.map(Body::new)
+    }
 }
 
 impl<S, I, O> Service<Request<I>> for Bound<S, I, O>

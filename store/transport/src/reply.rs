@@ -1,7 +1,8 @@
 //! Encodes the response of a unary call, in one part or in several.
 
+use std::future::poll_fn;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use bytes::{BufMut, Bytes};
 use http::{HeaderMap, HeaderValue};
@@ -21,6 +22,11 @@ pub trait Reply: Send {
         usize::MAX
     }
 
+    /// Waits until the next part can be appended. An error resets the stream.
+    fn poll_part(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        Poll::Ready(Ok(()))
+    }
+
     /// Appends the next part of the message. The parts have [`size`](Self::size) bytes in total.
     fn append_part(&mut self, buffer: &mut Vec<u8>);
 }
@@ -33,6 +39,22 @@ impl<M: Message> Reply for M {
     fn append_part(&mut self, buffer: &mut Vec<u8>) {
         self.encode_raw(buffer);
     }
+}
+
+/// The length for the prefix of a message.
+pub(super) fn checked_length(size: usize, bytes_max: usize) -> Result<u32, Status> {
+    u32::try_from(size).ok().filter(|_| size <= bytes_max).ok_or_else(|| {
+        let text = format!("grpc: trying to send message larger than max ({size} vs. {bytes_max})");
+        Status::resource_exhausted(text)
+    })
+}
+
+/// The error for a result that would have to be in memory as a whole.
+pub fn exceeds_budget() -> Status {
+    Status::resource_exhausted(
+        "etcdserver: the result exceeds the free memory budget; \
+         read fewer keys at a time, or raise --memory-budget-bytes",
+    )
 }
 
 /// Marks a response whose message is sent in several parts. Trailers must not interrupt the message, because clients
@@ -54,11 +76,7 @@ pub(super) struct ReplyBody {
 impl ReplyBody {
     pub(super) fn new(reply: Box<dyn Reply>, bytes_max: usize) -> Result<Self, Status> {
         let size = reply.size();
-        let length = u32::try_from(size).ok().filter(|_| size <= bytes_max).ok_or_else(|| {
-            let text =
-                format!("grpc: trying to send message larger than max ({size} vs. {bytes_max})");
-            Status::resource_exhausted(text)
-        })?;
+        let length = checked_length(size, bytes_max)?;
         Ok(Self { reply: Some(reply), length: Some(length), unsent: size, has_ended: false })
     }
 
@@ -67,12 +85,13 @@ impl ReplyBody {
     }
 
     /// The whole message without its prefix.
-    pub(super) fn into_message(mut self) -> Bytes {
+    pub(super) async fn into_message(mut self) -> Result<Bytes, Status> {
         let mut message = Vec::with_capacity(self.unsent);
-        while self.reply.is_some() {
+        while let Some(reply) = &mut self.reply {
+            poll_fn(|context| reply.poll_part(context)).await?;
             self.append_part(&mut message);
         }
-        message.into()
+        Ok(message.into())
     }
 
     fn next_part(&mut self) -> Option<Bytes> {
@@ -103,8 +122,11 @@ impl http_body::Body for ReplyBody {
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
-        _: &mut Context<'_>,
+        context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        if let Some(reply) = &mut self.reply {
+            ready!(reply.poll_part(context))?;
+        }
         if let Some(part) = self.next_part() {
             return Poll::Ready(Some(Ok(Frame::data(part))));
         }

@@ -3,6 +3,7 @@
 use std::io;
 use std::time::Duration;
 
+use detcd_budget::Budget;
 use detcd_runtime::stop::Stop;
 use detcd_runtime::tasks::Tasks;
 use detcd_runtime::{Connection, Listener, Network, Runtime};
@@ -71,6 +72,7 @@ pub struct Server {
     /// The options for clients without TLS, if this server uses TLS and serves them too.
     plain: Option<ServerOptions>,
     log_throttle: CauseThrottle,
+    budget: Option<Budget>,
 }
 
 impl Server {
@@ -83,7 +85,14 @@ impl Server {
             handshakes: Admission::new(HANDSHAKES_MAX),
             plain: None,
             log_throttle: CauseThrottle::default(),
+            budget: None,
         }
+    }
+
+    /// Gives each connection an [`Account`](detcd_budget::Account), which its requests carry as an extension.
+    #[must_use]
+    pub fn with_budget(self, budget: Budget) -> Self {
+        Self { budget: Some(budget), ..self }
     }
 
     /// Returns a TLS-enabled copy that shares this server's connection limits.
@@ -176,13 +185,14 @@ impl Server {
                 }
             }
         };
+        let account = self.budget.map(|budget| budget.account(&client)).unwrap_or_default();
         let log_throttle = self.log_throttle;
         let report = move |error: &str| {
             if let Some(skipped) = log_throttle.due(error, R::wall_clock()) {
                 tracing::warn!(client, error, skipped, "a client violated the rules of HTTP/2");
             }
         };
-        connection::serve::<R>(opened, self.handler, options, stop, place, report).await;
+        connection::serve::<R>(opened, self.handler, options, stop, place, account, report).await;
     }
 
     /// Prepares a connection to a port with TLS. Returns `None` if the client is refused or gone.

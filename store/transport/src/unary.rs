@@ -6,6 +6,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use detcd_api::Error;
+use detcd_budget::{Account, Charge};
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
 use http::{HeaderName, header};
@@ -18,9 +20,9 @@ use tonic::{Request, Response, Status};
 
 use super::Verbatim;
 use super::methods::{Bound, MessageLimits};
-use super::reply::{InParts, PREFIX_BYTES, Reply, ReplyBody};
+use super::reply::{InParts, PREFIX_BYTES, Reply, ReplyBody, exceeds_budget};
 
-const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
+pub(super) const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
 type Executing<'a> = BoxFuture<'a, Result<(MetadataMap, Box<dyn Reply>), Status>>;
 type Read = Option<Result<Frame<Bytes>, Status>>;
@@ -28,7 +30,7 @@ type Read = Option<Result<Frame<Bytes>, Status>>;
 /// A unary method without its message types, so that the rest of this module is compiled only once.
 pub(super) trait Method: Send + Sync {
     /// Executes an encoded request.
-    fn call(&self, metadata: MetadataMap, message: Bytes) -> Executing<'_>;
+    fn call(&self, request: Request<Bytes>) -> Executing<'_>;
 }
 
 impl<S, I, O> Method for Bound<S, I, O>
@@ -37,9 +39,10 @@ where
     I: Message + Default,
     O: Reply + 'static,
 {
-    fn call(&self, metadata: MetadataMap, message: Bytes) -> Executing<'_> {
+    fn call(&self, request: Request<Bytes>) -> Executing<'_> {
+        let (metadata, extensions, message) = request.into_parts();
         let executing = I::decode(message).map(|message| {
-            let request = Request::from_parts(metadata, http::Extensions::new(), message);
+            let request = Request::from_parts(metadata, extensions, message);
             (self.function)(&self.service, request)
         });
         Box::pin(async move {
@@ -58,11 +61,11 @@ pub(super) async fn answer(
     mut request: http::Request<Body>,
     limits: MessageLimits,
 ) -> http::Response<Body> {
-    let Some(message) = take_plain_message(&mut request, limits.request).await else {
-        return answer_with_tonic(method, request, limits).await;
+    let message = match take_plain_message(&mut request, limits.request).await {
+        Ok(message) => message,
+        Err(bytes) => return answer_with_tonic(method, request, bytes, limits).await,
     };
-    let metadata = MetadataMap::from_headers(std::mem::take(request.headers_mut()));
-    let reply = method.call(metadata, message).await;
+    let reply = method.call(Request::from_http(request.map(|_| message))).await;
     match reply
         .and_then(|(metadata, reply)| Ok((metadata, ReplyBody::new(reply, limits.response)?)))
     {
@@ -80,23 +83,28 @@ pub(super) async fn answer(
 }
 
 /// Returns the request's message if the body is one frame with exactly one uncompressed message of at most `bytes_max`
-/// bytes. If this function returns `None`, `request` still has its whole body.
-async fn take_plain_message(request: &mut http::Request<Body>, bytes_max: usize) -> Option<Bytes> {
-    if request.headers().contains_key(ENCODING) {
-        return None;
-    }
+/// bytes. Otherwise, `request` still has its whole body, and the error is the announced size of the message.
+async fn take_plain_message(
+    request: &mut http::Request<Body>,
+    bytes_max: usize,
+) -> Result<Bytes, usize> {
+    let is_plain = !request.headers().contains_key(ENCODING);
     let body = request.body_mut();
     let (first, mut second) = (next_frame(body).await, None);
-    if let Some(message) = data(&first).and_then(|data| plain_message(data, bytes_max)) {
+    if let Some(message) =
+        data(&first).filter(|_| is_plain).and_then(|data| plain_message(data, bytes_max))
+    {
         second = next_frame(body).await;
         if second.is_none() {
             // A slice would keep h2's whole read buffer alive while the request runs.
-            return Some(Bytes::copy_from_slice(message));
+            return Ok(Bytes::copy_from_slice(message));
         }
     }
+    let prefix = data(&first).and_then(|data| data.first_chunk::<PREFIX_BYTES>());
+    let bytes = prefix.map_or(bytes_max, |[_, length @ ..]| u32::from_be_bytes(*length) as usize);
     let read = stream::iter(first.into_iter().chain(second));
     *body = Body::new(StreamBody::new(read.chain(BodyStream::new(std::mem::take(body)))));
-    None
+    Err(bytes.min(bytes_max))
 }
 
 /// Skips empty data frames, with which some clients end a request.
@@ -126,27 +134,42 @@ fn plain_message(data: &[u8], bytes_max: usize) -> Option<&[u8]> {
 fn answer_with_tonic(
     method: Arc<dyn Method>,
     request: http::Request<Body>,
+    announced_bytes: usize,
     limits: MessageLimits,
 ) -> BoxFuture<'static, http::Response<Body>> {
-    let bound = Bound {
-        service: Arc::new(Untyped { method, limits }),
-        function: |untyped: &Untyped, request| Box::pin(untyped.call(request)),
-    };
-    Box::pin(async move { limits.server(Verbatim).unary(bound, request).await })
+    Box::pin(async move {
+        let account = request.extensions().get::<Account>().cloned().unwrap_or_default();
+        let Ok(announced) = account.admit(announced_bytes) else {
+            return Status::from(Error::RequestTooManyRequests).into_http();
+        };
+        let bound = Bound {
+            service: Arc::new(Untyped { method, limits, account, announced }),
+            function: |untyped: &Untyped, request| Box::pin(untyped.call(request)),
+        };
+        limits.server(Verbatim).unary(bound, request).await
+    })
 }
 
 /// A method that takes and returns encoded messages.
 struct Untyped {
     method: Arc<dyn Method>,
     limits: MessageLimits,
+    account: Account,
+    announced: Charge,
 }
 
 impl Untyped {
     async fn call(&self, request: Request<Bytes>) -> Result<Response<Bytes>, Status> {
-        let (metadata, _, message) = request.into_parts();
-        let (metadata, reply) = self.method.call(metadata, message).await?;
-        let message = ReplyBody::new(reply, self.limits.response)?.into_message();
-        Ok(Response::from_parts(metadata, message, http::Extensions::new()))
+        let _decompressed =
+            self.account.call(request.get_ref().len().saturating_sub(self.announced.bytes()));
+        let (metadata, reply) = self.method.call(request).await?;
+        let (size, mut copies) = (reply.size(), self.account.result());
+        let body = ReplyBody::new(reply, self.limits.response)?;
+        // Only reads have several parts. A write has happened, so its response must not be refused.
+        if body.has_several_parts() {
+            copies.grow(2 * size).map_err(|_| exceeds_budget())?;
+        }
+        Ok(Response::from_parts(metadata, body.into_message().await?, http::Extensions::new()))
     }
 }
 

@@ -27,6 +27,7 @@
 //! When a queue has reached [`Limits::queue_bytes_max`], it accepts no more events, and its stream does not read the
 //! history. While 16 messages without events wait in a queue, its stream reads no further request. So a client that
 //! does not read its responses costs only its queue, one read of the history, and a few groups of responses.
+//! All of these count towards the memory budget of the connection. Without room in it, watchers lag and wait.
 //!
 //! [`Subscription`] makes the decisions for a stream and never waits. One task per stream reads the requests and sends
 //! the responses.

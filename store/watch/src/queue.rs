@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, PoisonError};
 
 use detcd_api::Error;
+use detcd_budget::Charge;
 use detcd_machine::Event;
 use tokio::sync::Notify;
 
@@ -12,6 +13,8 @@ use super::watcher::Watcher;
 
 /// Approximate memory of each message and each event, in addition to its key and value.
 const OVERHEAD_BYTES: usize = 128;
+/// A queue may reach this size even if its connection has no room, so that a client that keeps up gets small events.
+const GUARANTEED_BYTES: usize = 16 << 10;
 
 /// A message for the client of a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -107,6 +110,8 @@ pub(super) struct Queue {
 struct State {
     outputs: VecDeque<Output>,
     bytes: usize,
+    /// Has the size `bytes`.
+    charge: Charge,
     /// Number of messages that are not events.
     control_count: usize,
     lagging: BTreeMap<i64, Lagging>,
@@ -124,6 +129,7 @@ impl State {
             delivery.assert_valid();
         }
         self.bytes += output.bytes();
+        self.charge.set(self.bytes);
         self.control_count += usize::from(!output.is_events());
         self.outputs.push_back(output);
     }
@@ -132,6 +138,11 @@ impl State {
 impl Queue {
     pub(super) fn new(bytes_max: usize) -> Self {
         Self { bytes_max, state: Mutex::default(), changed: Notify::new() }
+    }
+
+    /// Counts the messages of a new queue in `charge`.
+    pub(super) fn charge_to(&self, charge: Charge) {
+        self.state().charge = charge;
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -150,7 +161,9 @@ impl Queue {
     /// revision on.
     pub(super) fn offer(&self, delivery: Delivery) -> bool {
         let mut state = self.state();
-        let has_room = state.bytes < self.bytes_max;
+        let has_room = state.bytes < self.bytes_max
+            && (state.charge.has_spare_room()
+                || state.bytes + delivery.bytes() <= GUARANTEED_BYTES);
         if has_room {
             state.push(Output::Events(delivery));
         } else {
@@ -236,6 +249,8 @@ impl Queue {
         let output = state.outputs.pop_front()?;
         state.popped_count += 1;
         state.bytes -= output.bytes();
+        let bytes = state.bytes;
+        state.charge.set(bytes);
         state.control_count -= usize::from(!output.is_events());
         assert_eq!(state.outputs.is_empty(), state.bytes == 0, "only messages have bytes");
         assert!(state.control_count <= state.outputs.len(), "a missing message is counted");

@@ -55,6 +55,10 @@ impl<W: Deref<Target = Watcher>> Roster<W> {
         self.watchers.contains_key(&watch_id)
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.watchers.len()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.watchers.is_empty()
     }

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::watch_server::Watch;
 use detcd_api::etcdserverpb::{ResponseHeader, WatchRequest};
+use detcd_budget::Account;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use futures_util::Stream;
@@ -105,6 +106,15 @@ impl<R: Runtime> WatchService<R> {
     pub fn open(
         &self,
         metadata: MetadataMap,
+        requests: impl Stream<Item = Result<WatchRequest, Status>> + Send + Unpin + 'static,
+    ) -> Result<ResponseStream, Status> {
+        self.open_for(Account::default(), metadata, requests)
+    }
+
+    fn open_for(
+        &self,
+        account: Account,
+        metadata: MetadataMap,
         mut requests: impl Stream<Item = Result<WatchRequest, Status>> + Send + Unpin + 'static,
     ) -> Result<ResponseStream, Status> {
         if requires_leader(&metadata) && !self.member.has_leader() {
@@ -113,7 +123,7 @@ impl<R: Runtime> WatchService<R> {
         let (responses, receiver) = mpsc::channel(GROUP_COUNT_MAX + 1);
         // This slot is reserved for the final status, which must reach the client even if the channel is full.
         let last_word = responses.clone().try_reserve_owned().expect("the channel is new");
-        let mut session = Session::new(self.clone(), metadata);
+        let mut session = Session::new(self.clone(), account, metadata);
         // The task ends when the client disconnects or the member stops.
         drop(R::spawn(async move {
             // `run` only borrows its arguments, because the task would reserve memory for each move of them.
@@ -133,7 +143,8 @@ impl<R: Runtime> Watch for WatchService<R> {
         &self,
         request: Request<Streaming<WatchRequest>>,
     ) -> Result<Response<Self::WatchStream>, Status> {
-        let (metadata, _, requests) = request.into_parts();
-        self.open(metadata, requests).map(Response::new)
+        let (metadata, mut extensions, requests) = request.into_parts();
+        self.open_for(extensions.remove().unwrap_or_default(), metadata, requests)
+            .map(Response::new)
     }
 }

@@ -9,12 +9,13 @@ use bytes::Bytes;
 use detcd_api::Error;
 use detcd_api::etcdserverpb::watch_request::RequestUnion;
 use detcd_api::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse};
+use detcd_budget::{Account, Charge};
 use detcd_machine::Revision;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
@@ -40,22 +41,28 @@ const GROUP_BYTES_MAX: usize = 64 << 10;
 /// How often the permission for a new watcher is checked if permissions keep changing meanwhile.
 const CHECKS_MAX: usize = 8;
 
+/// The approximate memory of a watcher.
+const WATCHER_BYTES: usize = 512;
+
 /// Serves one Watch stream: passes requests to its `Subscription` and sends the responses.
 pub(super) struct Session<R> {
     service: WatchService<R>,
     metadata: MetadataMap,
     subscription: Subscription,
+    account: Account,
+    watchers: Charge,
 }
 
 type Responses = mpsc::Sender<Group>;
 
 /// A completed read of the history.
-type Read = (Reading, Result<Batch, HistoryError>);
+type Read = (Reading, Result<Batch, HistoryError>, Charge);
 
 impl<R: Runtime> Session<R> {
-    pub(super) fn new(service: WatchService<R>, metadata: MetadataMap) -> Self {
+    pub(super) fn new(service: WatchService<R>, account: Account, metadata: MetadataMap) -> Self {
         let subscription = service.hub.subscribe();
-        Self { service, metadata, subscription }
+        subscription.queue.charge_to(account.response(0));
+        Self { service, metadata, subscription, watchers: account.call(0), account }
     }
 
     /// Serves the stream until the client disconnects, an error occurs or the member stops. If the client requires a
@@ -75,6 +82,7 @@ impl<R: Runtime> Session<R> {
             if reading.is_none() {
                 reading = self.subscription.next_reading().map(|next| self.read(next));
             }
+            self.watchers.set(self.subscription.watcher_count() * WATCHER_BYTES);
             if tick.is_none() && self.subscription.wants_ticks() {
                 tick = Some(Box::pin(R::sleep(self.service.options.interval::<R>())));
             }
@@ -92,7 +100,7 @@ impl<R: Runtime> Session<R> {
                     Some(request) => self.accept(request.map_err(broken)?).await,
                     None => requests_open = false,
                 },
-                (done, read) = finished(&mut reading) => {
+                (done, read, _charge) = finished(&mut reading) => {
                     reading = None;
                     self.feed(done, read)?;
                 }
@@ -134,8 +142,14 @@ impl<R: Runtime> Session<R> {
         if request.start_revision < 0 {
             return Err(Error::Compacted.to_string());
         }
+        if self.account.admit(0).is_err() {
+            return Err(Error::RequestTooManyRequests.to_string());
+        }
         for _ in 0..CHECKS_MAX {
             let permit = self.permit(request).await.map_err(Error::with_code_in_text)?;
+            if let Some(user) = &permit.user {
+                self.account.set_user(user);
+            }
             let range = KeyRange::from_wire(&request.key, &request.range_end)
                 .ok_or_else(|| Error::EmptyWatcherRange.to_string())?;
             let interest = Interest::new(request, range);
@@ -158,16 +172,32 @@ impl<R: Runtime> Session<R> {
         Ok(Permit { user, revocations })
     }
 
+    /// The read has its own task, because it must not keep its turn while this task waits for something else.
     fn read(&self, reading: Reading) -> BoxFuture<'static, Read> {
-        let hub = &self.service.hub;
-        let limits = hub.limits();
-        let read = hub.history().events(
-            reading.from,
-            reading.to,
-            limits.batch_revisions_max,
-            limits.batch_bytes_max,
-        );
-        Box::pin(async move { (reading, read.await) })
+        let (hub, account) = (self.service.hub.clone(), self.account.clone());
+        let read = async move {
+            let (Reading { from, to, .. }, limits) = (reading, hub.limits());
+            let _turn = account.stream_turn(limits.batch_bytes_max).await;
+            let batch = hub
+                .history()
+                .events(from, to, limits.batch_revisions_max, limits.batch_bytes_max)
+                .await;
+            let events = batch.iter().flat_map(|it| &it.revisions).flat_map(|(_, events)| events);
+            let charge =
+                account.response(events.map(|it| it.kv.key.len() + it.kv.value.len()).sum());
+            (reading, batch, charge)
+        };
+        let (mut sender, receiver) = oneshot::channel();
+        drop(R::spawn(async move {
+            tokio::select! {
+                biased;
+                () = sender.closed() => {}
+                read = read => drop(sender.send(read)),
+            }
+        }));
+        Box::pin(async move {
+            receiver.await.unwrap_or((reading, Err(HistoryError::Stopped), Charge::default()))
+        })
     }
 
     fn feed(&mut self, reading: Reading, read: Result<Batch, HistoryError>) -> Result<(), Status> {
@@ -187,7 +217,7 @@ impl<R: Runtime> Session<R> {
         let count = self.subscription.queue.len().min(GROUP_MESSAGES_MAX);
         let header = self.service.member.header();
         let mut group: Vec<WatchResponse> = Vec::with_capacity(count);
-        let (mut bytes, mut events) = (0, 0);
+        let (mut bytes, mut events, mut charge) = (0, 0, self.account.response(0));
         for _ in 0..count {
             let Some(output) = self.subscription.pop() else { break };
             bytes += output.bytes();
@@ -198,6 +228,7 @@ impl<R: Runtime> Session<R> {
                 ),
                 _ => (Vec::new(), false),
             };
+            charge.set(bytes);
             let previous = self.previous(needed).await?;
             bytes += previous.values().map(|kv| kv.key.len() + kv.value.len()).sum::<usize>();
             let revoked = self.subscription.end_revoked(&output);
@@ -216,7 +247,8 @@ impl<R: Runtime> Session<R> {
             }
         }
         self.service.hub.sent_events().inc_by(events);
-        Ok(group)
+        charge.set(bytes);
+        Ok(Box::new((group, charge)))
     }
 
     async fn previous(&self, needed: Vec<Revision>) -> Result<Previous, Status> {

@@ -53,6 +53,10 @@ impl Subscription {
         }
     }
 
+    pub(super) fn watcher_count(&self) -> usize {
+        self.watchers.len()
+    }
+
     /// Adds a watcher and returns its id. If `watch_id` is 0, the server chooses the next free id.
     pub fn create(&mut self, watch_id: i64, interest: Interest) -> Result<i64, Error> {
         self.create_with(watch_id, interest, None)

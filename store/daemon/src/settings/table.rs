@@ -140,6 +140,16 @@ pub(super) static FLAGS: &[Flag] = &[
         "Size of the cache for recently read values in bytes. Not a flag of etcd.",
     ),
     Flag(
+        "memory-budget-bytes",
+        field!(memory_budget_bytes),
+        "Memory for the cache and the work of clients; 0 for a third of the available memory. Not a flag of etcd.",
+    ),
+    Flag(
+        "client-limits",
+        field!(client_limits),
+        "Limits such as 'prefix=/a/ bytes=1000000 keys=500 rate=100,user=ann rate=20'. Not a flag of etcd.",
+    ),
+    Flag(
         "snapshot-send-rate",
         field!(snapshot_send_rate),
         "Maximum bytes per second of a snapshot for another member; 0 for no limit. Not a flag of etcd.",

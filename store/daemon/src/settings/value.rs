@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use detcd_node::config::{ClusterState, TlsVersion, parse_duration, parse_integer};
+use detcd_node::config::{ClientLimit, ClusterState, TlsVersion, parse_duration, parse_integer};
 
 /// A type that can be the value of a flag.
 pub(super) trait Value: Sized {
@@ -36,6 +36,16 @@ impl Value for Vec<String> {
 
     fn to_text(&self) -> String {
         self.join(",")
+    }
+}
+
+impl Value for Vec<ClientLimit> {
+    fn parse(text: &str) -> Result<Self, String> {
+        Vec::<String>::parse(text)?.iter().map(|entry| entry.parse()).collect()
+    }
+
+    fn to_text(&self) -> String {
+        self.iter().map(ClientLimit::to_string).collect::<Vec<_>>().to_text()
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use detcd_api::etcdserverpb::alarm_request::AlarmAction;
-use detcd_api::etcdserverpb::{AlarmRequest, AlarmType, MemberPromoteRequest};
+use detcd_api::etcdserverpb::{AlarmRequest, AlarmType, MemberPromoteRequest, PutRequest};
 
 use super::connections::connected;
 use super::daemon::{Cluster, eventually};
@@ -25,6 +25,7 @@ async fn scrape_everything(cluster: &Cluster) -> String {
     };
     eventually("an alarm", async || client.maintenance().alarm(alarm).await.ok()).await;
     get(member.client_port, "/readyz");
+    client.kv().put(PutRequest::new("closed", "")).await.unwrap_err();
     let awaited = [
         "etcd_cluster_version{",
         "etcd_network_snapshot_send_total_duration_seconds_count{",

@@ -119,7 +119,12 @@ pub(super) async fn catch_up_by_snapshot(
 
 /// Starts a cluster whose third member has caught up through a snapshot.
 pub(super) async fn cluster_after_snapshot() -> Cluster {
-    let flags = ["--snapshot-count=5", "--snapshot-catchup-entries=5", "--metrics=extensive"];
+    let flags = [
+        "--snapshot-count=5",
+        "--snapshot-catchup-entries=5",
+        "--metrics=extensive",
+        "--client-limits=prefix=closed rate=0",
+    ];
     let cluster = Cluster::start_with(BINARY.as_ref(), 3, &flags);
     let [first, _, lagging] = cluster.members.as_slice() else { panic!("three members") };
     connected(lagging).await;

@@ -171,6 +171,12 @@ impl RangeReader {
         RangeOutcome { kvs: Vec::new(), more, count: self.count.unwrap_or(self.met) }
     }
 
+    /// The number of keys that take memory in the reader.
+    #[must_use]
+    pub fn selected_count(&self) -> usize {
+        self.picks.len() + self.slots.len()
+    }
+
     fn is_done(&self) -> bool {
         self.unwalked.is_none() && self.picks.is_empty()
     }

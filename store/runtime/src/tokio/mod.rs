@@ -9,6 +9,7 @@
 mod descriptors;
 mod disk;
 mod etcd_marks;
+mod memory;
 mod network;
 mod process;
 mod read_only;
@@ -140,5 +141,9 @@ impl Runtime for TokioRuntime {
 
     fn process() -> Option<Process> {
         process::read()
+    }
+
+    fn memory_limit() -> Option<u64> {
+        memory::limit()
     }
 }

@@ -47,7 +47,7 @@ fn parse(process: Process, stat: &str, status: &str, system: &str) -> Option<Pro
 }
 
 /// The number in the line that begins with `name`.
-fn value(text: &str, name: &str) -> Option<u64> {
+pub(super) fn value(text: &str, name: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(name))?;
     line.split_ascii_whitespace().next()?.parse().ok()
 }

@@ -1,5 +1,6 @@
 //! Steps that the methods of the auth service share, such as checking a password and creating a token.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,6 +11,7 @@ use detcd_machine::{AuthCommand, AuthRejection, Command, Outcome, Rejection, Req
 use detcd_replica::Replica;
 use detcd_runtime::Runtime;
 use prost::Message;
+use tokio::sync::Semaphore;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Status};
 
@@ -17,15 +19,18 @@ use super::super::{Limits, error_mapping, header, identity};
 
 /// How long a login waits for a quorum before it settles for a local token. Well below the 5 s for which tools wait.
 const QUORUM_PATIENCE: Duration = Duration::from_secs(2);
+/// A flood of logins must not take the threads that the log and the database need.
+const PASSWORD_CHECKS_MAX: usize = 8;
 
 #[derive(Debug, Clone)]
 pub(crate) struct AuthService<R: Runtime> {
     pub(super) replica: Replica<R>,
+    checks: Arc<Semaphore>,
 }
 
 impl<R: Runtime> AuthService<R> {
     pub(crate) fn new(replica: Replica<R>) -> Self {
-        Self { replica }
+        Self { replica, checks: Arc::new(Semaphore::new(PASSWORD_CHECKS_MAX)) }
     }
 
     pub(super) fn limits(&self) -> Limits {
@@ -91,7 +96,14 @@ impl<R: Runtime> AuthService<R> {
             }
             Ok((auth.revision(), user.password.to_vec()))
         })?;
-        match password::verify::<R>(password.to_owned(), hash).await {
+        let (turn, password) =
+            (Arc::clone(&self.checks).acquire_owned().await, password.to_owned());
+        // The check keeps its turn even if the client gives up.
+        let checking = R::spawn(async move {
+            let _turn = turn;
+            password::verify::<R>(password, hash).await
+        });
+        match checking.await.map_err(|_| Error::Stopped)? {
             true => Ok(auth_revision),
             false => Err(Error::AuthFailed),
         }

@@ -26,6 +26,7 @@ use detcd_replica::Replica;
 use detcd_runtime::Runtime;
 use detcd_runtime::stop::Stop;
 use detcd_runtime::tasks::Tasks;
+use detcd_state::Delivery;
 use detcd_watch::WatchService;
 use tokio::sync::oneshot;
 use tonic::metadata::MetadataMap;
@@ -82,7 +83,7 @@ impl<R: Runtime> Client<R> {
     }
 
     async fn range(&self, range: RangeRequest) -> Result<RangeResponse, Status> {
-        Ok(self.kv.range(self.request(range)).await?.into_inner().decoded())
+        Ok(self.kv.range(self.request(range), Delivery::Whole).await?.into_inner().decoded())
     }
 
     async fn txn(&self, txn: TxnRequest) -> Result<TxnResponse, Status> {

@@ -9,6 +9,7 @@ mod json;
 mod memory_budget;
 mod metadata;
 mod methods;
+mod parts;
 mod requests;
 mod responses;
 pub(crate) mod web_socket;
@@ -16,6 +17,7 @@ pub(crate) mod web_socket;
 use std::sync::Arc;
 
 use axum::http::{Method as Verb, Request, Response};
+use detcd_budget::Account;
 use detcd_config::Config;
 use detcd_runtime::Runtime;
 use futures_util::stream::{self, BoxStream, StreamExt};
@@ -29,6 +31,8 @@ use self::codec::Codec;
 use self::memory_budget::{Budget, Share};
 use self::methods::Method;
 use self::requests::Values;
+
+pub(crate) use self::parts::{InParts, split};
 
 /// Maximum number of open gateway streams across all clients, to bound their memory.
 const STREAMS_MAX: usize = 10_000;
@@ -86,10 +90,13 @@ impl Gateway {
         let metadata = metadata::of_request(&head.headers)?;
         let body = requests::whole::<R>(body, share).await?;
         let message = method.read(&body)?;
-        let request = tonic::Request::from_parts(metadata, Extensions::default(), message);
+        let (mut extensions, account) = account_of(&head.extensions);
+        extensions.insert(InParts);
+        let request = tonic::Request::from_parts(metadata, extensions, message);
         let mut client = client(member).await?;
-        let response = client.unary(request, method.path(), Codec::new(method.output())).await?;
-        responses::message(&response)
+        let response =
+            client.server_streaming(request, method.path(), Codec::new(method.output())).await?;
+        responses::message(response, account).await
     }
 
     /// Calls a method whose response is a stream.
@@ -113,11 +120,12 @@ impl Gateway {
             let body = requests::whole::<R>(body, share).await?;
             stream::iter([method.read(&body)?]).boxed()
         };
-        let request = tonic::Request::from_parts(metadata, Extensions::default(), messages);
+        let (extensions, account) = account_of(&head.extensions);
+        let request = tonic::Request::from_parts(metadata, extensions, messages);
         let mut client = client(member).await?;
         let codec = Codec::new(method.output());
         let response = client.streaming(request, method.path(), codec).await?;
-        Ok(responses::lines(response, permit).await)
+        Ok(responses::lines(response, permit, account).await)
     }
 }
 
@@ -136,6 +144,14 @@ async fn messages<R: Runtime>(
         Some((method.read(&value).ok()?, values))
     });
     Ok(stream::iter(first).chain(rest).boxed())
+}
+
+/// The client's account, also as the extensions for its gRPC call.
+fn account_of(request: &Extensions) -> (Extensions, Account) {
+    let (mut extensions, account) =
+        (Extensions::new(), request.get::<Account>().cloned().unwrap_or_default());
+    extensions.insert(account.clone());
+    (extensions, account)
 }
 
 fn find(request: &Request<Body>) -> Result<&'static Method, Status> {

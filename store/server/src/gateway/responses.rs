@@ -2,6 +2,7 @@
 
 use axum::http::{HeaderValue, Response, StatusCode, header};
 use bytes::Bytes;
+use detcd_budget::Account;
 use futures_util::{StreamExt, stream};
 use http_body::Frame;
 use http_body_util::StreamBody;
@@ -11,17 +12,39 @@ use tokio::sync::OwnedSemaphorePermit;
 use tonic::body::Body;
 use tonic::{Code, Status, Streaming};
 
+use super::parts::Joiner;
 use super::{json, metadata};
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
-/// Returns the response of a unary method.
-pub(super) fn message(
-    response: &tonic::Response<DynamicMessage>,
+/// Returns the response of a unary method, which arrives in [parts](super::parts).
+pub(super) async fn message(
+    response: tonic::Response<Streaming<DynamicMessage>>,
+    account: Account,
 ) -> Result<Response<Body>, Status> {
-    let body = json::write(response.get_ref())?;
-    let mut answer = Response::new(Body::new(http_body_util::Full::new(Bytes::from(body))));
-    *answer.headers_mut() = metadata::of_response(response.metadata());
+    let (metadata, mut parts, _) = response.into_parts();
+    let first =
+        parts.message().await?.ok_or_else(|| Status::internal("the response has no message"))?;
+    let body = match parts.message().await? {
+        None => {
+            Body::new(http_body_util::Full::new(account.until_sent(json::write(&first)?.into())))
+        }
+        Some(second) => {
+            let parts = stream::iter([Ok(first), Ok(second)]).chain(parts);
+            let mut joiner = Joiner::default();
+            Body::new(StreamBody::new(parts.map(Some).chain(stream::iter([None])).map(
+                move |part| {
+                    let text = match part {
+                        Some(part) => joiner.push(&part?)?,
+                        None => joiner.end().into(),
+                    };
+                    Ok::<_, Status>(Frame::data(account.until_sent(text)))
+                },
+            )))
+        }
+    };
+    let mut answer = Response::new(body);
+    *answer.headers_mut() = metadata::of_response(&metadata);
     answer.headers_mut().insert(header::CONTENT_TYPE, JSON);
     Ok(answer)
 }
@@ -47,6 +70,7 @@ pub(super) fn refusal(status: &Status) -> Response<Body> {
 pub(super) async fn lines(
     response: tonic::Response<Streaming<DynamicMessage>>,
     permit: OwnedSemaphorePermit,
+    account: Account,
 ) -> Response<Body> {
     let headers = metadata::of_response(response.metadata());
     let mut messages = response.into_inner().fuse();
@@ -57,7 +81,7 @@ pub(super) async fn lines(
     };
     let lines = stream::iter(first).chain(messages).map(move |message| {
         let _permit = &permit;
-        line(message)
+        account.until_sent(line(message))
     });
     let frames = lines.map(|line| Ok::<_, Status>(Frame::data(line)));
     let mut answer = Response::new(Body::new(StreamBody::new(frames)));

@@ -12,16 +12,25 @@ impl History {
     /// Passes the rows at the sorted `revisions` to `take`. Omits rows that do not exist.
     pub(crate) fn visit(
         &self,
-        mut revisions: &[Revision],
+        revisions: &[Revision],
         mut take: impl FnMut(Revision, RowRef<'_>),
     ) -> Result<(), Error> {
-        let mut take = |revision, row: RowRef<'_>| {
+        self.visit_while(revisions, |revision, row| {
             take(revision, row);
-            ControlFlow::<()>::Continue(())
-        };
+            ControlFlow::Continue(())
+        })
+    }
+
+    pub(crate) fn visit_while(
+        &self,
+        mut revisions: &[Revision],
+        mut take: impl FnMut(Revision, RowRef<'_>) -> ControlFlow<()>,
+    ) -> Result<(), Error> {
         while let Some((at, inside)) = self.split_off_segment(&mut revisions) {
             let segment = &self.segments[at];
-            segment.select(inside, |_, block| segment.rows(block, &mut take).map(drop))?;
+            if segment.select(inside, |_, block| segment.rows(block, &mut take))?.is_break() {
+                break;
+            }
         }
         Ok(())
     }

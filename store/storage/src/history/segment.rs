@@ -156,8 +156,8 @@ impl Segment {
     pub(super) fn select(
         &self,
         revisions: &[Revision],
-        mut take: impl FnMut(usize, &Block<'_>) -> Result<(), Error>,
-    ) -> Result<(), Error> {
+        mut take: impl FnMut(usize, &Block<'_>) -> Result<ControlFlow<()>, Error>,
+    ) -> Result<ControlFlow<()>, Error> {
         let next_block = |at: &mut usize, revision: &Revision| {
             *at = self.layout.block_from(*at, *revision);
             Some(*at)
@@ -170,9 +170,9 @@ impl Segment {
             (inside, rest) =
                 rest.split_at(rest.iter().take_while(|it| **it <= block.summary.last).count());
             block.retain(|revision| inside.binary_search(&revision).is_ok());
-            take(at, &block).map(ControlFlow::Continue)
+            take(at, &block)
         };
-        self.blocks(wanted.into_iter(), each).map(drop)
+        self.blocks(wanted.into_iter(), each)
     }
 
     /// Reads the block of `revision` if that takes neither the disk nor much time.
@@ -199,14 +199,14 @@ impl Segment {
 
     pub(super) fn remove(&mut self, revisions: &[Revision]) -> Result<(), Error> {
         let (mut totals, mut cleared) = (self.layout.totals, Vec::new());
-        self.select(revisions, |at, block| {
+        _ = self.select(revisions, |at, block| {
             let stored: u64 = block.heads().map(|(_, head)| head.stored_bytes()).sum();
             totals.rows -= u64::from(block.live.count_ones());
             totals.stored -= stored;
             totals.removed += stored;
             totals.garbage += (block.bytes.len() as u64 * stored).div_ceil(block.summary.stored);
             cleared.push((at, block.live));
-            Ok(())
+            Ok(ControlFlow::Continue(()))
         })?;
         self.layout.totals = totals;
         cleared.into_iter().for_each(|(at, rows)| self.layout.blocks[at].live &= !rows);

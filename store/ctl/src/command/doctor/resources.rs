@@ -155,6 +155,18 @@ pub(super) fn files(facts: &Facts) -> Check {
     check.or_ok(format!("at most {} % of the file descriptors are in use", highest(&all).ceil()))
 }
 
+/// Has no finding if all is well, because etcd and earlier releases cannot tell.
+pub(super) fn clients(facts: &Facts) -> Check {
+    let mut check = Check::new("clients");
+    for (name, reading) in facts.readings() {
+        if let Some(clients) = reading.metrics.as_ref().ok().and_then(|it| it.slowed_clients()) {
+            let advice = "Check these clients; see \"Careless clients\" in the manual.";
+            check.warn(format!("{name} slows {clients}"), advice);
+        }
+    }
+    check
+}
+
 fn highest(all: &[(String, f64)]) -> f64 {
     all.iter().map(|(_, value)| *value).fold(0.0, f64::max)
 }

@@ -157,7 +157,9 @@ fn problems(seen: &MemberView) -> Vec<String> {
     };
     let read = reading.read.as_ref().err().map(|reason| format!("a read failed: {reason}"));
     let metrics = reading.metrics.as_ref().err().map(|reason| format!("no /metrics: {reason}"));
-    reading.status.errors.iter().cloned().chain(read).chain(metrics).collect()
+    let slowed =
+        reading.metrics.iter().filter_map(|it| Some(format!("slows {}", it.slowed_clients()?)));
+    reading.status.errors.iter().cloned().chain(read).chain(metrics).chain(slowed).collect()
 }
 
 fn member_row(seen: &MemberView, now: &MemberState, then: Option<&MemberState>) -> MemberRow {

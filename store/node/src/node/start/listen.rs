@@ -124,7 +124,7 @@ pub(super) async fn to_clients<R: Runtime>(
         ..keep_alive(config)
     };
     let handler = answers.handler();
-    let server = Server::new(handler.clone(), options);
+    let server = Server::new(handler.clone(), options).with_budget(replica.budget().clone());
     let servers = if config.listen_client_http_urls.is_empty() {
         // etcd serves a TLS port that also has HTTP with Go's HTTP server, which ignores `--grpc-keepalive-min-time`.
         let (plain, secured) = both(server, tls);

@@ -145,17 +145,13 @@ async fn unread_snapshots(lab: Lab) -> Checked {
     download_snapshot(&client).await.map(drop)
 }
 
-/// A proposal counts until Raft has answered it.
+/// A proposal counts until Raft has answered it. Writes of keys would wait for their turns before this limit.
 async fn proposals_without_quorum(lab: Lab) -> Checked {
     let client = lab.ready().await?;
     lab.members.host(2).pause();
     let propose = async |_| {
-        let status = answer(client.kv().txn(TxnRequest {
-            success: vec![DeleteRangeRequest::key("a").into()],
-            ..Default::default()
-        }))
-        .await
-        .err();
+        let status =
+            answer(client.lease().lease_grant(LeaseGrantRequest { ttl: 600, id: 0 })).await.err();
         status.map(|status| Error::from_status(&status))
     };
     let resuming = async {

@@ -9,6 +9,7 @@ pub(crate) mod budgets;
 mod bulk;
 mod callers;
 mod checkpoints;
+mod client_limits;
 mod combinations;
 mod components;
 mod counters;
@@ -38,6 +39,7 @@ mod long_history;
 mod long_work;
 mod minorities;
 mod orphans;
+mod overload;
 mod partial_views;
 mod peer_calls;
 mod peer_hashes;
@@ -147,6 +149,7 @@ fn experiments(drill: Drill) -> &'static [Experiment] {
         Drill::Installation => &[installation::EXPERIMENT],
         Drill::Interruptions => &[interruptions::EXPERIMENT],
         Drill::Minorities => &[minorities::EXPERIMENT],
+        Drill::Overload => &overload::EXPERIMENTS,
         Drill::PartialViews => &partial_views::EXPERIMENTS,
         Drill::Limits => &limits::EXPERIMENTS,
         Drill::Lineages => &lineages::EXPERIMENTS,
@@ -236,7 +239,7 @@ async fn run<T: Send + 'static>(
     perform: impl FnOnce(Lab) -> BoxFuture<'static, Checked<T>>,
 ) -> Checked<T> {
     let world = World::new(Trace::default(), NetworkOptions::default());
-    if drill == Drill::Backlogs {
+    if matches!(drill, Drill::Backlogs | Drill::Overload) {
         world.measure_memory();
     }
     let members = Members::boot_with(&world, config, None);

@@ -1,0 +1,175 @@
+//! Runs a careless client beside a polite one, on a member with a small memory budget.
+
+use std::time::Duration;
+
+use detcd_api::Client;
+use detcd_api::etcdserverpb::range_request::{SortOrder, SortTarget};
+use detcd_api::etcdserverpb::*;
+use detcd_node::grpc::Channel;
+use futures_util::FutureExt;
+use futures_util::future::try_join_all;
+use sim::ClusterConfig;
+use tonic::Code;
+
+use super::{Experiment, Lab, REACTION, client_limits, compact, filler, put, settings, wait};
+use crate::dice::Dice;
+use crate::run::operator::drills::monitoring::Metrics;
+use crate::run::operator::drills::requests::{answer, succeed};
+use crate::run::operator::drills::watches::Conversation;
+use crate::run::operator::mistakes::{Checked, require};
+
+pub(super) const EXPERIMENTS: [Experiment; 4] = [
+    Experiment {
+        name: "unpaged reads",
+        settings: small_budget,
+        perform: |lab| unpaged_reads(lab).boxed(),
+    },
+    Experiment {
+        name: "unread watches",
+        settings: small_budget,
+        perform: |lab| unread_watches(lab).boxed(),
+    },
+    Experiment {
+        name: "a flood of writes",
+        settings: |_| settings(1, |_| {}),
+        perform: |lab| flood_of_writes(lab).boxed(),
+    },
+    client_limits::EXPERIMENT,
+];
+
+const BUDGET_BYTES: usize = 4 << 20;
+
+fn small_budget(dice: &mut Dice) -> ClusterConfig {
+    settings(1, |it| {
+        it.memory_budget_bytes = BUDGET_BYTES;
+        (it.sizes.chunk_rows, it.sizes.chunk_bytes) = (*dice.pick(&[7, 1000]), 64 << 10);
+        (it.sizes.row_cache_bytes, it.sizes.log_cache_bytes) = (0, 0);
+    })
+}
+
+impl Lab {
+    /// Stores more than the budget's pool for results holds. Returns the keys with their sizes, in key order.
+    async fn fill(&mut self, client: &Client<Channel>) -> Checked<Vec<(String, usize)>> {
+        let (mut keys, mut total) = (Vec::new(), 0);
+        while total < BUDGET_BYTES * 5 / 8 {
+            let key = format!("d{}/{}", self.dice.below(10), keys.len());
+            let bytes = *self.dice.pick(&[0, 300, 20_000, 90_000]);
+            put(client, &key, bytes).await?;
+            keys.push((key, bytes));
+            total += bytes;
+        }
+        wait(500).await;
+        keys.sort();
+        Ok(keys)
+    }
+
+    /// Fails if the member needs more than its budget during `work`. A program without the simulator's allocator
+    /// counts no bytes.
+    async fn within_budget<T>(&self, work: impl Future<Output = Checked<T>>) -> Checked<T> {
+        let usage = || self.members.host(1).take_usage();
+        let (before, result) = (usage().map_or(0, |it| it.live_bytes), work.await?);
+        let held = usage().map_or(0, |it| it.peak_bytes.saturating_sub(before)) as usize;
+        require(held < BUDGET_BYTES, || format!("a careless client takes {held} bytes"))?;
+        Ok(result)
+    }
+
+    async fn metric_of_first(&self, name: &str) -> Checked<f64> {
+        Ok(Metrics::parse(&self.get(1, "/metrics").await?).sum(name))
+    }
+
+    async fn expect_free_budget(&self) -> Checked {
+        wait(500).await;
+        let used = self.metric_of_first("detcd_memory_used_bytes").await?;
+        require(used == 0.0, || format!("{used} bytes of the budget stay in use"))
+    }
+}
+
+async fn unpaged_reads(mut lab: Lab) -> Checked {
+    let polite = lab.ready().await?;
+    let mut keys = lab.fill(&polite).await?;
+    let mut range = RangeRequest::between("d", "e");
+    results_beyond_the_budget(&polite, &range).await?;
+    // This row is still in memory when the reads begin.
+    put(&polite, "dz", 9).await?;
+    keys.push(("dz".to_owned(), 9));
+    if lab.dice.below(2) == 0 {
+        range.set_sort_order(SortOrder::Descend);
+        keys.reverse();
+    }
+    let careless = lab.connect_with_window(1, 64 << 10).await?;
+    let read = async |_| {
+        let kvs = succeed("an unpaged read", careless.kv().range(range.clone())).await?.kvs;
+        let expected =
+            keys.iter().map(|(key, bytes)| (key.as_bytes(), filler(key.as_bytes(), *bytes)));
+        require(kvs.iter().map(|kv| (&kv.key[..], kv.value.to_vec())).eq(expected), || {
+            format!("an unpaged read returns {} of {} keys, or wrong values", kvs.len(), keys.len())
+        })
+    };
+    let removal = async {
+        wait(20).await;
+        succeed("a deletion", polite.kv().delete_range(DeleteRangeRequest::all())).await?;
+        compact(&polite, put(&polite, "polite", 0).await?).await
+    };
+    lab.within_budget(async { tokio::try_join!(biased; try_join_all((0..3).map(read)), removal) })
+        .await?;
+    lab.expect_free_budget().await
+}
+
+/// These requests need all values at once.
+async fn results_beyond_the_budget(client: &Client<Channel>, range: &RangeRequest) -> Checked {
+    let sorted = RangeRequest { sort_target: SortTarget::Value.into(), ..range.clone() };
+    let txn = |success| TxnRequest { success, ..Default::default() };
+    let deletion = DeleteRangeRequest { prev_kv: true, ..DeleteRangeRequest::all() };
+    let errors = [
+        answer(client.kv().range(sorted)).await.err(),
+        answer(client.kv().txn(txn(vec![range.clone().into()]))).await.err(),
+        answer(client.kv().txn(txn(vec![deletion.clone().into()]))).await.err(),
+        answer(client.kv().delete_range(deletion)).await.err(),
+    ];
+    let codes = errors.map(|error| Some(error?.code()));
+    require(codes == [Some(Code::ResourceExhausted); 4], || {
+        format!("oversized results give {codes:?}")
+    })
+}
+
+async fn unread_watches(mut lab: Lab) -> Checked {
+    let polite = lab.ready().await?;
+    let keys = lab.fill(&polite).await?.len();
+    let create = WatchCreateRequest { start_revision: 1, ..WatchCreateRequest::all() };
+    let (careless, mut unread) = (lab.connect_with_window(1, 1 << 10).await?, Vec::new());
+    let opening = async {
+        for _ in 0..30 {
+            unread.push(Conversation::open(&careless, None).await?);
+        }
+        unread.iter().for_each(|stream| stream.send(create.clone()));
+        wait(1000).await;
+        Ok(())
+    };
+    lab.within_budget(opening).await?;
+    let mut stream = Conversation::open(&polite, None).await?;
+    stream.send(create);
+    let events: usize = stream.until_progress().await?.iter().map(|it| it.events.len()).sum();
+    require(events == keys, || format!("a polite watcher gets {events} of {keys} events"))?;
+    drop(stream);
+    let slowed = lab.metric_of_first("detcd_slowed_clients").await?;
+    require(slowed > 0.0, || "the metrics name no slowed client".to_owned())?;
+    // The member closes the connection. The first period may still have seen progress.
+    wait(63_000).await;
+    lab.expect_free_budget().await
+}
+
+/// The polite write waits for the writes in flight, but not for the flood's queue.
+async fn flood_of_writes(lab: Lab) -> Checked {
+    const WRITES: i64 = 4000;
+    let (polite, careless) = (lab.ready().await?, lab.connect(1).await?);
+    let first = put(&polite, "polite", 0).await?;
+    lab.stall(1, "wal", Duration::from_millis(300), REACTION);
+    let late = async {
+        wait(250).await;
+        put(&polite, "polite", 0).await
+    };
+    let flood = try_join_all((0..WRITES).map(|_| put(&careless, "flood", 0)));
+    let ahead = tokio::try_join!(biased; flood, late)?.1 - first;
+    require(ahead < WRITES / 2, || format!("a polite write waits for {ahead} writes of a flood"))?;
+    lab.expect_free_budget().await
+}

@@ -1,0 +1,128 @@
+//! Enforces `--client-limits`.
+//!
+//! Like the database's quota, the limits are checked by the member that receives a request, before it is proposed. So
+//! they need no replicated state, and members may have different settings during a change.
+
+mod rate;
+mod size;
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use detcd_budget::{Account, Reason};
+use detcd_config::{ClientLimit, Config, LimitSubject};
+use detcd_machine::{Requester, Txn, TxnOp};
+use detcd_replica::Replica;
+use detcd_runtime::Runtime;
+use openraft_rt::Instant;
+use tonic::Status;
+
+use self::rate::Rate;
+use self::size::Size;
+use crate::error_mapping;
+
+pub(crate) use self::size::Growth;
+
+#[derive(Debug)]
+pub(crate) struct ClientLimits<R: Runtime> {
+    begin: R::Instant,
+    /// The settings, and the state of their entries.
+    current: Mutex<(Arc<Config>, Vec<Arc<Entry>>)>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    limit: ClientLimit,
+    rate: Rate,
+    size: Option<Size>,
+}
+
+impl<R: Runtime> ClientLimits<R> {
+    pub(crate) fn new() -> Self {
+        Self { begin: R::Instant::now(), current: Mutex::default() }
+    }
+
+    /// Checks a request in the form of a transaction. The caller keeps the result until the request is applied.
+    pub(crate) async fn admit(
+        &self,
+        replica: &Replica<R>,
+        (by, account): (&Requester, &Account),
+        request: Txn,
+    ) -> Result<Vec<Growth>, Status> {
+        let operations = operations(&request);
+        let entries = self.entries(replica.config(), |subject| match subject {
+            LimitSubject::User(user) => matches!(by, Requester::User { name, .. } if name == user),
+            LimitSubject::Prefix(prefix) => {
+                operations.iter().any(|op| key(op).starts_with(prefix.as_bytes()))
+            }
+        });
+        if entries.is_empty() {
+            return Ok(Vec::new());
+        }
+        // A client without the permission must not use up a prefix's rate, or learn its size.
+        let permitted = || replica.state().with_machine(|it| it.check_txn_permitted(by, &request));
+        if permitted().is_err() {
+            replica.read_barrier().await.map_err(error_mapping::unavailable)?;
+            permitted().map_err(error_mapping::auth)?;
+        }
+        let mut growths = Vec::new();
+        for Entry { limit, rate, size } in entries.iter().map(|entry| &**entry) {
+            let refuse = |excess: &str, advice: &str| {
+                account.report(Reason::Limit);
+                let subject = &limit.subject;
+                Status::resource_exhausted(format!(
+                    "etcdserver: {subject} is limited to {excess}; {advice}, or raise --client-limits"
+                ))
+            };
+            // The steps of locks and elections have no account. A refused step would leave its key behind.
+            if let Some(per_second) = limit.rate.filter(|_| !account.is_unlimited())
+                && !rate.take(per_second, self.begin.elapsed())
+            {
+                return Err(refuse(&format!("{per_second} requests per second"), "slow down"));
+            }
+            if let Some(size) = size {
+                let admitted = size.admit(replica.state(), limit, &operations).await;
+                let admitted = admitted.map_err(|error| error_mapping::range(error.into()))?;
+                growths.push(admitted.map_err(|excess| refuse(&excess, "delete keys"))?);
+            }
+        }
+        Ok(growths)
+    }
+
+    /// An entry keeps its state until a reload changes it.
+    fn entries(
+        &self,
+        config: Arc<Config>,
+        applies: impl Fn(&LimitSubject) -> bool,
+    ) -> Vec<Arc<Entry>> {
+        let (known, entries) = &mut *self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        if !Arc::ptr_eq(known, &config) {
+            let entry = |limit: &ClientLimit| match entries.iter().find(|it| it.limit == *limit) {
+                Some(entry) => Arc::clone(entry),
+                None => Arc::new(Entry {
+                    limit: limit.clone(),
+                    rate: Rate::default(),
+                    size: Size::of(limit),
+                }),
+            };
+            *entries = config.client_limits.iter().map(entry).collect();
+            *known = config;
+        }
+        entries.iter().filter(|entry| applies(&entry.limit.subject)).cloned().collect()
+    }
+}
+
+/// The reads, puts and deletions of all branches.
+fn operations(txn: &Txn) -> Vec<&TxnOp> {
+    let all = txn.success.iter().chain(&txn.failure);
+    all.flat_map(|op| if let TxnOp::Txn(nested) = op { operations(nested) } else { vec![op] })
+        .collect()
+}
+
+fn key(op: &TxnOp) -> &[u8] {
+    match op {
+        TxnOp::Range(range) => &range.key,
+        TxnOp::Put(put) => &put.key,
+        TxnOp::DeleteRange(delete) => &delete.key,
+        TxnOp::Txn(_) => &[],
+    }
+}

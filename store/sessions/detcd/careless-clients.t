@@ -1,0 +1,49 @@
+A full prefix refuses only its own growth.
+
+  $ printf 'memory-budget-bytes: 33554432\nclient-limits:\n  - prefix=/team/ keys=2 bytes=100\n' >settings.yml
+  $ start etcd etcd --config-file settings.yml && ready etcd
+  $ try() { etcdctl "$@" 2>&1 | tail -n 1 | sed 's/.*etcdserver: //'; }
+  $ for key in /team/a /team/b /team/c /team/a /other; do try put $key value; done
+  OK
+  OK
+  prefix=/team/ is limited to 2 keys; delete keys, or raise --client-limits
+  OK
+  OK
+  $ try put /team/a "$(printf %0100d 0)"
+  prefix=/team/ is limited to 100 bytes; delete keys, or raise --client-limits
+
+The tools name the client.
+
+  $ etcdctl doctor | grep -o 'default slows 127.0.0.1:[0-9]* (limit)'
+  default slows 127.0.0.1:* (limit) (glob)
+  $ etcdctl top --once | grep -o 'default: slows 127.0.0.1:[0-9]* (limit)'
+  default: slows 127.0.0.1:* (limit) (glob)
+
+A range of any size arrives, also through the gateway. A sort by value needs all values at once.
+
+  $ head -c 750000 /dev/urandom | base64 -w 0 >value
+  $ for key in $(seq 40); do etcdctl put /large/$key <value; done | uniq
+  OK
+  $ etcdctl get /large/ --prefix --print-value-only --command-timeout 60s | uniq -c | awk "{ print \$1, length(\$2) }"
+  40 1000000
+  $ curl -sSf 127.0.0.1:2379/v3/kv/range -d '{"key": "L2xhcmdlLw==", "range_end": "L2xhcmdlMA=="}' |
+  >   jq -c '[.count, (.kvs | length), ([.kvs[].value | length] | unique)]'
+  ["40",40,[1333336]]
+  $ try get /large/ --prefix --sort-by VALUE
+  the result exceeds the free memory budget; read fewer keys at a time, or raise --memory-budget-bytes
+  $ stop etcd
+
+A user's rate leaves other users alone. A restarted member counts the existing bytes.
+
+  $ start etcd etcd --bcrypt-cost 4 --client-limits 'user=ann rate=0,prefix=/large/ bytes=40500000' && ready etcd
+  $ try put /large/more <value && try put /large/more small
+  prefix=/large/ is limited to 40500000 bytes; delete keys, or raise --client-limits
+  OK
+  $ for user in root ann; do etcdctl user add $user:pw && etcdctl user grant-role $user root; done >/dev/null
+  $ etcdctl auth enable >/dev/null
+  $ try --user ann:pw get /other && try --user root:pw get /other
+  user=ann is limited to 0 requests per second; slow down, or raise --client-limits
+  value
+  $ curl -s 127.0.0.1:2379/metrics | grep -o 'client="user.*}'
+  client="user ann",reason="limit"}
+  $ stop etcd
